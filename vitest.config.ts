@@ -39,6 +39,8 @@ export default defineConfig({
     testTimeout: 60_000,
     hookTimeout: 60_000,
     pool: "forks",
+    // The command line prints local times.
+    env: { TZ: "UTC" },
     // Many tests wait for other programs, so two workers would leave the cores idle for a third of the time.
     maxWorkers: 4,
     sequence: { sequencer: Mixed },

@@ -14,12 +14,15 @@ import {
   runCancelRequested,
   runResumeRequested,
   trustChanged,
+  waitsFor,
 } from "#events";
 import { type Exit, exitCodes } from "./failure.ts";
-import { verdictText } from "./journal.ts";
+import { blocking, guardLines, nextLines, saysOf, verdictText } from "./journal.ts";
+import type { Line } from "./layout.ts";
 import type { Shell } from "./shell.ts";
 import { paint } from "./text.ts";
-import { watch } from "./watch.ts";
+import { withValue } from "./values.ts";
+import { beginningOf, watch } from "./watch.ts";
 
 /** The API's response to an accepted event. */
 export interface Accepted {
@@ -68,10 +71,10 @@ export async function showAccepted(
     ...(runs.length > 0 ? [] : [atOnce ? "It took effect at once" : "No function listens to it: nothing follows"]),
     ...runs.map((run) => `Run ${run}; follow it with: lightsout show ${run} --follow`),
     ...waits.map((wait) => paint("yellow", `It waits: ${wait}`)),
-    ...(options.asks === undefined || runs.length === 0 ? [] : [`${options.asks} (lightsout questions)`]),
   ];
   if (!options.wait) {
     shell.show(accepted, () => lines);
+    if (!shell.json) shell.say(...(await Promise.all(runs.map((run) => outlook(shell, run, options.asks)))).flat());
     return "ok";
   }
   shell.say(...lines);
@@ -81,26 +84,53 @@ export async function showAccepted(
   return worst;
 }
 
-/** Prints what would be done, step by step, and where it would stop. Returns `ok` if everything would complete. */
+/** Says that a run which is not followed waits for a person, or will, or how it has ended already. */
+async function outlook(shell: Shell, run: string, asks: string | undefined): Promise<string[]> {
+  const begun = await beginningOf(shell, run);
+  const waiting = begun && waitsFor(begun.journal);
+  if (waiting)
+    return [paint("yellow", waiting.is === "asked" ? "It waits for an approval." : "It waits for a person."), ...nextLines(run, waiting)];
+  if (begun?.summary.status === "finished") return [saysOf(begun)];
+  return asks === undefined ? [] : [`${asks}. It then waits for: lightsout approve ${run}`];
+}
+
+type Plan = PlannedRun & { readonly machine?: string };
+
+/**
+ * Prints where a run would stop, and what it would do step by step. Returns `ok` if everything would complete.
+ *
+ * @param options.guards lists every guard's verdict on each act
+ */
 export function showPlan(
   shell: Shell,
-  answer: { readonly plan: readonly (PlannedRun & { readonly machine?: string })[] },
-  type?: string,
+  answer: { readonly plan: readonly Plan[] },
+  { guards = false, type }: { readonly type?: string; readonly guards?: boolean | undefined },
 ): Exit {
   const atOnce = actsAtOnce(type);
   shell.show(answer, () =>
     answer.plan.length === 0
       ? [atOnce ? "It would take effect at once; no function listens to it" : "No function listens to this: nothing would follow"]
-      : answer.plan.flatMap(({ function: name, machine, steps, stops, ways = [] }) => [
-          paint("bold", `${machine === undefined ? "" : `${machine}: `}${name} would:`),
-          ...steps.flatMap(({ step, what, verdicts = [] }, index) => [
-            `  ${index + 1}. ${step}: ${what}`,
-            ...verdicts.map((verdict) => `       ${verdictText(verdict)}`),
-          ]),
-          ...ways.map((way) => `  By ${way.name}: ${wayText(way)}`),
-          stops === undefined ? paint("green", "  It would complete.") : paint("yellow", `  It would stop: ${stops}`),
-        ]),
+      : answer.plan.flatMap((plan) => planLines(plan, guards)),
   );
   const goes = answer.plan.length === 0 ? atOnce : answer.plan.every(({ stops }) => stops === undefined);
   return goes ? "ok" : "failed";
+}
+
+function planLines({ fails, function: name, machine, needless, steps, stops, ways = [] }: Plan, all: boolean): Line[] {
+  const about = machine === undefined ? "" : `${machine}: `;
+  const head = `${about}${name}`;
+  if (needless !== undefined && stops === undefined) return [paint("bold", `${head} would do nothing: ${needless}`)];
+  const verdicts = steps.flatMap((step) => step.verdicts ?? []);
+  // A guard is asked before each act, and mostly gives the same reason.
+  const reasons = [...new Set(blocking(verdicts).map(verdictText)), ...(fails === undefined ? [] : [fails])];
+  return [
+    ...(stops === undefined ? [] : reasons.length === 0 ? [stops] : reasons).map((why) => `${about}${paint("yellow", "It would stop:")} ${why}`),
+    paint("bold", `${head} would:`),
+    ...steps.flatMap(({ assumed, found, step, verdicts = [], what }, index) => [
+      ...withValue(`${`${index + 1}.`.padStart(4)} ${step}`, assumed ? undefined : found === undefined ? what : found, { all, indent: 7 }),
+      ...(all ? guardLines(verdicts, true) : []).map((line) => `       ${line}`),
+    ]),
+    ...ways.map((way) => `  By ${way.name}: ${wayText(way)}`),
+    ...(stops === undefined ? [paint("green", `  ${verdicts.length === 0 ? "" : "No guard blocks. "}It would complete.`)] : []),
+  ];
 }

@@ -42,11 +42,12 @@ import { trustCommand } from "./commands/trust.ts";
 import { upgradeCommand } from "./commands/upgrade.ts";
 import { whyCommand } from "./commands/why.ts";
 import { exitCodes, Failure } from "./failure.ts";
-import { type CommandHelp, helpOf } from "./help.ts";
+import { type CommandHelp, helpOf, withSuggestion } from "./help.ts";
+import { type Line, layOut, pageOf, wrapped } from "./layout.ts";
 import { targetOf } from "./logins.ts";
 import type { CliHooks, Shell } from "./shell.ts";
 import { processTerminal } from "./terminal.ts";
-import { jsonLines, paint, shortened } from "./text.ts";
+import { jsonLines, localTimes, paint } from "./text.ts";
 
 /** The command line. */
 interface Cli {
@@ -110,8 +111,9 @@ function assemble(hooks: CliHooks, leave: (code: number) => void): Command {
 }
 
 function createProgram(hooks: CliHooks): Command {
+  const helpWidth = Number.isFinite(columnsOf(hooks)) ? columnsOf(hooks) : 80;
   const print = (to: (line: string) => void) => (text: string) => {
-    for (const line of text.replace(/\n$/, "").split("\n")) to(line);
+    for (const line of text.replace(/\n$/, "").split("\n")) for (const part of wrapped(line, helpWidth)) to(part);
   };
   const codes = Object.values(exitCodes).map(({ code, meaning }) => `  ${code}  ${meaning}`);
   return new Command("lightsout")
@@ -121,7 +123,7 @@ function createProgram(hooks: CliHooks): Command {
     .option("--site <name>", "the login to use; `lightsout sites` lists them")
     .option("--token <token>", "your token (better: `lightsout login` or LIGHTSOUT_TOKEN, which other users of this computer cannot see)")
     .option("--json", "print one JSON document")
-    .configureHelp({ showGlobalOptions: true })
+    .configureHelp({ showGlobalOptions: true, helpWidth, minWidthToWrap: 20, subcommandTerm: (command) => command.name() })
     .configureOutput({ writeOut: print(hooks.out), writeErr: print(hooks.err), outputError: () => undefined })
     .showSuggestionAfterError()
     .exitOverride()
@@ -160,19 +162,18 @@ function checkOptions(command: Command): void {
   }
 }
 
-/**
- * At a terminal, a line that fills more rows than this is cut, so that one long text from a machine does not push everything else off the
- * screen.
- */
-const maxRows = 25;
+const columnsOf = ({ columns, env }: CliHooks): number =>
+  columns ?? (process.stdout.columns || Number(env.COLUMNS) || Number.POSITIVE_INFINITY);
 
 function createShell(hooks: CliHooks, program: Command, leave: (code: number) => void): Shell {
   const globals = () => program.opts<Shell["globals"] & { json?: boolean }>();
+  const print = (lines: readonly Line[]) => {
+    if (!shell.json) for (const line of layOut(lines, pageOf(columnsOf(hooks), shell.clock.now()))) hooks.out(line);
+  };
   const shell: Shell = {
     hooks,
     clock: hooks.clock ?? systemClock,
     terminal: "terminal" in hooks ? hooks.terminal : processTerminal(),
-    columns: hooks.columns ?? (process.stdout.columns || Number.POSITIVE_INFINITY),
     get json() {
       return globals().json === true;
     },
@@ -182,12 +183,10 @@ function createShell(hooks: CliHooks, program: Command, leave: (code: number) =>
     get globals() {
       return globals();
     },
-    say(...lines) {
-      if (!shell.json) for (const line of lines) hooks.out(shortened(line, shell.columns * maxRows));
-    },
+    say: (...lines) => print(lines),
     show(document, lines) {
       if (shell.json) for (const line of jsonLines(document)) hooks.out(line);
-      else shell.say(...lines());
+      else print(lines());
     },
     action:
       (work) =>
@@ -207,9 +206,12 @@ function fail(hooks: CliHooks, error: unknown, json: boolean): number {
   else {
     // A configuration error has one line per problem. Values quoted in it contain no line breaks.
     const [first = "", ...more] = known.code === "LO_CONFIG" ? known.message.split("\n") : [known.message];
-    hooks.err(`${paint("red", "lightsout:")} ${first}`);
-    for (const line of more) hooks.err(line);
-    if (known.hint !== undefined) hooks.err(`  ${known.hint}`);
+    const lines = [
+      `${paint("red", "lightsout:")} ${localTimes(first, undefined)}`,
+      ...more,
+      ...(known.hint === undefined ? [] : [`  ${known.hint}`]),
+    ];
+    for (const line of lines.flatMap((one) => wrapped(one, columnsOf(hooks)))) hooks.err(line);
   }
   return known.exit;
 }
@@ -218,7 +220,12 @@ function describe(error: unknown): { code: string; message: string; hint?: strin
   if (error instanceof CommanderError) {
     const message = error.code === "commander.help" ? "no command was given" : error.message.replace(/^error: /, "");
     const about = "about" in error ? `${error.about} ` : "";
-    return { code: "LO_CLI_USAGE", message, hint: `See: lightsout ${about}--help`, exit: exitCodes.usage.code };
+    return {
+      code: "LO_CLI_USAGE",
+      message: about ? message : withSuggestion(message),
+      hint: `See: lightsout ${about}--help`,
+      exit: exitCodes.usage.code,
+    };
   }
   if (error instanceof LightsoutError) {
     const exit = exitCodes[error instanceof Failure ? error.exit : "failed"].code;

@@ -1,6 +1,6 @@
 import type { HardwareRow, MachineRow } from "#adapters/operator/port.ts";
 import { type PartFault, type PartHealth, partKinds } from "#events";
-import { paint, wrapped } from "./text.ts";
+import { paint } from "./text.ts";
 
 /** The health in a few words. What is healthy is named, unless everything is. */
 export function healthText(hardware: HardwareRow | undefined): string | undefined {
@@ -16,11 +16,11 @@ const faultText = ({ health, kind, name, raw, serial }: PartFault): string =>
   `${health} ${kind}${name ? ` ${name}` : ""} (${[raw, serial && `serial ${serial}`].filter(Boolean).join("; ")})`;
 
 /** Lists the faulty parts of each machine, and when they were read. */
-export function hardwareLines(machines: readonly MachineRow[], columns: number): string[] {
+export function hardwareLines(machines: readonly MachineRow[]): string[] {
   const lines = machines.flatMap(({ hardware, name }) => {
     if (hardware?.health !== "failed" && hardware?.health !== "degraded") return [];
     const what = hardware.faults.map(faultText).join(", ") || `${hardware.health}, says its BMC, but names no part: lightsout log ${name}`;
-    return wrapped(`  ${name}: ${what}; read ${hardware.readAt.slice(0, 16)}Z`, { columns, indent: 4 });
+    return `  ${name}: ${what}; read ${hardware.readAt}`;
   });
   return lines.length === 0 ? [] : ["", paint("bold", "Faulty hardware:"), ...lines];
 }

@@ -25,3 +25,32 @@ export function helpOf(command: Command, before = ""): CommandHelp[] {
     },
   ];
 }
+
+/** What people type for a command that has another name. Going by the letters, `history` would be taken for `restore`. */
+const meant: Readonly<Record<string, string>> = {
+  history: "runs or audit",
+  events: "runs or audit",
+  logs: "runs, show or log",
+  status: "machines or attention",
+  health: "attention or doctor",
+  alerts: "attention",
+  versions: "machines",
+  version: "machines or --version",
+  nodes: "machines",
+  list: "machines",
+  ls: "machines",
+  get: "machines",
+  describe: "why",
+  explain: "why",
+  reboot: "power cycle",
+  restart: "power cycle",
+  shutdown: "power off",
+  update: "upgrade",
+  holds: "machines",
+};
+
+/** The message of a usage error, with the commands that are meant if a known word was given for one. */
+export function withSuggestion(message: string): string {
+  const [said, word = ""] = /^unknown command '([^']*)'/.exec(message) ?? [];
+  return Object.hasOwn(meant, word) ? `${said}\n(Did you mean ${meant[word]}?)` : message;
+}

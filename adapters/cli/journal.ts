@@ -1,16 +1,9 @@
-import type { Trusted } from "#adapters/operator/port.ts";
-import { cut, type Entry, humanDuration, type RunSummary, type Verdict } from "#events";
-import { paint } from "./text.ts";
+import type { RunStory, Trusted } from "#adapters/operator/port.ts";
+import { type Entry, humanDuration, type Obligation, type RunSummary, type Verdict } from "#events";
+import type { Line } from "./layout.ts";
+import { paint, timeText } from "./text.ts";
+import { withValue } from "./values.ts";
 
-/** A time of day in UTC, with the date if it is not the day of `now`. */
-export function timeText(at: number, now: number): string {
-  const text = new Date(at).toISOString();
-  const today = text.slice(0, 10) === new Date(now).toISOString().slice(0, 10);
-  return today ? `${text.slice(11, 19)}Z` : `${text.slice(0, 10)} ${text.slice(11, 19)}Z`;
-}
-
-/** A step's result, if it has one. */
-const resultText = (result: unknown): string => (result === undefined || result === null ? "" : `: ${cut(JSON.stringify(result), 120)}`);
 /** A step and its message. Many waits repeat the step's name as their reason, so it is printed once. */
 const stepText = (step: string, detail: string): string =>
   detail === step || detail.startsWith(`${step}:`) || detail === "" ? detail || step : `${step}: ${detail}`;
@@ -18,20 +11,73 @@ const good = (text: string) => paint("green", text);
 const bad = (text: string) => paint("red", text);
 const warning = (text: string) => paint("yellow", text);
 
+const verbs = { allow: "allows", refuse: "refuses", wait: "makes it wait", ask: "asks a person", observe: "only observes" } as const;
+
 /** A guard's verdict as a line. */
-export const verdictText = ({ guard, says, reason }: Verdict): string => `${guard}: ${says === "allow" ? says : warning(says)} (${reason})`;
+export const verdictText = ({ guard, says, reason }: Verdict): string =>
+  `${guard} ${says === "allow" ? verbs.allow : warning(verbs[says])}: ${reason}`;
+
+/** The verdicts that block an act, refusals first. */
+export const blocking = (verdicts: readonly Verdict[]): Verdict[] =>
+  verdicts.filter(({ says }) => says !== "allow").toSorted((a, b) => Number(b.says === "refuse") - Number(a.says === "refuse"));
+
+/** A line for each guard that blocks, and one for those that allow; with `all`, one for each of them too. */
+export function guardLines(verdicts: readonly Verdict[], all = false): string[] {
+  const [against, allowing] = [blocking(verdicts).map(verdictText), verdicts.filter(({ says }) => says === "allow")];
+  if (all || allowing.length === 0) return [...against, ...allowing.map(verdictText)];
+  return against.length === 0
+    ? [`No guard blocks (${allowing.length} asked)`]
+    : [...against, `no other guard blocks (${allowing.length} asked)`];
+}
 
 /** The trust level in force, and why it is lower than the one that was set, if so. */
 export const trustLine = ({ trust, trustInForce, trustWhy }: Trusted): string =>
   trust === trustInForce ? trust : `${trustInForce}: ${trust} is set, but ${trustWhy}`;
 
-/** One journal entry as a line of progress. */
-export const entryLine = (entry: Entry, now: number): string => `${paint("dim", timeText(entry.at, now))}  ${entryText(entry)}`;
+/** What a run sets on a machine and must remove. */
+const marks: Readonly<Record<Obligation["kind"], string>> = {
+  cordon: "the cordon",
+  "out-of-service-taint": "the out-of-service taint",
+  "boot-override": "the boot override",
+  arm: "the permission to boot from the network",
+  "half-installed": "the half-installed system",
+  "pending-upgrade": "the pending upgrade",
+  "no-mains": "the outlets that are off",
+  "no-gpu-pods": "the block of GPU pods",
+};
 
-function entryText(entry: Entry): string {
+/** What removing a cordon has found. Only somebody else's cordon is news. */
+const cordons: ReadonlyMap<unknown, string> = new Map([
+  ["ours", ""],
+  ["theirs", "somebody else's cordon stays"],
+]);
+
+/** Returns a function that gives the lines of a run's entries, in their order. A time has its date if that is not the one before. */
+export function createJournalLines(
+  now: number,
+  { all, cause }: Partial<RunStory> & { all?: boolean | undefined },
+): (entry: Entry) => Line[] {
+  let before = now;
+  const indent = 10;
+  return (entry) => {
+    const [time = "", day] = timeText(entry.at, before).split(" ").toReversed();
+    before = entry.at;
+    const head = `${paint("dim", time)}  ${entryText(entry, cause?.text)}`;
+    const result =
+      entry.is === "done" ? ((entry.step.endsWith("cordon") ? cordons.get(entry.result) : undefined) ?? entry.result) : undefined;
+    const verdicts = entry.is === "judged" || (all && entry.is === "intent") ? entry.verdicts : [];
+    return [
+      ...(day === undefined ? [] : [paint("dim", day)]),
+      ...withValue(head, result, { all, indent }),
+      ...(all ? guardLines(verdicts, true) : blocking(verdicts).map(verdictText)).map((line) => `${" ".repeat(indent)}${line}`),
+    ];
+  };
+}
+
+function entryText(entry: Entry, cause: string | undefined): string {
   switch (entry.is) {
     case "started":
-      return `started: ${entry.function} for ${entry.key}, because of ${entry.event.type}`;
+      return `started: ${entry.function} for ${entry.key}, ${cause ?? `because of ${entry.event.type}`}`;
     case "interrupted":
       return `${warning("interrupted")}: ${entry.reason}`;
     case "restarted":
@@ -41,19 +87,21 @@ function entryText(entry: Entry): string {
     case "released":
       return "released: its worker stops, and another continues it";
     case "inherited":
-      return `inherits from ${entry.from}: ${entry.obligations.map(({ kind }) => kind).join(", ") || "nothing"}`;
+      return `takes over from run ${entry.from.slice(0, 12)}: ${entry.obligations.map(({ kind }) => marks[kind] ?? kind).join(", ") || "nothing"}`;
     case "done":
       if (entry.timedOut) return `${bad("timed out")}  ${entry.step}`;
-      return `${good("done")}  ${entry.step}${resultText(entry.result)}`;
+      return `${good("done")}  ${entry.step}`;
     case "failed":
       if (entry.refused !== undefined) return `${bad("refused")}  ${entry.step}: ${entry.error}`;
       return `${bad("failed")}  ${entry.step} (attempt ${entry.attempt}): ${entry.error}`;
-    case "waiting":
-      return `waits  ${stepText(entry.step, entry.reason)}${entry.until === undefined ? "" : `, at most ${humanDuration(Math.max(0, entry.until - entry.at))}`}`;
+    case "waiting": {
+      const limit = (entry.until ?? 0) - entry.at;
+      return `waits  ${stepText(entry.step, entry.reason)}${limit < 1000 ? "" : `, at most ${humanDuration(limit)}`}`;
+    }
     case "obliged":
-      return `has set ${entry.obligation.kind} on ${entry.obligation.machine} (to undo it by hand: ${entry.obligation.undo})`;
+      return `to clean up later: ${marks[entry.obligation.kind] ?? entry.obligation.kind} (by hand: ${entry.obligation.undo})`;
     case "cleared":
-      return `has undone ${entry.kind}`;
+      return `cleaned up: ${marks[entry.kind] ?? entry.kind}`;
     case "intent":
       return `${paint("bold", "acts")}  ${entry.step}: ${entry.verb} ${entry.machine} (before: ${entry.before})`;
     case "resumed":
@@ -61,7 +109,7 @@ function entryText(entry: Entry): string {
     case "outcome":
       return `${entry.result === "cannot-tell" ? warning(entry.result) : good(entry.result)}  ${stepText(entry.step, entry.seen)}`;
     case "judged":
-      return `guards  ${entry.step}: ${entry.verdicts.map(verdictText).join("; ") || "none"}`;
+      return `guards  ${entry.step}${blocking(entry.verdicts).length === 0 ? ": no guard blocks" : ":"}`;
     case "asked":
       return `${warning("asks")}  ${stepText(entry.step, entry.ask)}`;
     case "decided":
@@ -79,10 +127,12 @@ function entryText(entry: Entry): string {
 const speaker = ({ who, door }: { readonly who: string; readonly door?: string }): string =>
   door === undefined ? who : `${who} over ${door}`;
 
+const decideLines = (run: string): string[] => [`Decide with: lightsout approve ${run}`, `To say no: lightsout approve ${run} --refuse`];
+
 /** What a person can do next about a run that waits for them. */
 export function nextLines(run: string, waiting: Extract<Entry, { is: "asked" | "parked" }>): string[] {
   if (waiting.is === "asked") {
-    return [`It asks ${waiting.from}: ${waiting.ask}`, `Decide with: lightsout approve ${run}   (or: lightsout approve ${run} --refuse)`];
+    return [`It asks ${waiting.from}: ${waiting.ask}`, ...decideLines(run)];
   }
   return [
     `It has stopped at "${waiting.step}": ${waiting.reason}`,
@@ -91,8 +141,10 @@ export function nextLines(run: string, waiting: Extract<Entry, { is: "asked" | "
   ];
 }
 
-/** A run in one line. */
-export function summaryLine(run: RunSummary): string {
-  const reason = run.reason === run.step || run.reason === run.status ? "" : ` (${run.reason})`;
-  return `${run.run}  ${run.function} for ${run.key}: ${run.status}${run.step === undefined ? "" : ` at "${run.step}"`}${reason}`;
-}
+/** A run in one line, without its reason. */
+export const summaryLine = ({ function: name, key, run, status, step }: RunSummary): string =>
+  `${run}  ${name} for ${key}: ${status}${step === undefined ? "" : ` at "${step}"`}`;
+
+/** What a run does or how it ended. A server of an earlier release tells no story. */
+export const saysOf = ({ says, summary }: Partial<RunStory> & { readonly summary: RunSummary }): string =>
+  says ?? `${summary.function} for ${summary.key}: ${summary.reason}`;

@@ -3,7 +3,9 @@ import type { DrillRow, MachineRow, Objection } from "#adapters/operator/port.ts
 import { type MachineStatus, wordFor } from "#adapters/operator/status.ts";
 import { humanDuration } from "#events";
 import { hardwareLines, healthText } from "./hardware.ts";
-import { paint, table, wrapped } from "./text.ts";
+import { type Line, layOut, table } from "./layout.ts";
+import { dayText, paint } from "./text.ts";
+import { declaredLines, versionCell } from "./versions.ts";
 
 /** Display options. */
 interface TableOptions {
@@ -11,31 +13,28 @@ interface TableOptions {
   readonly wide?: boolean;
   /** The devices were asked just now: shows their answers too. */
   readonly live?: boolean;
-  /** The width of the terminal. Default: unlimited. */
-  readonly columns?: number;
 }
 
-/** The machines as a table, followed by the objections to acting on them. */
-export function machineTable(
-  machines: readonly MachineRow[],
-  { columns = Number.POSITIVE_INFINITY, live = false, wide = false }: TableOptions = {},
-): string[] {
+/** `machineLines` as they are printed at this width; by default unlimited. */
+export const machineTable = (machines: readonly MachineRow[], options: TableOptions & { readonly columns?: number } = {}): string[] =>
+  layOut(machineLines(machines, options), { columns: options.columns ?? Number.POSITIVE_INFINITY, now: undefined });
+
+/** The machines as a table, followed by the reasons not to act on them. */
+export function machineLines(machines: readonly MachineRow[], { live = false, wide = false }: TableOptions): Line[] {
   if (machines.length === 0) return ["The inventory is empty; add machines to lightsout.yaml"];
   return [
-    ...columnLines(machines, wide),
-    ...(live && !wide ? answerLines(machines, columns) : []),
-    ...hardwareLines(machines, columns),
-    ...wayLines(machines, wide, columns),
-    ...objectionLines(machines, columns),
+    ...(wide ? table(wideHeads, machines.map(wideCells)) : table(narrowHeads, machines.map(narrowCells), { spare })),
+    ...declaredLines(machines, some),
+    ...(live && !wide ? answerLines(machines) : []),
+    ...hardwareLines(machines),
+    ...wayLines(machines, wide),
+    ...objectionLines(machines),
   ];
 }
 
-function columnLines(machines: readonly MachineRow[], wide: boolean): string[] {
-  const [heads, cells] = wide ? [wideHeads, wideCells] : [narrowHeads, narrowCells];
-  return table(heads, machines.map(cells));
-}
-
-const narrowHeads = ["MACHINE", "NODE", "BMC", "POWER", "IDENTITY", "OFF?", "DRILL", "TRUST"];
+const narrowHeads = ["MACHINE", "NODE", "BMC", "POWER", "IDENTITY", "FENCE", "DRILL", "TRUST", "TALOS", "K8S"];
+/** What is wrong in these columns is also said beneath the table. */
+const spare = ["IDENTITY", "FENCE", "DRILL", "BMC"];
 const narrowCells = (machine: MachineRow) => [
   machine.name,
   readiness(machine),
@@ -45,11 +44,14 @@ const narrowCells = (machine: MachineRow) => [
   machine.canProveOff ? "✔" : "✘",
   drillText(machine.drill),
   trustText(machine),
+  versionCell(machine, "talos"),
+  versionCell(machine, "kubernetes"),
 ];
 
 const wideHeads = [
   ...["MACHINE", "POOL", "RACK", "ROLE", "NODE", "READY", "BMC", "POWER", "WANT", "IDENTITY"],
-  ...["OFF?", "DRILL", "MEASURED", "GPUS", "TRUST", "RUN", "BIOS", "BMC-FIRMWARE", "HEALTH"],
+  ...["FENCE", "DRILL", "MEASURED", "GPUS", "TRUST", "RUN", "BIOS", "BMC-FIRMWARE", "HEALTH"],
+  ...["TALOS", "TALOS-DECLARED", "K8S", "K8S-DECLARED"],
 ];
 const wideCells = (machine: MachineRow) => [
   machine.name,
@@ -71,6 +73,10 @@ const wideCells = (machine: MachineRow) => [
   machine.hardware?.firmware.bios,
   machine.hardware?.firmware.bmc,
   healthText(machine.hardware),
+  machine.versions?.talos.running,
+  machine.versions?.talos.declared,
+  machine.versions?.kubernetes.running,
+  machine.versions?.kubernetes.declared,
 ];
 
 const nodeWords: Readonly<Record<MachineStatus["node"], string>> = {
@@ -95,7 +101,7 @@ const marks = { agrees: "✔", contradicts: "✘", "cannot-tell": "?" } as const
 const identityText = ({ agree, identity }: MachineRow): string => `${marks[identity]} ${agree.length}/3`;
 
 const drillText = (drill: DrillRow | undefined): string =>
-  drill === undefined ? "never" : drill.lapsed === undefined ? drill.at.slice(0, 10) : "lapsed";
+  drill === undefined ? "never" : drill.lapsed === undefined ? dayText(Date.parse(drill.at)) : "lapsed";
 
 const measured = (drill: DrillRow | undefined): string | undefined =>
   drill && `off ${humanDuration(drill.offMs)}, back ${humanDuration(drill.bootMs)}, ${drill.gpus} GPUs`;
@@ -112,27 +118,25 @@ function some(names: readonly string[]): string {
 }
 
 /** The power states in the devices' own words, and why a device gave none. The wide table has them in a column. */
-function answerLines(machines: readonly MachineRow[], columns: number): string[] {
-  const lines = [...Map.groupBy(machines, ({ power }) => power)].flatMap(([answer, alike]) =>
-    wrapped(`  ${some(alike.map(({ name }) => name))}: ${answer}`, { columns, indent: 4 }),
+function answerLines(machines: readonly MachineRow[]): string[] {
+  const lines = [...Map.groupBy(machines, ({ power }) => power)].map(
+    ([answer, alike]) => `  ${some(alike.map(({ name }) => name))}: ${answer}`,
   );
   return ["", "Power, as answered just now:", ...lines];
 }
 
 /** Lists what BMCs and outlets can do and prove, once for all machines that are alike. A full BMC gets a line only in the wide table. */
-function wayLines(machines: readonly MachineRow[], wide: boolean, columns: number): string[] {
+function wayLines(machines: readonly MachineRow[], wide: boolean): string[] {
   const isShown = ({ key, limits, proves }: Way) => wide || key === "mains" || (limits.length > 0 && proves.length > 0);
   const all = machines.flatMap(({ name, ways }) =>
-    ways.filter(isShown).map((way) => ({ name, text: `${way.key === "bmc" ? way.name : "mains"} ${wayText(way)}` })),
+    ways.filter(isShown).map((way) => ({ name, text: `${way.key === "bmc" ? way.name : "outlets"} ${wayText(way)}` })),
   );
-  const lines = [...Map.groupBy(all, ({ text }) => text)].flatMap(([text, alike]) =>
-    wrapped(`  ${some(alike.map(({ name }) => name))}: ${text}`, { columns, indent: 4 }),
-  );
+  const lines = [...Map.groupBy(all, ({ text }) => text)].map(([text, alike]) => `  ${some(alike.map(({ name }) => name))}: ${text}`);
   return lines.length === 0 ? [] : ["", paint("bold", "How they are switched:"), ...lines];
 }
 
 /** Lists each objection once, with all machines that it applies to. Texts that differ only in the machine's name or its BMC's address count as the same. */
-function objectionLines(machines: readonly MachineRow[], columns: number): string[] {
+function objectionLines(machines: readonly MachineRow[]): string[] {
   const groups = new Map<string, { readonly first: string; readonly names: string[] }>();
   for (const machine of machines) {
     const placeholders = new Map([
@@ -147,9 +151,7 @@ function objectionLines(machines: readonly MachineRow[], columns: number): strin
     }
   }
   if (groups.size === 0) return [];
-  const lines = [...groups].flatMap(([pattern, { first, names }]) =>
-    wrapped(`  ${some(names)}: ${names.length === 1 ? first : pattern}`, { columns, indent: 4 }),
-  );
+  const lines = [...groups].map(([pattern, { first, names }]) => `  ${some(names)}: ${names.length === 1 ? first : pattern}`);
   return ["", paint("bold", "Reasons not to act on them now:"), ...lines];
 }
 

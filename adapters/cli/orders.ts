@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from "commander";
 import type { PlannedRun } from "#adapters/operator/port.ts";
-import { forEachConcurrently, fullVersion, listed, present } from "#events";
+import { forEachConcurrently, fullVersion, listed, present, waitsFor } from "#events";
 import { type Accepted, actsAtOnce, showAccepted, showPlan } from "./accepted.ts";
 import { type Exit, exitCodes, Failure } from "./failure.ts";
 import { addGroupOptions, chooseMachines, type GroupOptions } from "./scope.ts";
@@ -11,6 +11,7 @@ import { watch } from "./watch.ts";
 export interface SendOptions {
   readonly reason?: string;
   readonly plan?: boolean;
+  readonly guards?: boolean;
   readonly wait?: boolean;
 }
 
@@ -22,6 +23,7 @@ export const addSendOptions = (command: Command): Command =>
 export const addPlanAndWait = (command: Command): Command =>
   command
     .option("--plan", "show what would be done, and do nothing")
+    .option("--guards", "with --plan: list the verdict of every guard on each act")
     .option("--wait", "follow it until it has finished or waits for a person");
 
 /**
@@ -35,10 +37,10 @@ export async function send(
   event: { readonly type: string; readonly data: Readonly<Record<string, unknown>> },
   options: SendOptions & { readonly asks?: string },
 ): Promise<Exit> {
-  const { asks, plan, reason, wait } = options;
+  const { asks, guards, plan, reason, wait } = options;
   const { type } = event;
   const body = { type, data: { ...present(event.data), ...present({ reason }) } };
-  if (plan) return showPlan(shell, await shell.client.post("/v1/events?plan=true", body), type);
+  if (plan) return showPlan(shell, await shell.client.post("/v1/events?plan=true", body), { type, guards });
   const accepted = await shell.client.post<Accepted>("/v1/events", body);
   return showAccepted(shell, what, accepted, { wait, type, ...(asks !== undefined && { asks }) });
 }
@@ -88,7 +90,7 @@ export async function sendToEach(
   options: SendOptions & SelectOptions,
 ): Promise<Exit> {
   const { data, type, what, ...more } = order;
-  const { plan, reason, wait, ...choosing } = options;
+  const { guards, plan, reason, wait, ...choosing } = options;
   const machines = await chooseMachines(shell, names, choosing);
   const [first] = names;
   // A pool or a rack is confirmed and followed in the same way whatever its size, because scripts cannot know that.
@@ -101,7 +103,11 @@ export async function sendToEach(
     await forEachConcurrently(machines, plansAtOnce, async (machine) => {
       plans.set(machine, (await shell.client.post<{ plan: readonly PlannedRun[] }>("/v1/events?plan=true", body(machine))).plan);
     });
-    return showPlan(shell, { plan: machines.flatMap((machine) => (plans.get(machine) ?? []).map((run) => ({ machine, ...run }))) }, type);
+    return showPlan(
+      shell,
+      { plan: machines.flatMap((machine) => (plans.get(machine) ?? []).map((run) => ({ machine, ...run }))) },
+      { type, guards },
+    );
   }
   const post = (machine: string) => shell.client.post<Accepted>("/v1/events", body(machine));
   return sendInSequence(shell, machines, { ...choosing, type, what, post });
@@ -152,7 +158,8 @@ async function follow(shell: Shell, machine: string, run: string): Promise<{ rea
   const silent: Shell = Object.assign(Object.create(shell) as Shell, { say: () => undefined });
   let followed = await watch(silent, run, { untilPerson: true });
   if (followed.exit === "person") {
-    shell.say(`${machine}: it waits for a person. Next: lightsout show ${run}`);
+    const [what, next] = waitsFor(followed.journal)?.is === "asked" ? ["an approval", "approve"] : ["a person", "show"];
+    shell.say(`${machine}: it waits for ${what}. Next: lightsout ${next} ${run}`);
     followed = await watch(silent, run, { untilPerson: false });
   }
   const end = followed.journal.at(-1);

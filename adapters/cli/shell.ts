@@ -3,6 +3,7 @@ import type { Recording, RecordingOptions } from "#adapters/power/port.ts";
 import type { Clock } from "#events";
 import type { Client } from "./client.ts";
 import type { Exit } from "./failure.ts";
+import type { Line } from "./layout.ts";
 import type { StoreHooks } from "./store-hooks.ts";
 
 /** What the command line needs from the program that runs it. */
@@ -38,7 +39,7 @@ export interface CliHooks {
   readonly clock?: Clock;
   /** How requests reach the API. Default: over the network. */
   readonly fetch?: typeof fetch;
-  /** The maximum width of a line. Default: the width of the process's terminal, or unlimited if the output is not a terminal. */
+  /** The maximum width of a line. Default: the width of the process's terminal, else `COLUMNS`, else unlimited. */
   readonly columns?: number;
 }
 
@@ -171,16 +172,15 @@ export interface Shell {
   readonly hooks: CliHooks;
   readonly clock: Clock;
   readonly terminal: Terminal | undefined;
-  readonly columns: number;
   /** `--json`: one JSON document is printed instead of lines. */
   readonly json: boolean;
   readonly client: Client;
   /** The global options that choose the server and the token, as typed. */
   readonly globals: { readonly url?: string; readonly token?: string; readonly site?: string };
   /** Prints lines for a person; prints nothing with `--json`. */
-  say(...lines: readonly string[]): void;
+  say(...lines: readonly Line[]): void;
   /** Prints the command's result: a document with `--json`, else these lines. */
-  show(document: unknown, lines: () => readonly string[]): void;
+  show(document: unknown, lines: () => readonly Line[]): void;
   /** Creates a commander action from a function that may return an exit code. */
   action<Options extends readonly unknown[]>(
     work: (...given: Options) => Promise<Exit | number | undefined>,

@@ -1,11 +1,11 @@
 import { randomUUID } from "node:crypto";
 import { styleText } from "node:util";
-import { harmless, harmlessJson } from "#events";
+import { harmless, harmlessJson, humanDuration } from "#events";
 
 type Style = "red" | "green" | "yellow" | "cyan" | "dim" | "bold";
 
 // Replaces the escape character in our own colours until they are printed. It is random, so that a device cannot send colours of its own.
-const ownEscape = randomUUID();
+const ownEscape = `~${randomUUID()}`;
 const ownStyles = new RegExp(`${ownEscape}(\\[\\d+m)`, "g");
 
 /** Coloured text, for `printable`; plain if the terminal or `NO_COLOR` requires that. */
@@ -27,35 +27,32 @@ export function shortened(line: string, most: number): string {
 /** The lines of a value as JSON. */
 export const jsonLines = (value: unknown): string[] => harmlessJson(JSON.stringify(value, null, 2) ?? "null").split("\n");
 
-/** A table with a heading for each column. Empty columns are left out. */
-export function table(heads: readonly string[], rows: readonly (readonly (string | undefined)[])[]): string[] {
-  const cells = rows.map((row) => heads.map((_, index) => row[index] ?? ""));
-  const used = heads.map((_, index) => index).filter((index) => cells.some((row) => row[index] !== ""));
-  const width = (index: number) => Math.max(heads[index]?.length ?? 0, ...cells.map((row) => row[index]?.length ?? 0));
-  const widths = new Map(used.map((index) => [index, width(index)]));
-  const line = (row: readonly string[]) => used.map((index) => (row[index] ?? "").padEnd(widths.get(index) ?? 0)).join("  ");
-  return [paint("bold", line(heads).trimEnd()), ...cells.map((row) => line(row).trimEnd())];
+/** How many columns a line takes. */
+export const widthOf = (line: string): number => line.replace(ownStyles, "").length;
+
+const two = (number: number): string => String(number).padStart(2, "0");
+
+/** The local date, such as `2027-06-30`. */
+export function dayText(at: number): string {
+  const date = new Date(at);
+  return `${date.getFullYear()}-${two(date.getMonth() + 1)}-${two(date.getDate())}`;
 }
 
-/** The first `most` lines, and the option that shows the others. */
-export const firstOf = (lines: readonly string[], most: number, option: string): readonly string[] =>
-  lines.length <= most + 1 ? lines : [...lines.slice(0, most), paint("dim", `${lines.length - most} more lines: ${option} shows them`)];
-
-/** A terminal that reports fewer columns does not know its real width. */
-const minColumns = 40;
-
-/** Breaks a line between words where it is wider than the terminal, and indents the following lines. */
-export function wrapped(text: string, { columns, indent }: { columns: number; indent: number }): string[] {
-  const most = Math.max(columns, minColumns);
-  const lines: string[] = [];
-  let line = "";
-  for (const word of text.split(/(?<=\S) +/)) {
-    const longer = line === "" ? word : `${line} ${word}`;
-    if (longer.length <= most || line.trim() === "") line = longer;
-    else {
-      lines.push(line);
-      line = `${" ".repeat(indent)}${word}`;
-    }
-  }
-  return [...lines, line];
+/** The local time of day, with the date if it is not the day of `now`. */
+export function timeText(at: number, now: number | undefined): string {
+  const time = new Date(at).toTimeString().slice(0, 8);
+  return now !== undefined && dayText(at) === dayText(now) ? time : `${dayText(at)} ${time}`;
 }
+
+/** A time that is a word of its own: not part of a name, the value of an annotation, or an example of what to write. */
+const isoTime = /(?<=^|[\s(]|\[\d+m)(?<!such as |like )\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)(?![\w-]|\.\w)/g;
+
+/** The text with local times in place of those in ISO 8601. */
+export const localTimes = (text: string, now: number | undefined): string =>
+  text.replace(isoTime, (time) => (Number.isNaN(Date.parse(time)) ? time : timeText(Date.parse(time), now)));
+
+/** The text with only the beginning of each SHA-256, such as a schematic. */
+export const shortHashes = (text: string): string => text.replace(/\b([0-9a-f]{8})[0-9a-f]{56}\b/g, "$1…");
+
+/** How long it is from one time in ISO 8601 to another; at least a second. */
+export const between = (from: string, to: string): string => humanDuration(Math.max(1000, Date.parse(to) - Date.parse(from)));

@@ -1,13 +1,15 @@
+import type { RunStory } from "#adapters/operator/port.ts";
 import { type Entry, type RunSummary, waitsFor } from "#events";
 import { segment } from "./client.ts";
 import type { Exit } from "./failure.ts";
 import { Failure } from "./failure.ts";
-import { entryLine, nextLines } from "./journal.ts";
+import { createJournalLines, nextLines } from "./journal.ts";
+import type { Line } from "./layout.ts";
 import type { Shell } from "./shell.ts";
 import { paint } from "./text.ts";
 
 /** A run and its journal. */
-export interface Run {
+export interface Run extends Partial<RunStory> {
   readonly summary: RunSummary;
   readonly journal: readonly Entry[];
 }
@@ -36,16 +38,20 @@ async function begun(shell: Shell, run: string): Promise<Run> {
  * Shows a run's progress until it has finished, or with `untilPerson` until it waits for a person. After a broken connection it continues
  * where it stopped. The exit code is `failed` for a run that ended in any other way than `ok`.
  */
-export async function watch(shell: Shell, run: string, options: { untilPerson: boolean }): Promise<{ exit: Exit } & Run> {
+export async function watch(
+  shell: Shell,
+  run: string,
+  options: { untilPerson: boolean; all?: boolean | undefined },
+): Promise<{ exit: Exit } & Run> {
   let last = "";
   let breaks = 0;
-  await begun(shell, run);
+  const linesOf = createJournalLines(shell.clock.now(), { ...(await begun(shell, run)), all: options.all });
   for (;;) {
     for await (const sent of shell.client.events(`/v1/runs/${segment(run)}/events`, last)) {
       last = sent.id;
       breaks = 0;
       const entry = JSON.parse(sent.data) as Entry;
-      shell.say(entryLine(entry, shell.clock.now()));
+      shell.say(...linesOf(entry));
       const stops = entry.is === "parked" || entry.is === "asked";
       if (!stops && entry.is !== "finished") continue;
       const now = await readRun(shell, run);
@@ -65,6 +71,19 @@ export async function watch(shell: Shell, run: string, options: { untilPerson: b
     }
     await shell.clock.sleep(500);
   }
+}
+
+/** The entries after which a run no longer only looks. */
+const decisive: readonly Entry["is"][] = ["asked", "parked", "intent", "waiting", "finished"];
+
+/** Looks for about a second at how a run begins. `undefined` if it has not got far by then: the order stands all the same. */
+export async function beginningOf(shell: Shell, run: string): Promise<Run | undefined> {
+  for (const pauseMs of [20, 40, 80, 160, 320, 640]) {
+    await shell.clock.sleep(pauseMs);
+    const now = await readRun(shell, run).catch(() => undefined);
+    if (now?.journal.some(({ is }) => decisive.includes(is))) return now;
+  }
+  return undefined;
 }
 
 const everyMs = 2000;
@@ -87,7 +106,7 @@ export async function* poll<Answer extends object>(shell: Shell, read: () => Pro
 /** A list that a command prints. */
 interface Listing<Answer> {
   read(): Promise<Answer>;
-  lines(answer: Answer): readonly string[];
+  lines(answer: Answer): readonly Line[];
   /** Fields that change all the time. A change of these alone is not printed. */
   readonly ignored: readonly string[];
 }

@@ -1,4 +1,5 @@
 import type { z } from "zod";
+import { cut } from "#events";
 
 type Issue = z.core.$ZodIssue;
 
@@ -21,7 +22,8 @@ export function issueText(issue: Issue, body: unknown): string {
     return `${names.join(", ")} ${names.length === 1 ? "is" : "are"} not known`;
   }
   const wanted = wantedBy(issue);
-  if (wanted === undefined) return `${field}: ${issue.message}`;
+  const given = typeof found === "string" ? `, not "${cut(found, 40)}"` : "";
+  if (wanted === undefined) return issue.message.startsWith("must ") ? `"${field}" ${issue.message}${given}` : `${field}: ${issue.message}`;
   return found === undefined ? `${field} is missing (${wanted})` : `${field} must be ${wanted}`;
 }
 

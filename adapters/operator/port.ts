@@ -247,11 +247,23 @@ export interface TestMessage {
 
 export interface PlannedRun {
   readonly function: string;
-  readonly steps: readonly { readonly step: string; readonly what: string; readonly verdicts?: readonly Verdict[] }[];
+  readonly steps: readonly {
+    readonly step: string;
+    readonly what: string;
+    /** What the step has read, which `what` has as JSON. */
+    readonly found?: unknown;
+    /** The step was not executed: its result is made up. */
+    readonly assumed?: true;
+    readonly verdicts?: readonly Verdict[];
+  }[];
   /** Present if the function switches the power of one machine. */
   readonly ways?: readonly Way[];
   /** Where and why the run would stop; absent if it would complete. */
   readonly stops?: string;
+  /** The part of `stops` that no guard has said. */
+  readonly fails?: string;
+  /** Why the run would have nothing to do. */
+  readonly needless?: string;
 }
 
 /** A page of dead letters, newest first. */

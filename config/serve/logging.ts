@@ -45,6 +45,16 @@ function formatFact(fact: Fact): string | undefined {
   }
 }
 
+/** The entries that a terminal leaves out, for a log that has a line for each. */
+function bookkeeping(fact: Fact): string {
+  if (fact.is === "obliged") return `to clean up later: ${fact.obligation.kind} (by hand: ${fact.obligation.undo})`;
+  if (fact.is === "cleared") return `cleaned up: ${fact.kind}`;
+  if (fact.is === "inherited") return `takes over the pending cleanup of run ${fact.from}`;
+  if (fact.is === "resumed") return `checks whether this happened: ${fact.step}`;
+  if (fact.is === "word") return `${fact.who} says of ${fact.step}: ${fact.word}`;
+  return fact.is === "released" ? "its worker stops, and another continues it" : fact.is;
+}
+
 /**
  * Prints journal entries and messages as they happen, for a person at a terminal.
  * @param out prints a line, as `createPrinter` does
@@ -73,7 +83,7 @@ export function jsonLog(to: DestinationStream = pino.destination(1)): RuntimeLog
     fact: ({ run, function: functionId, key }, fact) =>
       log.info(
         { run, function: functionId, key, fact: fact.is, ...("step" in fact ? { step: fact.step } : {}) },
-        cleaned(formatFact(fact) ?? fact.is),
+        cleaned(formatFact(fact) ?? bookkeeping(fact)),
       ),
     note: (level, message, about = {}) => log[level](about, cleaned(message)),
   };

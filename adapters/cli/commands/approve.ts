@@ -3,8 +3,10 @@ import type { Question } from "#adapters/operator/port.ts";
 import type { Accepted } from "../accepted.ts";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
+import { type Line, table } from "../layout.ts";
 import type { Shell } from "../shell.ts";
-import { jsonLines, paint, table } from "../text.ts";
+import { paint } from "../text.ts";
+import { valueLines } from "../values.ts";
 
 interface Options {
   readonly refuse?: boolean;
@@ -59,15 +61,13 @@ async function findQuestion(shell: Shell, given: string): Promise<Question> {
   return first;
 }
 
-const questionLines = (question: Question): string[] => [
-  paint("bold", question.ask),
-  `  run      ${question.run} (${question.function})`,
-  ...(question.machine === undefined ? [] : [`  machine  ${question.machine}`]),
-  `  step     ${question.step}`,
-  `  asked    ${question.from}, until ${question.until}`,
-  `  digest   ${question.digest}`,
-  "  plan",
-  ...jsonLines(question.plan).map((line) => `    ${line}`),
+const questionLines = ({ ask, digest, from, function: name, machine, plan, run, step, until }: Question): Line[] => [
+  paint("bold", ask),
+  `  run      ${run} (${name}${machine === undefined ? "" : ` for ${machine}`})`,
+  `  step     ${step}`,
+  `  asked    ${from}, until ${until}`,
+  `  plan     ${digest}`,
+  ...valueLines(plan, 4),
 ];
 
 async function agrees(shell: Shell): Promise<boolean> {

@@ -1,7 +1,8 @@
 import type { Command } from "commander";
-import { type AttentionEntry, humanDuration } from "#events";
+import type { AttentionEntry } from "#events";
+import type { Line } from "../layout.ts";
 import type { Shell } from "../shell.ts";
-import { paint, wrapped } from "../text.ts";
+import { between, paint } from "../text.ts";
 import { showList } from "../watch.ts";
 
 /** `attention`: lists everything that needs a person. */
@@ -16,9 +17,7 @@ export function attentionCommand(program: Command, shell: Shell): void {
           read: () => shell.client.get<{ now: string; attention: AttentionEntry[] }>("/v1/attention"),
           ignored: ["now"],
           lines: ({ attention, now }) =>
-            attention.length === 0
-              ? ["Nothing needs a person"]
-              : attention.flatMap((entry) => attentionLines(entry, { now: Date.parse(now), columns: shell.columns })),
+            attention.length === 0 ? ["Nothing needs a person"] : attention.flatMap((entry) => attentionLines(entry, now)),
         }),
       ),
     );
@@ -28,22 +27,16 @@ const colours = { urgent: "red", normal: "yellow", news: "dim" } as const;
 const maxNamed = 12;
 
 /** An entry as text: what the problem is and for how long, what was seen, and what to type. */
-export function attentionLines(
-  { commands, hands, machines, severity, since, what, why }: AttentionEntry,
-  { columns, now }: { readonly columns: number; readonly now: number },
-): string[] {
-  const indent = 8;
+export function attentionLines({ commands, hands, machines, severity, since, what, why }: AttentionEntry, now: string): Line[] {
+  const margin = " ".repeat(8);
   const more = machines.length - maxNamed;
   const named = more > 0 ? `${machines.slice(0, maxNamed).join(", ")} and ${more} more` : machines.join(", ");
-  const beneath = (text: string) => wrapped(`${" ".repeat(indent)}${text}`, { columns, indent });
-  const [first = "", ...rest] = beneath(`${what} (for ${humanDuration(Math.max(0, now - Date.parse(since)))})`);
+  const beneath = [why, machines.length > 1 && named, hands && `By hand: ${hands}`];
   return [
-    `${paint(colours[severity], severity.padEnd(indent))}${first.slice(indent)}`,
-    ...rest,
-    ...(why === undefined ? [] : beneath(why)),
-    ...(machines.length > 1 ? beneath(named) : []),
-    ...(hands === undefined ? [] : beneath(`By hand: ${hands}`)),
-    ...commands.map((command) => `${" ".repeat(indent)}${paint("cyan", command)}`),
+    `${paint(colours[severity], severity)}${margin.slice(severity.length)}${what} (for ${between(since, now)})`,
+    ...beneath.flatMap((text) => (text ? `${margin}${text}` : [])),
+    // A command is never broken, so a long one begins further left.
+    ({ columns }) => commands.map((command) => `${margin.slice(0, Math.max(2, columns - command.length))}${paint("cyan", command)}`),
   ];
 }
 

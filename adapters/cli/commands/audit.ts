@@ -2,8 +2,9 @@ import { type Command, Option } from "commander";
 import { type AuditEntry, type AuditPage, auditKinds } from "#adapters/operator/audit.ts";
 import { harmlessJson, isDuration, milliseconds } from "#events";
 import { Failure } from "../failure.ts";
+import { type Line, table } from "../layout.ts";
 import type { Shell } from "../shell.ts";
-import { table } from "../text.ts";
+import { valueText } from "../values.ts";
 
 const columns = ["seq", "at", "kind", "who", "door", "what", "machine"] as const;
 
@@ -48,16 +49,11 @@ async function readPages({ client }: Shell, filter: Record<string, string>, most
   }
 }
 
-function shown(entries: readonly AuditEntry[], next: number | undefined): string[] {
+function shown(entries: readonly AuditEntry[], next: number | undefined): Line[] {
   if (entries.length === 0) return ["No entries"];
-  const detail = ({ data }: AuditEntry) =>
-    Object.entries(data).flatMap(([key, value]) => {
-      const text = [value].flat().map((one) => (typeof one === "string" ? one : json(one)));
-      return text.length === 0 ? [] : `${key === "detail" ? "" : `${key}: `}${text.join(", ")}`;
-    });
-  const heads = [...columns, "detail"].map((name) => name.toUpperCase());
-  const rows = entries.map((entry) => [...cellsOf(entry), detail(entry).join("; ")]);
-  return [...table(heads, rows), ...(next === undefined ? [] : [`See older ones with --before ${next}`])];
+  const heads = ["SEQ", "AT", "KIND", "WHO", "VIA", "WHAT", "MACHINE", "DETAIL"];
+  const rows = entries.map((entry) => [...cellsOf(entry), valueText(entry.data)]);
+  return [...table(heads, rows, { spare: ["VIA", "KIND"] }), ...(next === undefined ? [] : [`See older ones with --before ${next}`])];
 }
 
 const json = (value: unknown) => harmlessJson(JSON.stringify(value));

@@ -2,9 +2,10 @@ import type { Command } from "commander";
 import type { CapacityRow, CapacityView, Saving, UpsRow } from "#adapters/operator/port.ts";
 import { humanDuration } from "#events";
 import { segment } from "../client.ts";
+import { firstOf, type Line, table } from "../layout.ts";
 import { chooseMachines, type GroupOptions } from "../scope.ts";
 import type { Shell } from "../shell.ts";
-import { firstOf, paint, table } from "../text.ts";
+import { between, dayText, paint } from "../text.ts";
 import { showList } from "../watch.ts";
 
 type Options = GroupOptions & { readonly all?: boolean; readonly watch?: boolean };
@@ -43,19 +44,14 @@ export const savingText = ({ kWh, money }: Saving): string =>
     money !== undefined && `worth ${money.toFixed(2)}`,
   ]);
 
-function linesOf(
-  { causes, halted, machines, now, pools, saved, ups, watts }: CapacityView,
-  most: number,
-  { rack }: GroupOptions,
-): string[] {
-  const between = (from: string | undefined, to: string | undefined) =>
-    from && to && humanDuration(Math.max(1, Math.round((Date.parse(to) - Date.parse(from)) / 1000)) * 1000);
+function linesOf({ causes, halted, machines, now, pools, saved, ups, watts }: CapacityView, most: number, { rack }: GroupOptions): Line[] {
   const section = (heads: readonly string[], rows: readonly (string | undefined)[][]) =>
-    rows.length === 0 ? [] : ["", ...firstOf(table(heads, rows), most + 1, "--all")];
+    rows.length === 0 ? [] : ["", ...firstOf(rows, most, "--all", (some) => table(heads, some))];
   const drawn = joined([
     watts.now && `${wattsText(watts.now)} now${watts.unmeasured > 0 ? ` (and ${watts.unmeasured} not measured)` : ""}`,
-    watts.most && `up to ${wattsText(watts.most)}`,
-    watts.limit && `limit ${wattsText(watts.limit)}`,
+    // A peak is declared or learned, so the present draw can be above it.
+    watts.most && watts.most >= (watts.now ?? 0) && `up to ${wattsText(watts.most)} at full load`,
+    watts.limit && `power cap ${wattsText(watts.limit)}`,
     watts.perRack && `${wattsText(watts.perRack)} per rack`,
   ]);
   const figures = [drawn && `Draw: ${drawn}`, saved && `Saved by sleep: ${savingText(saved)}`, ...ups.map(upsLine)].flatMap(
@@ -77,12 +73,12 @@ function linesOf(
     ...section(
       ["MACHINE", "POOL", "STATE", "FOR", "DRAW", "WHY", "NEXT"],
       (machines.length > most ? grouped(machines) : machines).map(({ airsAt, name, next, pool, since, sleepsAt, state, watts, why }) => [
-        ...[name, pools.length === 1 ? undefined : pool, state, between(since, now), wattsText(watts), why],
+        ...[name, pools.length === 1 ? undefined : pool, state, since && between(since, now), wattsText(watts), why],
         joined(
           [
             next,
             sleepsAt && `sleeps in ${between(now, sleepsAt)}`,
-            airsAt && `airing ${airsAt > now ? `on ${airsAt.slice(0, 10)}` : "is due"}`,
+            airsAt && `periodic wake ${airsAt > now ? `on ${dayText(Date.parse(airsAt))}` : "is due"}`,
           ],
           "; ",
         ),
@@ -90,7 +86,13 @@ function linesOf(
     ),
     ...section(
       ["CAUSE", "STATE", "FOR", "ENDS IN", "DETAIL"],
-      causes.map(({ cause, detail, since, state, until }) => [cause, state, between(since, now), between(now, until), detail]),
+      causes.map(({ cause, detail, since, state, until }) => [
+        cause,
+        state,
+        since && between(since, now),
+        until && between(now, until),
+        detail,
+      ]),
     ),
     ...(figures.length === 0 ? [] : ["", ...figures]),
   ];

@@ -48,13 +48,17 @@ export function clusterCommands(program: Command, shell: Shell): void {
   ).action(
     shell.action(async ({ to, now, ...rest }: SendOptions & { readonly to: string; readonly now?: boolean }) => {
       const version = readVersion(to, "v1.36.3");
-      return send(shell, `Kubernetes to ${version}`, { type: "kubernetes-upgrade-requested", data: { version, now } }, rest);
+      const asks = "Before it changes anything it asks you, and shows the steps";
+      return send(shell, `Kubernetes to ${version}`, { type: "kubernetes-upgrade-requested", data: { version, now } }, { ...rest, asks });
     }),
   );
 
   addPlanAndWait(
     addGroupOptions(
-      program.command("drift").description("compare what is declared with what runs").argument("[machines...]", "default: all"),
+      program
+        .command("drift")
+        .description("compare what is declared with what runs; --wait prints the differences")
+        .argument("[machines...]", "default: all"),
     ),
   ).action(
     shell.action(async (names: readonly string[], given: SendOptions & GroupOptions) => {

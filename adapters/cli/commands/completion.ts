@@ -1,5 +1,6 @@
 import { Argument, type Command, type Option } from "commander";
 import type { CapacityView } from "#adapters/operator/port.ts";
+import { asIs } from "../layout.ts";
 import { readInventory } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 import { trustLevels } from "./trust.ts";
@@ -29,7 +30,7 @@ export function completionCommands(program: Command, shell: Shell): void {
     .addArgument(new Argument("<shell>", howToLoad).choices(Object.keys(scripts)))
     .action(
       shell.action(async (name: keyof typeof scripts) => {
-        shell.show({ script: scripts[name] }, () => scripts[name].split("\n"));
+        shell.show({ script: scripts[name] }, () => asIs(scripts[name]));
         return "ok";
       }),
     );

@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import type { MachineProblems } from "#adapters/operator/port.ts";
 import type { Accepted } from "../accepted.ts";
 import { segment } from "../client.ts";
+import { asIs, withHashes } from "../layout.ts";
 import { readMachine } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 import { paint } from "../text.ts";
@@ -22,7 +23,7 @@ export function configCommand(program: Command, shell: Shell): void {
     .action(
       shell.action(async () => {
         const schema = await shell.hooks.schema();
-        shell.show(schema, () => JSON.stringify(schema, undefined, 2).split("\n"));
+        shell.show(schema, () => asIs(JSON.stringify(schema, undefined, 2)));
         return "ok";
       }),
     );
@@ -39,7 +40,7 @@ export function configCommand(program: Command, shell: Shell): void {
           ...(refused === undefined ? [] : ["The newest lightsout.yaml is not in use:", ...refused.split("\n").map((line) => `  ${line}`)]),
           ...(machines.length === 0
             ? ["No machine has a declared configuration: add talos to lightsout.yaml"]
-            : machines.flatMap(problemLines)),
+            : machines.flatMap(problemLines).map(withHashes)),
         ]);
         const wrong = refused !== undefined || machines.some(({ problems }) => problems.some(({ level }) => level === "error"));
         return wrong ? "failed" : "ok";
@@ -63,7 +64,9 @@ export function configCommand(program: Command, shell: Shell): void {
     .action(
       shell.action(async (machine: string) => {
         const answer = await shell.client.get<{ differences: string[] }>(`/v1/machines/${segment(readMachine(machine))}/config/diff`);
-        shell.show(answer, () => (answer.differences.length === 0 ? [`${machine} runs its declared configuration`] : answer.differences));
+        shell.show(answer, () =>
+          answer.differences.length === 0 ? [`${machine} runs its declared configuration`] : answer.differences.map(withHashes),
+        );
         return answer.differences.length === 0 ? "ok" : "failed";
       }),
     );
@@ -74,7 +77,7 @@ export function configCommand(program: Command, shell: Shell): void {
     .action(
       shell.action(async (machine: string) => {
         const answer = await shell.client.get<{ text: string }>(`/v1/machines/${segment(readMachine(machine))}/config`);
-        shell.show(answer, () => answer.text.trimEnd().split("\n"));
+        shell.show(answer, () => asIs(answer.text));
         return "ok";
       }),
     );

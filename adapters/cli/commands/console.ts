@@ -3,10 +3,10 @@ import type { ConsoleEvent } from "#adapters/http/routes/console.ts";
 import type { LogEntry } from "#adapters/power/port.ts";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
+import { table } from "../layout.ts";
 import { readMachine } from "../scope.ts";
 import { createScreenFilter, resetScreen } from "../screen-filter.ts";
 import type { RawTerminal, Shell } from "../shell.ts";
-import { table } from "../text.ts";
 
 /** `log` and `console`: what a machine's BMC shows of it. */
 export function consoleCommands(program: Command, shell: Shell): void {

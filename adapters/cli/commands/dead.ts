@@ -2,8 +2,8 @@ import type { Command } from "commander";
 import type { DeadLetter, DeadLetters } from "#adapters/operator/port.ts";
 import { type Accepted, showAccepted } from "../accepted.ts";
 import { Failure } from "../failure.ts";
+import { table } from "../layout.ts";
 import type { Shell } from "../shell.ts";
-import { table } from "../text.ts";
 
 /** `dead`: lists events that could not start a run or whose run failed, and sends them again. */
 export function deadCommand(program: Command, shell: Shell): void {

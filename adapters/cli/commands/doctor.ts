@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { withHashes } from "../layout.ts";
 import { recordBmc } from "../record.ts";
 import type { GroupOptions } from "../scope.ts";
 import type { Check, Shell } from "../shell.ts";
@@ -19,7 +20,7 @@ export function doctorCommand(program: Command, shell: Shell): void {
         if (record !== undefined) return recordBmc(shell, machines, record, given);
         const checks = await shell.hooks.doctor({ ...given, machines });
         const ok = checks.every(({ result }) => result !== "failure");
-        shell.show({ ok, checks }, () => [...groups(checks), "", summary(checks)]);
+        shell.show({ ok, checks }, () => [...groups(checks).map(withHashes), "", summary(checks)]);
         return ok ? "ok" : "failed";
       }),
     );

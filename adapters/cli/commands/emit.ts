@@ -7,6 +7,7 @@ interface Options {
   readonly data?: string;
   readonly id?: string;
   readonly plan?: boolean;
+  readonly guards?: boolean;
   readonly wait?: boolean;
 }
 
@@ -20,11 +21,12 @@ export function emitCommand(program: Command, shell: Shell): void {
     .option("--data <json>", "its data as one JSON object; key=value adds to it")
     .option("--id <id>", "its id; a repetition with the same id is ignored")
     .option("--plan", "show what would follow, and do nothing")
+    .option("--guards", "with --plan: list the verdict of every guard on each act")
     .option("--wait", "follow its runs until they have finished or wait for a person")
     .action(
-      shell.action(async (type: string, pairs: string[], { data, id, plan, wait }: Options) => {
+      shell.action(async (type: string, pairs: string[], { data, guards, id, plan, wait }: Options) => {
         const event = { type, data: readData(data, pairs), ...(id === undefined ? {} : { id }) };
-        if (plan) return showPlan(shell, await shell.client.post("/v1/events?plan=true", event), type);
+        if (plan) return showPlan(shell, await shell.client.post("/v1/events?plan=true", event), { type, guards });
         return showAccepted(shell, type, await shell.client.post<Accepted>("/v1/events", event), { wait, type });
       }),
     );

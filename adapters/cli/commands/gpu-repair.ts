@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import type { VendorReport } from "#adapters/operator/port.ts";
 import { gpuReleaseRequested, gpuRepairRequested } from "#events";
 import { segment } from "../client.ts";
+import { asIs } from "../layout.ts";
 import { addSelectOptions, addSendOptions, type SelectOptions, type SendOptions, sendToEach } from "../orders.ts";
 import { readMachine } from "../scope.ts";
 import type { Shell } from "../shell.ts";
@@ -29,12 +30,7 @@ export function gpuRepairCommands(gpus: Command, shell: Shell): void {
       shell.action(async (machine: string, { all = false, now = false }: { readonly all?: boolean; readonly now?: boolean }) => {
         const path = `/v1/machines/${segment(readMachine(machine))}/gpu-reports?now=${now}`;
         const reports = (await shell.client.get<{ reports: readonly VendorReport[] }>(path)).reports.slice(0, all ? undefined : 1);
-        shell.show({ reports }, () =>
-          reports
-            .map(({ text }) => text)
-            .join("\n\n")
-            .split("\n"),
-        );
+        shell.show({ reports }, () => asIs(reports.map(({ text }) => text).join("\n\n")));
         return "ok";
       }),
     );

@@ -1,12 +1,13 @@
 import type { Command } from "commander";
 import type { GpuFaultRow, GpuList, GpuRow } from "#adapters/operator/port.ts";
-import { gpuFaultsDismissed, humanDuration } from "#events";
+import { gpuFaultsDismissed } from "#events";
 import { segment } from "../client.ts";
+import { type Line, table } from "../layout.ts";
 import { addSelectOptions, addSendOptions, type SelectOptions, type SendOptions, sendToEach } from "../orders.ts";
 import type { GroupOptions } from "../scope.ts";
 import { checkGroup } from "../scope.ts";
 import type { Shell } from "../shell.ts";
-import { paint, table } from "../text.ts";
+import { between, paint } from "../text.ts";
 import { showList } from "../watch.ts";
 import { gpuRepairCommands } from "./gpu-repair.ts";
 
@@ -70,7 +71,7 @@ const needs: Readonly<Record<GpuFaultRow["remedy"], string>> = {
 };
 const worstFirst = Object.keys(needs);
 
-function gpuTable({ gpus }: GpuList, wide: boolean): string[] {
+function gpuTable({ gpus }: GpuList, wide: boolean): Line[] {
   const verdictOf = ({ faults, why }: GpuRow) => {
     const [worst] = faults.filter(({ ended }) => !ended).sort((a, b) => worstFirst.indexOf(a.remedy) - worstFirst.indexOf(b.remedy));
     return worst ? `${worst.cause}: ${needs[worst.remedy]}` : why;
@@ -86,7 +87,7 @@ function gpuTable({ gpus }: GpuList, wide: boolean): string[] {
 
 /** Every fault with its signs, its repairs and its end. */
 function history({ gpus, now }: GpuList): string[] {
-  const ago = (at: string) => `${humanDuration(Math.max(0, Date.parse(now) - Date.parse(at)))} ago`;
+  const ago = (at: string) => `${between(at, now)} ago`;
   return gpus.flatMap(({ address = "a GPU", faults, machine }) =>
     faults.flatMap(({ cause, ended, openedAt, remedy, repairs, signs, why }) => [
       "",

@@ -2,6 +2,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Command } from "commander";
 import { Failure } from "../failure.ts";
+import { asIs } from "../layout.ts";
 import type { Shell } from "../shell.ts";
 
 /**
@@ -14,7 +15,7 @@ export function importCommand(program: Command, shell: Shell): void {
     const { stringify } = await import("yaml");
     const text = stringify(section, { lineWidth: 0 });
     if (!shell.json) for (const note of notes) shell.hooks.err(`# ${note}`);
-    shell.show({ section, notes }, () => text.trimEnd().split("\n"));
+    shell.show({ section, notes }, () => asIs(text));
     return "ok" as const;
   };
   group

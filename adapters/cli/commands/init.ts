@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { Failure } from "../failure.ts";
+import { withHashes } from "../layout.ts";
 import type { InitMachine, InitOptions, InitResult, Shell, SkippedDevice } from "../shell.ts";
 import { paint } from "../text.ts";
 
@@ -43,9 +44,11 @@ export function initCommand(program: Command, shell: Shell): void {
           legacy: told.legacy === true,
           ...(port !== undefined && { port: readPort(port) }),
           terminal: shell.json ? undefined : shell.terminal,
-          say: (line) => shell.say(line),
+          say: (line) => shell.say(withHashes(line)),
         });
-        shell.show(made, () => [...made.machines.flatMap(machineLines), ...made.left.flatMap(leftLines), ...lastLines(made)]);
+        shell.show(made, () =>
+          [...made.machines.flatMap(machineLines), ...made.left.flatMap(leftLines), ...lastLines(made)].map(withHashes),
+        );
         return made.left.some(({ error }) => error !== undefined) ? "failed" : "ok";
       }),
     );

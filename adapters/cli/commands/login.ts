@@ -3,9 +3,9 @@ import type { Command } from "commander";
 import { hostOf, isLoopback } from "#adapters/url-host.ts";
 import { type Client, checkUrl, createClient, unreachable } from "../client.ts";
 import { Failure } from "../failure.ts";
+import { asIs, table } from "../layout.ts";
 import { findSite, type Login, type Logins, readLogins, targetOf, writeLogins } from "../logins.ts";
 import type { Shell } from "../shell.ts";
-import { table } from "../text.ts";
 import { ownLink, printLink } from "./sessions.ts";
 
 interface Options {
@@ -167,8 +167,8 @@ async function trustedKey(shell: Shell, url: string, wanted: string | undefined,
   }
   shell.say(
     `This computer does not trust the certificate of ${url} (${untrusted}). The fingerprint of its key is`,
-    `  ${fingerprint}`,
-    ...(before === undefined ? [] : ["IT HAS CHANGED. Until now it was", `  ${before}`]),
+    ...asIs(`  ${fingerprint}`),
+    ...(before === undefined ? [] : ["IT HAS CHANGED. Until now it was", ...asIs(`  ${before}`)]),
     "Compare it with the one that the server prints when it starts. If they differ, somebody intercepts the connection.",
   );
   if (/^y(es)?$/i.test((await shell.terminal.ask("Is it the same? [y/N] ")).trim())) return fingerprint;

@@ -3,7 +3,7 @@ import type { MachineList, MachineRow, OperatorApi } from "#adapters/operator/po
 import { type AttentionEntry, humanDuration, listed } from "#events";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
-import { machineTable } from "../machine-table.ts";
+import { machineLines, machineTable } from "../machine-table.ts";
 import { checkGroup } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 import { paint } from "../text.ts";
@@ -25,9 +25,11 @@ Columns:
   NODE      whether Kubernetes reports it Ready, and whether a run has left it cordoned; asleep: see lightsout capacity
   POWER     as its BMC last reported it; Lightsout asks every BMC once a minute
   IDENTITY  how many of BMC, Node and inventory agree on which machine it is: ✔ no contradiction, ✘ a contradiction, ? not known
-  OFF?      whether its BMC, or its outlets after a drill, can prove that it is off; without that it is never fenced
+  FENCE     whether its BMC, or its outlets after a drill, can prove that it is off; without that it is never fenced
   DRILL     when it last passed a drill; lapsed: the machine, its BMC's firmware or its address has changed since
   TRUST     the level in force, and the level that was set if that is higher
+  TALOS     the version that it runs, or ran when it was last seen; ! marks one that is not the declared one
+  K8S       the same for its kubelet
   HEALTH    of its supplies, fans, memory and drives, as its BMC last reported it; Lightsout asks once an hour`;
 
 /** Readings that are older than this are pointed out. */
@@ -40,7 +42,7 @@ const livePage = 1000;
 export function machinesCommand(program: Command, shell: Shell): void {
   program
     .command("machines")
-    .description("list the machines as last seen, and the reasons not to act on them")
+    .description("list the machines as last seen, with their versions, and the reasons not to act on them")
     .argument("[machines...]", "only these machines")
     .option("--pool <pool>", "only the machines of this pool")
     .option("--rack <rack>", "only the machines in this rack")
@@ -70,7 +72,7 @@ export function machinesCommand(program: Command, shell: Shell): void {
           ...ageLines(list),
           ...(list.machines.length === 0 && query.length > 0
             ? ["No machine matches"]
-            : machineTable(list.machines, { wide, live: only.live === true, columns: shell.columns })),
+            : machineLines(list.machines, { wide, live: only.live === true })),
         ]);
         if (watch) await printChanges(shell, list, read, wide);
         return "ok";
@@ -109,6 +111,6 @@ async function printChanges(shell: Shell, first: MachineList, read: () => Promis
     if (gone.length > 0) shell.hooks.err(`No longer in this list: ${listed(gone)}`);
     [shown, wasOld] = [texts, old !== undefined];
     if (shell.json) for (const machine of changed) shell.hooks.out(JSON.stringify(machine));
-    else if (changed.length > 0) shell.say("", ...machineTable(changed, { wide, columns: shell.columns }));
+    else if (changed.length > 0) shell.say("", ...machineLines(changed, { wide }));
   }
 }

@@ -43,7 +43,12 @@ export function maintenanceCommands(program: Command, shell: Shell): void {
     .option("--now", "do not wait for the end of quiet hours")
     .action(
       shell.action(async (names: readonly string[], { confirm, now, ...given }: Options & { readonly now?: boolean }) =>
-        sendToEach(shell, names, { what: "drill", type: "drill-requested", data: { confirm, now } }, given),
+        sendToEach(
+          shell,
+          names,
+          { what: "drill", type: "drill-requested", data: { confirm, now }, asks: "Before it drains the machine it asks you" },
+          given,
+        ),
       ),
     );
 
@@ -55,7 +60,12 @@ export function maintenanceCommands(program: Command, shell: Shell): void {
     .option("--hard", "for a machine that hangs: do not wait for a cluster that does not answer")
     .action(
       shell.action(async (names: readonly string[], { confirm, hard, ...given }: Options & { readonly hard?: boolean }) =>
-        sendToEach(shell, names, { what: "revive", type: "revive-requested", data: { confirm, hard } }, given),
+        sendToEach(
+          shell,
+          names,
+          { what: "revive", type: "revive-requested", data: { confirm, hard }, asks: "Before it cuts the power it asks you" },
+          given,
+        ),
       ),
     );
 

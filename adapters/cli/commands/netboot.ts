@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import type { ArmRow } from "#adapters/operator/port.ts";
 import { segment } from "../client.ts";
+import { asIs } from "../layout.ts";
 import { confirm } from "../orders.ts";
 import { addGroupOptions, askEach, chooseMachines, type GroupOptions } from "../scope.ts";
 import type { Shell } from "../shell.ts";
@@ -60,7 +61,7 @@ export function dnsmasqCommand(program: Command, shell: Shell): void {
     .action(
       shell.action(async () => {
         const answer = await shell.client.get<{ text: string }>("/v1/dnsmasq");
-        shell.show(answer, () => answer.text.trimEnd().split("\n"));
+        shell.show(answer, () => asIs(answer.text));
         return "ok";
       }),
     );

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { TestMessage } from "#adapters/operator/port.ts";
+import { table } from "../layout.ts";
 import type { Shell } from "../shell.ts";
-import { table } from "../text.ts";
 
 /** `notify test`: sends a test message to people. */
 export function notifyCommand(program: Command, shell: Shell): void {

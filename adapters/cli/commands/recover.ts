@@ -1,12 +1,12 @@
 import type { Command } from "commander";
 import type { Outage } from "#adapters/operator/port.ts";
-import { humanDuration } from "#events";
 import { type Accepted, showAccepted, showPlan } from "../accepted.ts";
 import { Failure } from "../failure.ts";
+import { type Line, table } from "../layout.ts";
 import { addSendOptions, type SendOptions } from "../orders.ts";
 import { chooseMachines, type GroupOptions, readMachine } from "../scope.ts";
 import type { Shell } from "../shell.ts";
-import { paint, table } from "../text.ts";
+import { between, paint } from "../text.ts";
 
 interface Options extends SendOptions, GroupOptions {
   readonly all?: boolean;
@@ -26,7 +26,7 @@ export function recoverCommand(program: Command, shell: Shell): void {
     .option("--rack <rack>", "the machines in this rack that are lost now")
     .option("--confirm <machine>", "the machine's name again; needed for one that runs Lightsout");
   addSendOptions(command).action(
-    shell.action(async (given: string[], { all = false, plan, wait, confirm, reason, ...group }: Options) => {
+    shell.action(async (given: string[], { all = false, guards, plan, wait, confirm, reason, ...group }: Options) => {
       if (all && given.length > 0) throw new Failure("usage", "--all and names contradict each other", { hint: "Give one of them" });
       const among = (group.pool ?? group.rack) === undefined ? undefined : new Set(await chooseMachines(shell, given, group));
       const machines = all || among ? (await lostNow(shell)).filter((name) => among?.has(name) ?? true) : given.map(readMachine);
@@ -38,7 +38,7 @@ export function recoverCommand(program: Command, shell: Shell): void {
         return "ok";
       }
       const body = { machines, confirm, reason };
-      if (plan) return showPlan(shell, await shell.client.post("/v1/recover?plan=true", body));
+      if (plan) return showPlan(shell, await shell.client.post("/v1/recover?plan=true", body), { guards });
       return showAccepted(shell, `recover ${machines.join(", ")}`, await shell.client.post<Accepted>("/v1/recover", body), { wait });
     }),
   );
@@ -47,7 +47,7 @@ export function recoverCommand(program: Command, shell: Shell): void {
 const lostNow = async (shell: Shell): Promise<string[]> =>
   (await shell.client.get<Outage>("/v1/outage")).lost.map(({ machine }) => machine);
 
-function linesOf({ common, lost, now, of, storms }: Outage): string[] {
+function linesOf({ common, lost, now, of, storms }: Outage): Line[] {
   const stormy = storms.map((group) =>
     paint("red", `Too many machines of ${group} are lost at once, or were a moment ago: no recovery begins`),
   );
@@ -60,7 +60,7 @@ function linesOf({ common, lost, now, of, storms }: Outage): string[] {
     "",
     ...table(
       ["MACHINE", "LOST FOR", "STATE"],
-      lost.map(({ machine, since, state }) => [machine, since && humanDuration(Math.max(0, Date.parse(now) - Date.parse(since))), state]),
+      lost.map(({ machine, since, state }) => [machine, since && between(since, now), state]),
     ),
     "",
     `To recover one anyway: lightsout recover ${first.machine}`,

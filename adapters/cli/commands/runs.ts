@@ -1,12 +1,14 @@
 import { Argument, type Command, InvalidArgumentError, Option } from "commander";
+import type { RunStory } from "#adapters/operator/port.ts";
 import { type RunSummary, waitsFor } from "#events";
 import type { Accepted } from "../accepted.ts";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
-import { entryLine, nextLines, summaryLine } from "../journal.ts";
+import { createJournalLines, nextLines, saysOf, summaryLine } from "../journal.ts";
+import { table } from "../layout.ts";
 import { chooseMachines, type GroupOptions, readMachine } from "../scope.ts";
 import type { Shell } from "../shell.ts";
-import { paint, table } from "../text.ts";
+import { paint } from "../text.ts";
 import { readRun, showList, watch } from "../watch.ts";
 
 const states = ["queued", "running", "waiting", "asking", "parked", "finished"];
@@ -17,7 +19,7 @@ type ListOptions = GroupOptions & { readonly machine?: readonly string[]; readon
 export function runsCommand(program: Command, shell: Shell): void {
   program
     .command("runs")
-    .description("list runs, the newest first")
+    .description("list runs with their cause and result, the newest first")
     .argument("[machines...]", "only runs on these machines")
     .addOption(new Option("--status <status>", "only runs with this status").choices(states))
     .option("--machine <name>", "the same as naming the machine; may be repeated", addMachine)
@@ -34,13 +36,13 @@ export function runsCommand(program: Command, shell: Shell): void {
         const filters = { ...rest, ...(names.length > 0 && { machine: names.join(",") }) };
         const query = Object.entries(filters).map(([name, value]) => `${name}=${segment(String(value))}`);
         return showList(shell, watches, {
-          read: () => shell.client.get<{ runs: RunSummary[]; more: boolean }>(`/v1/runs?${query.join("&")}`),
+          read: () => shell.client.get<{ runs: Listed[]; more: boolean }>(`/v1/runs?${query.join("&")}`),
           ignored: ["updatedAt"],
           lines: ({ more, runs }) =>
             runs.length === 0
               ? ["No runs"]
               : [
-                  ...table(["RUN", "FUNCTION", "FOR", "STATUS", "STEP", "SINCE", "REASON"], runs.map(row)),
+                  ...table(["RUN", "FUNCTION", "FOR", "STATUS", "STEP", "SINCE", "CAUSE", "RESULT"], runs.map(row), { spare: ["STEP"] }),
                   ...(more ? ["There are more; see them with a higher --limit"] : []),
                 ],
         });
@@ -58,13 +60,16 @@ function readLimit(text: string): string {
   throw new InvalidArgumentError("It must be a whole number from 1 to 1000.");
 }
 
-const row = (run: RunSummary) => [
+type Listed = RunSummary & Partial<RunStory>;
+
+const row = (run: Listed) => [
   run.run.slice(0, 12),
   run.function,
   run.key,
   run.status,
   run.step,
-  `${run.startedAt.slice(0, 19)}Z`,
+  run.startedAt,
+  run.cause?.text,
   run.reason === run.step ? "" : run.reason,
 ];
 
@@ -75,19 +80,24 @@ export function showCommand(program: Command, shell: Shell): void {
     .description("show what a run did, step by step")
     .argument("<run>", "its id, or the first characters of it")
     .option("--follow", "follow it until it has finished")
+    .option("--all", "with the verdict of every guard, and long results in full")
     .action(
-      shell.action(async (given: string, { follow }: { follow?: boolean }) => {
+      shell.action(async (given: string, { all, follow }: { all?: boolean; follow?: boolean }) => {
         const { run } = await findRun(shell, given);
         if (follow) {
-          const { exit, summary, journal } = await watch(shell, run, { untilPerson: false });
-          shell.show({ summary, journal }, () => []);
+          const { exit, ...ended } = await watch(shell, run, { untilPerson: false, all });
+          shell.show(ended, () => []);
           return exit;
         }
-        const { summary, journal } = await readRun(shell, run);
+        const found = await readRun(shell, run);
+        const { cause, journal, summary } = found;
         const waiting = waitsFor(journal);
-        shell.show({ summary, journal }, () => [
-          summaryLine(summary),
-          ...journal.map((entry) => entryLine(entry, shell.clock.now())),
+        shell.show(found, () => [
+          paint("bold", saysOf(found)),
+          ...(cause ? [`  cause  ${cause.text}${cause.parent === undefined ? "" : ` (lightsout show ${cause.parent})`}`] : []),
+          `  run    ${summaryLine(summary)}`,
+          "",
+          ...journal.flatMap(createJournalLines(shell.clock.now(), { all })),
           ...(waiting ? ["", ...nextLines(run, waiting)] : []),
         ]);
         return "ok";

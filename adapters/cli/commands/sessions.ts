@@ -4,8 +4,8 @@ import type { SessionRow } from "#adapters/http/sessions.ts";
 import { hostOf, isLoopback } from "#adapters/url-host.ts";
 import { type Client, segment } from "../client.ts";
 import { Failure } from "../failure.ts";
+import { asIs, table } from "../layout.ts";
 import type { Shell } from "../shell.ts";
-import { table } from "../text.ts";
 
 /** Gets a one-time link in the name of the client's token. */
 export async function ownLink(client: Client): Promise<Link> {
@@ -23,8 +23,7 @@ export async function printLink(shell: Shell, { code, expires, name, role, url }
   const link = `${url}/#login=${code}`;
   const { renderUnicodeCompact } = await import("uqr");
   shell.show({ link, name, role, expires }, () => [
-    ...renderUnicodeCompact(link, { border: 2 }).split("\n"),
-    link,
+    ...asIs(`${renderUnicodeCompact(link, { border: 2 })}\n${link}`),
     `It logs one browser in as ${name} (${role}). Open it within 10 minutes, and show it to nobody else.`,
     ...(isLoopback(hostOf(link)) ? ["Only this computer can open it. For a phone, see http.listen and http.url."] : []),
   ]);

@@ -2,8 +2,9 @@ import type { Command } from "commander";
 import type { Scorecard, ShadowRow, SleepShadow } from "#adapters/operator/port.ts";
 import { humanDuration } from "#events";
 import { Failure } from "../failure.ts";
+import { firstOf, type Line, table } from "../layout.ts";
 import type { Shell } from "../shell.ts";
-import { firstOf, paint, table } from "../text.ts";
+import { paint } from "../text.ts";
 import { savingText } from "./capacity.ts";
 
 /** `shadow`: shows what Lightsout would have done where its trust is `observe`. */
@@ -45,7 +46,7 @@ function line({ at, machine, function: name, heldBackBy, would, then, afterMs }:
   return `${at}  ${machine}  ${name}: ${would}${held}; ${ends[then]}${after}`;
 }
 
-function sleepLines({ machines, saved, waits }: SleepShadow): string[] {
+function sleepLines({ machines, saved, waits }: SleepShadow): Line[] {
   const slept = machines
     .toSorted((a, b) => b.asleepMs - a.asleepMs)
     .map((one) => [one.machine, `${one.sleeps}`, humanDuration(one.asleepMs), one.saved && savingText(one.saved)]);
@@ -54,10 +55,10 @@ function sleepLines({ machines, saved, waits }: SleepShadow): string[] {
   return [
     "",
     paint("bold", saved ? `Sleep would have saved ${savingText(saved)}` : unknown),
-    ...firstOf(table(["MACHINE", "SLEEPS", "ASLEEP", "SAVED"], slept), 20, "--json"),
+    ...firstOf(slept, 19, "--json", (some) => table(["MACHINE", "SLEEPS", "ASLEEP", "SAVED"], some)),
     "",
     ...(waits.length === 0
       ? ["No pod would have waited"]
-      : firstOf(table(["POD", "WOULD HAVE WAITED", "FOR", "AT"], waited), 20, "--json")),
+      : firstOf(waited, 19, "--json", (some) => table(["POD", "WOULD HAVE WAITED", "FOR", "AT"], some))),
   ];
 }

@@ -1,8 +1,8 @@
 import type { Command } from "commander";
 import type { Snapshot } from "#adapters/operator/port.ts";
+import { table } from "../layout.ts";
 import { addSendOptions, type SendOptions, send } from "../orders.ts";
 import type { Shell } from "../shell.ts";
-import { table } from "../text.ts";
 
 /** `snapshot` takes a snapshot of etcd; `snapshots` lists those that are kept. */
 export function snapshotCommands(program: Command, shell: Shell): void {

@@ -1,8 +1,8 @@
 import type { Command } from "commander";
 import { createToken } from "#adapters/http/token.ts";
 import type { TokenRow } from "#adapters/operator/port.ts";
+import { asIs, table, withHashes } from "../layout.ts";
 import type { Shell } from "../shell.ts";
-import { table } from "../text.ts";
 
 /** `token`: creates a token and says where its digest goes, or lists the existing tokens. */
 export function tokenCommand(program: Command, shell: Shell): void {
@@ -14,13 +14,13 @@ export function tokenCommand(program: Command, shell: Shell): void {
       shell.action(async () => {
         const made = createToken();
         shell.show(made, () => [
-          `token   ${made.token}`,
-          `sha256  ${made.sha256}`,
+          ...asIs(`token   ${made.token}`),
+          withHashes(`sha256  ${made.sha256}`),
           "",
           "Keep the token: it is not shown again. In lightsout.yaml:",
           "  http:",
           "    tokens:",
-          `      - { name: me, role: operator, sha256: ${made.sha256} }   # or viewer, admin; expires: 2027-06-30`,
+          ...asIs(`      - { name: me, role: operator, sha256: ${made.sha256} }   # or viewer, admin; expires: 2027-06-30`),
           "Then log in from your computer: lightsout login <url>",
         ]);
         return "ok";

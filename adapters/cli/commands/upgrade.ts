@@ -48,7 +48,13 @@ export function upgradeCommand(program: Command, shell: Shell): void {
       }
       const single = cold ? "--cold" : confirm === undefined ? undefined : "--confirm";
       if (single) throw new Failure("usage", `${single} is for one machine`, { hint: "Canaries are always restarted cold" });
-      return send(shell, `upgrade of ${pool ?? "all machines"}${goal}`, { type: "rollout-requested", data: { pool, version, now } }, rest);
+      const asks = "If several machines are due it asks you, and shows their order";
+      return send(
+        shell,
+        `upgrade of ${pool ?? "all machines"}${goal}`,
+        { type: "rollout-requested", data: { pool, version, now } },
+        { ...rest, asks },
+      );
     }),
   );
 }

@@ -4,9 +4,11 @@ import type { DrillRow, Why, WhyPod, WhyRun } from "#adapters/operator/port.ts";
 import { humanDuration, listed } from "#events";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
-import { summaryLine, timeText, trustLine, verdictText } from "../journal.ts";
+import { blocking, guardLines, saysOf, trustLine } from "../journal.ts";
+import { firstOf, type Line } from "../layout.ts";
 import type { Shell } from "../shell.ts";
-import { firstOf, paint, wrapped } from "../text.ts";
+import { paint } from "../text.ts";
+import { versionText } from "../versions.ts";
 import { attentionLines } from "./attention.ts";
 
 /** `why`: explains why Lightsout did, or did not, act on a machine. */
@@ -17,12 +19,13 @@ export function whyCommand(program: Command, shell: Shell): void {
     .argument("<machine>", "or the word pod")
     .argument("[pod]", "after the word pod: <namespace>/<name>, or only the name")
     .option("-n, --namespace <name>", "the namespace of a pod that is given without one", "default")
+    .option("--all", "with the verdict of every guard")
     .action(
-      shell.action(async (machine: string, pod: string | undefined, { namespace }: { readonly namespace: string }) => {
+      shell.action(async (machine: string, pod: string | undefined, { all = false, namespace }: { all?: boolean; namespace: string }) => {
         if (pod !== undefined) return explainPod(shell, machine, pod, namespace);
         if (machine.startsWith("pod/")) return explainPod(shell, "pod", machine.slice("pod/".length), namespace);
         const why = await shell.client.get<Why>(`/v1/machines/${segment(machine)}/why`);
-        shell.show(why, () => lines(why, { now: Date.parse(why.now), columns: shell.columns }));
+        shell.show(why, () => lines(why, all));
         return "ok";
       }),
     );
@@ -41,39 +44,56 @@ async function explainPod(shell: Shell, word: string, name: string, namespace: s
     ...(why === undefined ? [] : [`  ✔ ${machine}: ${why}`]),
     ...others.map((one) => `  ✘ ${listed(one.machines)}: ${one.why}`),
   ];
-  const folded = reasons.flatMap((line) => wrapped(line, { columns: shell.columns, indent: 4 }));
-  shell.show(found, () => [paint("bold", answer), ...firstOf(folded, 30, "--json")]);
+  shell.show(found, () => [paint("bold", answer), ...firstOf(reasons, 30, "--json", (some) => some)]);
   return "ok";
 }
 
-function lines(why: Why, { columns, now }: { readonly columns: number; readonly now: number }): string[] {
-  const { answer, attention, attested, drill, ledger, incident, holds, frozen, left, refusedBoots, runs, silent, ways, ...trusted } = why;
-  const wanted =
-    ledger.want === undefined
-      ? "not set"
-      : `${ledger.asleep ? "asleep" : ledger.want} (${ledger.why ?? "no reason"}, by ${ledger.by ?? "unknown"})`;
-  const refusals = refusedBoots.map(({ address, at, why }) => `  boot refused ${timeText(Date.parse(at), now)} to ${address}: ${why}`);
+function lines(why: Why, all: boolean): Line[] {
+  const { answer, attention, attested, drill, ledger, incident, holds, frozen, left, now, refusedBoots, runs, silent, versions, ways } =
+    why;
+  const field = (label: string, texts: readonly (string | false | undefined)[]) =>
+    texts.flatMap((text) => (text ? `  ${label.padEnd(11)}  ${text}` : []));
   return [
     // `answer` repeats the first attention entry, so it is printed only if there are no entries.
-    ...(attention.length === 0 ? [paint("bold", answer)] : attention.flatMap((entry) => attentionLines(entry, { now, columns }))),
-    ...silent.map((whom) => `  no answer    ${whom}; this report may be incomplete`),
-    `  meant to be  ${wanted}`,
-    ...ways.map((way) => `  ${way.key.padEnd(13)}${way.name}: ${wayText(way)}`),
-    `  trust        ${trustLine(trusted)}`,
-    `  drill        ${drillLine(drill)}`,
-    ...(frozen === undefined ? [] : [`  frozen       ${frozen}`]),
-    ...(ledger.quarantine ? [`  quarantine   ${ledger.quarantine.reason} (release it with: lightsout release ${ledger.machine})`] : []),
-    ...(attested === undefined ? [] : [`  attested     ${attested}`]),
-    ...holds.map((hold) => `  hold         ${hold}`),
-    ...(incident ? [`  incident     ${incident.state}, round ${incident.round}: ${incident.reason}`] : []),
-    ...left.map((mark) => `  left on it   ${mark}`),
-    ...refusals,
-    ...runs.flatMap((run) => [
-      `  run          ${summaryLine(run.summary)}${run.ended === undefined || run.ended === run.summary.reason ? "" : `; ended: ${run.ended}`}`,
-      ...(run.verdicts.length === 0 ? [] : [`               ${guardsHead(run, now)}`]),
-      ...run.verdicts.map((verdict) => `                 ${verdictText(verdict)}`),
-    ]),
+    ...(attention.length === 0 ? [paint("bold", answer)] : attention.flatMap((entry) => attentionLines(entry, now))),
+    ...runs.flatMap((run, index) => runLines(run, { all, isLast: index === runs.findIndex(({ verdicts }) => verdicts.length > 0) })),
+    "",
+    ...field(
+      "no answer",
+      silent.map((whom) => `${whom}; this report may be incomplete`),
+    ),
+    ...field("frozen", [frozen]),
+    ...field("quarantine", [ledger.quarantine && `${ledger.quarantine.reason} (release it with: lightsout release ${ledger.machine})`]),
+    ...field("hold", holds),
+    ...field("attested", [attested]),
+    ...field("incident", [incident && `${incident.state}, recovery attempt ${incident.round}: ${incident.reason}`]),
+    ...field("left on it", left),
+    ...field(
+      "boot refused",
+      refusedBoots.map(({ address, at, why }) => `${at} to ${address}: ${why}`),
+    ),
+    ...field("meant to be", [wantText(ledger)]),
+    ...field("Talos", [versionText(versions, "talos")]),
+    ...field("Kubernetes", [versionText(versions, "kubernetes")]),
+    ...ways.flatMap((way) => field(way.key === "bmc" ? "BMC" : "outlets", [`${way.name}: ${wayText(way)}`])),
+    ...field("trust", [trustLine(why)]),
+    ...field("drill", [drillLine(drill)]),
   ];
+}
+
+/** A machine stays on after the reason to switch it on has gone, so only its run tells that reason, with the time. */
+function wantText({ asleep, by, since, want, why }: Why["ledger"]): string | undefined {
+  const order = `${by === undefined ? "" : `, by ${by}`}${since === undefined ? "" : `, since ${since}`}`;
+  return want && `${asleep ? "asleep" : want}${order}${want === "off" && why ? `: ${why}` : ""}`;
+}
+
+/** When a run began, what became of it, and why it was started. Guards that allowed are named only for the last run that they judged. */
+function runLines(run: WhyRun, { all, isLast }: { readonly all: boolean; readonly isLast: boolean }): string[] {
+  const { act, cause, summary, verdicts } = run;
+  const guards = all || isLast || blocking(verdicts).length > 0 ? guardLines(verdicts, all) : [];
+  const before = all && act && guards.length > 0 ? [`guards before ${act.verb ?? `"${act.step}"`} at ${act.at}:`] : [];
+  const details = [...(cause ? [cause.text] : []), ...before, ...guards, `lightsout show ${summary.run.slice(0, 12)}`];
+  return ["", `  ${summary.startedAt}  ${saysOf(run)}`, ...details.map((line) => `      ${line}`)];
 }
 
 function drillLine(drill: DrillRow | undefined): string {
@@ -81,10 +101,4 @@ function drillLine(drill: DrillRow | undefined): string {
   const { at, bootMs, gpus, lapsed, offMs } = drill;
   const passed = `passed at ${at}: off in ${humanDuration(offMs)}, back in ${humanDuration(bootMs)}, ${gpus} GPUs`;
   return lapsed === undefined ? passed : `${passed}. It no longer counts: ${lapsed}`;
-}
-
-/** The heading of the verdicts: it names the run's last act, which the guards judged. */
-function guardsHead({ act }: WhyRun, now: number): string {
-  if (!act) return "guards before its last act:";
-  return `guards before ${act.verb ?? `"${act.step}"`} at ${timeText(Date.parse(act.at), now)}:`;
 }

@@ -277,9 +277,19 @@ export const plannedRun = component<PlannedRun>()(
   z
     .strictObject({
       function: z.string(),
-      steps: z.array(z.strictObject({ step: z.string(), what: z.string(), verdicts: z.array(verdict).exactOptional() })),
+      steps: z.array(
+        z.strictObject({
+          step: z.string(),
+          what: z.string(),
+          found: z.unknown().exactOptional().describe("what the step has read"),
+          assumed: z.literal(true).exactOptional().describe("the step was not executed"),
+          verdicts: z.array(verdict).exactOptional(),
+        }),
+      ),
       ways: z.array(way).exactOptional(),
       stops: text.describe("where it would stop, and why; absent if it would complete"),
+      fails: text.describe("the part of `stops` that no guard has said"),
+      needless: text.describe("why it would have nothing to do"),
     })
     .describe("what a function would do for this event now"),
 );

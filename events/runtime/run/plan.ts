@@ -11,6 +11,10 @@ import { askGuards, previews } from "./ask-guards.ts";
 export interface PlannedStep {
   readonly step: string;
   readonly what: string;
+  /** What the step has read, which `what` has as JSON. */
+  readonly found?: unknown;
+  /** The step was not executed: its result is made up. */
+  readonly assumed?: true;
   readonly verdicts?: readonly Verdict[];
 }
 
@@ -19,6 +23,10 @@ export interface Plan {
   readonly steps: readonly PlannedStep[];
   /** Where the run would stop now, and why. Absent if it would complete. */
   readonly stops?: string;
+  /** The part of `stops` that no guard has said. */
+  readonly fails?: string;
+  /** Why the run would have nothing to do. */
+  readonly needless?: string;
 }
 
 /**
@@ -49,6 +57,7 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
   const held: string[] = [];
   const signal = new AbortController().signal;
   let acted = false;
+  let isNeedless = false;
   /** Machines that the plan would have switched on by now. In fact they are still off, and do not answer. */
   const stillOff = new Set<string>();
 
@@ -80,14 +89,17 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
   const step: Step = {
     self: { run: "plan", inherited: [], marks: [], position: Number.POSITIVE_INFINITY, isPlan: true },
     left: (kind) => left.get(kind),
-    endsAs: () => undefined,
+    endsAs(code) {
+      isNeedless = code === "needless";
+    },
     async read(name, work, { assumed, brief, planned } = {}) {
       if (assumed || planned !== undefined) {
-        steps.push({ step: name, what: assumed ? "assumes that it passes" : `assumes ${JSON.stringify(planned)}` });
+        steps.push({ step: name, what: assumed ? "assumes that it passes" : `assumes ${JSON.stringify(planned)}`, assumed: true });
         return planned as never;
       }
       const result = await work(signal);
-      steps.push({ step: name, what: result === undefined ? "checked" : `reads ${JSON.stringify(brief ? Boolean(result) : result)}` });
+      const found = brief ? Boolean(result) : result;
+      steps.push(result === undefined ? { step: name, what: "checked" } : { step: name, what: `reads ${JSON.stringify(found)}`, found });
       return result;
     },
     async run(name, work, { clears, leaves, planned, reads } = {}) {
@@ -103,6 +115,7 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
       steps.push({
         step: name,
         what: later ? `waits up to ${within}` : met ? `met now: ${JSON.stringify(met)}` : `not met now; would wait up to ${within}`,
+        ...(met && { found: met }),
       });
       return (planned ?? (acted ? true : (met ?? undefined))) as never;
     },
@@ -123,10 +136,13 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
     },
   };
 
+  let end: Pick<Plan, "fails" | "needless"> = {};
   try {
-    await spec.handler({ event, step, ports: portsOf(runtime, spec) } as unknown as HandlerContext);
+    const result: unknown = await spec.handler({ event, step, ports: portsOf(runtime, spec) } as unknown as HandlerContext);
+    if (isNeedless && !acted && typeof result === "string") end = { needless: result };
   } catch (error) {
+    end = { fails: explain(error) };
     held.push(explain(error));
   }
-  return { function: spec.id, steps, ...(held.length > 0 ? { stops: held.join("; ") } : {}) };
+  return { function: spec.id, steps, ...(held.length > 0 ? { stops: held.join("; ") } : {}), ...end };
 }

@@ -153,7 +153,7 @@ describe("what is sent", () => {
     const { exit, out } = await run(...line.split(" "));
     expect([exit, out.split("\n")]).toEqual([
       1,
-      ["power-cycle would:", "  1. power off: cuts the power", "       trust: ask (trust is ask)", "  It would stop: a person is asked"],
+      ["It would stop: trust asks a person: trust is ask", "power-cycle would:", "  1. power off: cuts the power"],
     ]);
     expect([operator.accepted.length, operator.planned.length]).toEqual([0, 1]);
     const steps = [{ step: "power off", what: "cuts the power" }];
@@ -190,7 +190,7 @@ describe("what is sent", () => {
     expect((await run("freeze")).out).toBe("Frozen: Lightsout does nothing to any machine until `lightsout unfreeze`");
     expect(await run("unfreeze")).toMatchObject({ exit: 0, out: "It was not frozen: nothing changes" });
     operator.set({ frozen: storm });
-    expect((await run("freeze")).out).toContain("\nIt was already frozen by me since 2026-01-01T00:00:00Z: storm");
+    expect((await run("freeze")).out).toContain("\nIt was already frozen by me since 2026-01-01 00:00:00: storm");
     const { accept } = operator;
     operator.accept = async (incoming) => {
       operator.set({ frozen: undefined });
@@ -237,7 +237,7 @@ describe("what is sent", () => {
   it("unfreeze fails while there is a STOP file", async () => {
     const { run, operator } = await createRig();
     operator.set({ frozen: { reason: "STOP file", by: "./STOP", since: "2026-01-01T00:00:00Z" } });
-    expect(await run("unfreeze")).toMatchObject({ exit: 1, out: "Still frozen by ./STOP since 2026-01-01T00:00:00Z: STOP file" });
+    expect(await run("unfreeze")).toMatchObject({ exit: 1, out: "Still frozen by ./STOP since 2026-01-01 00:00:00: STOP file" });
   });
 });
 
@@ -248,28 +248,29 @@ describe("what is shown", () => {
     operator.ask({ run: "0123456789abcdef01234567" });
     const shown = async (command: string) => (await run(command, ...(command === "why" ? ["r740-01"] : []))).out;
     expect(await shown("machines")).toMatchInlineSnapshot(`
-      "MACHINE  NODE   BMC      POWER  IDENTITY  OFF?  DRILL  TRUST
-      r740-01  Ready  redfish  on     ✔ 3/3     ✔     never  ask"
+      "MACHINE  NODE   BMC      POWER  IDENTITY  FENCE  DRILL  TRUST
+      r740-01  Ready  redfish  on     ✔ 3/3     ✔      never  ask"
     `);
     expect(await shown("questions")).toMatchInlineSnapshot(`
       "RUN           FUNCTION     MACHINE  ASKS            WHOM       UNTIL
-      0123456789ab  power-cycle  r740-01  Cycle r740-01?  operators  2026-01-02T00:00:00Z"
+      0123456789ab  power-cycle  r740-01  Cycle r740-01?  operators  2026-01-02 00:00:00"
     `);
     expect(await shown("why")).toMatchInlineSnapshot(`
       "r740-01 is held.
-        meant to be  on (no reason, by unknown)
+
+        hold         held by me (pool gpu): disks
+        meant to be  on
         trust        ask
-        drill        never passed
-        hold         held by me (pool gpu): disks"
+        drill        never passed"
     `);
     expect(await shown("dead")).toMatchInlineSnapshot(`
-      "SEQ  AT                    EVENT      REASON
-      7    2026-01-01T00:00:00Z  node-lost  no such machine
+      "SEQ  AT                   EVENT      REASON
+      7    2026-01-01 00:00:00  node-lost  no such machine
       There are older ones; see them with --before 7"
     `);
     expect(await shown("runs")).toMatchInlineSnapshot(`
-      "RUN           FUNCTION     FOR      STATUS  STEP   SINCE                 REASON
-      0123456789ab  power-cycle  r740-01  asking  agree  2026-01-01T00:00:00Z  Cycle r740-01?"
+      "RUN           FUNCTION     FOR      STATUS  STEP   SINCE                RESULT
+      0123456789ab  power-cycle  r740-01  asking  agree  2026-01-01 00:00:00  Cycle r740-01?"
     `);
   });
 
@@ -334,9 +335,11 @@ describe("what is shown", () => {
     operator.begin("run-1", { status: "parked", step: "power off" });
     operator.write("run-1", { is: "done", step: "look" }, parkedFact());
     expect((await run("show", "run")).out).toMatchInlineSnapshot(`
-      "run-1  power-cycle for r740-01: parked at "power off" (accepted)
-      00:00:00Z  done  look
-      00:00:01Z  parked  power off: the BMC is silent
+      "power-cycle for r740-01: accepted
+        run    run-1  power-cycle for r740-01: parked at "power off"
+
+      00:00:00  done  look
+      00:00:01  parked  power off: the BMC is silent
 
       It has stopped at "power off": the BMC is silent
         To undo it by hand: look
@@ -361,21 +364,30 @@ describe("what is shown", () => {
         { summary, verdicts: [], ended: "ok" },
       ],
     });
-    expect((await run("why", "r740-01")).out).toMatchInlineSnapshot(`
+    expect((await run("why", "r740-01")).out.match(/.*(guard|storm).*/g)).toEqual(["      No guard blocks (1 asked)"]);
+    expect((await run("why", "r740-01", "--all")).out).toMatchInlineSnapshot(`
       "r740-01 is held.
-        meant to be  on (no reason, by unknown)
+
+        2026-01-01 00:00:00  power-cycle for r740-01: ok
+            guards before force-off at 2026-01-01 00:01:02:
+            storm allows: 1 of 7 lost
+            lightsout show run-1
+
+        2026-01-01 00:00:00  power-cycle for r740-01: ok
+            guards before "power off" at 2025-12-31 00:01:02:
+            storm allows: 1 of 7 lost
+            lightsout show run-1
+
+        2026-01-01 00:00:00  power-cycle for r740-01: ok
+            storm allows: 1 of 7 lost
+            lightsout show run-1
+
+        2026-01-01 00:00:00  power-cycle for r740-01: ok
+            lightsout show run-1
+
+        meant to be  on
         trust        ask
-        drill        never passed
-        run          run-1  power-cycle for r740-01: finished (ok)
-                     guards before force-off at 00:01:02Z:
-                       storm: allow (1 of 7 lost)
-        run          run-1  power-cycle for r740-01: finished (ok); ended: refused: no
-                     guards before "power off" at 2025-12-31 00:01:02Z:
-                       storm: allow (1 of 7 lost)
-        run          run-1  power-cycle for r740-01: finished (ok)
-                     guards before its last act:
-                       storm: allow (1 of 7 lost)
-        run          run-1  power-cycle for r740-01: finished (ok)"
+        drill        never passed"
     `);
   });
 
@@ -396,15 +408,17 @@ describe("what is shown", () => {
       { is: "waiting", step: "power on", reason: "freeze: storm", paused: true },
     );
     expect((await run("show", "run-1")).out).toMatchInlineSnapshot(`
-      "run-1  power-cycle for r740-01: waiting at "a new boot id"
-      00:00:00Z  done  read its power: "on"
-      00:00:01Z  done  collect evidence: {"seen":"xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx…
-      00:00:02Z  done  sort it out
-      00:00:03Z  done  power off: power off (chassis status 200040)
-      00:00:04Z  done  cordon
-      00:00:05Z  waits  a new boot id, at most 5m
-      00:00:06Z  waits  power on: frozen by me
-      00:00:07Z  waits  power on: freeze: storm"
+      "power-cycle for r740-01: a new boot id
+        run    run-1  power-cycle for r740-01: waiting at "a new boot id"
+
+      00:00:00  done  read its power: on
+      00:00:01  done  collect evidence: seen: xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx…
+      00:00:02  done  sort it out
+      00:00:03  done  power off: power off (chassis status 200040)
+      00:00:04  done  cordon
+      00:00:05  waits  a new boot id, at most 5m
+      00:00:06  waits  power on: frozen by me
+      00:00:07  waits  power on: freeze: storm"
     `);
     expect((await run("runs")).out.match(/a new boot id/g)).toHaveLength(1);
     const late = await createRig({ hooks: { clock: createFakeTime().clock({ wallOffsetMs: 86_400_000 }) } });
@@ -437,7 +451,7 @@ describe("what is shown", () => {
     const { operator, run } = await createRig();
     const expires = (at: string) => ({ name: at, role: "viewer" as const, expires: `${at}T00:00:00.000Z` });
     operator.tokens = async () => [expires("1999-01-01"), expires("2999-01-01")];
-    expect((await run("token", "list")).out).toMatch(/1999-01-01T00:00:00.000Z \(expired\) .*\n.*2999-01-01T00:00:00.000Z +never/);
+    expect((await run("token", "list")).out).toMatch(/1999-01-01 00:00:00 \(expired\) .*\n.*2999-01-01 00:00:00 +never/);
   });
 
   it("nkey prints the public key, and writes a private file that it never overwrites", async ({ onTestFinished }) => {
@@ -491,15 +505,11 @@ describe("approve", () => {
     expect([exit, asked]).toEqual([0, ["Approve exactly this? [y/N] "]]);
     expect(out).toMatchInlineSnapshot(`
       "Cycle r740-01?
-        run      run-1 (power-cycle)
-        machine  r740-01
+        run      run-1 (power-cycle for r740-01)
         step     agree
-        asked    operators, until 2026-01-02T00:00:00Z
-        digest   digest-1
-        plan
-          {
-            "off": "r740-01"
-          }
+        asked    operators, until 2026-01-02 00:00:00
+        plan     digest-1
+          off  r740-01
       Approved. Follow it with: lightsout show run-1 --follow"
     `);
     expect(operator.accepted).toMatchObject([{ type: "approval-decided", data: { ...decision, approve: true, note: "go" } }]);

@@ -22,7 +22,7 @@ describe("exit codes", () => {
     const { run } = await createRig();
     const { exit, out } = await run("--help");
     expect(exit).toBe(0);
-    for (const { code, meaning } of Object.values(exitCodes)) expect(out).toContain(`  ${code}  ${meaning}`);
+    for (const { code, meaning } of Object.values(exitCodes)) expect(out.replace(/\n {5}(?=\S)/g, " ")).toContain(`  ${code}  ${meaning}`);
     expect(Object.values(exitCodes).map(({ code }) => code)).toEqual([0, 1, 2, 3, 4, 5]);
     expect(out).not.toContain("npx");
     expect((await run("power", "--help")).out).toContain("--url <url>");

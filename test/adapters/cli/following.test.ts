@@ -56,7 +56,7 @@ describe("--wait", () => {
       return stop;
     };
     const { exit, out } = await run("emit", "power-cycle", "machine=r740-01", "--wait");
-    expect([exit, out.split("\n").slice(-2)]).toEqual([0, ["00:00:00Z  done  look", "00:00:01Z  finished ok"]]);
+    expect([exit, out.split("\n").slice(-2)]).toEqual([0, ["00:00:00  done  look", "00:00:01  finished ok"]]);
   });
 
   it("the exit code follows the worst result of several runs, and is a failure if no function listens", async () => {
@@ -87,7 +87,7 @@ describe("show --follow", () => {
     const { exit, out } = await run("show", "run-1", "--follow");
     expect(exit).toBe(0);
     expect(out).toContain("Look at the machine, then report what happened");
-    expect(out.split("\n").at(-1)).toBe("00:00:02Z  finished ok");
+    expect(out.split("\n").at(-1)).toBe("00:00:02  finished ok");
     const document = JSON.parse((await run("show", "run-1", "--follow", "--json")).out);
     expect(document.journal).toHaveLength(3);
   });

@@ -28,7 +28,7 @@ async function start(options: Parameters<typeof startSite>[0]) {
 
 test("why pod and capacity follow a pod from pending until its machine is idle again", async () => {
   const { cli, pend, site } = await start({ machines: mixed, policy: { watts: { limit: 2000, price: 30 } } });
-  expect(await cli("why gpu-1")).toMatch(/^It sleeps .*\n {2}meant to be {2}asleep/);
+  expect(await cli("why gpu-1")).toMatch(/^It sleeps [^]*\n {2}meant to be {2}asleep/);
   const machines = await cli("machines");
   expect(machines).toMatch(/gpu-1 +asleep/);
   expect(machines).not.toContain("recovery refused");
@@ -139,7 +139,7 @@ test("capacity counts the watts of a machine that is on after a failed wake", as
 
 test("the plan of maintenance goes on after the wake, and does not print the saved Node", async () => {
   const { cli, site } = await start({ machines: alike(2), scale: { min: 1 } });
-  expect(await cli("wake gpu-2 --plan")).toContain("see that it sleeps: reads true");
+  expect(await cli("wake gpu-2 --plan")).toContain("see that it sleeps: yes");
   expect(await cli("drill gpu-2 --plan")).toMatch(/it sleeps: reads true.*wake: power on.*\(now: off\).*drain.*would complete/s);
   for (const machine of ["gpu-1", "gpu-2"])
     expect(await cli(`emit upgrade-requested machine=${machine} version=v1.14.0 --plan`)).toMatch(
@@ -157,11 +157,11 @@ test("why takes a pod as kubectl does", async () => {
 test("in a freeze, capacity still says who wants a machine off, and promises no airing", async () => {
   const { cli, site } = await start({ machines: alike(2) });
   await site.ended(await site.say("power-off-requested", { machine: "gpu-1", reason: "fans" }));
-  expect(await cli("capacity")).toContain("airing on");
+  expect(await cli("capacity")).toContain("periodic wake on");
   await cli("freeze --reason audit");
   const shown = await cli("capacity");
   expect(shown).toMatch(/gpu-1 +away.*wants it off \(fans\)/);
-  expect(shown).not.toContain("airing on");
+  expect(shown).not.toContain("periodic wake on");
 });
 
 test("capacity --rack shows the machines and the watts of that rack", async () => {

@@ -37,9 +37,9 @@ describe("what is sent", () => {
   });
 
   it.each([
-    ["rebuild r740-01", /asks you, and shows the disk's serial, unless the machine is declared disposable \(lightsout questions\)$/],
-    ["install r740-01", /asks you, unless the machine is declared disposable \(lightsout questions\)$/],
-    ["bootstrap", /asks you, and lists every disk that it would write to \(lightsout questions\)$/],
+    ["rebuild r740-01", /asks you, and shows the disk's serial, unless the machine is declared disposable\. It then waits for: lightsout approve run-1$/],
+    ["install r740-01", /asks you, unless the machine is declared disposable\. It then waits for: lightsout approve run-1$/],
+    ["bootstrap", /asks you, and lists every disk that it would write to\. It then waits for: lightsout approve run-1$/],
     ["restore --machine r740-01 --snapshot lab-1.db", /asks you, and shows the snapshot's age: everything written since then is lost/],
   ])("%s says what it will ask before it does anything", async (line, asks) => {
     const { run, operator } = await createRig();
@@ -149,9 +149,9 @@ describe("netboot", () => {
     expect((await run("arms")).out).toBe("No machine was ever armed: all boot from disk");
     operator.set({ arm });
     expect((await run("arms")).out).toMatchInlineSnapshot(`
-      "r740-01  armed  run run-1, until 2026-01-01T01:00:00.000Z, abc/v1.13.9/kernel-amd64
-        2026-01-01T00:00:00.000Z  script-fetched  to install
-        2026-01-01T00:00:01.000Z  refused  10.0.0.66: its network card is another one"
+      "r740-01  armed  run run-1, until 2026-01-01 01:00:00, abc/v1.13.9/kernel-amd64
+        2026-01-01 00:00:00  script-fetched  to install
+        2026-01-01 00:00:01  refused  10.0.0.66: its network card is another one"
     `);
     expect(JSON.parse((await run("arms", "--json")).out)).toEqual({ arms: [arm] });
   });
@@ -176,8 +176,8 @@ describe("netboot", () => {
 it("snapshots are listed by the name that restore takes", async () => {
   const { run, operator } = await createRig();
   expect((await run("snapshots")).out).toMatchInlineSnapshot(`
-    "NAME      TAKEN                     BYTES  WHERE
-    lab-1.db  2026-01-01T00:00:00.000Z  4096   /srv/etcd/lab-1.db"
+    "NAME      TAKEN                BYTES  WHERE
+    lab-1.db  2026-01-01 00:00:00  4096   /srv/etcd/lab-1.db"
   `);
   operator.snapshots = async () => [];
   expect((await run("snapshots")).out).toBe("No snapshot is kept");

@@ -65,7 +65,8 @@ export function meaningOf(event: Pick<SelEvent, "sensorType" | "offset" | "deass
   const meaning = meanings[event.sensorType]?.[event.offset];
   if (!meaning) return undefined;
   const [text, severity, power, powerWhenOver] = meaning;
-  if (event.deasserted) return { severity: "ok", message: `${text}: over`, ...(powerWhenOver && { power: powerWhenOver }) };
+  const over = powerWhenOver === "turned-on" ? "power on" : `${text}: over`;
+  if (event.deasserted) return { severity: "ok", message: over, ...(powerWhenOver && { power: powerWhenOver }) };
   return { severity, message: text, ...(power && { power }), ...(event.sensorType === physicalSecurity && { opened: true }) };
 }
 
