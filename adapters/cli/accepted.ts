@@ -122,9 +122,12 @@ function planLines({ fails, function: name, machine, needless, steps, stops, way
   if (needless !== undefined && stops === undefined) return [paint("bold", `${head} would do nothing: ${needless}`)];
   const verdicts = steps.flatMap((step) => step.verdicts ?? []);
   // A guard is asked before each act, and mostly gives the same reason.
-  const reasons = [...new Set(blocking(verdicts).map(verdictText)), ...(fails === undefined ? [] : [fails])];
+  const distinct = Map.groupBy(blocking(verdicts), ({ guard, reason }) => `${guard} ${reason}`).values();
+  const reasons = [...distinct.flatMap(([first]) => (first ? [verdictText(first)] : [])), ...(fails === undefined ? [] : [fails])];
   return [
-    ...(stops === undefined ? [] : reasons.length === 0 ? [stops] : reasons).map((why) => `${about}${paint("yellow", "It would stop:")} ${why}`),
+    ...(stops === undefined ? [] : reasons.length === 0 ? [stops] : reasons).map(
+      (why) => `${about}${paint("yellow", "It would stop:")} ${why}`,
+    ),
     paint("bold", `${head} would:`),
     ...steps.flatMap(({ assumed, found, step, verdicts = [], what }, index) => [
       ...withValue(`${`${index + 1}.`.padStart(4)} ${step}`, assumed ? undefined : found === undefined ? what : found, { all, indent: 7 }),

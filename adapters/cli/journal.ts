@@ -77,7 +77,7 @@ export function createJournalLines(
 function entryText(entry: Entry, cause: string | undefined): string {
   switch (entry.is) {
     case "started":
-      return `started: ${entry.function} for ${entry.key}, ${cause ?? `because of ${entry.event.type}`}`;
+      return `started: ${entry.function} for ${entry.key}, ${cause ?? `on the event ${entry.event.type}`}`;
     case "interrupted":
       return `${warning("interrupted")}: ${entry.reason}`;
     case "restarted":

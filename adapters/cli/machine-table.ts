@@ -32,9 +32,9 @@ export function machineLines(machines: readonly MachineRow[], { live = false, wi
   ];
 }
 
-const narrowHeads = ["MACHINE", "NODE", "BMC", "POWER", "IDENTITY", "FENCE", "DRILL", "TRUST", "TALOS", "K8S"];
+const narrowHeads = ["MACHINE", "NODE", "BMC", "POWER", "IDENT", "FENCE", "DRILL", "TRUST", "TALOS", "K8S"];
 /** What is wrong in these columns is also said beneath the table. */
-const spare = ["IDENTITY", "FENCE", "DRILL", "BMC"];
+const spare = ["IDENT", "FENCE", "DRILL", "BMC"];
 const narrowCells = (machine: MachineRow) => [
   machine.name,
   readiness(machine),

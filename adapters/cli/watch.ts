@@ -74,14 +74,14 @@ export async function watch(
 }
 
 /** The entries after which a run no longer only looks. */
-const decisive: readonly Entry["is"][] = ["asked", "parked", "intent", "waiting", "finished"];
+const decisive: readonly Entry["is"][] = ["asked", "parked", "intent", "waiting"];
 
 /** Looks for about a second at how a run begins. `undefined` if it has not got far by then: the order stands all the same. */
 export async function beginningOf(shell: Shell, run: string): Promise<Run | undefined> {
   for (const pauseMs of [20, 40, 80, 160, 320, 640]) {
     await shell.clock.sleep(pauseMs);
     const now = await readRun(shell, run).catch(() => undefined);
-    if (now?.journal.some(({ is }) => decisive.includes(is))) return now;
+    if (now?.summary.status === "finished" || now?.journal.some(({ is }) => decisive.includes(is))) return now;
   }
   return undefined;
 }

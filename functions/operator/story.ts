@@ -12,6 +12,7 @@ import {
   type RuntimeContext,
   runOfSource,
 } from "#events";
+import { personText } from "../rules/holds.ts";
 
 type Phrases = readonly [doing: string, done: string, notDone: string];
 
@@ -99,7 +100,7 @@ function ownCause(event: Trigger, site: string): RunCause {
   const cause = (is: RunCause["is"], by: string, what: string): RunCause =>
     reason === undefined ? { is, by, text: what } : { is, by, reason, text: `${what}: ${reason}` };
   const isLoss = builtinTypeOf(event) === nodeLost.type;
-  if (lsactor !== undefined) return cause("person", lsactor, `${isLoss ? "reported lost" : "ordered"} by ${lsactor}`);
+  if (lsactor !== undefined) return cause("person", lsactor, `${isLoss ? "reported lost" : "ordered"} by ${personText(lsactor)}`);
   if (!source.startsWith(`lightsout/${site}/`)) {
     const by = source.replace(/^lightsout\//, "");
     return cause("program", by, isLoss ? `reported lost by ${by}` : `${type} from ${by}`);
@@ -139,7 +140,7 @@ export function createStories(
     const before = parent && (await causeOf(parent, depth + 1));
     const part = `part of ${parent ? parent.function : "another run"}`;
     const why = own.reason === undefined || own.reason === parent?.function ? part : `${own.reason}; ${part}`;
-    const origin = before ?? (own.is === "person" ? { by: own.by, text: `ordered by ${own.by}` } : undefined);
+    const origin = before ?? (own.is === "person" ? { by: own.by, text: `ordered by ${personText(own.by)}` } : undefined);
     return { ...own, is: "run", by: origin?.by ?? own.by, parent: id, text: origin ? `${why}, ${origin.text}` : why };
   }
   const causeOf = (summary: RunSummary, depth: number): Promise<RunCause> => remembered(causes, summary.run, () => read(summary, depth));

@@ -140,7 +140,7 @@ function lastNews({ incident, left, now, runs, trust }: Found): string {
 
 /** What a run is doing now. A step's name says what the run looks for, not what it has found. */
 function workOf({ function: name, reason, run, status, step }: RunSummary): string {
-  if (status === "asking") return `${name} asks: ${reason}. Next: lightsout approve ${run}`;
+  if (status === "asking") return `${name} asks: ${reason}${/[.?]$/.test(reason) ? "" : "."} Next: lightsout approve ${run}`;
   if (status === "parked") return `${name} waits for a person to check: ${reason}. Next: lightsout show ${run}`;
   return `${name} is working on it${reason === step ? `, at its step "${step}"` : `: ${reason}`}`;
 }

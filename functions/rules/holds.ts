@@ -3,9 +3,12 @@ import { type ActIntent, type Hold, type LedgerEntry, type NodeHold, switchesOn 
 import { isHardOrder, sleeps, wakes, wakesFirst } from "./acts.ts";
 import { type Answer, allow, refuse } from "./verdict.ts";
 
+/** `local` is the name of whoever calls from Lightsout's own host without a token. */
+export const personText = (name: string): string => (name === "local" ? "the local user" : name);
+
 /** Describes a hold: who set it, what it covers, until when, and why. */
 export const holdText = ({ by, name, reason, scope, until }: Hold): string =>
-  `held by ${by} (${scope} ${name}${until === undefined ? "" : `, until ${until}`}): ${reason}`;
+  `held by ${personText(by)} (${scope} ${name}${until === undefined ? "" : `, until ${until}`}): ${reason}`;
 
 /** An RFC 3339 timestamp. Text that `Date` would only guess at is not accepted: a hold must not end because of a guess. */
 const moment = /^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}(:\d{2}(\.\d+)?)?(Z|[+-]\d{2}:\d{2})$/;
@@ -65,7 +68,7 @@ export function judgeLedger(
     return refuse(`it is asleep. To wake it: lightsout wake ${intent.machine}`, "asleep");
   if (want !== undefined && intent.function.aim !== undefined && want !== intent.function.aim) {
     return refuse(
-      `${by ?? "somebody"} wants it ${want} (${why ?? "no reason given"}), but ${intent.function.id} would leave it ${intent.function.aim}`,
+      `${personText(by ?? "somebody")} wants it ${want} (${why ?? "no reason given"}), so ${intent.function.id} may not switch it ${intent.function.aim}`,
     );
   }
   return allow(want === undefined ? "nobody has said whether it should be on or off" : `meant to be ${want}`);

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { Question } from "#adapters/operator/port.ts";
+import type { Question, RunDetails } from "#adapters/operator/port.ts";
 import type { Accepted } from "../accepted.ts";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
@@ -27,7 +27,7 @@ export function approveCommand(program: Command, shell: Shell): void {
       shell.action(async (given: string, { refuse = false, note, yes = false }: Options) => {
         if (refuse && yes) throw new Failure("usage", "--yes and --refuse contradict each other", { hint: "Give one of them" });
         const question = await findQuestion(shell, given);
-        shell.say(...questionLines(question));
+        shell.say(...questionLines(question), ...(refuse || shell.json ? [] : await stepLines(shell, question.run)));
         if (!refuse && !yes && !(await agrees(shell))) {
           shell.say("Nothing was decided.");
           return "failed";
@@ -69,6 +69,13 @@ const questionLines = ({ ask, digest, from, function: name, machine, plan, run, 
   `  plan     ${digest}`,
   ...valueLines(plan, 4),
 ];
+
+/** What follows an approval, as the dashboard lists it. A server without a dashboard does not say. */
+async function stepLines(shell: Shell, run: string): Promise<string[]> {
+  const details = await shell.client.get<RunDetails>(`/screen/runs/${segment(run)}`).catch(() => undefined);
+  const steps = details?.toCome ?? [];
+  return steps.length === 0 ? [] : ["If you approve:", ...steps.map(({ what }, index) => `${`${index + 1}.`.padStart(4)} ${what}`)];
+}
 
 async function agrees(shell: Shell): Promise<boolean> {
   if (!shell.terminal || shell.json) {

@@ -87,13 +87,13 @@ function wantText({ asleep, by, since, want, why }: Why["ledger"]): string | und
   return want && `${asleep ? "asleep" : want}${order}${want === "off" && why ? `: ${why}` : ""}`;
 }
 
-/** When a run began, what became of it, and why it was started. Guards that allowed are named only for the last run that they judged. */
+/** When and why a run began, and what became of it. Guards that allowed are named only for the last run that they judged. */
 function runLines(run: WhyRun, { all, isLast }: { readonly all: boolean; readonly isLast: boolean }): string[] {
   const { act, cause, summary, verdicts } = run;
   const guards = all || isLast || blocking(verdicts).length > 0 ? guardLines(verdicts, all) : [];
   const before = all && act && guards.length > 0 ? [`guards before ${act.verb ?? `"${act.step}"`} at ${act.at}:`] : [];
-  const details = [...(cause ? [cause.text] : []), ...before, ...guards, `lightsout show ${summary.run.slice(0, 12)}`];
-  return ["", `  ${summary.startedAt}  ${saysOf(run)}`, ...details.map((line) => `      ${line}`)];
+  const details = [...(cause ? [saysOf(run)] : []), ...before, ...guards, `lightsout show ${summary.run.slice(0, 12)}`];
+  return ["", `  ${summary.startedAt}  ${cause?.text ?? saysOf(run)}`, ...details.map((line) => `      ${line}`)];
 }
 
 function drillLine(drill: DrillRow | undefined): string {

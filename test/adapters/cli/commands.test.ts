@@ -248,8 +248,8 @@ describe("what is shown", () => {
     operator.ask({ run: "0123456789abcdef01234567" });
     const shown = async (command: string) => (await run(command, ...(command === "why" ? ["r740-01"] : []))).out;
     expect(await shown("machines")).toMatchInlineSnapshot(`
-      "MACHINE  NODE   BMC      POWER  IDENTITY  FENCE  DRILL  TRUST
-      r740-01  Ready  redfish  on     ✔ 3/3     ✔      never  ask"
+      "MACHINE  NODE   BMC      POWER  IDENT  FENCE  DRILL  TRUST
+      r740-01  Ready  redfish  on     ✔ 3/3  ✔      never  ask"
     `);
     expect(await shown("questions")).toMatchInlineSnapshot(`
       "RUN           FUNCTION     MACHINE  ASKS            WHOM       UNTIL
@@ -424,7 +424,7 @@ describe("what is shown", () => {
     const late = await createRig({ hooks: { clock: createFakeTime().clock({ wallOffsetMs: 86_400_000 }) } });
     late.operator.begin("run-1");
     late.operator.write("run-1", { is: "done", step: "look" });
-    expect((await late.run("show", "run-1")).out).toContain("\n2026-01-01 00:00:00Z  done  look");
+    expect((await late.run("show", "run-1")).out).toContain("\n2026-01-01\n00:00:00  done  look");
   });
 
   it("runs can be filtered, and the list says how to see the rest", async () => {

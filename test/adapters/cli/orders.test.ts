@@ -135,7 +135,9 @@ test("runs --watch prints the list again when a run begins", async () => {
 });
 
 test("each plan of a pool or a rack names its machine", async () => {
-  expect((await (await rack()).run("power", "cycle", "--rack", "a", "--plan")).out).toMatch(/^r740-01: It would stop: .*\nr740-01: power-cycle would:/);
+  expect((await (await rack()).run("power", "cycle", "--rack", "a", "--plan")).out).toMatch(
+    /^r740-01: It would stop: .*\nr740-01: power-cycle would:/,
+  );
 });
 
 test("machines --watch shows each change once, and keeps trying while the server is down", async () => {

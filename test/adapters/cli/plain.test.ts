@@ -19,7 +19,6 @@ async function start() {
   const { run } = await inNoTime(site, createRig({ real: operatorOf(site), hooks: { columns: 80, clock: site.clock } }));
   const cli = async (line: string) => {
     const { err, out } = await inNoTime(site, run(...line.split(" ")));
-    if (process.env.DUMP) (await import("node:fs")).appendFileSync(process.env.DUMP, `$ ${line}\n${out}${err}\n`);
     return out + err;
   };
   const done = async (type: string, data: object) => {
@@ -31,7 +30,8 @@ async function start() {
 }
 
 const unwrapped = (text: string) => text.replace(/\s+/g, " ");
-const internals = /[{}]|\["|":|\bnull\b|undefined|\[object|NaN|\b0ms|\b\d{13}\b|[0-9a-f]{64}|\dT\d\d:\d\d|\bobjects\b/;
+const internals =
+  /\{"|[{}]$|\["|":|inside Lightsout|\bnull\b|undefined|\[object|NaN|\b0ms|\b\d{13}\b|[0-9a-f]{64}|\dT\d\d:\d\d|\bobjects\b/;
 
 test("every command that reads fits 80 columns and shows no internals", async () => {
   const { cli, done, site } = await start();
@@ -58,12 +58,19 @@ test("every command that reads fits 80 columns and shows no internals", async ()
     ...["power cycle gpu-01", "power cycle gpu-01 --guards", "power cycle worker-02", "drill gpu-01", "rebuild gpu-01", "drift"].map(
       (order) => `${order} --plan`,
     ),
-    ...["upgrade gpu-01 --to v1.14.0", "upgrade --pool gpu --to v1.14.0", "kubernetes-upgrade --to v1.36.4"].map((order) => `${order} --plan`),
+    ...["upgrade gpu-01 --to v1.14.0", "upgrade --pool gpu --to v1.14.0", "kubernetes-upgrade --to v1.36.4"].map(
+      (order) => `${order} --plan`,
+    ),
     ...asking.map((run) => `approve ${run} --refuse`),
   ];
   for (const line of lines) {
     const said = await cli(line);
-    expect.soft(said.split("\n").filter((one) => one.length > 80 || internals.test(one)), line).toEqual([]);
+    expect
+      .soft(
+        said.split("\n").filter((one) => one.length > 80 || internals.test(one)),
+        line,
+      )
+      .toEqual([]);
   }
 });
 
@@ -72,7 +79,12 @@ test("the help of every command fits 80 columns", async () => {
   const { commands } = createCli({ env: {} } as never);
   for (const words of [[], ...commands.map(({ usage }) => usage.split(" ").filter((word) => /^\w/.test(word)))]) {
     const { out } = await run(...words, "--help");
-    expect.soft(out.split("\n").filter(({ length }) => length > 80), words.join(" ")).toEqual([]);
+    expect
+      .soft(
+        out.split("\n").filter(({ length }) => length > 80),
+        words.join(" "),
+      )
+      .toEqual([]);
   }
 });
 
@@ -130,13 +142,18 @@ test("times in texts are local, but not those in names, commands and examples", 
   vi.stubEnv("TZ", "Asia/Tokyo");
   onTestFinished(() => void vi.stubEnv("TZ", "UTC"));
   const at = "2026-01-01T07:19:20.865Z";
-  expect(shown([`held (until ${at}): fans`, "until 2026-01-01T20:00:00Z."])).toEqual(["held (until 16:19:20): fans", "until 2026-01-02 05:00:00."]);
+  expect(shown([`held (until ${at}): fans`, "until 2026-01-01T20:00:00Z."])).toEqual([
+    "held (until 16:19:20): fans",
+    "until 2026-01-02 05:00:00.",
+  ]);
   const others = [`lab-${at}.db`, `hold-until=${at}`, `lightsout audit --since ${at}`, `such as ${at}`];
   expect(shown(others, 80)).toEqual(others);
 });
 
 test("a narrow table drops its spare columns, and moves beneath a row what still does not fit", () => {
-  const lines = table(["NAME", "SPARE", "WHY", "STATE"], [["gpu-01", "x", "its fans have stopped, says the BMC", "off"]], { spare: ["SPARE"] });
+  const lines = table(["NAME", "SPARE", "WHY", "STATE"], [["gpu-01", "x", "its fans have stopped, says the BMC", "off"]], {
+    spare: ["SPARE"],
+  });
   expect(shown(lines, 80)[0]).toMatch(/^NAME +SPARE +WHY +STATE$/);
   expect(shown(lines)).toEqual(["NAME    STATE", "gpu-01  off", "  why: its fans have stopped, says the", "    BMC"]);
 });

@@ -39,7 +39,7 @@ test("why pod and capacity follow a pod from pending until its machine is idle a
     /waits for gpu-2, whose wake began.*✔ gpu-2: the pods use 2 of its 2.*gpu-4: fits, but it leaves more.*gpu-1: does not fit/s,
   );
   expect(await cli("capacity")).toMatch(
-    /1 of 3 awake, 2 asleep.*next to wake.*train +waking.*192 W now, up to 420 W, limit 2,000 W.*0\.0\d+ kWh, worth/s,
+    /1 of 3 awake, 2 asleep.*next to wake.*train +waking.*192 W now, up to 420 W at full load, power cap 2,000 W.*0\.0\d+ kWh, worth/s,
   );
   await site.clock.sleep(5 * minutes);
   expect(await cli("why pod default/train-0")).toContain("it runs on gpu-2");
@@ -140,7 +140,7 @@ test("capacity counts the watts of a machine that is on after a failed wake", as
 test("the plan of maintenance goes on after the wake, and does not print the saved Node", async () => {
   const { cli, site } = await start({ machines: alike(2), scale: { min: 1 } });
   expect(await cli("wake gpu-2 --plan")).toContain("see that it sleeps: yes");
-  expect(await cli("drill gpu-2 --plan")).toMatch(/it sleeps: reads true.*wake: power on.*\(now: off\).*drain.*would complete/s);
+  expect(await cli("drill gpu-2 --plan")).toMatch(/it sleeps: yes.*wake: power on.*\(now: off\).*drain.*would complete/s);
   for (const machine of ["gpu-1", "gpu-2"])
     expect(await cli(`emit upgrade-requested machine=${machine} version=v1.14.0 --plan`)).toMatch(
       /^(?!.*undefined).*install beside.*would complete/s,

@@ -37,7 +37,10 @@ describe("what is sent", () => {
   });
 
   it.each([
-    ["rebuild r740-01", /asks you, and shows the disk's serial, unless the machine is declared disposable\. It then waits for: lightsout approve run-1$/],
+    [
+      "rebuild r740-01",
+      /asks you, and shows the disk's serial, unless the machine is declared disposable\. It then waits for: lightsout approve run-1$/,
+    ],
     ["install r740-01", /asks you, unless the machine is declared disposable\. It then waits for: lightsout approve run-1$/],
     ["bootstrap", /asks you, and lists every disk that it would write to\. It then waits for: lightsout approve run-1$/],
     ["restore --machine r740-01 --snapshot lab-1.db", /asks you, and shows the snapshot's age: everything written since then is lost/],

@@ -135,7 +135,11 @@ describe("machines, holds, freeze", () => {
     ["/v1/machines/r740-01/power", { action: "off", hard: "yes" }, "hard must be true or false"],
     ["/v1/machines/r740-01/power", { action: "off", hardd: true }, "hardd is not known"],
     ["/v1/holds", { scope: "pool", reason: 7 }, "name is missing (a text); reason must be a text"],
-    ["/v1/holds", { scope: "pool", name: "gpu", reason: "x", for: "soon" }, '"for" must be a duration such as "90s", "5m" or "2h", not "soon"'],
+    [
+      "/v1/holds",
+      { scope: "pool", name: "gpu", reason: "x", for: "soon" },
+      '"for" must be a duration such as "90s", "5m" or "2h", not "soon"',
+    ],
     ["/v1/trust", [], "body must be an object"],
     ["/v1/runs/run-1/cancel", "null", "body must be an object"],
     ["/v1/events", { type: "" }, "type must be a text that is not empty"],
