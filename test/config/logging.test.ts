@@ -103,9 +103,9 @@ test("only the printer that cleans each line writes to the terminal", () => {
     "adapters/cli/terminal.ts",
     "config/bin.js",
     "config/ensure.js",
-    "config/serve/logging.ts",
     "config/main.ts",
     "config/node.js",
     "config/prepare.js",
+    "config/serve/logging.ts",
   ]);
 });
