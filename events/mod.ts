@@ -1,5 +1,5 @@
 export { type Advice, byHand } from "./attention/advice.ts";
-export { keepAttention, type Source } from "./attention/keeper.ts";
+export { type AmendEntries, keepAttention, type Source } from "./attention/keeper.ts";
 export type { Attention, AttentionEntry, NewEntry } from "./attention/list.ts";
 export { createAttention } from "./attention/list.ts";
 export { byPlace, type Found, listed, type Place, patienceMs } from "./attention/site.ts";

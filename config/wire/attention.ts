@@ -84,8 +84,13 @@ const expiringLogin = (name: string, end: number, now: number): NewEntry => ({
   severity: end - now > 3 * dayMs ? "normal" : "urgent",
   what: `The login in the ${name} ${end > now ? "expires" : "expired"} on ${new Date(end).toISOString().slice(0, 10)}: without a new one Lightsout has no access`,
   machines: [],
+  ...(name === "talosconfig" && { hands: end > now ? renewTalosconfig : replaceTalosconfig }),
   commands: ["lightsout doctor"],
 });
+
+const renewTalosconfig = "Make a new one while this one works: talosctl -n <control plane> config new <file> --roles os:admin";
+const replaceTalosconfig =
+  "Make a new one from the cluster's secrets: talosctl gen config <cluster> <endpoint> --with-secrets secrets.yaml --output-types talosconfig";
 
 /** Reports workers that know different machines. That is normal while a new file is copied from host to host. */
 export async function differentMachines(store: Pick<EventStore, "kv">): ReturnType<Source> {

@@ -23,7 +23,7 @@ import {
 } from "#events";
 import { oldPortsOf } from "#functions/compat/deprecated.ts";
 import type { Ports } from "#functions/define.ts";
-import { createDiagnoses } from "#functions/diagnosis/diagnoses.ts";
+import { createDiagnoses, explainOutage } from "#functions/diagnosis/diagnoses.ts";
 import { createChildRuns } from "#functions/fleet/child-runs.ts";
 import { createDrills } from "#functions/fleet/drills.ts";
 import { createHistory } from "#functions/fleet/history.ts";
@@ -121,6 +121,7 @@ export function createSiteWorker(
     ports: { ...ports, ...oldPortsOf(ports, clock) },
     guards: (sources) => guardsOver({ ...sources, ports }),
     makeSafe: createMakeSafe(ports),
+    explainOutage: (machine, signal) => explainOutage(ports.diagnoses, machine, signal),
     approvals: config.approvals,
     keep: retentionOf(config.keep),
     machines: knownMachines(ports),

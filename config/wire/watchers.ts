@@ -5,6 +5,7 @@ import { finderOf } from "#adapters/inventory/mod.ts";
 import { watchArms } from "#adapters/netboot/mod.ts";
 import type { Arms } from "#adapters/netboot/port.ts";
 import { watchPendingUpgrades, watchTalos } from "#adapters/os/watcher.ts";
+import { withLowPriority } from "#adapters/power/governor.ts";
 import { watchHardware } from "#adapters/power/hardware-watcher.ts";
 import { type PowerWatcher, watchPower } from "#adapters/power/watcher.ts";
 import { findInBmcEvents } from "#adapters/triggers/bmc/records.ts";
@@ -22,6 +23,8 @@ import {
   type Worker,
 } from "#events";
 import type { Ports } from "#functions/define.ts";
+import { findSick } from "#functions/diagnosis/attention.ts";
+import { watchHealth } from "#functions/diagnosis/watcher.ts";
 import { findInGpus } from "#functions/gpus/attention.ts";
 import { findSetAside } from "#functions/gpus/repair-needs.ts";
 import { watchRepairs } from "#functions/repair/watcher.ts";
@@ -78,7 +81,9 @@ export async function startWatchers(config: Config, options: WatcherOptions): Pr
   };
   started(forgetRemoved(runtime, ports));
   started(await startRounds(runtime, runs));
-  if (watchesCluster) Object.assign(sources, await startClusterWatchers(config, options));
+  const health = watchHealth(runtime, ports, { withLowPriority });
+  started(health);
+  if (watchesCluster) Object.assign(sources, await startClusterWatchers(config, options, health.saw));
   // A stopping worker keeps its share of the machines for as long as it has its lease, so their watchers stop after it.
   const { readNow } = startMachineWatchers(config, options);
   if (ports.inventory.machines().some(({ gpus }) => gpus > 0)) {
@@ -89,8 +94,9 @@ export async function startWatchers(config: Config, options: WatcherOptions): Pr
   const isCovered = watchesCluster ? createIsCovered(ports, runtime) : undefined;
   // A stopping worker may wait minutes for its runs, and keeps its lease meanwhile. While that lease exists, other workers may rely on this
   // one to update the list. So it must continue until the worker has stopped.
+  const diagnose = findSick({ runtime, ports }, isCovered);
   const nodes = () => ports.cluster.seen()?.nodes;
-  stopAfterWorker(keepAttention({ runtime, placeOf, sources, isCovered, nodes, own: () => refusedConfiguration(refused()) }));
+  stopAfterWorker(keepAttention({ runtime, placeOf, sources, diagnose, isCovered, nodes, own: () => refusedConfiguration(refused()) }));
   if (ports.supplies.length > 0) stopAfterWorker((await import("#functions/ups/watcher.ts")).watchUps(worker, ports, intervalsMs?.ups));
   const { accept } = worker;
   const { clock, log, site } = runtime;
@@ -102,12 +108,13 @@ export async function startWatchers(config: Config, options: WatcherOptions): Pr
 async function startClusterWatchers(
   config: Config,
   { intervalsMs, ports, started, worker }: WatcherOptions,
+  saw: (picture: Picture) => void,
 ): Promise<Record<string, Source>> {
   const { runtime, runs } = worker;
   const { inventory } = ports;
   const keepStorms = createStormKeeper({ runtime, inventory, limits: stormLimits(config) });
   const shown = findInCluster({ runtime, placeOf: finderOf(inventory) });
-  const cluster = withObservers(ports.cluster, keepStorms, shown.saw);
+  const cluster = withObservers(ports.cluster, keepStorms, shown.saw, saw);
   const graceMs = milliseconds(config.grace);
   started(await watchCluster({ cluster, runtime, runs, graceMs, ...(intervalsMs && { tickMs: intervalsMs.nodes }) }));
   started(watchKubeletCertificates({ cluster, inventory, runtime, ...(intervalsMs && { everyMs: intervalsMs.serving }) }));

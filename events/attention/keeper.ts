@@ -1,6 +1,7 @@
 import { type Clock, createAges } from "../clock.ts";
 import { explain } from "../errors.ts";
 import { isGpusKey } from "../gpus.ts";
+import { isHealthKey } from "../health-key.ts";
 import type { Incident } from "../incidents.ts";
 import { leaderOf, workersOf } from "../leases.ts";
 import type { LedgerEntry } from "../ledger.ts";
@@ -21,6 +22,16 @@ import { entriesOfWaits } from "./waits.ts";
 /** Returns what needs a person now. If a source rejects, its entries on the list stay as they are. */
 export type Source = () => Promise<readonly Found[]>;
 
+/**
+ * Adds to what the sources have found: `amended` replaces entries by id, and `found` are further ones. If it returns nothing or rejects, its
+ * own entries stay as they are.
+ *
+ * @param entries `due` are to be listed, `pending` have not lasted long enough yet, and `raised` belong to no source
+ */
+export type AmendEntries = (
+  entries: Readonly<Record<"due" | "pending" | "raised", readonly NewEntry[]>>,
+) => Promise<{ readonly amended: ReadonlyMap<string, NewEntry>; readonly found: readonly Found[] } | undefined>;
+
 type NodeSeen = PowerEvidence["node"] & { readonly machine?: string | undefined };
 
 /** The list is updated at least this often, because some things need a person only after they have lasted for a while. */
@@ -29,6 +40,9 @@ const everyMs = 120_000;
 const workerPrefix = "worker ";
 /** The records from which the entries are derived. */
 const causes: readonly Bucket[] = ["runs", "ledger", "incidents", "seen", "settings"];
+const seenCauses = [isPowerKey, isAlertsKey, isGpusKey, isHealthKey];
+/** The source of the entries that `diagnose` finds. */
+const diagnosisSource = "diagnosis";
 /** How long to wait after a change before the next update, because many changes come at once. */
 const gatherMs = 3000;
 /** An entry about more machines than this stays urgent, even if others do their work. */
@@ -44,6 +58,8 @@ export function keepAttention(options: {
   readonly runtime: RuntimeContext;
   readonly placeOf: (machine: string) => Place | undefined;
   readonly sources: Readonly<Record<string, Source>>;
+  /** Adds why machines do not serve. */
+  readonly diagnose?: AmendEntries;
   /** Whether other machines do the work of one that is down. Default: they do not. */
   readonly isCovered?: ((machine: string) => Promise<boolean>) | undefined;
   /** The Nodes as the watch last reported them. */
@@ -55,7 +71,7 @@ export function keepAttention(options: {
   const control = createControl(clock);
   let changed = false;
   const stopListening = picture.onChange((bucket, key) => {
-    if (!causes.includes(bucket) || (bucket === "seen" && !isPowerKey(key) && !isAlertsKey(key) && !isGpusKey(key))) return;
+    if (!causes.includes(bucket) || (bucket === "seen" && !seenCauses.some((isCause) => isCause(key)))) return;
     changed = true;
     control.wake();
   });
@@ -75,6 +91,7 @@ export function keepAttention(options: {
     find,
     delayed: createDelayFilter(clock),
   }));
+  const delayedDiagnoses = createDelayFilter(clock);
   /** Failures of the previous round and of this one. A failure is logged only in the first round in which it occurs. */
   let known = new Set<string>();
   let failures = new Set<string>();
@@ -98,10 +115,22 @@ export function keepAttention(options: {
     const entries = await listed();
     const ids = new Set(entries.map(({ id }) => id));
     const listedSources = new Set(entries.flatMap(({ source }) => source ?? []));
+    const cannotFind = (name: string) => (error: unknown) => noteFailure(`cannot find out what needs a person (${name})`, error);
+    const current = new Map<string, readonly NewEntry[]>();
+    const all: Found[] = [];
     for (const { find, delayed, name } of sources) {
-      const found = await find().catch((error: unknown) => noteFailure(`cannot find out what needs a person (${name})`, error));
-      const current = found && delayed(found, ids);
-      if (current && (current.length > 0 || listedSources.has(name))) await attention.sync(name, current);
+      const found = await find().catch(cannotFind(name));
+      if (found) current.set(name, delayed(found, ids));
+      all.push(...(found ?? []));
+    }
+    const due = [...current.values()].flat();
+    const dueIds = new Set(due.map(({ id }) => id));
+    const [pending, raised] = [all.filter(({ id }) => !dueIds.has(id)), entries.filter(({ source }) => source === undefined)];
+    const diagnosed = await options.diagnose?.({ due, pending, raised }).catch(cannotFind(diagnosisSource));
+    if (diagnosed) current.set(diagnosisSource, delayedDiagnoses(diagnosed.found, ids));
+    for (const [name, found] of current) {
+      const amended = found.map((entry) => diagnosed?.amended.get(entry.id) ?? entry);
+      if (found.length > 0 || listedSources.has(name)) await attention.sync(name, amended);
     }
     const gone = [...listedSources].filter((name) => name.startsWith(workerPrefix) && !workers.includes(name.slice(workerPrefix.length)));
     for (const name of gone) await attention.sync(name, []);

@@ -26,6 +26,8 @@ export interface RuntimeContext extends BaseContext {
   readonly ports: Readonly<Record<string, unknown>>;
   readonly guards: readonly Guard[];
   readonly makeSafe: MakeSafe;
+  /** Says why a machine does not serve, for the reason of a run that has failed to bring it back. */
+  readonly explainOutage?: ((machine: string, signal: AbortSignal) => Promise<string | undefined>) | undefined;
   readonly slots: Slots;
   /** Fires every 5 s, to count the working time of runs. */
   readonly workTimer: SharedTimer;

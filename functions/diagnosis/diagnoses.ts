@@ -1,10 +1,13 @@
-import type { Diagnosis } from "#adapters/operator/port.ts";
+import { causeText, type Diagnosis, nextText } from "#adapters/operator/port.ts";
 import { healthKey, isHealthKey, type RuntimeContext } from "#events";
 import type { Ports } from "../define.ts";
 import { readFacts } from "../fleet/read-facts.ts";
-import { statusOf } from "../fleet/status.ts";
+import { type MachineFacts, statusOf, symptomsOf } from "../fleet/status.ts";
 import { nodesSeen } from "../operator/fleet-view.ts";
-import type { HealthRecord } from "../rules/diagnosis-facts.ts";
+import { diagnose } from "../rules/diagnosis.ts";
+import { type HealthRecord, lackOfGpus } from "../rules/diagnosis-facts.ts";
+import { withService } from "../rules/diagnosis-history.ts";
+import { examineOs } from "./examine.ts";
 import type { Diagnoses } from "./port.ts";
 
 export interface DiagnosisSources {
@@ -12,23 +15,55 @@ export interface DiagnosisSources {
   readonly ports: Omit<Ports, "capacity" | "diagnoses">;
 }
 
+/** A machine that has a diagnosis. */
+export interface Diagnosed {
+  readonly facts: MachineFacts;
+  readonly diagnosis: Diagnosis;
+}
+
+/** The machines that have a diagnosis, by name, from the fleet picture. With `only`, at most that one. */
+export async function readDiagnosed(sources: DiagnosisSources, only?: string): Promise<ReadonlyMap<string, Diagnosed>> {
+  const { cluster, inventory } = sources.ports;
+  const seen = await sources.runtime.picture.records<HealthRecord>("seen");
+  const records = only === undefined ? [...seen.values()].filter(({ key }) => isHealthKey(key)) : [seen.get(healthKey(only))];
+  const troubled = records.flatMap((record) => (record?.value.trouble && inventory.has(record.value.machine) ? record.value.machine : []));
+  const found = new Map<string, Diagnosed>();
+  if (troubled.length === 0) return found;
+  const factsOf = await readFacts(sources, { nodes: nodesSeen(cluster) });
+  for (const machine of troubled) {
+    const facts = factsOf(inventory.machine(machine));
+    const { diagnosis } = statusOf(facts);
+    if (diagnosis) found.set(machine, { facts, diagnosis });
+  }
+  return found;
+}
+
 /** Gives runs and watchers the diagnoses that the status of each machine shows. */
 export function createDiagnoses(sources: DiagnosisSources): Diagnoses {
-  const { ports, runtime } = sources;
-  const diagnosesOf = async (records: readonly (HealthRecord | undefined)[]) => {
-    const found = new Map<string, Diagnosis>();
-    const troubled = records.flatMap((record) => (record?.trouble && ports.inventory.has(record.machine) ? record.machine : []));
-    if (troubled.length === 0) return found;
-    const factsOf = await readFacts(sources, { nodes: nodesSeen(ports.cluster) });
-    for (const machine of troubled) {
-      const { diagnosis } = statusOf(factsOf(ports.inventory.machine(machine)));
-      if (diagnosis) found.set(machine, diagnosis);
-    }
-    return found;
-  };
-  const seen = () => runtime.picture.records<HealthRecord>("seen");
+  const { ports } = sources;
   return {
-    of: async (machine) => (await diagnosesOf([(await seen()).get(healthKey(machine))?.value])).get(machine),
-    all: async () => diagnosesOf([...(await seen()).values()].filter(({ key }) => isHealthKey(key)).map(({ value }) => value)),
+    of: async (machine) => (await readDiagnosed(sources, machine)).get(machine)?.diagnosis,
+    all: async () => new Map([...(await readDiagnosed(sources))].map(([machine, { diagnosis }]) => [machine, diagnosis])),
+    async examine(name, signal) {
+      if (ports.cluster.absent) return undefined;
+      const [machine, node] = [ports.inventory.machine(name), await ports.cluster.node(name, signal)];
+      const facts = (await readFacts(sources, { nodes: new Map(node && [[name, node]]) }))(machine);
+      // A machine counts as asleep until its wake is proven.
+      if (facts.entry.want === "off" && !facts.entry.asleep) return undefined;
+      const symptoms = { ...symptomsOf(facts), barred: undefined };
+      const { os } = await examineOs(machine, ports, facts.now, signal);
+      const draGpus = lackOfGpus(symptoms) ? await ports.cluster.draGpus(name, signal) : 0;
+      const known = { ...facts.health, machine: name, os, draGpus };
+      const record = withService(symptoms, known, { isUnasked: false, twin: facts.health?.trouble?.twin });
+      return diagnose({ ...symptoms, record: { ...record, os } });
+    },
   };
+}
+
+/** What the reason of a failed run says about its machine. A command would be out of date when the run has ended, so it names none. */
+export async function explainOutage(diagnoses: Diagnoses, machine: string, signal: AbortSignal): Promise<string | undefined> {
+  const diagnosis = await diagnoses.examine(machine, signal);
+  if (!diagnosis) return undefined;
+  const { next, remedy } = diagnosis;
+  return `Diagnosis: ${causeText(diagnosis)}${remedy?.level === "hands" ? `. ${nextText(next)}` : ""}`;
 }

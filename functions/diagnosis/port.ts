@@ -6,4 +6,6 @@ export interface Diagnoses {
   of(machine: string): Promise<Diagnosis | undefined>;
   /** The same for all machines that have one, by name. */
   all(): Promise<ReadonlyMap<string, Diagnosis>>;
+  /** Reads its Node and asks its Talos now, and stores nothing. Throws if the cluster does not answer. */
+  examine(machine: string, signal?: AbortSignal): Promise<Diagnosis | undefined>;
 }

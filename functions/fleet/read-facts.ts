@@ -62,7 +62,7 @@ export async function readFacts(
   const { load = ports.scheduling.seen(), nodes } = known;
   const now = clock.now();
   const cluster = ports.cluster.absent ? "none" : nodes ? "answers" : "silent";
-  const { attested, holds } = activeSettings(settings, now);
+  const { attested, freeze, holds } = activeSettings(settings, now);
   const own = new Map(holds.filter(({ scope }) => scope === "machine").map((hold) => [hold.name, hold]));
   const shared = holds.filter(({ scope }) => scope !== "machine");
   const holdOf = (machine: Machine, node: NodeView | undefined): MachineFacts["hold"] => {
@@ -70,6 +70,8 @@ export async function readFacts(
     const reason = told ? undefined : annotationText(node ? node.hold : settingsOf(machine, settings).nodeHold, now);
     return reason === undefined ? told : { by: "its Node", reason };
   };
+  const restraintOn = (machine: Machine): MachineFacts["restraint"] =>
+    freeze ? "frozen" : (settingsOf(machine, settings).trust ?? machine.trust) === "observe" ? "observed" : undefined;
   const acting = new Set(specs.flatMap(({ acts, id }) => (acts.length > 0 ? id : [])));
   const runsOf = Map.groupBy(open, ({ key }) => key);
 
@@ -79,6 +81,7 @@ export async function readFacts(
     const [node, runs, incident] = [nodes?.get(name), runsOf.get(name), incidents.get(key)?.value];
     const entry = ledger.get(key)?.value ?? { machine: name };
     const power = latestPower(seen.get(powerKey(name))?.value as PowerSeen | undefined, { readAt, entry, runs, node });
+    const health = seen.get(healthKey(name))?.value as HealthRecord | undefined;
     const isAttested = attested.has(name) && (!power || power.silent || power.unproven) && node?.ready !== "true";
     return {
       now,
@@ -97,7 +100,8 @@ export async function readFacts(
       gpus: machine.gpus > 0 ? (seen.get(gpusKey(name))?.value as MachineGpus | undefined) : undefined,
       repairs: seen.get(repairKey(name))?.value as RepairRecord | undefined,
       hasTalos: !ports.talos.absent,
-      health: seen.get(healthKey(name))?.value as HealthRecord | undefined,
+      health,
+      restraint: health?.trouble && restraintOn(machine),
     };
   };
 }

@@ -42,6 +42,8 @@ export interface MachineFacts extends Pick<Symptoms, "repairs" | "hasTalos"> {
   readonly gpus: MachineGpus | undefined;
   /** What is remembered of its troubles. */
   readonly health?: HealthRecord | undefined;
+  /** Set while everything is frozen, or its trust is `observe`. */
+  readonly restraint?: "frozen" | "observed" | undefined;
 }
 
 /** Derives the status of a machine. Reads nothing. */
@@ -74,6 +76,8 @@ export function symptomsOf(facts: MachineFacts): Symptoms {
     hasTalos,
     hasGpuDevices: hasGpuDevices(facts),
     isLost: isLost(facts, seen),
+    barred: facts.entry.quarantine ? "quarantined" : facts.hold ? "held" : facts.restraint,
+    run: facts.run?.run,
   };
 }
 

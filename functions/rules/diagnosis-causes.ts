@@ -38,7 +38,8 @@ const says = (symptoms: Symptoms, what: keyof typeof kubeletPhrases): boolean =>
 const isReady = ({ seen }: Symptoms): boolean => seen.node === "ready";
 /** Whether its kubelet is heard of, Ready or not. */
 const reports = ({ seen }: Symptoms): boolean => seen.node === "ready" || seen.node === "not-ready";
-const answers = ({ record }: Symptoms): boolean => record?.os?.talos?.is === "ours" || Boolean(record?.os?.answering?.length);
+const answers = ({ record }: Symptoms): boolean =>
+  record?.os?.talos === "ours" || Boolean(record?.os?.answering?.length || record?.os?.refuses);
 const conditionOf = ({ node }: Symptoms, ...types: string[]) => problemsOf(node).find(({ type }) => types.includes(type));
 const serviceOf = ({ record }: Symptoms, ...names: string[]) => record?.os?.services?.find(({ name }) => names.includes(name));
 const podsOf = ({ machine }: Symptoms): string => `kubectl get pods -A --field-selector spec.nodeName=${machine.node}`;
@@ -49,7 +50,7 @@ const renamed: Rule = (symptoms) => {
   if (twin === undefined) return undefined;
   return {
     code: "node-renamed",
-    summary: "it has joined the cluster under another name",
+    summary: "the machine has joined the cluster under another name",
     evidence: [noted("node", `the Ready Node ${twin} has the uuid of ${machine.name}`, symptoms)],
     remedy: hands,
     hands: `Give it the hostname ${machine.node} again, or write node: ${twin} for it in lightsout.yaml. Then delete the Node that is left over`,
@@ -62,7 +63,7 @@ const moved: Rule = (symptoms) => {
   if (to === undefined) return undefined;
   return {
     code: "address-changed",
-    summary: "it has another address than lightsout.yaml says",
+    summary: "the machine has another address than lightsout.yaml says",
     evidence: [noted("node", `its Node is Ready at ${to}, and its Talos is not found at ${machine.address}`, symptoms, record?.os?.at)],
     remedy: hands,
     hands: `Write address: ${to} for it in lightsout.yaml, or reserve ${machine.address} for it in DHCP`,
@@ -83,7 +84,7 @@ const failedPart: Rule = (symptoms) => {
   return {
     code: fault.kind === "drive" ? "drive-failed" : "part-failed",
     subject: fault.kind,
-    summary: `its BMC reports ${fault.kind === "memory" ? "failed memory" : `a failed ${fault.kind}`}`,
+    summary: `the BMC reports ${fault.kind === "memory" ? "failed memory" : `a failed ${fault.kind}`}`,
     evidence: [ofPart(fault, symptoms), ...ofTimes("restarts", symptoms)],
     remedy: hands,
     hands: `Replace its ${partText(fault)}`,
@@ -94,13 +95,13 @@ const off: Rule = (symptoms) =>
   symptoms.seen.power === "off" &&
   !isReady(symptoms) && {
     code: "off",
-    summary: "it is off",
-    evidence: [noted("bmc", "its power is off", symptoms)],
+    summary: "the power is off",
+    evidence: [noted("bmc", "it reads Off", symptoms)],
     hands: "Check that nobody is working on it, and switch it on",
   };
 
 const maintenance: Rule = (symptoms) =>
-  symptoms.record?.os?.talos?.is === "maintenance" && {
+  symptoms.record?.os?.talos === "maintenance" && {
     code: "maintenance-mode",
     summary: "Talos is in maintenance mode",
     evidence: [ofTalos("Talos has no configuration", symptoms)],
@@ -112,7 +113,7 @@ const maintenance: Rule = (symptoms) =>
 function ofTimes(what: "outages" | "restarts", symptoms: Symptoms): Clue[] {
   const times = repeated(symptoms.record, what, symptoms.now);
   if (!times) return [];
-  const did = what === "outages" ? "stopped serving" : "restarted by itself";
+  const did = what === "outages" ? "stopped serving again and again:" : "restarted by itself";
   const hours = Math.max(1, Math.ceil(((times.at(-1) ?? 0) - (times[0] ?? 0)) / 3_600_000));
   return [noted("history", `it has ${did} ${times.length} times within ${hours} h`, symptoms, times.at(-1))];
 }
@@ -125,7 +126,7 @@ const restarting: Rule = (symptoms) =>
   repeated(symptoms.record, "restarts", symptoms.now) &&
   (!isLongDown(symptoms) || symptoms.now - (symptoms.record?.restarts?.at(-1) ?? 0) < longOutageMs) && {
     code: "restarting",
-    summary: "it keeps restarting by itself",
+    summary: "the machine keeps restarting by itself",
     evidence: ofTimes("restarts", symptoms),
     remedy: hands,
     hands: "Look for a kernel panic or a watchdog on its console, and check its memory, cooling and power",
@@ -137,7 +138,7 @@ const stuckShutdown: Rule = (symptoms) => {
   return (
     (isGoingDown || says(symptoms, "shutdown")) && {
       code: "shutdown-stuck",
-      summary: "it has begun to shut down, and has not finished",
+      summary: "a shutdown has begun and does not end",
       evidence: isGoingDown ? [ofTalos(`Talos is still ${stage}`, symptoms)] : ofReadiness(symptoms),
       remedy: { level: "power-cycle" },
       hands: "Switch it off and on",
@@ -156,7 +157,7 @@ const ifCondition =
 const problem = (type: string, remedy: Remedy, todo: string): Omit<Finding, "evidence"> => ({
   code: "node-problem",
   subject: type,
-  summary: `its Node reports ${type}`,
+  summary: `the Node reports ${type}`,
   remedy,
   hands: todo,
 });
@@ -172,14 +173,14 @@ const deadlock = ifCondition(["KernelDeadlock"], (type) => problem(type, reboot,
 
 const fullDisk = ifCondition(["DiskPressure"], () => ({
   code: "disk-pressure",
-  summary: "its disk is full",
+  summary: "the disk is full",
   remedy: hands,
   hands: "Free space on its disk: look for large logs, images and local volumes",
 }));
 
 const pressure = ifCondition(["MemoryPressure", "PIDPressure"], (type, symptoms) => ({
   code: type === "PIDPressure" ? "pid-pressure" : "memory-pressure",
-  summary: `it is short of ${type === "PIDPressure" ? "process ids" : "memory"}`,
+  summary: `the machine is short of ${type === "PIDPressure" ? "process ids" : "memory"}`,
   remedy: reboot,
   hands: `Find the pod that uses them up, and give it a limit (${podsOf(symptoms)})`,
 }));
@@ -194,7 +195,7 @@ const talosWaits: Rule = (symptoms) => {
   return {
     code: "talos-waits",
     subject: unmet.name,
-    summary: `Talos waits for ${unmet.name === "time" ? "a time server" : "its network"}`,
+    summary: `Talos waits for ${unmet.name === "time" ? "a time server" : "the network"}`,
     evidence: [ofUnmet(unmet, symptoms)],
     remedy: hands,
     hands:
@@ -209,7 +210,7 @@ const flapping: Rule = (symptoms) => {
   const said = symptoms.record?.trouble?.said;
   return {
     code: "flapping",
-    summary: "it stops serving again and again",
+    summary: "the Node flaps",
     evidence: [...ofTimes("outages", symptoms), ...(said ? [noted("node", `NotReady: ${said.text}`, symptoms, said.at)] : [])],
     remedy: reboot,
     hands: "Check its load, its disk and its network link at these times",
@@ -232,8 +233,7 @@ const runtimeDown: Rule = (symptoms) => {
 const ifService =
   (explains: (name: string, symptoms: Symptoms) => boolean): Rule =>
   (symptoms) => {
-    // An extension without its configuration waits for ever, and harms nothing.
-    const service = symptoms.record?.os?.services?.find(({ name, state }) => state !== "Waiting" && explains(name, symptoms));
+    const service = symptoms.record?.os?.services?.find(({ name }) => explains(name, symptoms));
     if (!service) return undefined;
     const { name } = service;
     return {
@@ -269,11 +269,10 @@ const kubelet: Rule = (symptoms) => {
   const remedy = restart("kubelet");
   if (!service && !condition && symptoms.record?.os?.answering?.includes("kubelet")) {
     const todo = "Check that it reaches the cluster's API, and that its clock and the kubelet's certificate are right";
-    // A kubelet registers its Node only when it starts.
     return (
       symptoms.node && {
         code: "not-reporting",
-        summary: "its kubelet runs, but does not reach the cluster",
+        summary: "the kubelet runs, but does not reach the cluster",
         evidence: [],
         remedy,
         hands: todo,
@@ -283,7 +282,7 @@ const kubelet: Rule = (symptoms) => {
   const evidence = [...(service ? [ofService(service, symptoms)] : []), ...(condition ? [ofCondition(condition, symptoms)] : [])];
   return {
     code: "kubelet-down",
-    summary: "the machine is alive, but its kubelet is down",
+    summary: "the machine is alive, but the kubelet is down",
     evidence,
     remedy,
     hands: "Read the log of its kubelet",
@@ -293,7 +292,7 @@ const kubelet: Rule = (symptoms) => {
 const noNode: Rule = (symptoms) =>
   symptoms.seen.node === "absent" && {
     code: "no-node",
-    summary: "it has no Node",
+    summary: "the machine has no Node",
     evidence: [],
     ...(answers(symptoms) && { remedy: restart("kubelet") }),
     hands: `Check on its console that it has started, and that its Node is called ${symptoms.machine.node}`,
@@ -302,7 +301,7 @@ const noNode: Rule = (symptoms) =>
 const silent: Rule = (symptoms) =>
   !reports(symptoms) && {
     code: "silent",
-    summary: "it is silent",
+    summary: "the machine is silent",
     evidence: [],
     hands: "Look at its console, and check its power and its network cable",
   };
@@ -312,7 +311,7 @@ const noNetwork: Rule = (symptoms) => {
   if (!condition && !says(symptoms, "network")) return undefined;
   return {
     code: "network-not-ready",
-    summary: "its pod network is not ready",
+    summary: "the pod network is not ready",
     evidence: condition ? [ofCondition(condition, symptoms)] : [],
     remedy: reboot,
     hands: `Check the pod of the network plugin on it (${podsOf(symptoms)})`,
@@ -331,7 +330,7 @@ const otherProblem: Rule = (symptoms) => {
 const notReady: Rule = (symptoms) =>
   !isReady(symptoms) && {
     code: "not-ready",
-    summary: "its Node is not Ready",
+    summary: "the Node is not Ready",
     evidence: [],
     remedy: restart("kubelet"),
     hands: "Read the log of its kubelet",
@@ -343,9 +342,10 @@ const tainted: Rule = (symptoms) => {
   return {
     code: "startup-taint",
     subject: key,
-    summary: `its Node keeps the startup taint ${key}`,
+    summary: `the Node keeps the startup taint ${key}`,
     evidence: [noted("node", "it is Ready, but takes no pods", symptoms)],
-    remedy: hands,
+    // A reboot starts the agents on the Node again, but no controller elsewhere.
+    remedy: /\/(uninitialized|unregistered)$/.test(key) ? hands : reboot,
     hands: `Check the agent or controller that should remove the taint (${podsOf(symptoms)})`,
   };
 };
@@ -375,9 +375,9 @@ export const causes: readonly Rule[] = [
   flapping,
   deadlock,
   runtimeDown,
-  systemService,
   expiredLogin,
   kubelet,
+  systemService,
   noNode,
   silent,
   noNetwork,

@@ -13,7 +13,7 @@ export interface OsReading {
   /** When it first answered like this. */
   readonly at: number;
   /** Absent without a talosconfig or an address. */
-  readonly talos?: TalosPresence;
+  readonly talos?: TalosPresence["is"];
   readonly status?: TalosStatus;
   /** Only those that are not well. */
   readonly services?: readonly TalosService[];
@@ -21,6 +21,8 @@ export interface OsReading {
   readonly unread?: { readonly why: string; readonly isExpired: boolean };
   /** Which ports answer. Absent if no address is known. */
   readonly answering?: readonly ("kubelet" | "talos")[];
+  /** It refuses connections, as a kernel does that still runs. Only noted where no Talos is expected to answer. */
+  readonly refuses?: true;
   /** Its Node is Ready at these addresses, while its Talos is not found at the one in the inventory. */
   readonly movedTo?: readonly string[];
 }
@@ -60,7 +62,7 @@ export interface HealthRecord {
   readonly outages?: readonly number[];
   readonly restarts?: readonly number[];
   /** The most GPUs that its Node has offered with this `gpuSetup`. */
-  readonly gpus?: { readonly had: number; readonly setup: string };
+  readonly gpus?: { readonly had: number; readonly setup: string; readonly changedAt?: number };
   /** How many cards the DRA driver offers in this boot. */
   readonly draGpus?: number;
 }
@@ -79,6 +81,10 @@ export interface Symptoms {
   /** What repairs have tried, and whether they can ask Talos. */
   readonly repairs?: RepairRecord | undefined;
   readonly hasTalos?: boolean | undefined;
+  /** What would keep an order from being carried out now. */
+  readonly barred: "quarantined" | "held" | "frozen" | "observed" | undefined;
+  /** The run that works on it or waits to. */
+  readonly run: string | undefined;
 }
 
 /** The labels with which a person changes how many GPUs a Node counts. */

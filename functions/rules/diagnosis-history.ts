@@ -11,6 +11,8 @@ const often = { outages: 4, restarts: 3 } as const;
 const maxKept = 50;
 /** Talos knows a boot before the Node does, so an id may be seen again after a newer one. */
 const keptBoots = 4;
+/** When a machine is first seen, a run may have begun to restart it this long ago. */
+const underWayMs = 15 * minuteMs;
 
 /** The times of outages or restarts, if there are too many and they have not stopped: twice their usual gap has not passed without one. */
 export function repeated(record: HealthRecord | undefined, what: keyof typeof often, now: number): readonly number[] | undefined {
@@ -30,21 +32,25 @@ const withTime = (times: readonly number[] = [], now: number) => [...times.filte
 export function withBoot(record: HealthRecord, id: string, now: number, isUnasked: boolean): HealthRecord {
   if (record.boots?.ids.includes(id)) return record;
   const { draGpus: _, os: _os, trouble, ...rest } = record;
-  const boots = { ids: [...(record.boots?.ids ?? []), id].slice(-keptBoots), at: now };
+  const boots = { ids: [...(record.boots?.ids ?? []), id].slice(-keptBoots), at: record.boots ? now : now - underWayMs };
+  if (!record.boots) return { ...record, boots };
   const restarts = isUnasked ? { restarts: withTime(record.restarts, now) } : {};
   // A restart can be so quick that the Node stays Ready.
   const troubled = trouble ?? (isUnasked ? { since: now, servingSince: now } : undefined);
   return { ...rest, boots, ...restarts, ...(troubled && { trouble: { ...troubled, bootedAt: now } }) };
 }
 
+/** After a change of its setup, a Node may show the old number of GPUs for this long. */
+const setupMs = 15 * minuteMs;
+
 /** Notes how many GPUs its Node offers, if that is more than ever. */
-export function withGpus(record: HealthRecord, { machine, node }: Symptoms): HealthRecord {
-  if (node?.ready !== "true" || (node.gpus.allocatable === 0 && !record.gpus)) return record;
-  const setup = gpuSetup(machine, node);
-  if (record.gpus?.setup === setup)
-    return node.gpus.allocatable > record.gpus.had ? { ...record, gpus: { had: node.gpus.allocatable, setup } } : record;
-  // The Node may still show the number from before the change.
-  return { ...record, gpus: { had: 0, setup } };
+export function withGpus(record: HealthRecord, { machine, node, now }: Symptoms): HealthRecord {
+  const { gpus } = record;
+  if (node?.ready !== "true" || (node.gpus.allocatable === 0 && !gpus)) return record;
+  const [had, setup] = [node.gpus.allocatable, gpuSetup(machine, node)];
+  if (gpus && gpus.setup !== setup) return { ...record, gpus: { had: 0, setup, changedAt: now } };
+  const isSettled = gpus?.changedAt === undefined || now - gpus.changedAt >= setupMs;
+  return isSettled && had > (gpus?.had ?? 0) ? { ...record, gpus: { had, setup } } : record;
 }
 
 /**

@@ -56,11 +56,30 @@ function firstCause(symptoms: Symptoms): Finding | undefined {
 
 const distinct = (all: readonly Clue[]): Clue[] => all.filter((one, at) => all.findIndex(({ text }) => text === one.text) === at);
 
-function nextStep({ code, hands, remedy }: Finding, { isLost, machine }: Symptoms): NextStep {
-  const { bmc, mains, name } = machine;
+function nextStep(finding: Finding, symptoms: Symptoms): NextStep {
+  const { barred, machine, run } = symptoms;
+  const command = orderFor(finding, symptoms);
+  if (command === undefined) return { hands: finding.hands };
+  if (barred) return { hands: `${unbar[barred](machine.name)}, and then order ${command}` };
+  // Only a hard power cycle takes a machine from a run that has taken it down.
+  const isUnderWay = run !== undefined && finding.code !== "shutdown-stuck" && finding.code !== "kubelet-down";
+  return { command: isUnderWay ? `lightsout show ${run}` : command };
+}
+
+const unbar: Readonly<Record<NonNullable<Symptoms["barred"]>, (machine: string) => string>> = {
+  quarantined: (machine) => `It is quarantined. When it is safe, release it (lightsout release ${machine})`,
+  held: () => "It is on hold. When the work on it is done, end the hold",
+  frozen: () => "Everything is frozen. When it is safe, end that (lightsout unfreeze)",
+  observed: (machine) => `Lightsout only observes it. See to it yourself, or raise its trust (lightsout trust ${machine} ask)`,
+};
+
+/** The order that can bring the machine back. */
+function orderFor({ code, remedy }: Finding, { isLost, machine: { bmc, mains, name }, record }: Symptoms): string | undefined {
   const isSwitched = (bmc ?? mains) !== undefined;
-  if (code === "off" && isSwitched) return { command: `lightsout power on ${name}` };
-  if (code === "silent" && isLost && isSwitched) return { command: `lightsout recover ${name}` };
-  if (code === "shutdown-stuck") return isSwitched ? { command: `lightsout power cycle ${name} --hard` } : { hands };
-  return remedy && remedy.level !== "hands" ? { command: `lightsout repair ${name}` } : { hands };
+  const canBeCut = mains !== undefined || (isSwitched && bmc?.can?.includes("off") !== false);
+  if (code === "off") return isSwitched ? `lightsout power on ${name}` : undefined;
+  if (code === "silent") return isLost && canBeCut ? `lightsout recover ${name}` : undefined;
+  if (code === "shutdown-stuck") return canBeCut ? `lightsout power cycle ${name} --hard` : undefined;
+  const isReached = canBeCut || record?.os?.talos === "ours";
+  return remedy && remedy.level !== "hands" && isReached ? `lightsout repair ${name}` : undefined;
 }

@@ -4,7 +4,7 @@ import { createFakeCertificates } from "./cluster-certificates.ts";
 import { fakeKubernetes, lineOf } from "./configs.ts";
 import type { FakeApi, FakePod } from "./faults.ts";
 import type { FakeMachine } from "./machine.ts";
-import { addressesOf, hasDeadRuntime, notReadyOf } from "./symptoms.ts";
+import { addressesOf, hasDeadRuntime, notReadyOf, pressuresOf } from "./symptoms.ts";
 import { gpusOf } from "./workloads.ts";
 
 /** A Node becomes Unknown this long after its kubelet has stopped reporting. */
@@ -225,6 +225,7 @@ function viewOf(machine: FakeMachine, now: number): NodeView {
   if (ready === "false") view.readyReason = notReadyOf(machine, now) ?? "KubeletNotReady";
   if (host.memory !== undefined) view.memory = host.memory;
   if (node.cordonedBy !== undefined) view.cordonedBy = node.cordonedBy;
+  if (machine.sickness.of("full-disk")) view.conditions = pressuresOf(machine);
   if (machine.gpus.conditions.length > 0) view.gpuReports = [...machine.gpus.conditions];
   if (node.hold !== undefined) view.hold = node.hold;
   if (node.reported) return view;

@@ -239,7 +239,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
     shed: createShed(createMemoryStore({ clock }), () => clock.now()),
     childRuns: noChildRuns,
     capacity: noCapacity(clock),
-    diagnoses: { of: async () => undefined, all: async () => new Map() },
+    diagnoses: { of: async () => undefined, all: async () => new Map(), examine: async () => undefined },
     drills,
     restrictions,
     history,

@@ -1,5 +1,5 @@
 // What Kubernetes, Talos and the BMC show of a machine's sicknesses, in their own words.
-import type { MachineStatus } from "#adapters/os/port.ts";
+import type { MachineStatus, TalosService } from "#adapters/os/port.ts";
 import type { Hardware, PartKind } from "#events";
 import type { FakeMachine } from "./machine.ts";
 
@@ -28,6 +28,19 @@ export function failingServicesOf(machine: FakeMachine): { id: string; running: 
     ...(extension ? [{ id: extension.service, running: false }] : []),
     ...(machine.reports() ? [] : [{ id: "kubelet", running: false }]),
   ];
+}
+
+/** The services as Talos lists them, each with its last event. */
+export function servicesOf(machine: FakeMachine): TalosService[] {
+  const failing = failingServicesOf(machine);
+  const waits = machine.sickness.of("waits-for-time") !== undefined;
+  return [...new Set(["apid", "containerd", "cri", "kubelet", ...failing.map(({ id }) => id)])].map((name) => {
+    const found = failing.find(({ id }) => id === name);
+    if (!found) return { name, state: "Running", healthy: true, message: "Health check successful" };
+    if (found.running) return { name, state: "Running", healthy: false, message: "Health check failed: context deadline exceeded" };
+    if (waits) return { name, state: "Waiting", message: "Waiting for time sync" };
+    return { name, state: "Failed", message: `Failed to run service: task "${name}" failed: exit code 1` };
+  });
 }
 
 /** Talos checks its conditions only while it boots and runs; in all other stages it says that it is ready. */

@@ -3,7 +3,7 @@ import { UnsupportedError } from "#events";
 import { wipeSystem } from "./boot.ts";
 import { differences, lineOf } from "./configs.ts";
 import type { FakeMachine } from "./machine.ts";
-import { addressesOf, missingGpusOf, statusOf } from "./symptoms.ts";
+import { addressesOf, missingGpusOf, servicesOf, statusOf } from "./symptoms.ts";
 import { type FakeDisk, type FakeSystem, minorOf } from "./system.ts";
 import type { TalosContext } from "./talos-context.ts";
 import { createFakeTalosEtcd } from "./talos-etcd.ts";
@@ -64,6 +64,7 @@ export function createFakeTalos(context: TalosContext): Talos {
     schematic: () => read("schematic", () => system.running?.schematic),
     extensions: () => read("extensions", () => [...system.extensions]),
     status: () => read("status", status),
+    services: () => read("services", () => servicesOf(machine)),
     upgradePending: () => read("upgrade pending", () => system.upgradePending),
     system: () => read("system information", who),
     disks: () => read("disks", () => system.disks.map(shown)),

@@ -14,7 +14,7 @@ import {
 import { createRuns } from "#events/runs.ts";
 import { createSettings } from "#events/settings.ts";
 import type { Ports } from "#functions/define.ts";
-import { createDiagnoses } from "#functions/diagnosis/diagnoses.ts";
+import { createDiagnoses, explainOutage } from "#functions/diagnosis/diagnoses.ts";
 import { createChildRuns } from "#functions/fleet/child-runs.ts";
 import { createDrills } from "#functions/fleet/drills.ts";
 import { createHistory } from "#functions/fleet/history.ts";
@@ -90,6 +90,7 @@ export function assemble(options: {
   const worker = createWorkerOn(base, {
     ports: { ...ports },
     makeSafe: createMakeSafe(ports),
+    explainOutage: (machine, signal) => explainOutage(ports.diagnoses, machine, signal),
     guards: ({ runtime }) => guardsOf(runtime, { ports }, stopFile, options.drills),
     ...(options.approvals && { approvals: options.approvals }),
   });

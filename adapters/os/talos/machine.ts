@@ -14,6 +14,7 @@ import { unpackKubeconfig } from "./kubeconfig.ts";
 import { createMaintenance } from "./maintenance.ts";
 import { askPresence, verifyMaintenance, verifyOurs } from "./presence.ts";
 import { followSequence } from "./sequence.ts";
+import { readServices } from "./services.ts";
 import { createSession } from "./session.ts";
 import type { Talosconfig } from "./talosconfig.ts";
 import { pullImage, upgrade } from "./upgrade.ts";
@@ -88,6 +89,7 @@ export function createMachine(options: MachineOptions): { readonly talos: Talos;
     schematic: (signal) => readSchematic(ask, machine, signal),
     extensions: (signal) => readExtensions(ask, signal),
     status: (signal) => readStatus(ask, signal),
+    services: (signal) => readServices(ask, signal),
     upgradePending: (signal) => readUpgradePending(ask, signal),
     system: (signal) => system(ask, signal),
     disks: (signal) => readDisks(ask, signal),

@@ -13,6 +13,7 @@ import { type End, RunEnd } from "../control.ts";
 import type { HandlerContext, Step } from "../function.ts";
 import { noAnswer } from "./approve.ts";
 import { claimMachine } from "./claim.ts";
+import { withDiagnosis } from "./diagnosis.ts";
 import { epilogue } from "./finish.ts";
 import { goOn, interruptIfNeeded, settleIntents } from "./interrupt.ts";
 import { createStepMemory, type StepMemory } from "./step-memory.ts";
@@ -28,7 +29,7 @@ export type RunLeft = "finished" | "parked" | "let-go" | "taken";
 export async function executeRun(context: RunContext): Promise<RunLeft> {
   const { runtime, journal, control, name } = context;
   try {
-    const end = await work(context);
+    const end = await withDiagnosis(context, await work(context));
     if (end.kind === "parked") {
       await announceParked(context);
       return "parked";

@@ -48,6 +48,7 @@ export interface WorkerOptions {
   readonly guards: (sources: GuardSources & { readonly runtime: Office }) => readonly Guard[];
   /** Default: an interrupted run that has acted is left to a person. */
   readonly makeSafe?: MakeSafe;
+  readonly explainOutage?: RuntimeContext["explainOutage"];
   readonly log?: RuntimeLog;
   /** How many runs may work at the same time; default 32. Operators' runs do not count. */
   readonly slots?: number;
@@ -127,6 +128,7 @@ export function createWorkerOn(base: WorkerBase, options: WorkerOptions): Worker
     ...base.runtime,
     ports: options.ports,
     makeSafe: options.makeSafe ?? leaveToPeople,
+    explainOutage: options.explainOutage,
     slots: createSlots(options.slots ?? 32),
     workTimer: createSharedTimer(clock, 5000),
     indexTimer: createSharedTimer(clock, 250),

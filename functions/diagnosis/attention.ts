@@ -1,0 +1,154 @@
+import { causeText, type Diagnosis, type DiagnosisCode } from "#adapters/operator/port.ts";
+import { type AmendEntries, type Found, filterAsync, listed, type NewEntry } from "#events";
+import type { MachineFacts } from "../fleet/status.ts";
+import { type Diagnosed, type DiagnosisSources, readDiagnosed } from "./diagnoses.ts";
+
+/** A machine that has not served for this long is listed, whatever works on it. The list is up to three minutes behind. */
+const overdueMs = 12 * 60_000;
+/** The kinds of entries that say that their machines are down, or that what should bring them back waits. */
+const aboutOutages = new Set([
+  "quarantine",
+  "lost",
+  "off",
+  "cut",
+  "node",
+  "before",
+  "control-plane",
+  "old-etcd",
+  "question",
+  "parked",
+  "held",
+  "behind",
+  "freeze",
+  "storm",
+  "repair",
+]);
+/** The kinds of entries that say why GPUs are missing. */
+const aboutGpus = new Set(["gpu-fault", "gpu-aside"]);
+/** These say no more than that a machine is down. */
+const plain: readonly DiagnosisCode[] = ["silent", "off", "no-node"];
+/** So many causes fit into another entry. */
+const maxCauses = 3;
+/** An entry about more machines than this stays urgent, even if others do their work. */
+const maxCovered = 3;
+
+const kindOf = ({ id }: NewEntry): string => id.split("/", 1)[0] ?? "";
+const nameOf = ({ facts }: Diagnosed): string => facts.machine.name;
+const isPlain = ({ diagnosis }: Diagnosed): boolean => plain.includes(diagnosis.code);
+const idOf = ({ diagnosis: { code, subject } }: Diagnosed): string => `sick/${code}${subject === undefined ? "" : `/${subject}`}`;
+const isOverdue = ({ health, now }: MachineFacts): boolean => now - (health?.trouble?.downSince ?? now) >= overdueMs;
+
+/**
+ * Puts the diagnoses on the list of what needs a person. A machine that another entry names as down gets its cause into that one. The
+ * others get one entry for each cause.
+ */
+export function findSick(sources: DiagnosisSources, isCovered?: (machine: string) => Promise<boolean>): AmendEntries {
+  return async ({ due, pending, raised }) => {
+    const { cluster } = sources.ports;
+    // While the cluster does not answer, nothing is known to be over.
+    if (!cluster.absent && !cluster.seen()?.reachable) return undefined;
+    const sick = await readDiagnosed(sources);
+    const told = new Set<Diagnosed>();
+    const about = (entry: NewEntry) => {
+      const kind = kindOf(entry);
+      const all =
+        sick.size > 0 && (aboutOutages.has(kind) || aboutGpus.has(kind)) ? entry.machines.flatMap((name) => sick.get(name) ?? []) : [];
+      return aboutGpus.has(kind) ? all.filter(({ diagnosis }) => diagnosis.code === "gpus-missing") : all;
+    };
+    const amended = new Map<string, NewEntry>();
+    for (const entry of due) {
+      const all = about(entry);
+      const known = all.filter((one) => !isPlain(one) && (one.diagnosis.lasting || one.facts.health?.os || isOverdue(one.facts)));
+      const causes = [...Map.groupBy(known, idOf).values()].slice(0, maxCauses);
+      for (const one of [...all.filter(isPlain), ...causes.flat()]) told.add(one);
+      if (all.length > 0 && !aboutGpus.has(kindOf(entry))) amended.set(entry.id, withCauses(entry, all, causes));
+    }
+    for (const one of raised.flatMap(about)) if (isPlain(one)) told.add(one);
+    for (const one of pending.flatMap(about)) if (!isOverdue(one.facts)) told.add(one);
+    const groups = Map.groupBy(
+      [...sick.values()].filter((one) => !told.has(one) && needsPerson(one)),
+      idOf,
+    );
+    const found = await Promise.all([...groups].map(async ([id, group]) => entryOf(id, group, await isMissed(group, isCovered))));
+    return { amended, found: found.flat() };
+  };
+}
+
+function needsPerson({ diagnosis, facts }: Diagnosed): boolean {
+  if (facts.hold) return false;
+  const isChronic = diagnosis.code === "flapping" || diagnosis.code === "restarting";
+  return isChronic || isOverdue(facts) || (diagnosis.lasting && !facts.run);
+}
+
+/** Whether pods are without their machine, and no others do their work. A machine that never had a Node has no pods. */
+async function isMissed(group: readonly Diagnosed[], isCovered: ((machine: string) => Promise<boolean>) | undefined): Promise<boolean> {
+  const down = group.filter(
+    ({ diagnosis, facts: { node } }) => node && node.ready !== "true" && diagnosis.code !== "flapping" && diagnosis.code !== "restarting",
+  );
+  if (down.length > maxCovered || !isCovered) return down.length > 0;
+  return (await filterAsync(down.map(nameOf), isCovered)).length < down.length;
+}
+
+const evidenceText = ({ evidence }: Diagnosis, most: number): string =>
+  evidence
+    .slice(0, most)
+    .map(({ text }) => text)
+    .join("; ");
+
+function entryOf(id: string, group: readonly Diagnosed[], isUrgent: boolean): Found[] {
+  const [first, ...more] = group.toSorted((one, other) => (nameOf(one) < nameOf(other) ? -1 : 1));
+  if (!first) return [];
+  const { diagnosis } = first;
+  const who = more.length === 0 ? `${nameOf(first)} is` : `${group.length} machines are`;
+  const why = evidenceText(diagnosis, 4);
+  return [
+    {
+      id,
+      severity: isUrgent ? "urgent" : "normal",
+      what: `${who} ${isPlain(first) ? "down" : "sick"}: ${diagnosis.summary}`,
+      ...(why && { why: more.length === 0 ? why : `${nameOf(first)}: ${why}` }),
+      machines: [first, ...more].map(nameOf),
+      ...adviceFor(first),
+      since: group.map((one) => one.diagnosis.since).toSorted()[0] ?? diagnosis.since,
+      // A machine that has just started may be about to serve.
+      afterMs: group.some((one) => one.diagnosis.lasting) ? 0 : 60_000,
+    },
+  ];
+}
+
+/** The diagnosis's next step comes first. Then come the ways to restart the machine without a repair. */
+function adviceFor({ diagnosis: { next, remedy }, facts }: Diagnosed): Pick<NewEntry, "commands" | "hands"> {
+  const { address, bmc, mains, name, node } = facts.machine;
+  const why = `lightsout why ${name}`;
+  const hands = next.hands === undefined ? {} : { hands: next.hands };
+  if (next.command === undefined) return { ...hands, commands: [why] };
+  const others = [
+    ...(remedy?.level === "restart" && facts.health?.os?.status
+      ? [`talosctl -n ${address ?? node} service ${remedy.service} restart`]
+      : []),
+    ...(remedy && (bmc ?? mains) ? [`lightsout power cycle ${name}${facts.node?.ready === "true" ? "" : " --hard"}`] : []),
+  ];
+  return { ...hands, commands: [...new Set([next.command, why, ...others])] };
+}
+
+/** Adds the causes to an entry. If it is about one machine, the next step follows its cause too, unless a run waits for an answer. */
+function withCauses(entry: NewEntry, all: readonly Diagnosed[], causes: readonly (readonly Diagnosed[])[]): NewEntry {
+  const lines = causes.flatMap((group) => {
+    const [first] = group;
+    const text = first && causeText(first.diagnosis);
+    // The reason of a failed run has it already.
+    return text && !`${entry.what} ${entry.why}`.includes(text) ? `${listed(group.map(nameOf))}: ${text}` : [];
+  });
+  const [only] = entry.machines.length === 1 ? all : [];
+  const logged = only?.diagnosis.evidence.slice(1).filter(({ source }) => source === "bmc") ?? [];
+  const why = [...lines, ...(entry.why === undefined ? [] : [entry.why]), ...logged.slice(-2).map(({ text }) => text)].join(" · ");
+  const what = only && causes.length > 0 && kindOf(entry) === "lost" ? `${entry.what}: ${only.diagnosis.summary}` : entry.what;
+  const explained = { ...entry, what, ...(why !== "" && { why }) };
+  if (!only || causes.length === 0 || only.facts.hold) return explained;
+  const { commands, hands } = adviceFor(only);
+  if (entry.run !== undefined) return { ...explained, commands: [...new Set([...entry.commands, ...commands])] };
+  // A quarantine must be released first, and its own advice says when.
+  if (only.facts.entry.quarantine && only.diagnosis.remedy?.level !== "hands") return explained;
+  const { hands: _, ...rest } = explained;
+  return { ...rest, ...(hands !== undefined && { hands }), commands: [...new Set([...commands, ...entry.commands])] };
+}

@@ -1,0 +1,122 @@
+import { forEachConcurrently, gpuFaultsDismissed, type HardwareSeen, hardwareKey, isSameJson, type RuntimeContext } from "#events";
+import type { Ports } from "../define.ts";
+import { type MachineFacts, symptomsOf } from "../fleet/status.ts";
+import { lackOfGpus } from "../rules/diagnosis-facts.ts";
+import { isChronic, withBoot } from "../rules/diagnosis-history.ts";
+import { examineBmc, examineOs, otherAddresses } from "./examine.ts";
+import type { Notes } from "./notes.ts";
+
+/** How long a machine must not have served before it is asked, how often it is asked then, and how many are asked at the same time. */
+const osPace = { afterMs: 30_000, everyMs: 60_000, atOnce: 32 };
+const bmcPace = { afterMs: 3 * 60_000, everyMs: 10 * 60_000, atOnce: 8 };
+
+export interface ExaminationOptions {
+  readonly runtime: RuntimeContext;
+  readonly ports: Ports;
+  readonly notes: Notes;
+  /** Lets all other requests to a BMC go first. */
+  readonly withLowPriority: <Result>(work: () => Promise<Result>) => Promise<Result>;
+  /** Called when some machines have been asked. */
+  readonly onAnswers: () => void;
+  readonly onError: (error: unknown) => void;
+  readonly signal: AbortSignal;
+}
+
+/** Why a machine is to be asked. A new `occasion` is due at once; the same one again only if it `repeats`. */
+type Reason = { readonly occasion: string; readonly repeats: boolean } | undefined;
+
+/** Asks the machines that do not serve, in the background, and stores their answers. */
+export function createExaminations(options: ExaminationOptions) {
+  const { notes, onAnswers, onError, ports, runtime, signal, withLowPriority } = options;
+  const { bus, clock, picture } = runtime;
+
+  const queue = (pace: typeof osPace, reasonOf: (facts: MachineFacts) => Reason, examine: (facts: MachineFacts) => Promise<void>) => {
+    const asked = new Map<string, { readonly occasion: string; readonly at: number }>();
+    let batch: Promise<void> | undefined;
+    const isDue = (facts: MachineFacts) => {
+      const [reason, last] = [reasonOf(facts), asked.get(facts.machine.name)];
+      return reason && (last?.occasion !== reason.occasion || (reason.repeats && clock.mono() - last.at >= pace.everyMs));
+    };
+    const ask = async (facts: MachineFacts) => {
+      asked.set(facts.machine.name, { occasion: reasonOf(facts)?.occasion ?? "", at: clock.mono() });
+      await examine(facts).catch(onError);
+    };
+    const askedAt = ({ machine }: MachineFacts) => asked.get(machine.name)?.at ?? Number.MIN_SAFE_INTEGER;
+    return {
+      begin(all: readonly MachineFacts[]) {
+        const due = batch ? [] : all.filter(isDue).toSorted((one, other) => askedAt(one) - askedAt(other));
+        if (due.length === 0) return;
+        // A short batch keeps its facts fresh, and lets a new trouble in soon.
+        batch = forEachConcurrently(due.slice(0, 8 * pace.atOnce), pace.atOnce, ask, signal).finally(() => {
+          batch = undefined;
+          onAnswers();
+        });
+      },
+      ended: () => batch,
+    };
+  };
+
+  const os = queue(osPace, reasonForOs, async (facts) => {
+    const { health, machine } = facts;
+    const { bootId, os } = await examineOs(machine, ports, clock.now(), signal);
+    const isUnasked = bootId !== undefined && (await notes.isUnasked(facts, bootId));
+    const lacksGpus = lackOfGpus(symptomsOf(facts)) !== undefined || health?.draGpus !== undefined;
+    const draGpus = lacksGpus ? await ports.cluster.draGpus(machine.name, signal).catch(() => 0) : 0;
+    const dismissals = lacksGpus ? await bus.since(gpuFaultsDismissed, machine.name, 0) : [];
+    if (signal.aborted) return;
+    await notes.changeStored(machine.name, (stored) => {
+      // The answers are of an outage or a boot that is over.
+      if (health && (stored.trouble?.downSince !== health.trouble?.downSince || stored.boots?.at !== health.boots?.at)) return stored;
+      const record = bootId ? withBoot(stored, bootId, clock.now(), isUnasked) : stored;
+      const isDismissed = dismissals.some(({ received }) => received >= (record.trouble?.downSince ?? Number.POSITIVE_INFINITY));
+      return {
+        ...record,
+        os: keepingTime(record.os, os),
+        ...(draGpus > 0 && { draGpus }),
+        ...(isDismissed && record.gpus && { gpus: { ...record.gpus, had: 0 } }),
+      };
+    });
+  });
+
+  const bmc = queue(bmcPace, reasonForBmc, async ({ health, machine: { name }, now, power }) => {
+    const stored = (await picture.records<HardwareSeen>("seen")).get(hardwareKey(name))?.value;
+    const known = { last: stored?.from === power?.bmc?.from ? stored : undefined, since: health?.trouble?.since ?? now, now };
+    const found = await withLowPriority(() => examineBmc(name, ports, known, signal));
+    if (signal.aborted) return;
+    await notes.changeStored(name, (record) =>
+      record.trouble ? { ...record, trouble: { ...record.trouble, bmc: keepingTime(record.trouble.bmc, found) } } : record,
+    );
+  });
+
+  return {
+    /** Begins to ask those that are due, unless the last ones are still being asked. */
+    begin(all: readonly MachineFacts[]): void {
+      os.begin(all);
+      bmc.begin(all);
+    },
+    ended: () => Promise.all([os.ended(), bmc.ended()]),
+  };
+}
+
+/** The earlier reading, if the new one says the same. So nothing is written. */
+const keepingTime = <Reading extends { readonly at: number }>(before: Reading | undefined, now: Reading): Reading =>
+  before && isSameJson(before, { ...now, at: before.at }) ? before : now;
+
+const downFor = ({ health, now }: MachineFacts): number => now - (health?.trouble?.downSince ?? now);
+
+/** A machine that serves is asked once if its address is in doubt, or if a run has given up on it. */
+function reasonForOs(facts: MachineFacts): Reason {
+  const { entry, health, machine, node } = facts;
+  if (downFor(facts) >= osPace.afterMs) return { occasion: `${health?.trouble?.downSince} ${node?.bootID} ${node?.ready}`, repeats: true };
+  const doubt = node?.ready === "true" && machine.address !== undefined && (entry.quarantine?.since ?? otherAddresses(machine, node));
+  return doubt ? { occasion: `${node.bootID} ${node.addresses} ${doubt}`, repeats: false } : undefined;
+}
+
+function reasonForBmc(facts: MachineFacts): Reason {
+  const { health, machine, now, power } = facts;
+  if (!machine.bmc || power?.silent || (downFor(facts) < bmcPace.afterMs && !isChronic(health, now))) return undefined;
+  return { occasion: `${health?.trouble?.since} ${health?.trouble?.bootedAt}`, repeats: true };
+}
+
+/** Whether a machine may have to be asked. */
+export const isOfInterest = (facts: MachineFacts): boolean => facts.health?.trouble !== undefined || reasonForOs(facts) !== undefined;

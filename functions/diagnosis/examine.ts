@@ -1,0 +1,104 @@
+import type { NodeView } from "#adapters/cluster/port.ts";
+import type { Machine } from "#adapters/inventory/port.ts";
+import type { Talos, TalosService } from "#adapters/os/port.ts";
+import type { LogEntry } from "#adapters/power/port.ts";
+import { compareIdentity, type Hardware, messageOf, plainAddress } from "#events";
+import type { Ports } from "../define.ts";
+import type { BmcReading, OsReading } from "../rules/diagnosis-facts.ts";
+
+// What is asked of a machine that does not serve. Nothing here changes it, and what does not answer is left out.
+
+type Asked = Pick<Ports, "cluster" | "os" | "power" | "talos">;
+
+/** The result of a read; `undefined` if it fails, also before it is sent. */
+async function tried<Answer>(read: () => Promise<Answer> | undefined): Promise<Answer | undefined> {
+  try {
+    return await read();
+  } catch {
+    return undefined;
+  }
+}
+
+/** The IP addresses of a Ready Node, if the one in the inventory is not among them. A machine with two networks looks like this too. */
+export function otherAddresses({ address }: Machine, node: NodeView | undefined): readonly string[] | undefined {
+  if (address === undefined || node?.ready !== "true" || node.addresses.includes(address)) return undefined;
+  const [declared, all] = [plainAddress(address), node.addresses.flatMap((one) => plainAddress(one) ?? [])];
+  return declared !== undefined && all.length > 0 && !all.includes(declared) ? all : undefined;
+}
+
+/** Asks Talos, the machine's ports, and the DRA driver. `bootId` shows a restart that no kubelet lives to report. */
+export async function examineOs(
+  machine: Machine,
+  ports: Asked,
+  now: number,
+  signal: AbortSignal | undefined,
+): Promise<{ readonly os: OsReading; readonly bootId: string | undefined }> {
+  const { name } = machine;
+  const talos = ports.talos.absent ? undefined : await tried(async () => ports.talos.of(name));
+  const [presence, signs] = await Promise.all([tried(() => talos?.presence(signal)), tried(() => ports.os.signsOfLife(name, signal))]);
+  const isOurs = talos !== undefined && presence?.is === "ours";
+  const { bootId, isOther, ...said } = isOurs ? await askTalos(machine, talos, ports, now, signal) : noAnswers;
+  const isElsewhere = presence !== undefined && (!isOurs || isOther);
+  const movedTo = isElsewhere && machine.address ? otherAddresses(machine, await tried(() => ports.cluster.node(name, signal))) : undefined;
+  const os: OsReading = {
+    at: now,
+    ...(presence && { talos: isOther ? "foreign" : presence.is }),
+    ...said,
+    ...(signs?.length && !isOther && { answering: signs.filter(({ answered }) => answered).map(({ service }) => service) }),
+    // Where Talos should answer, its silence counts for more.
+    ...(!talos && signs?.some(({ refused }) => refused) && { refuses: true }),
+    ...(movedTo && { movedTo }),
+  };
+  return { os, bootId };
+}
+
+type Answers = Pick<OsReading, "services" | "status" | "unread"> & { readonly bootId: string | undefined; readonly isOther: boolean };
+
+const noAnswers: Answers = { bootId: undefined, isOther: false };
+
+async function askTalos(machine: Machine, talos: Talos, ports: Asked, now: number, signal: AbortSignal | undefined): Promise<Answers> {
+  try {
+    // DHCP may have given its address to another machine of the cluster.
+    if (compareIdentity(machine, await talos.system(signal)).differs !== undefined) return { ...noAnswers, isOther: true };
+    const status = await talos.status(signal);
+    const services = (await tried(() => talos.services?.(signal)))?.filter(isUnwell) ?? [];
+    return { ...noAnswers, status, services, bootId: await tried(() => talos.bootId(signal)) };
+  } catch (error) {
+    const credential = await tried(async () => ports.talos.credential());
+    return { ...noAnswers, unread: { why: messageOf(error), isExpired: credential !== undefined && credential.expiresAt <= now } };
+  }
+}
+
+/** Other services may end or be skipped, and an extension without its configuration waits for ever. */
+const mustRun = ["containerd", "cri", "kubelet", "etcd"];
+
+/** Between two tries of a service that crashes, its state is `Waiting` (Talos's system/runner/restart). */
+const isUnwell = ({ healthy, message, name, state }: TalosService): boolean =>
+  state === "Failed" || healthy === false || (state !== "Running" && (mustRun.includes(name) || /^Error running/.test(message ?? "")));
+
+const maxLines = 3;
+const maxFaults = 8;
+/** A line from before a trouble may still tell its cause. */
+const leadMs = 3_600_000;
+
+/**
+ * Asks the BMC for its failed parts and its log.
+ *
+ * @param known `last`: the last reading of its parts. `since`: when the trouble began
+ */
+export async function examineBmc(
+  machine: string,
+  { power }: Asked,
+  known: { readonly last: Hardware | undefined; readonly since: number; readonly now: number },
+  signal: AbortSignal | undefined,
+): Promise<BmcReading> {
+  const { last, now, since } = known;
+  const hardware = (await tried(() => power.of(machine).hardware?.(last, signal))) ?? last;
+  const all = (await tried(() => power.of(machine).eventLog({ limit: 16 }, signal))) ?? [];
+  // Without a time, only the newest lines can be about this trouble.
+  const recent = all.filter(({ at }, index) => (at === undefined ? index >= all.length - maxLines : Date.parse(at) >= since - leadMs));
+  return { at: now, faults: hardware?.faults.slice(0, maxFaults) ?? [], log: recent.filter(tells).slice(-maxLines) };
+}
+
+const tells = ({ opened, power, severity }: LogEntry): boolean =>
+  severity === "critical" || severity === "warning" || opened === true || power === "ac-lost" || power === "button";

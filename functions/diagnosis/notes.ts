@@ -1,0 +1,85 @@
+import type { NodeView } from "#adapters/cluster/port.ts";
+import {
+  createRecords,
+  createRuns,
+  healthKey,
+  isPlaceholderUuid,
+  isSameJson,
+  lastDisruption,
+  type RuntimeContext,
+  readJournal,
+  uuidByteOrders,
+} from "#events";
+import type { MachineFacts } from "../fleet/status.ts";
+import type { HealthRecord } from "../rules/diagnosis-facts.ts";
+import { isWorthKeeping } from "../rules/diagnosis-history.ts";
+
+export type Change = (record: HealthRecord) => HealthRecord;
+
+/** Whether a person is known to be at the machine: it is held, or somebody else has cordoned it. */
+export const isAttended = ({ hold, node }: MachineFacts): boolean =>
+  hold !== undefined || (node?.unschedulable === true && node.cordonedBy === undefined);
+
+/** How far back an act can explain a boot. */
+const explainsMs = 6 * 3_600_000;
+
+/**
+ * Keeps what is remembered of machines in the store. A change may be applied twice, as when two workers lead for a moment. The boots of
+ * machines without a record stay in memory, so that a healthy fleet costs no writes.
+ */
+export function createNotes({ clock, store }: Pick<RuntimeContext, "clock" | "store">) {
+  const records = createRecords<HealthRecord>(store.kv, "seen");
+  const runs = createRuns(store);
+  const boots = new Map<string, HealthRecord["boots"]>();
+  const blank = (machine: string): HealthRecord => {
+    const known = boots.get(machine);
+    return known ? { machine, boots: known } : { machine };
+  };
+  /** What to store, in the terms of `Records.change`. */
+  const next = (machine: string, stored: HealthRecord | undefined, change: Change) => {
+    const record = change(stored ?? blank(machine));
+    if (isWorthKeeping(record, clock.now())) return stored && isSameJson(stored, record) ? undefined : record;
+    boots.set(machine, record.boots);
+    return stored ? null : undefined;
+  };
+  return {
+    of: ({ health, machine }: MachineFacts): HealthRecord => health ?? blank(machine.name),
+    /** Asks the store only if the record in the fleet picture would change. */
+    async change({ health, machine: { name } }: MachineFacts, change: Change): Promise<void> {
+      if (next(name, health, change) !== undefined) await records.change(healthKey(name), (stored) => next(name, stored, change));
+    },
+    /** Applies a change to the record as it is now. */
+    async changeStored(machine: string, change: Change): Promise<void> {
+      await records.change(healthKey(machine), (stored) => next(machine, stored, change));
+    },
+    remove: (machine: string) => records.change(healthKey(machine), () => null),
+    /** Whether this is a new boot that no person and no run has caused. */
+    async isUnasked(facts: MachineFacts, bootId: string): Promise<boolean> {
+      const known = (facts.health ?? blank(facts.machine.name)).boots;
+      if (!known || known.ids.includes(bootId) || isAttended(facts)) return false;
+      const since = Math.max(known.at, facts.now - explainsMs);
+      for (const { subject } of await runs.since(since, facts.machine.name)) {
+        const { entries } = await readJournal(store, subject);
+        if (lastDisruption(entries.filter(({ at }) => at >= since))) return false;
+      }
+      return true;
+    },
+  };
+}
+
+export type Notes = ReturnType<typeof createNotes>;
+
+/** Returns a function that finds a Ready Node of no machine with the uuid of a machine whose own Node is not Ready. */
+export function twinFinder(nodes: readonly NodeView[]): (facts: MachineFacts) => string | undefined {
+  const strangers = Map.groupBy(
+    nodes.filter(({ machine, ready, systemUUID }) => machine === undefined && ready === "true" && systemUUID !== ""),
+    ({ systemUUID }) => systemUUID,
+  );
+  return ({ machine, node }) => {
+    const uuid = node?.systemUUID || machine.uuid;
+    if (strangers.size === 0 || node?.ready === "true" || !uuid || isPlaceholderUuid(uuid)) return undefined;
+    const [twin, ...more] = uuidByteOrders(uuid).flatMap((order) => strangers.get(order) ?? []);
+    // Cheap boards share one uuid.
+    return more.length === 0 ? twin?.name : undefined;
+  };
+}

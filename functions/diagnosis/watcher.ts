@@ -1,0 +1,133 @@
+import type { NodeView, Picture } from "#adapters/cluster/port.ts";
+import { createPause, explain, forEachConcurrently, isHealthKey, isLeader, type RuntimeContext, type Stop, startPolling } from "#events";
+import type { Ports } from "../define.ts";
+import { readFacts } from "../fleet/read-facts.ts";
+import { type MachineFacts, shouldServe, symptomsOf } from "../fleet/status.ts";
+import { nodesSeen } from "../operator/fleet-view.ts";
+import { type HealthRecord, isDown } from "../rules/diagnosis-facts.ts";
+import { withBoot, withGpus, withoutTrouble, withService } from "../rules/diagnosis-history.ts";
+import { createExaminations, type ExaminationOptions, isOfInterest } from "./examinations.ts";
+import { createNotes, isAttended, twinFinder } from "./notes.ts";
+
+/** How soon the fleet is looked at after a Node has changed, while a machine does not serve, and otherwise. */
+const paceMs = { changed: 5000, troubled: 15_000, quiet: 120_000 };
+/** How many records are written at the same time. */
+const atOnce = 16;
+
+export interface DiagnosisWatcher extends Stop {
+  /** Takes the pictures of the cluster's watch. */
+  saw(picture: Picture): void;
+}
+
+/**
+ * Notes when machines stop serving, restart or lose GPUs, and asks Talos and the BMC about those that do not serve. Diagnoses are derived
+ * from these notes. Only the leader does this, and it finds its work in the fleet picture.
+ */
+export function watchHealth(
+  runtime: RuntimeContext,
+  ports: Ports,
+  { withLowPriority = (work) => work() }: Partial<Pick<ExaminationOptions, "withLowPriority">> = {},
+): DiagnosisWatcher {
+  const { clock, log, picture } = runtime;
+  const stopped = new AbortController();
+  const { signal } = stopped;
+  let lastError: string | undefined;
+  const onError = (error: unknown) => {
+    const why = explain(error);
+    if (why !== lastError && !signal.aborted) log.note("warn", `cannot note the health of machines: ${why}`);
+    lastError = why;
+  };
+  let dueAt = Number.NEGATIVE_INFINITY;
+  const lookSoon = () => {
+    dueAt = clock.mono();
+  };
+  const notes = createNotes(runtime);
+  const examinations = createExaminations({ runtime, ports, notes, withLowPriority, onAnswers: lookSoon, onError, signal });
+  /** The machines that served at the last look. Only they can have an outage. */
+  const served = new Set<string>();
+  const looks = new Map<string, NodeView>();
+
+  const note = async (facts: MachineFacts, twin: string | undefined) => {
+    const { machine, node, now, run } = facts;
+    const hasServed = served.delete(machine.name);
+    if (!shouldServe(facts)) return await notes.change(facts, withoutTrouble);
+    const symptoms = symptomsOf(facts);
+    const bootId = node?.bootID;
+    const isNewBoot = bootId && !notes.of(facts).boots?.ids.includes(bootId);
+    const isUnaskedBoot = isNewBoot ? await notes.isUnasked(facts, bootId) : false;
+    const isUnasked = hasServed && facts.cluster === "answers" && !isAttended(facts) && !run;
+    await notes.change(facts, (before) => {
+      const record = withGpus(isNewBoot ? withBoot(before, bootId, now, isUnaskedBoot) : before, symptoms);
+      return withService(symptoms, record, { isUnasked, twin });
+    });
+    if (!isDown(symptoms)) served.add(machine.name);
+  };
+
+  /** Returns whether a machine does not serve. */
+  const look = async (): Promise<boolean> => {
+    const nodes = nodesSeen(ports.cluster);
+    if ((!nodes && !ports.cluster.absent) || !(await isLeader(runtime))) {
+      served.clear();
+      return false;
+    }
+    const [factsOf, pause] = [await readFacts({ runtime, ports }, { nodes }), createPause()];
+    const twinOf = twinFinder(ports.cluster.seen()?.nodes ?? []);
+    const machines = ports.inventory.machines();
+    await forEachConcurrently(
+      machines,
+      atOnce,
+      async (machine) => {
+        const facts = factsOf(machine);
+        await note(facts, twinOf(facts));
+        await pause();
+      },
+      signal,
+    );
+    const records = [...(await picture.records<HealthRecord>("seen")).values()].filter(({ key }) => isHealthKey(key));
+    for (const { value } of records) if (!ports.inventory.has(value.machine)) await notes.remove(value.machine);
+    // The records that were just written.
+    const suspects = machines.map(factsOf).filter((facts) => shouldServe(facts) && isOfInterest(facts));
+    if (nodes) examinations.begin(suspects);
+    return records.some(({ value }) => value.trouble?.downSince !== undefined);
+  };
+
+  const round = async () => {
+    if (clock.mono() < dueAt) return;
+    dueAt = clock.mono() + paceMs.quiet;
+    const isTroubled = await look().catch((error: unknown) => {
+      onError(error);
+      return true;
+    });
+    if (isTroubled) dueAt = Math.min(dueAt, clock.mono() + paceMs.troubled);
+  };
+  const stopPolling = startPolling(clock, round, () => paceMs.changed);
+
+  let count: number | undefined;
+  const saw = ({ changed, nodes, reachable }: Picture) => {
+    const now = reachable ? nodes.length : undefined;
+    if (now !== count) {
+      looks.clear();
+      lookSoon();
+    }
+    count = now;
+    for (const node of changed) {
+      if (!isAlike(node, looks.get(node.name))) lookSoon();
+      looks.set(node.name, node);
+    }
+  };
+  const stop = async () => {
+    stopped.abort();
+    await stopPolling();
+    await examinations.ended();
+  };
+  return Object.assign(stop, { saw });
+}
+
+/** Most changes only renew a lease. What this misses is noted at the next regular look. */
+const isAlike = (node: NodeView, before: NodeView | undefined): boolean =>
+  node.ready === before?.ready &&
+  node.bootID === before.bootID &&
+  node.gpus.allocatable === before.gpus.allocatable &&
+  node.taints.length === before.taints.length &&
+  node.conditions?.length === before.conditions?.length &&
+  node.addresses[0] === before.addresses[0];
