@@ -62,6 +62,15 @@ export function waitsFor(entries: readonly Entry[]): Extract<Entry, { is: "asked
   return last?.is === "parked" ? last : undefined;
 }
 
+/** The questions that people have approved, each with the time of its yes. */
+export function approvals(entries: readonly Entry[]): (Extract<Entry, { is: "asked" }> & { readonly approvedAt: number })[] {
+  const decided = entries.filter((entry) => entry.is === "decided").filter(({ approved }) => approved);
+  return entries.flatMap((entry) => {
+    const yes = entry.is === "asked" && decided.find(({ digest, step }) => step === entry.step && digest === entry.digest);
+    return yes ? { ...entry, approvedAt: yes.at } : [];
+  });
+}
+
 /** The newest intent without a clear outcome: nobody knows yet whether the act happened. */
 export function unresolvedIntent(entries: readonly Entry[]): Extract<Fact, { is: "intent" }> | undefined {
   const open = new Map<string, Extract<Fact, { is: "intent" }>>();

@@ -6,12 +6,13 @@ import { finishingRestart } from "./fragments/bring-back.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import type { Cutting } from "./fragments/mains.ts";
 import { stayOff } from "./fragments/power.ts";
-import { bootIdNow, onSince, type StartedSince, startedSince } from "./fragments/restarted.ts";
-import { noteBefore, proveReturned, takeOutOfService, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
+import { onSince, type StartedSince, startedSince } from "./fragments/restarted.ts";
+import { noteSystem, proveReturned, takeOutOfService, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
 import { restoreIfAsleep } from "./fragments/sleeper.ts";
 import { askIfSwitchedOff, switchOff } from "./fragments/switch-off.ts";
 import { switchOn } from "./fragments/switch-on.ts";
 import { requireWayToSwitchOff } from "./fragments/wake-only.ts";
+import { type BootSeen, lookAtBoot } from "./probes/start.ts";
 import { isFulfilled } from "./rules/journals.ts";
 
 /**
@@ -44,12 +45,15 @@ export default defineFunction(
     aim: "on",
     question: (machine) => `May Lightsout switch ${machine} off and on?`,
     timeout: "2h",
-    notes: { step: "note its boot id", read: bootIdNow },
+    notes: { step: "note its boot id", read: lookAtBoot },
   },
   async ({ event, step, ports }) => {
     const { machine, hard } = event.data;
-    const before = await noteBefore(machine, step, ports, { unlessAway: true });
-    const since = startedSince(machine, { position: step.self.position, bootId: before.bootId }, ports);
+    // Earlier revisions have noted only the boot id, and notes outlast an interruption.
+    const noted = await step.read<BootSeen | string | null>("note its boot id", (signal) => lookAtBoot(machine, ports, signal));
+    const seen = noted !== null && typeof noted === "object" ? noted : { bootId: noted };
+    const before = await noteSystem(machine, seen.bootId, step, ports, { unlessAway: true });
+    const since = startedSince(machine, { ...seen, position: step.self.position }, ports);
     const fulfilled = await step.read("see whether it was started anew since", since);
     const {
       isNeedless,
@@ -61,7 +65,7 @@ export default defineFunction(
       return [message, proof].filter(Boolean).join(". ");
     };
     if (ports.cluster.absent) return end(await proveAlive(machine, whileOff, step, ports));
-    if (before.bootId === null) await untilTheClusterAnswers(step, ports);
+    if (before.bootId === null || isNeedless) await untilTheClusterAnswers(step, ports);
     await proveReturned(machine, step, ports, before.bootId, before.system);
     await uncordon(machine, step, ports);
     return end();

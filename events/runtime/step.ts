@@ -124,6 +124,8 @@ export interface Step {
    * step.
    */
   left(kind: Obligation["kind"]): Obligation | undefined;
+  /** The plans that people have approved in this run so far. Like `left`, use it only inside a step. */
+  approved?(): readonly Json[];
   /**
    * Reads or checks something. The result is recorded once. A plan does it too, unless `planned` or `assumed` is given.
    * @example

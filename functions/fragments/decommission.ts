@@ -4,6 +4,7 @@ import type { Ports } from "../define.ts";
 import { spareCapacity } from "../rules/placement.ts";
 import { disarmEarlier } from "./arm.ts";
 import { requireAgreed } from "./disks.ts";
+import { cannotReturn, podsSinceDrain } from "./drained.ts";
 import { type Checked, requireAccepted, requireNoNewRisk } from "./dry-run.ts";
 import { forfeitLeadership, leaveEtcd, removeDeadMember, requireNoMember } from "./etcd.ts";
 import { requireValidConfig } from "./install.ts";
@@ -12,7 +13,7 @@ import { forceOff, stayOff } from "./power.ts";
 import { cordonAndDrain, drain, orBackInService, takeOutOfService } from "./service.ts";
 import { readSilentDisks } from "./silent-disks.ts";
 import { type Taken, takeSnapshot } from "./snapshot.ts";
-import { onlyIf } from "./steps.ts";
+import { onlyIf, prefixed } from "./steps.ts";
 import { agreeAgain, type Found, lookBeforeWiping, reports } from "./wipe-question.ts";
 
 type Wiping = Pick<
@@ -68,17 +69,25 @@ export async function decommission(
 ): Promise<Checked> {
   const { disks } = found;
   let isDrained = found.serves;
+  let drains = found.serves ? 1 : 0;
   const drainIfItServes = async ({ serves }: Found) => {
-    if (serves && !isDrained) await (isCordoned ? drain : cordonAndDrain)(machine, step, ports);
-    isDrained ||= serves;
+    if (!serves || isDrained) return;
+    await (isCordoned ? drain : cordonAndDrain)(machine, step, ports);
+    isDrained = true;
+    drains = 1;
   };
+  const hasNewPods = async (signal: AbortSignal) =>
+    drains > 0 &&
+    !step.self.isPlan &&
+    (await podsSinceDrain(machine, step, ports, signal)).some((pod) => drains === 1 || cannotReturn(pod));
   const mayTakeDown = async (signal: AbortSignal) => {
     const read = await requireAgreed(machine, disks, ports, signal);
     await requireValidConfig(machine, ports);
     requireNoNewRisk(machine, again, await requireAccepted(machine, read, ports, signal));
     const node = await ports.cluster.node(machine, signal);
-    if (!reports(node) || (isDrained && node?.unschedulable)) return;
-    const why = isDrained ? "is not cordoned, and may have new pods" : "was dead when a person agreed to wipe it, and serves again";
+    if (!reports(node) || (isDrained && node?.unschedulable && !(await hasNewPods(signal)))) return;
+    const changed = node?.unschedulable ? "runs pods that have started since its drain" : "is not cordoned, and may have new pods";
+    const why = isDrained ? changed : "was dead when a person agreed to wipe it, and serves again";
     throw new RefusedError(`${machine} ${why}`, { hint: "Nothing was wiped. Request it again" });
   };
 
@@ -95,7 +104,14 @@ export async function decommission(
     const joinsEtcd = again.member === null && ports.inventory.machine(machine).role === "control-plane";
     if (joinsEtcd || !isCordoned) await step.sleep("give it the time to join", "2m");
   }
-  const now = await step.read("see whether it serves, and its etcd member", (signal) => lookBeforeWiping(machine, ports, signal, disks));
+  const now = await step.read("see whether it serves, and its etcd member", async (signal) => {
+    const seen = await lookBeforeWiping(machine, ports, signal, disks);
+    return { ...seen, ...(seen.serves && (await hasNewPods(signal)) && { hasNewPods: true }) };
+  });
+  if (now.hasNewPods) {
+    await drain(machine, prefixed(step, "once more: "), ports);
+    drains += 1;
+  }
   await drainIfItServes(now);
   // A machine that this run has started may report a moment after its Talos answers. It is cordoned, and was dead until now.
   isDrained ||= !again.answers && now.answers;

@@ -1,7 +1,18 @@
-import type { NodeView } from "#adapters/cluster/port.ts";
-import { type Act, type ActOutcome, GateClosedError, RefusedError, type Step, switchesOff, withTimeout } from "#events";
+import { hasEnded, type NodeView, type PodView } from "#adapters/cluster/port.ts";
+import {
+  type Act,
+  type ActOutcome,
+  DeviceError,
+  GateClosedError,
+  isObject,
+  RefusedError,
+  type Step,
+  switchesOff,
+  withTimeout,
+} from "#events";
 import type { Ports } from "../define.ts";
-import { takesPods } from "../rules/journals.ts";
+import { takesDown } from "../rules/acts.ts";
+import { hasNewPods, takesPods } from "../rules/journals.ts";
 import { detachedOrAgreed } from "./detached.ts";
 import { nodeIfReachable } from "./restarted.ts";
 import { cordonAndDrain } from "./service.ts";
@@ -12,9 +23,12 @@ type Draining = Pick<Ports, "inventory" | "cluster" | "storage">;
 /** How often one act cordons and drains its machine before it gives up. */
 const mostDrains = 2;
 
+const needsDrain = ({ seen }: ActOutcome): boolean => seen === takesPods || seen === hasNewPods;
+
 /**
- * Performs an act that takes a machine down in an orderly way, but not while its Node takes pods. An act may wait for hours, and meanwhile
- * a deleted Node may register again, or somebody may uncordon it. Then the machine is cordoned and drained first.
+ * Performs an act that takes a drained machine down, but only while it is as the drain has left it and as people were told. An act may wait
+ * for hours, and meanwhile a deleted Node may register again, or somebody may uncordon it, if only for a while. Then the machine is
+ * cordoned and drained again, and a person is asked about what stays.
  */
 export async function actWhenDrained(
   name: string,
@@ -25,46 +39,73 @@ export async function actWhenDrained(
 ): Promise<ActOutcome> {
   const { machine, verb } = act;
   // A plan has not really cordoned the Node.
-  const checked = step.self.isPlan ? act : unlessItTakesPods(act, ports);
-  let outcome = await step.act(name, checked, options);
-  for (let drains = 1; outcome.seen === takesPods; drains += 1) {
-    if (drains > mostDrains)
-      throw new RefusedError(`${machine} keeps running, because something uncordons its Node again and again`, {
+  if (step.self.isPlan) return await step.act(name, act, options);
+  const checked = (isAgain: boolean) => {
+    // Before such an act the guard `pet` asks about pets.
+    const counts = (pod: PodView) => !(pod.irreplaceable === "pet" && takesDown(act)) && (!isAgain || cannotReturn(pod));
+    return whileDrained(act, async (signal) => (await podsSinceDrain(machine, step, ports, signal)).some(counts), ports);
+  };
+  let outcome = await step.act(name, checked(false), options);
+  for (let drains = 1; needsDrain(outcome); drains += 1) {
+    if (drains > mostDrains) {
+      const what = outcome.seen === takesPods ? "uncordons its Node" : "starts pods on it";
+      throw new RefusedError(`${machine} keeps running, because something ${what} again and again`, {
         hint: "Stop that, and request it again",
       });
+    }
     const its = prefixed(step, `${name}, try ${drains + 1}: `);
     await cordonAndDrain(machine, its, ports);
     await detachedOrAgreed(machine, its, ports);
-    outcome = await its.act(name, checked, options);
+    outcome = await its.act(name, checked(true), options);
     // The runbook counts the time without power from the first try.
-    if (outcome.seen !== takesPods && switchesOff(verb))
-      await its.sleep("let it be off long enough", ports.inventory.machine(machine).offFor);
+    if (!needsDrain(outcome) && switchesOff(verb)) await its.sleep("let it be off long enough", ports.inventory.machine(machine).offFor);
   }
   return outcome;
+}
+
+/** After a second drain only such pods count. A controller's pod that tolerates the cordon would come back after every drain. */
+export const cannotReturn = ({ irreplaceable }: PodView): boolean => irreplaceable !== undefined;
+
+/** The pods on a drained machine that a drain would evict or ask about, and that nobody has agreed to stop. Call it inside a step. */
+export async function podsSinceDrain(machine: string, step: Step, { cluster }: Pick<Ports, "cluster">, signal: AbortSignal) {
+  const agreed = new Set((step.approved?.() ?? []).flatMap((plan) => (isObject(plan) ? Reflect.get(plan, "stops") : [])));
+  const pods = await cluster.pods(machine, signal);
+  return pods.filter((pod) => !pod.daemonSet && !pod.mirror && !hasEnded(pod) && !agreed.has(`${pod.namespace}/${pod.name}`));
 }
 
 /** How long the cluster has for its answer right before an act is sent. */
 const lastLookMs = 3000;
 
-const isOpen = (node: NodeView | undefined) =>
-  node !== undefined && !node.unschedulable && (node.ready === "true" || node.ready === "false");
+const reports = (node: NodeView | undefined): node is NodeView => node?.ready === "true" || node?.ready === "false";
 
 /**
  * If the cluster does not answer, the guard `hold` decides: it lets only hard orders pass. But the cluster may be back when that guard asks,
  * so a Node that was not seen is read once more before the act is sent.
  */
-function unlessItTakesPods(act: Act, ports: Draining): Act {
+function whileDrained(act: Act, hasPods: (signal: AbortSignal) => Promise<boolean>, ports: Draining): Act {
   const { machine, verb } = act;
   let wasSeen = false;
+  const whyNot = async (signal: AbortSignal): Promise<string | undefined> => {
+    const node = await nodeIfReachable(machine, ports, signal);
+    wasSeen = node !== undefined;
+    if (!reports(node)) return undefined;
+    if (!node.unschedulable) return takesPods;
+    try {
+      return (await hasPods(signal)) ? hasNewPods : undefined;
+    } catch (error) {
+      if (!(error instanceof DeviceError)) throw error;
+      wasSeen = false;
+      return undefined;
+    }
+  };
   return {
     ...act,
     async before(signal) {
-      const [now, node] = await Promise.all([(act.before ?? act.observe)(signal), nodeIfReachable(machine, ports, signal)]);
-      wasSeen = node !== undefined;
-      return now.is === "not-done" && isOpen(node) ? { is: "done", seen: takesPods, isNeedless: true } : now;
+      const [now, seen] = await Promise.all([(act.before ?? act.observe)(signal), whyNot(signal)]);
+      return now.is === "not-done" && seen !== undefined ? { is: "done", seen, isNeedless: true } : now;
     },
     async perform(permit) {
-      if (!wasSeen && isOpen(await nodeIfReachable(machine, ports, withTimeout(permit.signal, lastLookMs))))
+      if (!wasSeen && (await whyNot(withTimeout(permit.signal, lastLookMs))))
         throw new GateClosedError(machine, verb, "its Node takes pods");
       return act.perform(permit);
     },

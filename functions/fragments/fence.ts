@@ -12,7 +12,7 @@ import {
 import type { Ports } from "../define.ts";
 import { servingNodes } from "../probes/cut.ts";
 import { answerOrReason } from "../probes/lost.ts";
-import { askBmc, bmcAnswers, hasNoMains, requireOutlets, unprovenNow } from "../probes/mains.ts";
+import { askBmc, bmcAnswers, hasNoMains, requireOutlets } from "../probes/mains.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { agreeToCut, type Cutting, cutMains } from "./mains.ts";
 import { mustBeOff, offUnlessUnproven } from "./off.ts";
@@ -41,7 +41,7 @@ type ForOutlets = "mains" | "drills" | "restrictions";
  * off and untainted. It may then be switched on, since its storage has not moved.
  *
  * A machine without a BMC is cut at its outlets. So is one whose BMC fails, if a person agrees; then `isRevival` is true. The machine is
- * not tainted if it only seems off, or if no drill has proven its outlets, because they may feed another machine.
+ * not tainted if it only seems off, or if nothing confirms the cut of its outlets, because they may no longer feed it.
  */
 export async function fence(
   machine: string,
@@ -158,8 +158,12 @@ async function staysOff(machine: string, others: readonly string[] | undefined, 
   if (others && !(renewals && (await onlyItWentSilent(machine, renewals, step, ports)))) return false;
   if (typeof reading === "string") return false;
   if (!ports.inventory.machine(machine).mains) return true;
-  const isProven = async (signal: AbortSignal) =>
-    !(await hasNoMains(machine, ports, signal)) || (await unprovenNow(machine, ports, signal)) === undefined;
+  // Outlets that were found off prove nothing: whoever moves a cord switches the old plug off.
+  const isProven = async (signal: AbortSignal) => {
+    if (!(await hasNoMains(machine, ports, signal))) return true;
+    const bmc = await askBmc(machine, ports, signal);
+    return typeof bmc !== "string" && bmc.state === "off";
+  };
   return await step.read("see that no unproven outlets say so", isProven);
 }
 

@@ -33,7 +33,10 @@ export async function agreeToCut(machine: string, ask: string, step: Step, ports
 
 /** What a cut has shown. */
 export interface Cut extends ActOutcome {
-  /** The machine's drill has proven the outlets, and nothing that was seen contradicts it. Only then may its storage be taken from it. */
+  /**
+   * The machine's drill has proven the outlets, their meters or its BMC confirm the cut, and nothing contradicts it. Only then may its
+   * storage be taken from it: a machine that is cut off from the network is just as silent with its cord in another plug.
+   */
   readonly isProof: boolean;
   /** Its BMC answers without mains: it has a supply of its own, or the machine has one more than is configured. */
   readonly bmcAnswers?: boolean;
@@ -46,12 +49,7 @@ export interface Cut extends ActOutcome {
  * outlet fails, a guard refuses or a check does not hold, the outlets are switched on again and the run ends. Otherwise they stay off until
  * `restoreMains`, and the mark `no-mains` says so.
  */
-export async function cutMains(
-  machine: string,
-  step: Step,
-  ports: Cutting,
-  { first = (act) => act, isDown = false }: HowToCut = {},
-): Promise<Cut> {
+export async function cutMains(machine: string, step: Step, ports: Cutting, { first = (act) => act, ...how }: HowToCut = {}): Promise<Cut> {
   const isBmcSilent = async (signal: AbortSignal) => {
     await requireOutlets(machine, ports, signal);
     return !isCutByOutlets(ports.inventory.machine(machine)) && typeof (await askBmc(machine, ports, signal)) === "string";
@@ -70,7 +68,7 @@ export async function cutMains(
       return await (act.before ?? act.observe)(signal);
     },
   });
-  const outcome = await switchOutletsOff(machine, step, ports, { isDown, first: (act) => first(looking(act)) }).catch(
+  const outcome = await switchOutletsOff(machine, step, ports, { ...how, first: (act) => first(looking(act)) }).catch(
     async (error: unknown) => {
       if (error instanceof RefusedError || error instanceof DeniedError) await restoreMains(machine, step, ports, { as: "back on" });
       throw error;
@@ -81,12 +79,14 @@ export async function cutMains(
     await restoreMains(machine, step, ports, { as: "back on" });
     throw new TerminalError(`${machine} has kept its mains: ${outcome.seen}`, { hint: "`lightsout doctor` checks its outlets" });
   }
-  const checked = await checkCut(machine, seen, step, ports);
+  const hadBmc = !isRevival && !isCutByOutlets(ports.inventory.machine(machine));
+  const checked = await checkCut(machine, seen, hadBmc, step, ports);
   if (isRevival) await step.run("note the revival", () => ports.restrictions.setRevival(machine, step.self.run));
   return { ...outcome, ...checked };
 }
 
-async function checkCut(machine: string, before: BeforeCut | null, step: Step, ports: Cutting) {
+/** @param hadBmc its BMC answered before the cut, so its silence confirms the cut */
+async function checkCut(machine: string, before: BeforeCut | null, hadBmc: boolean, step: Step, ports: Cutting) {
   const { draws, hadCluster, renewals } = await step.read("note the leases of the others", async (signal) => {
     // A Node stays Ready for some seconds without its machine, so a late look may still find one that has lost its mains.
     const others = before?.others ?? (await servingNodes(machine, ports, signal).catch(() => null));
@@ -114,5 +114,6 @@ async function checkCut(machine: string, before: BeforeCut | null, step: Step, p
     });
   }
   const isAlone = renewals !== null && (await onlyItWentSilent(machine, renewals, step, ports, disprove));
-  return { bmcAnswers, isProof: isProven && draws && isAlone, lostCluster: hadCluster && !isAlone };
+  const isConfirmed = draws || (hadBmc && !bmcAnswers);
+  return { bmcAnswers, isProof: isProven && isConfirmed && isAlone, lostCluster: hadCluster && !isAlone };
 }

@@ -65,6 +65,8 @@ export interface HowToCut {
   readonly isDown?: boolean;
   /** Applies to each act until an outlet was switched off. */
   readonly first?: Adapt;
+  /** Performs those acts instead of `step.act`, for a machine that must still be drained then. */
+  readonly performFirst?: Step["act"];
 }
 
 /**
@@ -75,12 +77,12 @@ export async function switchOutletsOff(
   machine: string,
   step: Step,
   ports: Feeding & Pick<Ports, "os">,
-  { first, isDown }: HowToCut,
+  { first, isDown, performFirst }: HowToCut,
 ): Promise<ActOutcome> {
   let outcome: ActOutcome = { result: "already", seen: "no mains" };
-  const adapt: Adapt = (act) => {
+  const switchOff = (name: string, act: Act) => {
     const cut = isDown ? whileDown(machine, act, ports) : act;
-    return first && outcome.result === "already" ? first(cut) : cut;
+    return outcome.result === "already" ? (performFirst ?? step.act)(name, first?.(cut) ?? cut) : step.act(name, cut);
   };
   const names = await step.read("which outlets to switch off", () => namesOf(machine, ports));
   const unsure = await step.read("which of them only seem off", async (signal) =>
@@ -88,13 +90,13 @@ export async function switchOutletsOff(
   );
   for (const name of names) {
     if (unsure.includes(name)) {
-      const repeated = await step.act(`make sure that ${name} is off`, adapt(repeatOff(machine, name, ports)));
+      const repeated = await switchOff(`make sure that ${name} is off`, repeatOff(machine, name, ports));
       if (isFulfilled(repeated.seen)) return repeated;
     }
     const outlets = [...new Set([...(step.left("no-mains")?.outlets ?? []), name])];
     const leaves = { kind: "no-mains", machine, outlets, undo: `lightsout power on ${machine}` } as const;
-    const act = adapt({ ...switchOutlet(machine, name, "off", ports), leaves, within: "1m" });
-    const { result, seen } = await step.act(`switch ${name} off`, act);
+    const act: Act = { ...switchOutlet(machine, name, "off", ports), leaves, within: "1m" };
+    const { result, seen } = await switchOff(`switch ${name} off`, act);
     if (result === "left-undone") return { result, seen: `${name} could not be switched off` };
     if (isFulfilled(seen)) return { result, seen };
     if (result === "done") outcome = { result, seen: "no mains" };

@@ -117,5 +117,6 @@ const switchOff: Way = async (order, noted, step, ports) => {
     if (result === "already") await askIfSwitchedOff(machine, step);
     if (result !== "left-undone") return true;
   }
-  return !isFulfilled((await step.act("power off", first(forceOff(machine, ports)))).seen);
+  const cut = first(forceOff(machine, ports));
+  return !isFulfilled((await (isDown ? step.act("power off", cut) : actWhenDrained("power off", cut, step, ports))).seen);
 };

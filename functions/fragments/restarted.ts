@@ -1,9 +1,10 @@
 import { DeviceError } from "#events";
 import type { Ports } from "../define.ts";
+import { askOs, askPower, type BootSeen, type ByPower, type Witnesses } from "../probes/start.ts";
 import { startedAnew } from "../rules/journals.ts";
 import { givesSign } from "./alive.ts";
 
-type RestartPorts = Pick<Ports, "cluster" | "history" | "inventory" | "os">;
+type RestartPorts = Witnesses & Pick<Ports, "history">;
 
 const byItself = "by itself or by somebody at the machine";
 
@@ -15,21 +16,42 @@ export type StartedSince = (signal: AbortSignal) => Promise<string | undefined>;
  * Otherwise one hang would be power-cycled twice. Other orders need more than a restart: an upgrade looks at what runs, a drill measures, a
  * rebuild asks first.
  *
- * @param order its position among all events, and the boot id that the machine had then, if it was known
+ * @param order its position among all events, and what was known of the machine's boot then
  */
-export function startedSince(machine: string, order: { position: number; bootId: string | null }, ports: RestartPorts): StartedSince {
+export function startedSince(machine: string, order: BootSeen & { readonly position: number }, ports: RestartPorts): StartedSince {
   return async (signal) => {
     const last = await ports.history.started(machine);
     if (last && last.position >= order.position) return `${startedAnew} by ${last.function} (run ${last.run})`;
     // When the order was given, this run had already switched the machine on and was waiting for its return.
     const byRun =
       last?.ended !== undefined && last.ended >= order.position ? `${startedAnew} by ${last.function} (run ${last.run})` : undefined;
-    if (order.bootId === null) return byRun && (await givesSign(machine, ports, signal)) ? byRun : undefined;
-    const now = await bootIdNow(machine, ports, signal);
-    if (now === null || now === order.bootId) return undefined;
-    return byRun ?? `${startedAnew}, ${byItself}`;
+    if (byRun && order.bootId === null && (await givesSign(machine, ports, signal))) return byRun;
+    return (await showsStart(machine, order, ports, signal)) ? (byRun ?? `${startedAnew}, ${byItself}`) : undefined;
   };
 }
+
+/** A machine that hangs takes seconds to say nothing, so it is not asked again sooner than this. No boot is that short. */
+const askAgainMs = 10_000;
+
+/** Whether the Node, Talos, the BMC or a sign of life shows a start since `then`. A boot id from the machine itself overrules the others. */
+async function showsStart(machine: string, then: BootSeen, ports: RestartPorts, signal: AbortSignal): Promise<boolean> {
+  const known = [then.bootId, then.os?.bootId, then.os?.lastSeen].filter((id) => typeof id === "string");
+  const isNew = (id: string) => known.length > 0 && !known.includes(id);
+  const [node, power] = await Promise.all([nodeIfReachable(machine, ports, signal), then.power && askPower(machine, ports, signal)]);
+  if (node && isNew(node.bootID)) return true;
+  const byPower = then.power !== undefined && power !== undefined && wasStarted(then.power, power);
+  const isFresh = then.os !== undefined && ports.history.now() - then.os.at < askAgainMs;
+  // A Node that still has the old boot id is behind only while its machine boots, and only the BMC shows that.
+  if (!byPower && (isFresh || (node && then.bootId !== null))) return false;
+  const os = await askOs(machine, ports, signal);
+  if (os.bootId !== null && known.length > 0) return isNew(os.bootId);
+  const isSameBoot = node?.ready === "true" && known.includes(node.bootID);
+  // Without a boot id, a machine that was only cut off from the network looks the same. The reason for the order has gone then, too.
+  return byPower || (then.os?.answers === false && os.answers === true && !isSameBoot);
+}
+
+const wasStarted = (then: ByPower, now: ByPower): boolean =>
+  now.state === "on" && (then.state === "off" || (then.lastReset !== null && now.lastReset !== null && then.lastReset !== now.lastReset));
 
 /**
  * Like `known`, for a machine that was off when it was last checked. Call this only for a machine that is on: being on already proves a
@@ -39,10 +61,6 @@ export const onSince =
   (known: StartedSince): StartedSince =>
   async (signal) =>
     (await known(signal)) ?? `${startedAnew}, ${byItself}`;
-
-/** The boot id that the machine's Node reports; `null` if the cluster does not answer or has no such Node. */
-export const bootIdNow = async (machine: string, ports: Pick<Ports, "cluster">, signal: AbortSignal): Promise<string | null> =>
-  (await nodeIfReachable(machine, ports, signal))?.bootID ?? null;
 
 /** A machine's Node; `undefined` if there is none or the cluster does not answer. */
 export async function nodeIfReachable(machine: string, { cluster }: Pick<Ports, "cluster">, signal: AbortSignal) {

@@ -142,7 +142,13 @@ export async function cordonAndDrain(machine: string, step: Step, ports: Serving
 export async function drain(machine: string, step: Step, ports: Serving): Promise<readonly string[]> {
   const evict = async (signal: AbortSignal, onBlocked: (reason: string) => Promise<void>) => {
     const { evicted, irreplaceable, left } = await ports.cluster.drain(machine, { deadlineMs: 600_000, onBlocked }, signal);
-    return { left: left.map(({ pod, why }) => `${pod} (${why})`), irreplaceable, evicted: evicted.length };
+    const pods = left.map(({ pod }) => pod);
+    return {
+      left: left.map(({ pod, why }) => `${pod} (${why})`),
+      irreplaceable,
+      evicted: evicted.length,
+      ...(pods.length > 0 && { pods }),
+    };
   };
   const report = await step.run("drain", evict, {
     timeout: "11m",
@@ -152,7 +158,8 @@ export async function drain(machine: string, step: Step, ports: Serving): Promis
   });
   if (report.left.length === 0) return [];
   const ask = `${machine} still runs: ${report.left.join("; ")}. Stop them and continue?`;
-  const plan = { machine, left: report.left, ...(report.irreplaceable.length > 0 && { settles: { pet: report.irreplaceable } }) };
+  const settles = report.irreplaceable.length > 0 && { settles: { pet: report.irreplaceable } };
+  const plan = { machine, left: report.left, stops: report.pods ?? [], ...settles };
   await orBackInService(machine, step, ports, () => step.approve("go on with these pods", { ask, plan, within: "4h" }));
   return report.left;
 }
@@ -194,7 +201,17 @@ export interface Before {
 
 /** Notes the machine's boot id and the system that it runs. */
 export async function noteBefore(machine: string, step: Step, ports: Reading, options?: { unlessAway?: boolean }): Promise<Before> {
-  const bootId = await noteBootId(machine, step, ports, options);
+  return await noteSystem(machine, await noteBootId(machine, step, ports, options), step, ports, options);
+}
+
+/** Like `noteBefore`, for a run that has noted the boot id. */
+export async function noteSystem(
+  machine: string,
+  bootId: string | null,
+  step: Step,
+  ports: Reading,
+  options?: { unlessAway?: boolean },
+): Promise<Before> {
   if (bootId === null) return { bootId, system: null };
   // The restored Node of a sleeper names no system until its kubelet reports.
   const read = async (signal: AbortSignal) => (await nodeOf(machine, ports, signal, options))?.osImage || null;

@@ -64,7 +64,7 @@ export async function halt(
     await orBackInService(machine, step, ports, () => step.approve("cut it without a shutdown", { ask, plan: { machine }, within: "4h" }));
     found = await step.read("see whether Talos can shut it down by now", look);
   }
-  if (found !== "Talos") return { first };
+  if (found !== "Talos") return { first, performFirst: (name, act) => actWhenDrained(name, act, step, ports) };
   await forfeitLeadership(machine, step, ports);
   const outcome = await actWhenDrained("power off", first(haltOs(machine, ports)), step, ports);
   if (isFulfilled(outcome.seen)) return { fulfilled: outcome };

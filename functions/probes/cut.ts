@@ -19,7 +19,7 @@ export async function servingNodes(machine: string, ports: Pick<Ports, "inventor
   return nodes.filter((node) => node.name !== own && node.ready === "true" && node.leaseRenewed !== undefined).map((node) => node.name);
 }
 
-/** `draws` is false if no meter shows a load, which suggests that the cord has been moved. `others` is null without a cluster. */
+/** `draws`: a meter shows a load at every outlet, so no cord was moved to another plug. `others` is null without a cluster. */
 export type BeforeCut = { readonly draws: boolean; readonly others: readonly string[] | null };
 
 export async function lookBeforeCut(machine: string, ports: Looking, signal: AbortSignal): Promise<BeforeCut> {
@@ -29,7 +29,7 @@ export async function lookBeforeCut(machine: string, ports: Looking, signal: Abo
     servingNodes(machine, ports, soon).catch(() => null),
     ...ports.mains.outlets(machine).map((outlet) => outlet.watts(signal).catch(() => 0)),
   ]);
-  return { others, draws: others !== null && watts.some((one) => one === undefined || one >= leakWatts) };
+  return { others, draws: others !== null && watts.every((one = 0) => one >= leakWatts) };
 }
 
 /** Throws if something on a machine that was shut down answers. */

@@ -16,8 +16,9 @@ export const startedAnew = "started anew since";
 /** Whether an act found that somebody else had already done what was ordered. */
 export const isFulfilled = (seen: string): boolean => seen.startsWith(startedAnew);
 
-/** The outcome of an act that was not sent, because its machine must be drained first. */
+/** The outcomes of an act that was not sent, because its machine must be drained first. */
 export const takesPods = "nothing was sent: its Node is not cordoned";
+export const hasNewPods = "nothing was sent: pods have started on it since its drain";
 
 /** Marks a request that Talos has carried out, after which etcd has failed to start. */
 export const failedToStart = "etcd has failed to start";
@@ -68,7 +69,7 @@ function noted(entries: readonly Entry[], pick: (step: string, result: unknown) 
 
 /** The boot id that the run has noted last: in the step for that, or as `bootId` in a result. */
 export const bootIdIn = (entries: readonly Entry[]): string | null =>
-  noted(entries, (step, result) => (step === "note its boot id" ? result : isObject(result) && Reflect.get(result, "bootId")));
+  noted(entries, (step, result) => (isObject(result) ? Reflect.get(result, "bootId") : step === "note its boot id" && result));
 
 /** The system that the machine ran before its restart, as its Node reported it. */
 export const systemIn = (entries: readonly Entry[]): string | null =>

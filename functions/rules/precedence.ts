@@ -105,8 +105,7 @@ function yieldsToCut(by: Contender, holder: Contender): boolean {
   const { entries, function: name } = holder;
   if (waitsFor(entries) !== undefined || waitsForCluster(entries)) return true;
   if (runsInstaller(entries)) return false;
-  // Until the machine is on again, a run that replaces its system waits for nothing that could hang.
-  if (isHalfInstalled(entries)) return strength(by) === 2 && (lastStart(entries) !== undefined || isHeldUp(entries));
+  if (isHalfInstalled(entries)) return strength(by) === 2 && (isAboutItsBoot(by, holder) || isHeldUp(entries));
   // The guard `battery` would refuse the cycle, and the machine would stay on.
   if (name === "battery-off") return by.function === "power-off";
   if (name in answered && strength(by) > strength(holder)) return true;

@@ -145,7 +145,7 @@ test("power-cycle: off is confirmed before the machine is switched on, and on is
   expect(await rig.lines(run)).toMatchInlineSnapshot(`
     [
       "started power-cycle for gpu-02",
-      "done "note its boot id" "gpu-02-boot-1"",
+      "done "note its boot id" {"bootId":"gpu-02-boot-1","power":{"state":"on","lastReset":"0"}}",
       "done "note what it runs" "Talos (v1.13.9)"",
       "done "see whether it was started anew since"",
       "done "see that its BMC answers" "on"",

@@ -108,7 +108,9 @@ const waits: Readonly<Record<string, Wait>> = {
     of: ["power off", "upgrade"],
     cause({ world: { ports }, box, never }) {
       const { pods } = ports.cluster;
-      ports.cluster.pods = (...given) => (box.did.drain > 0 && Object.assign(ports.cluster, { pods }) ? never() : pods(...given));
+      // After the drain, the act reads the pods first, and the guard `pet` second.
+      let reads = 0;
+      ports.cluster.pods = (...given) => (box.did.drain > 0 && ++reads === 2 ? never() : pods(...given));
     },
     isThere: ({ box }) => box.did.drain > 0,
   },

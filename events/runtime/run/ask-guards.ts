@@ -1,7 +1,7 @@
 import { DeniedError, explain, LightsoutError, RefusedError, UnsupportedError } from "../../errors.ts";
 import { interruptionOf, sinceBeginning, withValidApprovals } from "../../interruptions.ts";
 import type { Entry, Verdict } from "../../journal.ts";
-import { hasCut } from "../../journal-queries.ts";
+import { approvals, hasCut } from "../../journal-queries.ts";
 import { Approved } from "../approved.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
@@ -206,14 +206,13 @@ interface AskedPlan {
 /** What people have approved in this run, in the format of `agreedTo`, and when. */
 function approvedIn(entries: readonly Entry[], isInterrupted: boolean): Approved {
   const decided = entries.filter((entry) => entry.is === "decided" && entry.approved);
-  const agreements = entries.flatMap((entry) => {
-    if (entry.is !== "asked") return [];
-    const yes = decided.find((one) => one.is === "decided" && one.step === entry.step && one.digest === entry.digest);
-    if (!yes) return [];
+  const agreements = approvals(entries).flatMap((entry) => {
     const { about, because = "", settles = {} } = (entry.plan ?? {}) as AskedPlan;
     const things = isInterrupted ? [anyWording] : (about ?? [because]);
     const answered = entry.step.startsWith(asks) ? { [entry.step.slice(asks.length)]: things } : settles;
-    return Object.entries(answered).flatMap(([guard, agreed]) => agreed.map((thing) => [agreedTo(guard, thing), yes.at] as const));
+    return Object.entries(answered).flatMap(([guard, agreed]) =>
+      agreed.map((thing) => [agreedTo(guard, thing), entry.approvedAt] as const),
+    );
   });
   const guards = decided.flatMap((entry) => (entry.is === "decided" && entry.step.startsWith(asks) ? entry.step.slice(asks.length) : []));
   return new Approved(agreements, guards);

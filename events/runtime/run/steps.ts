@@ -1,9 +1,9 @@
 import { type EventDefinition, stableId } from "../../define-event.ts";
 import { milliseconds } from "../../duration.ts";
 import { DeniedError, explain, LightsoutError, RefusedError, TerminalError } from "../../errors.ts";
-import { marksFound, replayable } from "../../interruptions.ts";
+import { marksFound, replayable, withValidApprovals } from "../../interruptions.ts";
 import { type Obligation, RunLostError, sourceOfRun } from "../../journal.ts";
-import { inheritedRuns, openObligations, waitPosition } from "../../journal-queries.ts";
+import { approvals, inheritedRuns, openObligations, waitPosition } from "../../journal-queries.ts";
 import type { Json } from "../../json.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
@@ -36,6 +36,7 @@ export function createStep(memory: StepMemory): Step {
       ...(restarts > 0 && { restarts }),
     },
     left: (kind) => openObligations(journal.entries).find((open) => open.kind === kind),
+    approved: () => approvals(withValidApprovals(journal.entries)).map(({ plan }) => plan),
     endsAs(code) {
       memory.code = code;
     },

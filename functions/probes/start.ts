@@ -1,0 +1,64 @@
+import { once } from "node:events";
+import { withTimeout } from "#events";
+import type { Ports } from "../define.ts";
+import { whatAnswersOn } from "./mains.ts";
+
+// What can show that a machine has started since an earlier look. Any source may be missing or silent, which costs only its reading.
+
+export type Witnesses = Pick<Ports, "inventory" | "cluster" | "os" | "power" | "talos">;
+
+/** What the BMC or the outlets say. `lastReset` changes with every start through the firmware, where the BMC has it. */
+export type ByPower = { readonly state: string | null; readonly lastReset: string | null };
+
+/** What the machine itself says. `answers` is null if nothing could be asked. */
+export type ByOs = { readonly bootId: string | null; readonly answers: boolean | null };
+
+/** All that was known of a machine's boot at one time. */
+export type BootSeen = {
+  /** As its Node reported it. */
+  readonly bootId: string | null;
+  readonly power?: ByPower;
+  /** Only without `bootId`: when the machine itself was asked, and what its Node had reported before the cluster went away. */
+  readonly os?: ByOs & { readonly at: number; readonly lastSeen: string | null };
+};
+
+/** Long enough to find a machine silent, and within the time that a run has for its notes. */
+const lookMs = 4500;
+/** A cluster that is up has answered by then, and the machine need not be asked. */
+const clusterMs = 1000;
+
+/** The reading, or `null` if it fails or is late. */
+async function orNull<Value>(read: () => Promise<Value | undefined>, soon: AbortSignal): Promise<Value | null> {
+  if (soon.aborted) return null;
+  const reading = async () => read();
+  return (await Promise.race([reading().catch(() => null), once(soon, "abort").then(() => null)])) ?? null;
+}
+
+/** Reads every source that can later show a start. */
+export async function lookAtBoot(machine: string, ports: Witnesses & Pick<Ports, "history">, signal: AbortSignal): Promise<BootSeen> {
+  const soon = withTimeout(signal, lookMs);
+  const ofNode = orNull(async () => (await ports.cluster.node(machine, soon))?.bootID, soon);
+  const unlessKnown = async () =>
+    (await orNull(() => ofNode, withTimeout(signal, clusterMs))) === null ? await askOs(machine, ports, signal, soon) : null;
+  const [bootId, power, os] = await Promise.all([ofNode, askPower(machine, ports, signal), unlessKnown()]);
+  if (bootId !== null || os === null) return { bootId, power };
+  const lastSeen = ports.cluster.seen()?.nodes.find((node) => node.machine === machine)?.bootID || null;
+  return { bootId, power, os: { ...os, at: ports.history.now(), lastSeen } };
+}
+
+export async function askPower(machine: string, { power }: Witnesses, signal: AbortSignal): Promise<ByPower> {
+  const soon = withTimeout(signal, lookMs);
+  const [state, lastReset] = await Promise.all([
+    orNull(async () => (await power.of(machine).state(soon)).state, soon),
+    orNull(() => power.of(machine).lastReset(soon), soon),
+  ]);
+  return { state, lastReset };
+}
+
+export async function askOs(machine: string, ports: Witnesses, signal: AbortSignal, soon = withTimeout(signal, lookMs)): Promise<ByOs> {
+  const [bootId, answers] = await Promise.all([
+    orNull(() => ports.talos.of(machine).bootId(soon), soon),
+    orNull(async () => (await whatAnswersOn(machine, ports, soon)) !== undefined, soon),
+  ]);
+  return { bootId, answers };
+}
