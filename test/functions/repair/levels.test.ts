@@ -1,0 +1,167 @@
+import { describe, expect, test } from "vitest";
+import { machine, minutes, nothing, startSite } from "./site.ts";
+
+describe("by itself", () => {
+  test("at report nothing is done, and the entry offers the repair", async () => {
+    const { box, done, entries, pass, runs } = await startSite();
+    box.sickness.begin("hung-runtime");
+    await pass(12);
+    expect([done(), await runs()]).toEqual([nothing, []]);
+    expect((await entries())[0]?.commands[0]).toBe(`lightsout repair ${machine}`);
+  });
+
+  test("a dead kubelet is restarted, without a cordon", async () => {
+    const { box, done, entries, pass, rests, rig, serves } = await startSite({ repair: "power-cycle" });
+    box.sickness.begin("dead-kubelet");
+    await rig.until("it is restarted", () => box.system.restarted.length > 0, 10 * minutes);
+    await pass(5);
+    expect((await rests()).reason).toMatch(/^ok: repaired by a restart of kubelet/);
+    expect([done(), box.did.cordon, serves(), await entries()]).toEqual([{ ...nothing, restarts: ["kubelet"] }, 0, true, []]);
+  });
+
+  test("the failed service of an extension is restarted", async () => {
+    const { box, done, rests } = await startSite({ repair: "restart", gpus: 2 });
+    box.sickness.begin("failed-extension");
+    expect((await rests()).reason).toMatch(/^ok/);
+    expect(done()).toEqual({ ...nothing, restarts: ["ext-nvidia-persistenced"] });
+  });
+
+  test("a short trouble is left alone", async () => {
+    const { box, pass, runs } = await startSite({ repair: "power-cycle" });
+    box.sickness.begin("hung-runtime");
+    await pass(3);
+    box.sickness.mend();
+    await pass(10);
+    expect(await runs()).toEqual([]);
+  });
+
+  test("a machine whose pods can end is drained, rebooted, and cycled if that did not help", async () => {
+    const { box, done, rests, serves } = await startSite({ repair: "power-cycle", gpus: 2 });
+    box.sickness.begin("missing-gpus", { count: 1 });
+    expect((await rests()).reason).toMatch(/^ok: repaired by a power cycle/);
+    expect([done(), box.pods, serves()]).toEqual([{ ...nothing, reboots: 1, off: 1 }, [], true]);
+  });
+
+  test("a machine whose pods cannot end is fenced, by its button if that works", async () => {
+    const { box, done, rests, rig, serves } = await startSite({ repair: "power-cycle" });
+    box.sickness.begin("hung-runtime");
+    expect((await rests()).reason).toMatch(/^ok/);
+    expect([done(), box.did.drain, box.volumes, serves(), rig.world.violations()]).toEqual([{ ...nothing, off: 1, taints: 1 }, 0, [], true, []]);
+    expect(box.writes.find(({ verb }) => verb.endsWith("-off"))?.verb).toBe("power-off");
+  });
+
+  test("a machine with only a plug is fenced at its outlet", async () => {
+    const { box, done, rests, rig, serves } = await startSite({ repair: "power-cycle", withoutBmc: true, outlets: 1 });
+    box.sickness.begin("hung-runtime");
+    // No drill has verified the outlet.
+    for (let run = await rests(); run.status === "asking"; run = await rests()) {
+      await rig.answer(run.run, true);
+      await rig.clock.sleep(5000);
+    }
+    expect([done().off, serves()]).toEqual([1, true]);
+  });
+
+  test.each([true, false])("at reboot a person is asked before the fence, and says %s", async (yes) => {
+    const { box, done, pass, rests, rig, runs } = await startSite({ repair: "reboot" });
+    box.sickness.begin("hung-runtime");
+    const { reason, run } = await rests();
+    expect([reason, done()]).toEqual([expect.stringMatching(/runtime is down.*pods cannot end.*Try a power cycle\?$/), nothing]);
+    await rig.answer(run, yes);
+    await pass(20);
+    expect([done().off, box.node.unschedulable, (await runs()).length]).toEqual([yes ? 1 : 0, false, 1]);
+  });
+
+  test("a question ends without a cut when the machine is mended", async () => {
+    const { box, done, rests, rig, serves } = await startSite({ repair: "reboot" });
+    box.sickness.begin("hung-runtime");
+    const { run } = await rests();
+    box.sickness.mend();
+    expect([await rig.ended(run), done(), serves()]).toEqual(["ok", nothing, true]);
+  });
+
+  test("a Node that flaps is rebooted once, and cycled only when it fails again", async () => {
+    const { box, done, entries, pass, rests, rig } = await startSite({ repair: "power-cycle" });
+    box.sickness.begin("flapping");
+    expect((await rests()).reason).toMatch(/^ok: repaired by a reboot/);
+    await pass(12);
+    expect(done()).toEqual({ ...nothing, reboots: 1 });
+    expect((await entries()).flatMap(({ commands }) => commands)).not.toContain(`lightsout repair ${machine}`);
+    box.sickness.begin("flapping");
+    await rig.until("it is cycled", () => box.did.off === 1, 20 * minutes);
+    expect(done().reboots).toBe(1);
+  });
+
+  test.each(["dead-disk", "full-disk"] as const)("a %s goes to a person, and nothing is restarted", async (kind) => {
+    const { box, done, entries, pass, runs } = await startSite({ repair: "power-cycle" });
+    box.sickness.begin(kind);
+    await pass(15);
+    expect([done(), await runs(), (await entries())[0]?.hands]).toEqual([nothing, [], expect.stringMatching(/Replace|Free space/)]);
+  });
+
+  test("when the levels are used up, none is tried again, and the entry says what was tried and offers no restart", async () => {
+    const { box, done, entries, order, pass, rig } = await startSite({ repair: "power-cycle" });
+    box.sickness.begin("dead-kubelet", { curedBy: "hands" });
+    await pass(60);
+    expect(done()).toEqual({ restarts: ["kubelet"], reboots: 0, off: 1, taints: 1 });
+    const all = await entries();
+    expect(all.map(({ hands }) => hands)).toEqual(["A restart of kubelet and a power cycle did not help. Read the log of its kubelet"]);
+    expect(all.flatMap(({ commands }) => commands).join()).not.toMatch(/repair|cycle|recover|restart/);
+    expect(await rig.ended(await order())).toBe("refused");
+    box.sickness.mend();
+    await pass(5);
+    expect([done().off, box.node.unschedulable, box.node.taintedAt, await entries()]).toEqual([1, false, undefined, []]);
+  });
+
+  test("a cause that returns soon gets the next level, and one that returns after an hour begins anew", async () => {
+    const { box, done, pass } = await startSite({ repair: "restart" });
+    for (const [after, restarts] of [[0, 1], [5, 1], [60, 2]] as const) {
+      await pass(after);
+      box.sickness.begin("dead-kubelet");
+      await pass(12);
+      expect(done().restarts).toHaveLength(restarts);
+      box.sickness.mend();
+    }
+  });
+});
+
+describe("by hand", () => {
+  test("at report it goes as far as needed, and asks before the cut", async () => {
+    const { box, done, order, pass, rig, serves } = await startSite();
+    box.sickness.begin("dead-kubelet", { curedBy: "power-cycle" });
+    await pass(3);
+    const run = await order();
+    await rig.until("it asks", async () => (await rig.summary(run))?.status === "asking");
+    expect(done()).toEqual({ ...nothing, restarts: ["kubelet"] });
+    await rig.answer(run, true);
+    expect([await rig.ended(run), done().off, serves()]).toEqual(["ok", 1, true]);
+  });
+
+  test("a named level is the only one, and is tried again", async () => {
+    const { box, done, order, pass, rig } = await startSite({ gpus: 2 });
+    box.sickness.begin("missing-gpus");
+    await pass(6);
+    for (const _ of [1, 2]) expect(await rig.ended(await order({ level: "reboot" }))).toBe("failed");
+    expect([done(), box.node.unschedulable]).toEqual([{ ...nothing, reboots: 2 }, false]);
+    expect([await rig.ended(await order({ level: "power-cycle" })), done().off]).toEqual(["ok", 1]);
+  });
+
+  test("for a cause that no restart mends it says so, asks, and tries one level", async () => {
+    const { box, done, order, pass, rests, rig } = await startSite();
+    box.sickness.begin("full-disk");
+    await pass(3);
+    const run = await order();
+    expect([(await rests()).reason, box.did.cordon]).toEqual([expect.stringMatching(/disk is full.*No restart mends that.*reboot anyway\?/), 0]);
+    await rig.answer(run, true);
+    expect([await rig.ended(run), done(), box.node.unschedulable]).toEqual(["failed", { ...nothing, reboots: 1 }, false]);
+  });
+
+  test("a machine that serves is left alone, and a silent one is pointed to the recovery", async () => {
+    const { box, done, order, pass, rig } = await startSite({ trust: "observe" });
+    expect((await rig.summary(await order().then(async (run) => (await rig.ended(run)) && run)))?.outcome).toMatchObject({ code: "needless" });
+    box.hang();
+    await pass(10);
+    const run = await order({ level: "power-cycle" });
+    expect([await rig.ended(run), done()]).toEqual(["refused", nothing]);
+    expect((await rig.lines(run)).at(-1)).toContain(`lightsout recover ${machine}`);
+  });
+});

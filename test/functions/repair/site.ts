@@ -1,0 +1,52 @@
+import { onTestFinished } from "vitest";
+import { parseConfig } from "#config/load.ts";
+import { loadFunctions } from "#config/wire/functions.ts";
+import { startWatchers } from "#config/wire/watchers.ts";
+import type { FakeMachineOptions } from "#functions/testing/mod.ts";
+import { startRig } from "../rig.ts";
+
+export const minutes = 60_000;
+export const machine = "w-01";
+const functions = await loadFunctions(undefined);
+
+/** Workers with all functions and watchers, in fake time. The first has a pod and a volume. */
+export async function startSite(all: Partial<FakeMachineOptions> = {}, others: readonly (string | FakeMachineOptions)[] = ["w-02", "w-03"]) {
+  const machines = [machine, ...others].map((one) => (typeof one === "string" ? { ...all, name: one } : one));
+  const rig = await startRig({ machines, functions, etcd: machines.some(({ role }) => role === "control-plane"), patience: "2m" });
+  const entries = machines.map(({ name }, at) => ({
+    name,
+    serial: `S${at}X`,
+    bmc: { kind: "redfish", address: `10.0.1.${at + 1}`, user: "u", password: "${env:P}" },
+  }));
+  const config = parseConfig(JSON.stringify({ site: "test", machines: entries }), { file: "lightsout.yaml", folder: "/nonexistent", env: { P: "p" } });
+  const stops: (() => unknown)[] = [];
+  const keep = (stop: () => unknown) => void stops.push(stop);
+  const watching = { watchesCluster: true, watchesTalos: true, arms: undefined, refused: () => undefined };
+  await startWatchers(config, { ...watching, worker: rig.worker, ports: rig.ports, started: keep, stopAfterWorker: keep });
+  onTestFinished(async () => {
+    for (const stop of stops) await stop();
+  });
+  const box = Object.assign(rig.world.machine(machine), { pods: [{ name: "db-0", owner: "StatefulSet/db" }], volumes: ["pvc-1"] });
+  await rig.clock.sleep(2 * minutes);
+
+  const runs = async (name = machine) => (await rig.runsOf(name)).filter((run) => /repair|node-lost|recover/.test(run.function));
+  return {
+    rig,
+    box,
+    runs,
+    pass: (count: number) => rig.clock.sleep(count * minutes),
+    /** What was done to the machine: restarts of services, reboots, how often it went off, and taints. */
+    done: ({ did, system } = box) => ({ restarts: system.restarted, reboots: did.reboot, off: did.off, taints: did.taint }),
+    serves: () => box.isReady() && !box.node.unschedulable && box.node.taintedAt === undefined,
+    entries: async () => (await rig.runtime.attention.all()).filter(({ machines }) => machines.includes(machine)),
+    order: (data: object = {}) => rig.say("repair-requested", { machine, ...data }),
+    /** Waits until the newest run has ended or asks, and returns it. */
+    async rests(count = 1) {
+      const isAtRest = async () => (await runs()).length >= count && ["finished", "asking"].includes((await runs()).at(-1)?.status ?? "");
+      await rig.until("a run rests", isAtRest);
+      return (await runs()).at(-1) as Awaited<ReturnType<typeof runs>>[number];
+    },
+  };
+}
+
+export const nothing = { restarts: [], reboots: 0, off: 0, taints: 0 };
