@@ -35,6 +35,7 @@ const maxCovered = 3;
 const kindOf = ({ id }: NewEntry): string => id.split("/", 1)[0] ?? "";
 const nameOf = ({ facts }: Diagnosed): string => facts.machine.name;
 const isPlain = ({ diagnosis }: Diagnosed): boolean => plain.includes(diagnosis.code);
+const isForRepair = ({ diagnosis: { remedy } }: Diagnosed): boolean => remedy !== undefined && remedy.level !== "hands";
 const idOf = ({ diagnosis: { code, subject } }: Diagnosed): string => `sick/${code}${subject === undefined ? "" : `/${subject}`}`;
 const isOverdue = ({ health, now }: MachineFacts): boolean => now - (health?.trouble?.downSince ?? now) >= overdueMs;
 
@@ -67,7 +68,8 @@ export function findSick(sources: DiagnosisSources, isCovered?: (machine: string
     for (const one of pending.flatMap(about)) if (!isOverdue(one.facts)) told.add(one);
     const groups = Map.groupBy(
       [...sick.values()].filter((one) => !told.has(one) && needsPerson(one)),
-      idOf,
+      // Machines that no repair helps any more need other advice.
+      (one) => `${idOf(one)}${isForRepair(one) && one.diagnosis.next.command === undefined ? "/by-hand" : ""}`,
     );
     const found = await Promise.all([...groups].map(async ([id, group]) => entryOf(id, group, await isMissed(group, isCovered))));
     return { amended, found: found.flat() };
@@ -150,5 +152,8 @@ function withCauses(entry: NewEntry, all: readonly Diagnosed[], causes: readonly
   // A quarantine must be released first, and its own advice says when.
   if (only.facts.entry.quarantine && only.diagnosis.remedy?.level !== "hands") return explained;
   const { hands: _, ...rest } = explained;
-  return { ...rest, ...(hands !== undefined && { hands }), commands: [...new Set([...commands, ...entry.commands])] };
+  // A recovery refuses a machine that answers.
+  const useless = isForRepair(only) ? `lightsout recover ${nameOf(only)}` : undefined;
+  const others = entry.commands.filter((command) => command !== useless);
+  return { ...rest, ...(hands !== undefined && { hands }), commands: [...new Set([...commands, ...others])] };
 }

@@ -5,6 +5,7 @@ import {
   gpuReleaseRequested,
   isEndedByPerson,
   isRepair,
+  isSickRepair,
   outcomeOfRun,
   type RunStatus,
   type RuntimeContext,
@@ -46,7 +47,8 @@ export async function begin(need: Need, runtime: RuntimeContext, { inventory }: 
   if (await settings.holdOn(inventory.machine(machine), now)) return false;
   const runs = createRuns(store);
   const open = (await runs.open(machine)).map((run) => builtinTypeOf(run.event));
-  if (open.some((type) => isRepair(type) || type === gpuReleaseRequested.type)) return false;
+  const comesFirst = source === "repair" ? isSickRepair : (type: string) => isRepair(type) || type === gpuReleaseRequested.type;
+  if (open.some(comesFirst)) return false;
   const earlier = (await runs.since(since, machine)).filter((run) => [event.type, order?.type].includes(builtinTypeOf(run.event)));
   const [last] = earlier;
   const outcome = last && outcomeOfRun(last);

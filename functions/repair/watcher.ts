@@ -30,6 +30,8 @@ import { keepSickStorms } from "./storms.ts";
 type Watching = Pick<Ports, "inventory" | "cluster" | "talos" | "diagnoses" | "gpus" | "gpuRepairs" | "policy">;
 
 const minuteMs = 60_000;
+/** The functions from which the repair of a sick machine takes over, unless they have begun to restart it. */
+const yielding = ["node-lost", "gpu-repair", "reboot-request"];
 
 /**
  * Starts the repairs that machines need, one at a time for each: for a diagnosis that lasts, for a serious fault of a GPU, for a label that
@@ -79,10 +81,11 @@ function createRound(runtime: RuntimeContext, ports: Watching) {
       const known = { entry, record, request: node && (await trackRequest(machine, node, stored, clock.now(), ports)) };
       const diagnosis = diagnoses.get(machine);
       const tried = diagnosis && (seen.get(repairKey(machine))?.value as RepairRecord | undefined);
-      const ofSickness = diagnosis && sickNeedOf(machine, diagnosis, { tried, gpus: record }, ports);
-      const ofGpus = node && node.ready !== "unknown" ? gpuNeedOf(machine, node, known, ports) : undefined;
-      if (!(ofSickness ?? ofGpus) || entry?.want === "off" || entry?.quarantine || isBusy(claims.get(key)?.value))
-        return void judged.delete(machine);
+      const holder = claims.get(key)?.value;
+      const mayRepair = diagnosis && (!isBusy(holder) || yielding.includes(holder?.function ?? ""));
+      const ofSickness = mayRepair ? sickNeedOf(machine, diagnosis, { tried, gpus: record }, ports) : undefined;
+      const ofGpus = node && node.ready !== "unknown" && !isBusy(holder) ? gpuNeedOf(machine, node, known, ports) : undefined;
+      if (!(ofSickness ?? ofGpus) || entry?.want === "off" || entry?.quarantine) return void judged.delete(machine);
       const [about, before] = [[ofSickness?.since, ofGpus?.event.type, ofGpus?.since].join(), judged.get(machine)];
       if (before?.about === about && clock.mono() - before.at < minuteMs) return;
       // A sick machine comes first: its GPUs cannot be proven before it serves.

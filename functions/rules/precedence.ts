@@ -6,7 +6,9 @@ import {
   type FunctionSpec,
   hasActed,
   hasCut,
+  isGpuRepair,
   isRepair,
+  isSickRepair,
   lastDisruption,
   lastStart,
   openObligations,
@@ -16,6 +18,7 @@ import {
 } from "#events";
 import { incidentOf, isPlanned, obeysQuietHours } from "./acts.ts";
 import { installerStep } from "./journals.ts";
+import { decidedIn } from "./repair.ts";
 
 /**
  * These functions only change what the cluster stores about a machine. Runs that work on the machine itself may take it over from them at
@@ -74,7 +77,10 @@ export const precedence: Precedence = (by, holder) => {
   // An earlier order does not take the machine from a later one.
   if (isOrder(holder) && positionOf(by) < positionOf(holder)) return false;
   if (always[by.function]?.includes(holder.function)) return true;
+  // The cluster has lost a machine whose kubelet is dead, but that is what its repair is about. It ends by itself if the machine goes silent.
+  if (by.function === "node-lost" && isSickRepair(builtinTypeOf(holder.event)) && !decidedIn(holder.entries).podsCanEnd) return false;
   if (isRepair(builtinTypeOf(holder.event)) && interruptsRepair(by, holder)) return true;
+  if (isSickRepair(builtinTypeOf(by.event)) && yieldsToRepair(by, holder)) return true;
   if (waitsForQuiet(holder.entries)) return cannotWait(by);
   // A sleep gives way to whoever needs the machine, until it has sent the shutdown.
   if (holder.function === "sleep" && by.function === "wake") return lastDisruption(holder.entries) === undefined;
@@ -169,6 +175,13 @@ function interruptsRepair(by: Contender, holder: Contender): boolean {
   if (by.event.lsactor === undefined || ["wake", "sleep", ...clusterOnly].includes(by.function)) return false;
   if (isRepair(builtinTypeOf(by.event)) && holder.event.lsactor !== undefined) return false;
   return !isDown || by.function === "power-off" || (isOrder(by) && (strength(by) > 0 || waitsFor(holder.entries) !== undefined));
+}
+
+/** A sick machine is repaired before a recovery that only waits for it to go silent, and before its GPUs. */
+function yieldsToRepair(by: Contender, { entries, event, function: name }: Contender): boolean {
+  if (event.lsactor !== undefined && by.event.lsactor === undefined) return false;
+  if (recoveries.includes(name)) return !hasActed(entries) && waitsFor(entries) === undefined;
+  return isGpuRepair(builtinTypeOf(event)) && lastDisruption(entries) === undefined;
 }
 
 /**

@@ -1,6 +1,6 @@
 import type { Inventory, Machine } from "#adapters/inventory/port.ts";
 import type { Diagnosis } from "#adapters/operator/port.ts";
-import { encodeToken, type RepairLevel, repairLevels } from "#events";
+import { type Entry, encodeToken, isObject, type RepairLevel, repairLevels } from "#events";
 import { allowedLevels, nextLevel, type RestartLevel } from "./ladder.ts";
 
 /** One level that was tried. It is noted before its request is sent. */
@@ -99,6 +99,12 @@ function doubtAbout(level: RepairLevel, given: Case): Doubt | undefined {
   if (level === "restart") return undefined;
   if (wasCut(given)) return "cut-before";
   return order?.level || allowsRepair(machine, level) ? undefined : "cut-not-allowed";
+}
+
+/** What a repair has last decided to try, and whether pods could end then. */
+export function decidedIn(journal: readonly Entry[]): { readonly course?: Course; readonly podsCanEnd?: boolean } {
+  const results = journal.map((entry) => entry.is === "done" && entry.result);
+  return (results.findLast((result) => isObject(result) && "course" in result) ?? {}) as ReturnType<typeof decidedIn>;
 }
 
 /** Such as `a restart of kubelet`. */

@@ -131,6 +131,7 @@ async function check(story: Story, { world: { world, store }, status, reason, hi
   expect(sent("power-off", "force-off") + box.did.shutdown, where).toBeLessThanOrEqual(story.off + again);
   expect(sent("power-on"), where).toBeLessThanOrEqual(story.on + again);
   expect(box.did.reboot, where).toBeLessThanOrEqual(story.reboots ?? 0);
+  expect(box.system.restarted.length, where).toBeLessThanOrEqual(1);
   const last = (...verbs: string[]) => box.writes.findLast((write) => verbs.includes(write.verb))?.at ?? 0;
   const offFor = last("power-on") - last("power-off", "force-off");
   if (sent("power-off", "force-off") > 0 && offFor > 0) expect(offFor, `${where}, was off for ${offFor} ms`).toBeGreaterThanOrEqual(10_000);

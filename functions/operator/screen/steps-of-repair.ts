@@ -1,13 +1,7 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { StepToCome } from "#adapters/operator/port.ts";
-import { type Entry, hasActed, isObject, type RepairLevel, repairDue, repairLevels } from "#events";
-import { allowsRepair, type Course, meansOf } from "../../rules/repair.ts";
-
-/** What the run has last decided to try, and whether pods could end then. */
-function decidedIn(journal: readonly Entry[]): { readonly course?: Course; readonly podsCanEnd?: boolean } {
-  const results = journal.map((entry) => entry.is === "done" && entry.result);
-  return (results.findLast((result) => isObject(result) && "course" in result) ?? {}) as ReturnType<typeof decidedIn>;
-}
+import { type Entry, hasActed, type RepairLevel, repairDue, repairLevels } from "#events";
+import { allowsRepair, decidedIn, meansOf } from "../../rules/repair.ts";
 
 /** A repair tries the level that its diagnosis needs, and stronger ones only until one helps. */
 export function stepsOfRepair(journal: readonly Entry[], machine: Machine | undefined, hasTalos: boolean): StepToCome[] {

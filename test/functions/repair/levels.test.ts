@@ -46,7 +46,13 @@ describe("by itself", () => {
     const { box, done, rests, rig, serves } = await startSite({ repair: "power-cycle" });
     box.sickness.begin("hung-runtime");
     expect((await rests()).reason).toMatch(/^ok/);
-    expect([done(), box.did.drain, box.volumes, serves(), rig.world.violations()]).toEqual([{ ...nothing, off: 1, taints: 1 }, 0, [], true, []]);
+    expect([done(), box.did.drain, box.volumes, serves(), rig.world.violations()]).toEqual([
+      { ...nothing, off: 1, taints: 1 },
+      0,
+      [],
+      true,
+      [],
+    ]);
     expect(box.writes.find(({ verb }) => verb.endsWith("-off"))?.verb).toBe("power-off");
   });
 
@@ -114,7 +120,11 @@ describe("by itself", () => {
 
   test("a cause that returns soon gets the next level, and one that returns after an hour begins anew", async () => {
     const { box, done, pass } = await startSite({ repair: "restart" });
-    for (const [after, restarts] of [[0, 1], [5, 1], [60, 2]] as const) {
+    for (const [after, restarts] of [
+      [0, 1],
+      [5, 1],
+      [60, 2],
+    ] as const) {
       await pass(after);
       box.sickness.begin("dead-kubelet");
       await pass(12);
@@ -130,7 +140,7 @@ describe("by hand", () => {
     box.sickness.begin("dead-kubelet", { curedBy: "power-cycle" });
     await pass(3);
     const run = await order();
-    await rig.until("it asks", async () => (await rig.summary(run))?.status === "asking");
+    await rig.until("it asks", async () => (await rig.summary(run))?.status === "asking", 5 * minutes);
     expect(done()).toEqual({ ...nothing, restarts: ["kubelet"] });
     await rig.answer(run, true);
     expect([await rig.ended(run), done().off, serves()]).toEqual(["ok", 1, true]);
@@ -150,14 +160,19 @@ describe("by hand", () => {
     box.sickness.begin("full-disk");
     await pass(3);
     const run = await order();
-    expect([(await rests()).reason, box.did.cordon]).toEqual([expect.stringMatching(/disk is full.*No restart mends that.*reboot anyway\?/), 0]);
+    expect([(await rests()).reason, box.did.cordon]).toEqual([
+      expect.stringMatching(/disk is full.*No restart mends that.*reboot anyway\?/),
+      0,
+    ]);
     await rig.answer(run, true);
     expect([await rig.ended(run), done(), box.node.unschedulable]).toEqual(["failed", { ...nothing, reboots: 1 }, false]);
   });
 
   test("a machine that serves is left alone, and a silent one is pointed to the recovery", async () => {
     const { box, done, order, pass, rig } = await startSite({ trust: "observe" });
-    expect((await rig.summary(await order().then(async (run) => (await rig.ended(run)) && run)))?.outcome).toMatchObject({ code: "needless" });
+    expect((await rig.summary(await order().then(async (run) => (await rig.ended(run)) && run)))?.outcome).toMatchObject({
+      code: "needless",
+    });
     box.hang();
     await pass(10);
     const run = await order({ level: "power-cycle" });

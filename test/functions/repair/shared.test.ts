@@ -80,7 +80,18 @@ test.each(["observe", "ask"] as const)("with trust %s nothing is done", async (t
   box.sickness.begin("hung-runtime");
   await pass(15);
   expect([done(), box.did.cordon]).toEqual([nothing, 0]);
-  expect((await runs()).map(({ reason }) => reason)).toEqual([expect.stringMatching(trust === "ask" ? /May Lightsout repair it/ : /^observed/)]);
+  expect((await runs()).map(({ reason }) => reason)).toEqual([
+    expect.stringMatching(trust === "ask" ? /May Lightsout repair it/ : /^observed/),
+  ]);
+});
+
+test("a machine that goes silent while its repair asks is recovered", async () => {
+  const { box, done, rests, rig, serves } = await startSite({ repair: "reboot" });
+  box.sickness.begin("hung-runtime");
+  await rests();
+  box.hang();
+  await rig.until("it serves", serves, 8 * minutes);
+  expect(done().off).toBe(1);
 });
 
 test("a held machine is repaired after its release", async () => {

@@ -10,7 +10,10 @@ export const machine = "w-01";
 const functions = await loadFunctions(undefined);
 
 /** Workers with all functions and watchers, in fake time. The first has a pod and a volume. */
-export async function startSite(all: Partial<FakeMachineOptions> = {}, others: readonly (string | FakeMachineOptions)[] = ["w-02", "w-03"]) {
+export async function startSite(
+  all: Partial<FakeMachineOptions> = {},
+  others: readonly (string | FakeMachineOptions)[] = ["w-02", "w-03"],
+) {
   const machines = [machine, ...others].map((one) => (typeof one === "string" ? { ...all, name: one } : one));
   const rig = await startRig({ machines, functions, etcd: machines.some(({ role }) => role === "control-plane"), patience: "2m" });
   const entries = machines.map(({ name }, at) => ({
@@ -18,7 +21,11 @@ export async function startSite(all: Partial<FakeMachineOptions> = {}, others: r
     serial: `S${at}X`,
     bmc: { kind: "redfish", address: `10.0.1.${at + 1}`, user: "u", password: "${env:P}" },
   }));
-  const config = parseConfig(JSON.stringify({ site: "test", machines: entries }), { file: "lightsout.yaml", folder: "/nonexistent", env: { P: "p" } });
+  const config = parseConfig(JSON.stringify({ site: "test", machines: entries }), {
+    file: "lightsout.yaml",
+    folder: "/nonexistent",
+    env: { P: "p" },
+  });
   const stops: (() => unknown)[] = [];
   const keep = (stop: () => unknown) => void stops.push(stop);
   const watching = { watchesCluster: true, watchesTalos: true, arms: undefined, refused: () => undefined };
