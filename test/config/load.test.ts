@@ -102,6 +102,7 @@ describe("a good configuration", () => {
       address: "10.0.20.31",
       gpus: 2,
       gpuFaults: { upTo: "cold-cycle", wait: "30m", soak: "10m", lemon: "3/30d" },
+      repair: "reboot",
       bootTime: "12m",
       offFor: "10s",
       trust: "observe",

@@ -1,0 +1,58 @@
+import { expect, onTestFinished, test } from "vitest";
+import { createCli } from "#adapters/cli/mod.ts";
+import { createApp, serveHttp } from "#adapters/http/mod.ts";
+import { parseConfig } from "#config/load.ts";
+import { inNoTime, operatorOf } from "../scaling/operator.ts";
+import { machine, nothing, startSite } from "./site.ts";
+
+/** A site whose first machine has had a dead kubelet for some minutes, with its API and the command line. */
+async function startServed() {
+  const site = await startSite();
+  const { box, pass, rig } = site;
+  const { close, url } = await inNoTime(rig, serveHttp(createApp(operatorOf(rig), { tokens: [] }), { listen: "127.0.0.1:0" }));
+  onTestFinished(() => inNoTime(rig, close()));
+  box.sickness.begin("dead-kubelet");
+  await pass(3);
+  const cli = async (...argv: string[]) => {
+    const lines: string[] = [];
+    const say = (line: string) => void lines.push(line);
+    const exit = await inNoTime(
+      rig,
+      createCli({ out: say, err: say, env: { LIGHTSOUT_URL: url }, terminal: undefined } as never).run(argv),
+    );
+    return { exit, out: lines.join("\n") };
+  };
+  return { ...site, cli, url };
+}
+
+test("`lightsout repair` plans without acting, refuses an unknown level, and repairs", async () => {
+  const { cli, done, pass, serves } = await startServed();
+  expect((await cli("repair", machine, "--plan")).out).toContain(`service-restart ${machine}`);
+  expect((await cli("repair", machine, "--level", "power-cycle", "--plan")).out).toMatch(
+    /power-off[\s\S]*taint-out-of-service[\s\S]*power-on/,
+  );
+  expect((await cli("repair", machine, "--level", "wipe")).out).toContain("restart, reboot, power-cycle");
+  expect(done()).toEqual(nothing);
+  expect((await cli("repair", machine, "--reason", "stuck")).exit).toBe(0);
+  await pass(2);
+  expect([done().restarts, serves()]).toEqual([["kubelet"], true]);
+});
+
+test("the route takes a level", async () => {
+  const { done, pass, rig, url } = await startServed();
+  const request = { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify({ level: "power-cycle" }) };
+  expect((await inNoTime(rig, fetch(`${url}/v1/machines/${machine}/repair`, request))).status).toBe(202);
+  await pass(4);
+  expect(done()).toEqual({ ...nothing, off: 1, taints: 1 });
+});
+
+test("the most specific key repair counts, and report is the default", () => {
+  const read = (more: object) => {
+    const machines = [{ name: "a" }, { name: "b", pool: "p" }, { name: "c", pool: "p", repair: "report" }];
+    const text = JSON.stringify({ site: "test", machines: machines.map((one) => ({ ...one, serial: `S-${one.name}-17` })), ...more });
+    return parseConfig(text, { file: "lightsout.yaml", folder: "/nonexistent", env: {} }).machines.map(({ repair }) => repair);
+  };
+  expect(read({})).toEqual([undefined, undefined, undefined]);
+  expect(read({ defaults: { repair: "restart" }, pools: { p: { repair: "power-cycle" } } })).toEqual(["restart", "power-cycle", undefined]);
+  expect(() => read({ defaults: { repair: "cold-cycle" } })).toThrow("Write power-cycle");
+});
