@@ -1,6 +1,7 @@
 import type { AttentionEntry, Hold, Obligation, RunStatus, RunSummary, Verdict } from "#events";
 import type { CapacityView } from "./capacity.ts";
 import type { GpuRow } from "./gpus.ts";
+import type { MachineVersions } from "./machines.ts";
 
 // Times that are numbers are milliseconds since the epoch, by the server's clock. What is unknown is absent, never 0.
 
@@ -49,7 +50,9 @@ export interface Tile {
   readonly pool: string;
   readonly rack?: string | undefined;
   readonly model?: string | undefined;
+  /** What its Node reports, if that is not Talos. */
   readonly system?: string | undefined;
+  readonly versions: MachineVersions;
   readonly state: "ask" | "lost" | "fault" | "work" | "held" | "unknown" | "off" | "asleep" | "ready";
   /** The state in a few words, and its reason. */
   readonly says: string;
@@ -73,17 +76,16 @@ export interface RunLine {
   readonly id: string;
   readonly function: string;
   readonly key: string;
-  /** What it does now, or how it ended. */
+  /** What it does or how it ended, as a sentence without the details. */
+  readonly says: string;
+  /** Who or what started it, and why. */
+  readonly cause?: string | undefined;
   readonly status: Exclude<RunSummary["status"], "finished"> | RunStatus;
   readonly open: boolean;
   readonly reason: string;
   readonly startedAt: number;
   readonly updatedAt: number;
   readonly nextWake?: number | undefined;
-  /** A guard makes it wait. */
-  readonly heldBack?: boolean;
-  /** It has ended without its act, because that was no longer needed. */
-  readonly needless?: boolean;
   /** The order that reverses it, while the machine is as the run left it. */
   readonly undo?: "wake" | "sleep" | "on" | "off" | undefined;
 }
@@ -155,8 +157,6 @@ export interface MachineDetails extends MachineHistory {
 }
 
 export interface RunDetails extends RunLine {
-  readonly event: string;
-  readonly orderedBy?: string | undefined;
   /** The run that started this one. */
   readonly parent?: string | undefined;
   /** The last steps, and how many came before them. */
@@ -183,6 +183,8 @@ export interface StepLine {
   /** Absent while it lasts. */
   readonly to?: number | undefined;
   readonly seen: string;
+  /** It shows that the machine is lost, or back. */
+  readonly proves: boolean;
   readonly notes: readonly StepNote[];
 }
 

@@ -25,6 +25,8 @@ const phrases: Readonly<Record<string, Phrases>> = {
   "node-lost": recovery,
   recover: recovery,
   "recover-each": passive("recovered, one machine at a time"),
+  repair: passive("repaired"),
+  "repair-now": passive("repaired"),
   "gpu-repair": gpuRepair,
   "gpu-repair-now": gpuRepair,
   "gpu-release": passive("opened to GPU pods"),
@@ -121,6 +123,7 @@ export function createStories(
   runs: Pick<Runs, "get">,
 ): (summary: RunSummary) => Promise<RunStory> {
   const causes = new Map<string, RunCause>();
+  const unwritten = new Set<string>();
   const parents = new Map<string, RunSummary | undefined>();
   const remembered = async <Value>(kept: Map<string, Value>, run: string, find: () => Promise<Value>): Promise<Value> => {
     const value = kept.get(run) ?? (await find());
@@ -129,9 +132,10 @@ export function createStories(
     return value;
   };
 
-  async function read({ event, subject }: RunSummary, depth: number): Promise<RunCause> {
+  async function read({ event, run, status, subject }: RunSummary, depth: number): Promise<RunCause> {
     const [first] = await store.log.read("journal", subject, { limit: 1 });
     const started = first?.data as Entry | undefined;
+    if (!started && status !== "finished") unwritten.add(run);
     // The summary outlives the journal, and still knows the event's type and source.
     const own = ownCause(started?.is === "started" ? started.event : event, site);
     const id = runOfSource(site, event.source);
@@ -143,7 +147,12 @@ export function createStories(
     const origin = before ?? (own.is === "person" ? { by: own.by, text: `ordered by ${personText(own.by)}` } : undefined);
     return { ...own, is: "run", by: origin?.by ?? own.by, parent: id, text: origin ? `${why}, ${origin.text}` : why };
   }
-  const causeOf = (summary: RunSummary, depth: number): Promise<RunCause> => remembered(causes, summary.run, () => read(summary, depth));
+  async function causeOf(summary: RunSummary, depth: number): Promise<RunCause> {
+    const cause = await remembered(causes, summary.run, () => read(summary, depth));
+    // A run is listed a moment before its journal begins.
+    if (unwritten.delete(summary.run)) causes.delete(summary.run);
+    return cause;
+  }
 
   return async (summary) => ({ cause: await causeOf(summary, 0), says: sentenceOf(summary) });
 }

@@ -97,6 +97,32 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
     }
   });
 
+  test("a machine's page leads to its BMC's log and, for an admin, to its audit entries; a hold and a freeze are said once", async () => {
+    await api("holds", { scope: "machine", name: "gpu", reason: "loud fans", for: "2d" });
+    await api("freeze", { reason: "new wiring" });
+    const page = await open("admin", "machines/gpu");
+    await page.getByText("More", { exact: true }).click();
+    for (const text of ["Cold boot in", "Its Node was lost", "as declared", "guards allow it"]) await sees(page, text);
+    const shown = await page.locator("body").innerText();
+    expect([shown.match(/loud fans/g)?.length, shown.match(/new wiring/g)?.length, shown.match(/\dT\d\d:/)]).toEqual([1, 1, null]);
+    await button(page, "BMC log").click();
+    await sees(page, "by the BMC’s clock");
+    await expectUsable(page);
+    await page.keyboard.press("Escape");
+    await page.locator("main").getByText("Audit log").click();
+    await sees(page, /admin-name hold-requested for gpu/);
+    await expectUsable(page);
+    await api("events", { type: "freeze-released", data: {} });
+    await api("events", { type: "hold-released", data: { scope: "machine", name: "gpu" } });
+
+    await page.goto(`${lab.lightsout.url}/#/machines/a`);
+    await button(page, "Upgrade").click();
+    for (const text of ["Declared: Talos v1.13.9", "Nothing to do: it already runs"]) await sees(page, text);
+    const viewer = await open("viewer", "audit/gpu");
+    await sees(viewer, "Only an admin may read the audit log");
+    expect(await viewer.evaluate(`fetch("v1/audit?machine=gpu").then(({ status }) => status)`)).toBe(403);
+  });
+
   test("a link from a message survives the login, and a viewer reads the question but cannot answer", async () => {
     const question = await askToWipe("a");
     const wanted = `${lab.lightsout.url}/#/runs/${question.run}`;
@@ -140,7 +166,7 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
     const name = page.getByLabel("This wipes disks");
     await name.fill("a");
     const shown = await page.getByLabel("The question").innerText();
-    for (const text of textsIn(first.plan)) expect(shown).toContain(text);
+    for (const text of textsIn(first.plan)) expect(shown).toContain(text.replace(/([\da-f]{8})[\da-f]{56}/, "$1…"));
     expect(shown).toContain("<img src=x onerror=alert(1)>\ufffd");
     await button(page, "Refuse").click({ trial: true });
     expect(await button(page, "Approve").isDisabled()).toBe(true);
@@ -148,7 +174,7 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
     await button(page, "Approve").click({ trial: true });
 
     await askToWipe("a");
-    await sees(page, "1 more to see to");
+    await sees(page, "1 other thing needs you");
     await refuse(first);
     await sees(page, "admin-name refused this at");
     expect(await button(page, "Approve").count()).toBe(0);
@@ -232,7 +258,7 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
     await page.keyboard.press("Enter");
     await button(page, "Held 3").waitFor();
     for (const name of ["a", "b"]) scene.host(name).faults.hang = true;
-    await sees(page, "Lost, Held by local");
+    await sees(page, "Lost, Held: firmware");
     await scene.call("POST", "/v1/events", { type: "hold-released", data: { scope: "pool", name: "gpu" } });
 
     await button(page, "Ready 1").waitFor();

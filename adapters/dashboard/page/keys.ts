@@ -5,7 +5,6 @@ import { closeDialog, dialog, openDialog } from "./parts/dialog.ts";
 import { markOfRun } from "./parts/lines.ts";
 import { html, mark, type View } from "./parts/marks.ts";
 import { toMachine, toRun, views } from "./route.ts";
-import { predicate } from "./words.ts";
 
 const shown = (selector: string) => [...document.querySelectorAll<HTMLElement>(selector)].filter((one) => one.checkVisibility());
 
@@ -86,7 +85,7 @@ function Find(): View {
   const someRuns = runs.filter((run) => has(run.id, run.function, run.key)).slice(0, 4);
   const found = [
     ...someMachines.map(({ id, says, state }) => ({ to: toMachine(id), is: state, name: id, says })),
-    ...someRuns.map((run) => ({ to: toRun(run.id), is: markOfRun(run), name: run.key, says: predicate(run) })),
+    ...someRuns.map((run) => ({ to: toRun(run.id), is: markOfRun(run), name: run.id.slice(0, 8), says: run.says })),
   ];
   const open = (event: Event) => {
     event.preventDefault();

@@ -9,6 +9,7 @@ import { closeDialog, dialog } from "./parts/dialog.ts";
 import { html, say, type View } from "./parts/marks.ts";
 import { route } from "./route.ts";
 import { shell } from "./shell.ts";
+import { Audit } from "./views/audit.ts";
 import { Capacity } from "./views/capacity.ts";
 import { Fleet } from "./views/fleet.ts";
 import { Login, logInByLink } from "./views/login.ts";
@@ -25,6 +26,7 @@ function Content({ board }: { board: Board }): View {
   if (view === "") return h(Now, { board });
   if (view === "machines") return id ? h(Machine, { board, name: id }) : h(Fleet, { board });
   if (view === "runs") return id ? h(Run, { board, id }) : h(Runs, { board });
+  if (view === "audit") return h(Audit, { machine: id });
   if (view === "capacity") return h(Capacity, { board });
   return say("unknown", "There is no such page.", html`<a class="to" href="#/">Go to Now</a>`);
 }

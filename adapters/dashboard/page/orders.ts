@@ -39,7 +39,8 @@ const lasts = (otherwise: string): Field => ({ name: "for", label: "For how long
 const flag = (name: string, label: string): Field => ({ name, label, type: "checkbox" });
 const hard = flag("hard", "Cut the power, without a shutdown");
 const atOnce = flag("now", "Do not wait for the end of quiet hours");
-const version: Field = { name: "version", label: "Version", hint: "Such as v1.13.9. Empty: the declared one" };
+/** The version of Talos that an upgrade goes to. */
+export const version: Field = { name: "version", label: "Version", hint: "Such as v1.13.9. Empty: the declared one" };
 
 const event = (type: string, data: object): Call => ["POST", "v1/events", { type, data }];
 const order = (label: string, explains: string, fields: Field[], request: Order["request"]): Order => ({
@@ -119,7 +120,13 @@ export const orders = {
   ),
   dim: order("Stop blinking", "Turns its locator light off.", [], (name) => ["POST", path`v1/machines/${name}/identify`, { off: true }]),
   drill: run("Drill", "Switches it off and on, and measures that.", "drill-requested", "off", atOnce, confirm),
-  revive: run("Revive its BMC", "Cuts its mains once. If it runs, it is shut down first.", "revive-requested", "off", confirm),
+  revive: run(
+    "Revive its BMC",
+    "Switches its outlets off and on, once. If it runs, it is shut down first.",
+    "revive-requested",
+    "off",
+    confirm,
+  ),
   upgrade: run(
     "Upgrade",
     "Installs another Talos.",

@@ -2,14 +2,15 @@ import { h } from "preact";
 import { me } from "./api.ts";
 import { openFind, openKeys } from "./keys.ts";
 import { board, mayAct, now, refusal, silentMs, stale } from "./live.ts";
-import { freeze, unfreeze } from "./orders.ts";
+import { freeze } from "./orders.ts";
 import { dialog } from "./parts/dialog.ts";
+import { freezeTexts } from "./parts/freeze.ts";
 import { html, lamps, type Mark, mark, type View } from "./parts/marks.ts";
-import { openOrder, orderButton } from "./parts/order.ts";
+import { openOrder } from "./parts/order.ts";
 import { route, toRun, views } from "./route.ts";
 import { notice, series } from "./sending.ts";
 import { logOut } from "./views/login.ts";
-import { clock, span, when } from "./words.ts";
+import { clock, span } from "./words.ts";
 
 /** What surrounds every view. On a phone, the navigation and Freeze are at the bottom. */
 export function shell(content: View): View {
@@ -46,11 +47,12 @@ export function shell(content: View): View {
 const footer = ({ name, role }: { name: string; role: string }) =>
   html`<footer class="small faint">
     ${name}, ${role}<button class="btn-text" onClick=${openKeys}>Keys</button>
+    ${role === "admin" && html`<a class="to" href="#/audit">Audit log</a>`}
     ${name !== "local" && html`<button class="btn-text" onClick=${logOut}>Log out</button>`}
   </footer>`;
 
 const banner = (is: Mark, fact: string, more: View, button?: View) =>
-  html`<p class="banner">${mark(is)}<span><b>${fact}</b> ${more}</span>${button}</p>`;
+  html`<p class="banner banner-${is}">${mark(is)}<span><b>${fact}</b> ${more}</span>${button}</p>`;
 
 function connectionBanner(): View {
   const known = board.value ? `This is what it said at ${clock(now.value, true)}.` : "";
@@ -65,26 +67,21 @@ function connectionBanner(): View {
   return store && banner("fault", "The store does not work.", store);
 }
 
-function frozenBanner({ by, reason, since }: { by: string; reason: string; since: string }): View {
-  const effect = "Nothing is switched. What you approve waits until it is lifted.";
-  if (since === "") return banner("freeze", `Frozen: ${reason}.`, `${effect} Remove the file to lift it.`);
-  return banner("freeze", `Frozen by ${by} since ${when(Date.parse(since))}: ${reason}.`, effect, orderButton(unfreeze, [""], ""));
-}
-
 function seriesBanner({ run, stop, text }: NonNullable<typeof series.value>): View {
   const more = html`Keep this page open. ${run && html`<a class="to" href=${toRun(run)}>Show its run</a>`}`;
   return banner("work", text, more, html`<button onClick=${stop}>Start no more</button>`);
 }
 
 function Banners(): View {
-  const { frozen, troubles } = board.value ?? {};
+  const { troubles } = board.value ?? {};
+  const frozen = board.value && freezeTexts(board.value);
   const close = () => {
     notice.value = undefined;
   };
   return html`<div class="banners" role="status">
     ${connectionBanner()}
     ${troubles?.cluster && banner("unknown", "The cluster does not answer.", `No machine is called lost for that. (${troubles.cluster})`)}
-    ${frozen && frozenBanner(frozen)}
+    ${frozen && banner("freeze", ...frozen)}
     ${series.value && seriesBanner(series.value)}
     ${notice.value && banner("look", "", notice.value, html`<button class="btn-text" onClick=${close}>Close</button>`)}
   </div>`;

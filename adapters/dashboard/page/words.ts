@@ -44,46 +44,14 @@ export function clock(at: number, seconds = false): string {
 export const when = (at: number): string =>
   Math.abs(at - now.value) < 16 * 3_600_000 ? clock(at) : `${new Date(at).toDateString().slice(4, 10)} ${clock(at)}`;
 
-const recovery = ["is being recovered", "was lost, and is back in service", "was not recovered"] as const;
-const gpuRepair = ["has its GPUs repaired", "had its GPU faults handled", "was not repaired"] as const;
-const passive = (done: string) => [`is being ${done}`, `was ${done}`, `was not ${done}`] as const;
+/** A text with its times in the browser's zone, and with only the beginning of each SHA-256. */
+export const readable = (text: string): string =>
+  text
+    .replace(/\b\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d+)?)?Z/g, (time) => (Number.isNaN(Date.parse(time)) ? time : when(Date.parse(time))))
+    .replace(/\b([\da-f]{8})[\da-f]{56}\b/g, "$1…");
 
-/** What a function does to its subject: while it runs, after it has succeeded, and after any other end. */
-const phrases: Readonly<Record<string, readonly [string, string, string]>> = {
-  "node-lost": recovery,
-  recover: recovery,
-  "recover-each": passive("recovered, one machine at a time"),
-  repair: passive("repaired"),
-  "repair-now": passive("repaired"),
-  "gpu-repair": gpuRepair,
-  "gpu-repair-now": gpuRepair,
-  "gpu-release": passive("opened to GPU pods"),
-  "reboot-request": passive("rebooted for NVSentinel"),
-  "power-cycle": passive("switched off and on"),
-  "power-on": passive("switched on"),
-  "power-off": passive("switched off"),
-  wake: ["is waking", "was woken", "was not woken"],
-  sleep: ["is going to sleep", "went to sleep", "did not go to sleep"],
-  drill: ["is in a drill", "passed its drill", "did not pass its drill"],
-  upgrade: passive("upgraded"),
-  rollout: passive("upgraded, one machine at a time"),
-  rebuild: passive("rebuilt"),
-  install: passive("installed"),
-  "scale-up": passive("planned"),
-  "battery-off": passive("shut down to spare a battery"),
-  "battery-back": passive("started after a power failure"),
-  "drift-check": passive("compared with what is declared"),
-};
-
-/** What follows the subject of a run in a sentence. A run that was cut short may have acted, so nothing is claimed about it. */
-export function predicate({ function: name, heldBack, needless, open, status }: RunLine): string {
-  const phrase = phrases[name];
-  if (status === "asking" || status === "parked") return `waits for a person in ${name}`;
-  if (heldBack || status === "queued") return `waits in ${name}`;
-  if (open) return phrase?.[0] ?? `is in ${name}`;
-  if (status === "ok") return phrase?.[needless ? 2 : 1] ?? `finished ${name}`;
-  return (status === "observed" && phrase?.[2]) || `did not finish ${name}`;
-}
+/** Such as ` by Anna`. Without tokens, everybody is called “local”, which names nobody. */
+export const byWhom = (name: string): string => (name === "local" ? "" : ` by ${name}`);
 
 const statuses: Readonly<Record<RunLine["status"], string>> = {
   queued: "Queued",
@@ -102,3 +70,6 @@ const statuses: Readonly<Record<RunLine["status"], string>> = {
 
 /** A run's status with its reason. */
 export const progress = ({ reason, status }: RunLine): string => joined([statuses[status], reason], ": ");
+
+/** What a run's sentence leaves out: its result, or what it is busy with. */
+export const detailOf = (run: RunLine): string => (run.open || (run.status === "cancelled" && run.reason) ? progress(run) : run.reason);

@@ -16,16 +16,17 @@ import type { Fleet } from "../../fleet/fleet.ts";
 import { readFacts } from "../../fleet/read-facts.ts";
 import { inCommon } from "../../rules/storms.ts";
 import { type FleetSources, nodesSeen } from "../fleet-view.ts";
+import { readVersions } from "../machine-versions.ts";
 import { siteHistory } from "./history.ts";
 import { cardOf } from "./question.ts";
-import { lineOf } from "./run.ts";
+import { linesOf } from "./run.ts";
 import { type PlanSources, stepsToCome } from "./steps-to-come.ts";
 import { tileOf } from "./tiles.ts";
 import { capacityForBoard, pendingWork, upcoming } from "./upcoming.ts";
 
 /** What the dashboard's data is read from. */
 export interface ScreenSources extends FleetSources, Pick<PlanSources, "isBuiltin"> {
-  readonly operator: Pick<OperatorApi, "capacity" | "frozen" | "run">;
+  readonly operator: Pick<OperatorApi, "capacity" | "frozen" | "run" | "story">;
   readonly clusterHealth: () => Health["cluster"];
   /** When each schedule is next due. */
   readonly scheduled: (now: number) => readonly Upcoming[];
@@ -52,7 +53,16 @@ export function createBoard(sources: ScreenSources): () => Promise<Board> {
       troubles: { store: health.ok ? undefined : health.detail, cluster: cluster.ok ? undefined : cluster.detail },
       frozen: frozen ?? null,
       common: lost.size < 2 ? [] : inCommon({ lost: [...lost].map(ports.inventory.machine), meant: ports.inventory.machines() }),
-      runs: withUndo([...open.map(lineOf).toSorted((a, b) => b.startedAt - a.startedAt), ...finished], fleet),
+      runs: withUndo(
+        [
+          ...(await linesOf(
+            open.toSorted((a, b) => b.startedAt.localeCompare(a.startedAt)),
+            operator,
+          )),
+          ...finished,
+        ],
+        fleet,
+      ),
       questions: (await readCards(open, fleet)).toSorted((a, b) => urgency(b) - urgency(a) || a.at - b.at),
       attention: (await createAttention(memory, clock).all()).filter(({ id }) => !id.startsWith("question/")),
       next: upcoming(fleet.now, holds, capacity, scheduled(fleet.now)),
@@ -65,12 +75,13 @@ export function createBoard(sources: ScreenSources): () => Promise<Board> {
 async function readTiles(sources: ScreenSources, fleet: Fleet, open: readonly RunSummary[]): Promise<Tile[]> {
   const settings = await sources.runtime.picture.records("settings");
   const factsOf = await readFacts(sources, { nodes: nodesSeen(sources.ports.cluster), open, load: fleet.load });
+  const versionsOf = await readVersions(sources);
   const pause = createPause();
   const tiles: Tile[] = [];
   for (const member of fleet.members.values()) {
     if (tiles.length % 256 === 255) await pause();
     const { machine } = member;
-    tiles.push(tileOf(factsOf(machine), member, settingsOf(machine, settings).drill !== undefined));
+    tiles.push(tileOf(factsOf(machine), member, settingsOf(machine, settings).drill !== undefined, versionsOf));
   }
   return tiles;
 }
@@ -90,13 +101,19 @@ export function withUndo(runs: readonly RunLine[], { members }: Pick<Fleet, "mem
   });
 }
 
-function finishedRuns({ runtime: { store } }: ScreenSources): () => Promise<readonly RunLine[]> {
+function finishedRuns({ operator, runtime: { store } }: ScreenSources): () => Promise<readonly RunLine[]> {
   let known: { readonly position: number; readonly runs: readonly RunLine[] } | undefined;
   return async () => {
     const position = await store.log.position("runs");
     if (known?.position === position) return known.runs;
     const { records } = await readNewest(store.log, "runs", { limit: 50 });
-    known = { position, runs: records.map(({ data }) => lineOf(data as unknown as RunSummary)) };
+    known = {
+      position,
+      runs: await linesOf(
+        records.map(({ data }) => data as unknown as RunSummary),
+        operator,
+      ),
+    };
     return known.runs;
   };
 }
@@ -111,7 +128,8 @@ function questionCards(sources: ScreenSources) {
       const journal = journals.get(summary) ?? (await readJournal(store, summary.subject)).entries;
       journals.set(summary, journal);
       const [member, spec] = [members.get(summary.key), specs.find(({ id }) => id === summary.function)];
-      const card = cardOf(summary, journal, { site, spec, member, drill: member && settingsOf(member.machine, settings).drill });
+      const drill = member && settingsOf(member.machine, settings).drill;
+      const card = cardOf(summary, journal, { site, spec, member, drill, isBuiltin: spec !== undefined && sources.isBuiltin(spec) });
       return card ? { ...card, steps: stepsToCome(summary.function, journal, member, sources) } : [];
     };
     return (await Promise.all(open.filter(({ status }) => status === "asking").map(read))).flat();

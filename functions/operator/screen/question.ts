@@ -22,7 +22,7 @@ const resultOf = (journal: readonly Entry[], step: string) =>
 export function cardOf(
   { function: name, key, run }: RunSummary,
   journal: readonly Entry[],
-  about: { site: string; spec: FunctionSpec | undefined; member: Member | undefined; drill: Drill | undefined },
+  about: { site: string; spec: FunctionSpec | undefined; member: Member | undefined; drill: Drill | undefined; isBuiltin: boolean },
 ): Omit<QuestionCard, "steps"> | undefined {
   const asked = waitsFor(journal);
   if (asked?.is !== "asked") return undefined;
@@ -38,9 +38,17 @@ export function cardOf(
     // A question from an older version does not say whether it wipes.
     mustType: wipes === false ? undefined : (member?.name ?? site),
     usualMs: drill && spec?.recovery && !isRepair(builtinTypeOf(spec.on)) ? drill.offMs + drill.bootMs : undefined,
-    evidence: evidenceOf(journal),
-    details: Object.keys(fields).length === 0 ? plan : Object.fromEntries(rest),
+    evidence: [...orderIn(journal), ...findingsOf(journal)],
+    details: Object.keys(fields).length === 0 ? plan : wipeFirst(Object.fromEntries(rest), about.isBuiltin),
   };
+}
+
+/** A plan that wipes a disk begins with that disk. `installs` names the version and the role, so they are not repeated. */
+function wipeFirst(plan: Readonly<Record<string, unknown>>, isBuiltin: boolean): unknown {
+  if (!isBuiltin || !isObject(plan.disks)) return plan;
+  const { disks, role: _role, version: _version, ...others } = plan;
+  const { wiped, kept, unread, declared, machine, installs, version: _, ...more } = fieldsOf(disks);
+  return { wiped, kept, unread, declared, identity: machine, installs, ...more, ...others };
 }
 
 const collected = (journal: readonly Entry[]) => resultOf(journal, "collect evidence");
@@ -48,24 +56,28 @@ const collected = (journal: readonly Entry[]) => resultOf(journal, "collect evid
 /** The step in which a recovery has probed its machine. */
 export const probeIn = (journal: readonly Entry[]): ReturnType<typeof resultOf> => resultOf(journal, "nothing on it answers");
 
-/** Why a run began and what it has found, each with the time at which it was recorded. */
-export function evidenceOf(journal: readonly Entry[]): Evidence[] {
-  const [started] = journal;
+function line(source: string, parts: unknown, at = 0, between = ", "): Evidence[] {
+  const says = [parts].flat().filter(Boolean).join(between);
+  return says === "" ? [] : [{ source, says, at }];
+}
+
+/** Who ordered a run and why, or what Kubernetes said of a lost machine. */
+function orderIn([started]: readonly Entry[]): Evidence[] {
   if (started?.is !== "started") return [];
-  const { lsactor, data } = started.event;
-  const { openedAt, reason } = fieldsOf(data);
+  const { openedAt, reason } = fieldsOf(started.event.data);
+  return [
+    ...line("Ordered by", started.event.lsactor, started.at),
+    ...(typeof openedAt === "string" ? line("Kubernetes", reason, Date.parse(openedAt)) : line("Reason", reason, started.at)),
+  ];
+}
+
+/** What a run has found, each with the time at which it was recorded. */
+export function findingsOf(journal: readonly Entry[]): Evidence[] {
   const [probed, kept] = [probeIn(journal), collected(journal)];
   const { firmware, log, pods, state, watts } = fieldsOf(kept?.result);
-  const { why } = fieldsOf(probed?.result);
-  const line = (source: string, parts: unknown, at = started.at, between = ", ") => {
-    const says = [parts].flat().filter(Boolean).join(between);
-    return says === "" ? [] : [{ source, says, at }];
-  };
   return [
-    ...line("Ordered by", lsactor),
-    ...(typeof openedAt === "string" ? line("Kubernetes", reason, Date.parse(openedAt)) : line("Reason", reason)),
-    ...line("Probes", why, probed?.at),
-    ...line("BMC", [state, !String(why).includes(String(firmware)) && firmware, typeof watts === "number" && `${watts}\u00a0W`], kept?.at),
+    ...line("Probes", fieldsOf(probed?.result).why, probed?.at),
+    ...line("BMC", [state, firmware, typeof watts === "number" && `${watts}\u00a0W`], kept?.at),
     ...line("BMC log", log, kept?.at, "\n"),
     ...line("Pods on it", pods, kept?.at),
   ];

@@ -1,4 +1,4 @@
-import type { RunDetails, RunLine, StepLine, StepNote } from "#adapters/operator/port.ts";
+import type { OperatorApi, RunDetails, RunLine, StepLine, StepNote } from "#adapters/operator/port.ts";
 import {
   type Entry,
   humanDuration,
@@ -10,36 +10,53 @@ import {
   runOfSource,
   waitsFor,
 } from "#events";
-import { evidenceOf, fieldsOf } from "./question.ts";
+import { sawReady } from "../../rules/journals.ts";
+import { headlineOf } from "../story.ts";
+import { fieldsOf, findingsOf, probeIn } from "./question.ts";
 import { actWords } from "./steps-to-come.ts";
 import { timeOf } from "./tiles.ts";
 
 /** A run as lists show it. */
 export function lineOf(summary: RunSummary): RunLine {
   const { function: name, guard, key, nextWake, reason, run, startedAt, status, updatedAt } = summary;
-  const about = { id: run, function: name, key, startedAt: Date.parse(startedAt), updatedAt: Date.parse(updatedAt) };
-  if (status !== "finished") return { ...about, open: true, status, reason, nextWake: timeOf(nextWake), heldBack: guard !== undefined };
-  const { code, detail = "", status: ended = "failed" } = outcomeOfRun(summary) ?? {};
-  return { ...about, open: false, status: ended, reason: detail, needless: code === "needless" };
+  const about = {
+    id: run,
+    function: name,
+    key,
+    says: headlineOf(summary),
+    startedAt: Date.parse(startedAt),
+    updatedAt: Date.parse(updatedAt),
+  };
+  // Every page says who has frozen everything, and why.
+  if (status !== "finished")
+    return { ...about, open: true, status, reason: guard === "freeze" ? "for the end of the freeze" : reason, nextWake: timeOf(nextWake) };
+  const { detail = "", status: ended = "failed" } = outcomeOfRun(summary) ?? {};
+  return { ...about, open: false, status: ended, reason: detail };
 }
+
+/** A cause costs one read of the store, and a rollout or a storm can open thousands of runs. */
+const maxCauses = 100;
+
+/** These runs as lists show them, the first ones with their causes. */
+export const linesOf = (runs: readonly RunSummary[], { story }: Pick<OperatorApi, "story">): Promise<RunLine[]> =>
+  Promise.all(
+    runs.map(async (run, index) => ({ ...lineOf(run), cause: index < maxCauses ? (await story?.(run))?.cause.text : undefined })),
+  );
 
 /** A rollout has several steps for each machine. */
 const maxSteps = 300;
 
 /** A run's journal, step by step. */
-export function storyOf(summary: RunSummary, journal: readonly Entry[], site: string): Omit<RunDetails, "toCome"> {
-  const [started] = journal;
+export function detailsOf(summary: RunSummary, journal: readonly Entry[], site: string): Omit<RunDetails, "toCome"> {
   const waits = waitsFor(journal);
   const steps = stepsOf(journal);
   return {
     ...lineOf(summary),
-    event: summary.event.type,
-    orderedBy: started?.is === "started" ? started.event.lsactor : undefined,
     parent: runOfSource(site, summary.event.source),
     steps: steps.slice(-maxSteps),
     earlier: Math.max(0, steps.length - maxSteps),
     obligations: openObligations(journal),
-    evidence: evidenceOf(journal),
+    evidence: findingsOf(journal),
     parked: waits?.is === "parked" ? { step: waits.step, reason: waits.reason, undo: waits.undo } : undefined,
     decisions: journal.filter((entry) => entry.is === "decided").map(decisionOf),
   };
@@ -66,13 +83,23 @@ function stepsOf(journal: readonly Entry[]): StepLine[] {
     group.clears ||= before?.is === "cleared";
   }
   const end = journal.find(({ is }) => is === "finished")?.at;
+  const probe = probeIn(journal);
   return groups.map((group, index) => {
     const { entries, from, name } = group;
     const last = entries.at(-1);
     const notes = entries.flatMap(notesOf);
     const isOver = last?.is === "done" || last?.is === "outcome" || last?.is === "decided";
-    const seen = notes.findLast(({ title }) => title === "Answer") ?? notes.at(-1);
-    return { name, from, notes, is: kindOf(group), to: isOver ? last.at : (groups[index + 1]?.from ?? end), seen: seen?.text ?? "" };
+    const seen = notes.findLast(({ title }) => title === "Answer") ?? (last?.is === "asked" ? undefined : notes.at(-1));
+    const proves = entries.some((entry) => entry === probe || sawReady(entry));
+    return {
+      name,
+      from,
+      notes,
+      proves,
+      is: kindOf(group),
+      to: isOver ? last.at : (groups[index + 1]?.from ?? end),
+      seen: seen?.text ?? "",
+    };
   });
 }
 
@@ -92,17 +119,17 @@ function notesOf(entry: OfStep): StepNote[] {
   switch (entry.is) {
     case "intent":
       return [
-        ...note("Was allowed", `by all ${entry.verdicts.length} guards`, { verdicts: entry.verdicts }),
+        ...note("Was allowed", "", { verdicts: entry.verdicts }),
         ...note("Meant to", `${actWords[entry.verb]}. Before: ${entry.before}`),
       ];
     case "outcome":
       return note(outcomes[entry.result], entry.seen);
     case "judged": {
-      const against = entry.verdicts.filter(({ says }) => says !== "allow").map(({ guard, reason }) => `${guard}: ${reason}`);
+      const against = entry.verdicts.filter(({ says }) => says !== "allow").map(({ reason }) => reason);
       return note("Was held back", against.join("; "), { verdicts: entry.verdicts });
     }
     case "waiting": {
-      const limit = entry.until === undefined ? "" : `at most ${humanDuration(Math.max(0, entry.until - entry.at))}`;
+      const limit = entry.until === undefined || entry.until - entry.at < 1000 ? "" : `at most ${humanDuration(entry.until - entry.at)}`;
       return note("Began to wait", entry.reason === entry.step ? limit : entry.reason);
     }
     case "asked":
@@ -119,13 +146,25 @@ function notesOf(entry: OfStep): StepNote[] {
       return note("Answer", `${entry.who}: ${entry.word}`);
     case "done":
       if (entry.timedOut) return note("Gave up", "not in time");
-      return note("Ended", brief(entry.result), typeof entry.result === "object" ? { value: entry.result } : {});
+      return note(
+        "Ended",
+        sawReady(entry) ? readyText(entry.result) : brief(entry.result),
+        typeof entry.result === "object" ? { value: entry.result } : {},
+      );
   }
 }
+
+function readyText(result: unknown): string {
+  const { gpus } = fieldsOf(result);
+  return gpus ? `Ready, with ${gpus} ${gpus === 1 ? "GPU" : "GPUs"}` : "Ready";
+}
+
+/** The codes with which steps end. */
+const results = new Map(Object.entries({ ours: "schedulable", theirs: "a person’s cordon stays", already: "was so already" }));
 
 function brief(result: unknown): string {
   if (typeof result === "boolean") return result ? "yes" : "no";
   if (Array.isArray(result)) return `${result.length} found`;
   const text = fieldsOf(result).why ?? result;
-  return typeof text === "string" ? text : "";
+  return typeof text === "string" ? (results.get(text) ?? text) : "";
 }

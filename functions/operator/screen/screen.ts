@@ -1,9 +1,9 @@
-import type { RunLine, ScreenApi } from "#adapters/operator/port.ts";
+import type { ScreenApi } from "#adapters/operator/port.ts";
 import { cached, LightsoutError, type RunSummary, type RuntimeContext, readJournal } from "#events";
 import { dayMs } from "../../fleet/records.ts";
 import { listGpus } from "../gpus.ts";
 import { createBoard, type ScreenSources, withUndo } from "./board.ts";
-import { lineOf, storyOf } from "./run.ts";
+import { detailsOf, linesOf } from "./run.ts";
 import { stepsToCome } from "./steps-to-come.ts";
 import { machineHistory } from "./uptime.ts";
 
@@ -36,30 +36,30 @@ export function createScreen(sources: ScreenSources): ScreenApi {
       return {
         ...(await machineHistory(name, journals, runtime, ports)),
         gpus,
-        runs: withUndo(found.map(lineOf), await ports.capacity.fleet()),
+        runs: withUndo(await linesOf(found, operator), await ports.capacity.fleet()),
       };
     },
     async run(id) {
       const found = await operator.run(id);
       if (!found) throw new LightsoutError("LO_UNKNOWN_RUN", `No run has the id "${id}"`, { hint: "Old runs are removed from the store" });
       const { journal, summary } = found;
-      const story = storyOf(summary, journal, site);
+      const story = { ...detailsOf(summary, journal, site), cause: (await operator.story?.(summary))?.cause.text };
       if (!story.open) return { ...story, toCome: [] };
       const { members } = await ports.capacity.fleet();
       return { ...story, toCome: stepsToCome(summary.function, journal, members.get(summary.key), sources) };
     },
     async findRuns(words) {
       const wanted = words.toLowerCase().split(/\s+/);
-      const found: RunLine[] = [];
+      const found: RunSummary[] = [];
       let left = 2000;
       for await (const run of runs.newest()) {
         if (run.status !== "finished") continue;
         const text = `${run.run} ${run.function} ${run.key} ${run.reason}`.toLowerCase();
-        if (wanted.every((word) => text.includes(word))) found.push(lineOf(run));
+        if (wanted.every((word) => text.includes(word))) found.push(run);
         left -= 1;
         if (left === 0 || found.length === 100) break;
       }
-      return found;
+      return linesOf(found, operator);
     },
   };
 }

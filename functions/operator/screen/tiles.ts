@@ -4,21 +4,26 @@ import type { Member } from "../../fleet/fleet.ts";
 import { expectedGpus, gpuFaultOf, hasGpuDevices, type MachineFacts, missingGpus, statusOf } from "../../fleet/status.ts";
 import { judgeFault } from "../../rules/gpu-verdict.ts";
 import { drawOf } from "../capacity.ts";
+import type { VersionsOf } from "../machine-versions.ts";
 
 /** Reads a time in ISO 8601, if there is one. */
 export const timeOf = (iso: string | undefined): number | undefined => (iso ? Date.parse(iso) : undefined);
 
 /** A machine as lists and maps show it. It holds no age, so it changes only when the machine does. */
-export function tileOf(facts: MachineFacts, member: Member, drilled: boolean): Tile {
+export function tileOf(facts: MachineFacts, member: Member, drilled: boolean, versionsOf: VersionsOf): Tile {
   const { load, node, run } = facts;
   const status = statusOf(facts);
+  const versions = versionsOf(facts, status);
   const { bmc, mains, name, pool, rack } = member.machine;
+  const state = stateIn(words, facts, status);
+  const diagnosis = status.diagnosis?.lasting && (state.state === "fault" || state.state === "ready") ? status.diagnosis : undefined;
   return {
     id: name,
     pool,
     rack,
     model: member.power?.bmc?.identity.model,
-    system: node?.osImage,
+    system: versions.talos.running ? undefined : node?.osImage || undefined,
+    versions,
     lamps: lampsOf(facts, status, member),
     gpus: gpusOf(facts, status),
     pods: status.node === "ready" ? load?.pods.length : undefined,
@@ -27,7 +32,8 @@ export function tileOf(facts: MachineFacts, member: Member, drilled: boolean): T
     run: run?.run,
     lost: isLost(status) || undefined,
     undrilled: (bmc ?? mains) && !drilled ? true : undefined,
-    ...stateIn(words, facts, status),
+    ...state,
+    ...(diagnosis && !facts.entry.quarantine && { why: diagnosis.summary }),
   };
 }
 
@@ -59,7 +65,8 @@ const stateIn = (wording: Wording, facts: MachineFacts, status: MachineStatus): 
   wordFor(status, wording)?.(facts, status) ?? { state: "unknown", says: "Unknown" };
 
 const isLost = ({ states }: MachineStatus): boolean => states.includes("lost");
-const heldBack = ({ run }: MachineFacts): string | undefined => (run?.guard === undefined ? undefined : run.reason);
+const heldBack = ({ run }: MachineFacts): string | undefined =>
+  run?.guard === undefined ? undefined : run.guard === "freeze" ? "for the end of the freeze" : run.reason;
 
 function atWork(facts: MachineFacts): State {
   const [why, name = ""] = [heldBack(facts), facts.run?.function];
@@ -104,7 +111,8 @@ const words: Wording = {
   held: (facts, status) => {
     const { says, state } = stateIn(conditions, facts, status);
     const trouble = isLost(status) ? "Lost" : state === "fault" ? says : undefined;
-    return { state: "held", says: `Held by ${facts.hold?.by}`, why: facts.hold?.reason, trouble };
+    // Without tokens, everybody is called “local”.
+    return { state: "held", says: facts.hold?.by === "local" ? "Held" : `Held by ${facts.hold?.by}`, why: facts.hold?.reason, trouble };
   },
   recovering: atWork,
   lost: (facts) => ({ state: "lost", says: "Lost", why: heldBack(facts) ?? facts.incident?.reason, since: facts.incident?.openedAt }),

@@ -43,8 +43,14 @@ test("a sleep that a freeze holds back says so, evicts nothing, and announces th
   await site.say("freeze-requested", { reason: "rewiring" });
   const run = await site.say("sleep-requested", { machine });
   await site.clock.sleep(5000);
-  const { heldBack, toCome } = await screenOf(site).run(run);
-  expect([heldBack, ...toCome.map(({ what }) => what.split(" ")[0])]).toEqual([true, "Take", "Shut", "Press", "Delete"]);
+  const { reason, toCome } = await screenOf(site).run(run);
+  expect([reason, ...toCome.map(({ what }) => what.split(" ")[0])]).toEqual([
+    "for the end of the freeze",
+    "Take",
+    "Shut",
+    "Press",
+    "Delete",
+  ]);
 });
 
 test("without a cluster, a plan says nothing of pods, scheduling and Ready", async () => {

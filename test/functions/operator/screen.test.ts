@@ -1,6 +1,8 @@
 import { expect, onTestFinished, test } from "vitest";
 import type { Series } from "#adapters/operator/port.ts";
+import type { RunSummary } from "#events";
 import { keepHistory, withSample } from "#functions/operator/screen/history.ts";
+import { createStories } from "#functions/operator/story.ts";
 import { screenOf } from "../scaling/operator.ts";
 import { alike, minutes, startSite } from "../scaling/site.ts";
 
@@ -31,4 +33,44 @@ test("a graph keeps one day, and claims nothing about the time in which Lightsou
   for (let index = 0; index < 1000; index += 1) series = withSample(series, index, index * 5 * minutes);
   expect(series).toHaveLength(289);
   expect(withSample([[0, 300]], 300, 60 * minutes, 10 * minutes).flat()).toEqual([0, 300, 15 * minutes, null, 60 * minutes, 300]);
+});
+
+test("lists tell who ordered a run and why, and an upgrade that touched no machine says so", async () => {
+  const site = await startSite({ machines: alike(3), scale: { idle: "10h" } });
+  const screen = screenOf(site);
+  const cycle = await site.say("power-cycle", { machine: "gpu-1", reason: "new firmware" }, { actor: "sam" });
+  await site.ended(cycle);
+  const told = { says: "gpu-1 was switched off and on", cause: "ordered by sam: new firmware" };
+  const { boots, runs } = await screen.machine("gpu-1");
+  const details = await screen.run(cycle);
+  expect([(await screen.board()).runs[0], runs[0], details, ...(await screen.findRuns("cycle"))]).toMatchObject([told, told, told, told]);
+  expect(boots).toMatchObject([{ cold: true, run: cycle, tookMs: expect.any(Number) }]);
+  expect(details.steps.filter(({ proves }) => proves).map(({ seen }) => seen)).toEqual(["Ready, with 1 GPU"]);
+
+  const rollout = await site.say("rollout-requested", { pool: "workers" });
+  await site.ended(rollout);
+  expect(await screen.run(rollout)).toMatchObject({
+    says: "The pool workers was not upgraded",
+    reason: expect.stringContaining("already run"),
+  });
+});
+
+test("a tile has the running and the declared versions, also while its machine sleeps", async () => {
+  const site = await startSite({ machines: alike(3), scale: { idle: "10h" } });
+  await site.clock.sleep(minutes);
+  await site.ended(await site.say("upgrade-requested", { machine: "gpu-1", version: "v1.13.10" }));
+  await site.ended(await site.say("sleep-requested", { machine: "gpu-1" }));
+  const [asleep, other] = (await screenOf(site).board()).machines.map(({ versions }) => versions);
+  expect(asleep).toMatchObject({ talos: { running: "v1.13.10", declared: "v1.13.9" }, lastKnown: true, drift: expect.any(String) });
+  expect([other?.talos.running, other?.drift]).toEqual(["v1.13.9", undefined]);
+});
+
+test("the cause of a run that was listed before its journal began is read again", async () => {
+  const site = await startSite({ machines: alike(3), scale: { idle: "10h" } });
+  const run = await site.say("drill-requested", { machine: "gpu-1", now: true });
+  await site.until("it asks", async () => (await site.summary(run))?.status === "asking");
+  const summary = (await site.summary(run)) as RunSummary;
+  const story = createStories(site.runtime, site.worker.runs);
+  await story({ ...summary, subject: "drill.unwritten" });
+  expect((await story(summary)).cause.text).toBe("ordered by alice");
 });

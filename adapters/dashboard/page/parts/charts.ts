@@ -1,6 +1,6 @@
 import type { RunLine, Series } from "../../../operator/port.ts";
 import { now } from "../live.ts";
-import { clock, predicate } from "../words.ts";
+import { clock } from "../words.ts";
 import { markOfRun } from "./lines.ts";
 import { html, type View } from "./marks.ts";
 
@@ -54,7 +54,7 @@ export function runLane(runs: readonly RunLine[], axis: Axis): View {
   const bar = (run: RunLine) => {
     const right = axis.x(run.open ? now.value : run.updatedAt);
     const left = Math.min(axis.x(run.startedAt), right - 0.4);
-    return html`<path class="fill m-${markOfRun(run)}" d="M${left} 16V6H${right}V16z"><title>${predicate(run)}</title></path>`;
+    return html`<path class="fill m-${markOfRun(run)}" d="M${left} 16V6H${right}V16z"><title>${run.says}</title></path>`;
   };
   return plot(axis, 22, "The runs that are listed below", runs.map(bar));
 }

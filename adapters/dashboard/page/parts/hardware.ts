@@ -1,7 +1,8 @@
 import type { HardwareRow } from "../../../operator/port.ts";
 import { age, joined } from "../words.ts";
+import { tree } from "./fields.ts";
 import { type Line, lines } from "./lines.ts";
-import { section, tree, type View } from "./marks.ts";
+import { section, type View } from "./marks.ts";
 
 /** The parts that need a person's hands. */
 export function faultyParts({ faults }: HardwareRow): View {

@@ -2,7 +2,7 @@ import type { AttentionEntry } from "#events";
 import type { RunLine } from "../../../operator/port.ts";
 import { orders, stop } from "../orders.ts";
 import { route, setQuery, toMachine, toRun } from "../route.ts";
-import { predicate, progress, span, when } from "../words.ts";
+import { capital, detailOf, span, when } from "../words.ts";
 import { html, type Mark, mark, section, type View } from "./marks.ts";
 import { orderButton } from "./order.ts";
 
@@ -12,7 +12,7 @@ export interface Line {
   readonly at?: number;
   readonly is: Mark;
   readonly subject?: string | undefined;
-  readonly what: string;
+  readonly what: View;
   readonly to?: string | undefined;
   readonly below?: View;
   readonly more?: string | undefined;
@@ -28,9 +28,12 @@ function line({ action, at, below, is, key, more, subject, to, what }: Line): Vi
   </li>`;
 }
 
+/** A list without a heading. */
+export const lineList = (items: readonly Line[]): View => html`<ul class="lines">${items.map(line)}</ul>`;
+
 /** A list with a heading; nothing if it is empty. */
 export const lines = (title: string, items: readonly Line[], aside?: View): View =>
-  items.length > 0 && section(title, html`<ul class="lines">${items.map(line)}</ul>`, aside);
+  items.length > 0 && section(title, lineList(items), aside);
 
 const marksOfSuccess: Readonly<Record<string, Mark>> = { sleep: "asleep", wake: "wake", "power-off": "off" };
 
@@ -43,15 +46,14 @@ export function markOfRun({ function: name, open, status }: RunLine): Mark {
 
 /** A run, with the button that stops or reverses it. */
 export function runLine(run: RunLine): Line {
-  const { id, key, open, reason, startedAt, status, undo, updatedAt } = run;
+  const { cause, id, key, open, says, startedAt, undo, updatedAt } = run;
   return {
     key: id,
     at: open ? startedAt : updatedAt,
     is: markOfRun(run),
-    subject: key,
-    what: predicate(run),
+    what: says.split(/( )/).map((word) => (word === key ? html`<b>${word}</b>` : word)),
     to: toRun(id),
-    below: status === "ok" ? reason : progress(run),
+    below: [cause && capital(cause), detailOf(run)].map((text) => text && html`<p>${text}</p>`),
     more: open ? undefined : `took ${span(updatedAt - startedAt)}`,
     action: open ? orderButton(stop(run), [key], "btn-text", "Stop") : undo && orderButton(orders[undo], [key]),
   };

@@ -1,13 +1,18 @@
 import htm from "htm";
 import { type ComponentChildren, h } from "preact";
 import type { Lamp, Tile } from "../../../operator/port.ts";
-import { capital, count, joined } from "../words.ts";
+import { count, joined, readable } from "../words.ts";
 
-/** A text from a device or a person must not reverse the words that follow it, such as a machine's name. */
-const inOrder = (child: View) => (typeof child === "string" ? child.replace(/[\u202a-\u202e\u2066-\u2069]/g, "\ufffd") : child);
+/** Commands and files stay as they are, to be copied. No text may reverse the words that follow it, such as a machine's name. */
+function shown(tag: string, child: View): View {
+  if (typeof child !== "string") return child;
+  return (tag === "code" || tag === "pre" ? child : readable(child)).replace(/[\u202a-\u202e\u2066-\u2069]/g, "\ufffd");
+}
 
 /** Markup. Components are created with `h` instead, because only then are their properties checked. */
-export const html = htm.bind((tag: string, properties, ...children: View[]) => h(tag, properties, ...children.map(inOrder)));
+export const html = htm.bind((tag: string, properties, ...children: View[]) =>
+  h(tag, properties, ...children.map((child) => shown(tag, child))),
+);
 export type View = ComponentChildren;
 
 const circle = (radius: number, x = 8, y = 8) => `M${x - radius} ${y}a${radius} ${radius} 0 1 0 0-.01z`;
@@ -28,6 +33,7 @@ const shapes = {
   wait: clockFace,
   work: clockFace,
   act: { fill: "M4.5 2.9c0-.8.9-1.3 1.6-.8l7 5.1c.5.4.5 1.2 0 1.6l-7 5.1c-.7.5-1.6 0-1.6-.8z" },
+  differs: { line: "M3 6h10M3 10h10M10.5 2.5l-5 11" },
   look: { line: circle(3.6) },
   refuse: { line: `${circle(6.2)}M3.8 3.8l8.4 8.4` },
   freeze: { line: "M5.2 1.5h5.6l3.7 3.7v5.6l-3.7 3.7H5.2l-3.7-3.7V5.2zM6.3 5.7v4.6m3.4-4.6v4.6" },
@@ -86,7 +92,7 @@ export function gpus({ gpus: found, lamps: [, powered] }: Tile): View {
 
 /** The sentence on top of a view. `elementtiming` lets a browser report when it was painted. */
 export const say = (is: Mark, sentence: string, more?: View, buttons?: View): View =>
-  html`<div class="say ${sentence.length > 80 ? "long" : ""}">
+  html`<div class="say says-${is} ${sentence.length > 80 ? "long" : ""}">
     ${mark(is)}
     <div><h1 aria-live="polite" elementtiming="sentence">${sentence}</h1><p class="quiet">${more}</p></div>
     ${buttons && html`<div class="btns">${buttons}</div>`}
@@ -98,24 +104,3 @@ export const section = (title: string, body: View, aside?: View): View =>
 
 /** An error that is read out at once; nothing without a text. */
 export const problem = (text: string | undefined): View => text && html`<p class="problem" role="alert">${mark("fault")}${text}</p>`;
-
-const isPlain = (value: unknown) => typeof value !== "object" || value === null;
-/** Whether a JSON value has nothing to show. */
-export const isEmpty = (value: unknown): boolean => (isPlain(value) ? (value ?? "") === "" : Object.keys(value as object).length === 0);
-
-/** The fields of plans whose own names say too little. */
-const fieldNames = new Map(Object.entries({ there: "Up to date", left: "Left alone", about: "Covers", settles: "Also covers" }));
-
-/** Shows all of a JSON value as text, lists and named fields. A site's own function may put anything into a plan. */
-export function tree(value: unknown): View {
-  if (isEmpty(value)) return "none";
-  if (typeof value === "boolean") return value ? "yes" : "no";
-  if (isPlain(value)) return String(value);
-  if (Array.isArray(value)) {
-    const areNames = value.every((item) => isPlain(item) && !String(item).includes(" "));
-    return areNames ? value.join(", ") : html`<ol class="tree">${value.map((item) => html`<li>${tree(item)}</li>`)}</ol>`;
-  }
-  const nameOf = (key: string) => (/^[a-z]+([A-Z][a-z]+)*$/.test(key) ? capital(key.replace(/[A-Z]/g, " $&").toLowerCase()) : key);
-  const fields = Object.entries(value as object).filter(([, item]) => item !== undefined);
-  return html`<dl class="tree">${fields.map(([key, item]) => html`<div><dt>${fieldNames.get(key) ?? nameOf(key)}</dt><dd>${tree(item)}</dd></div>`)}</dl>`;
-}

@@ -2,13 +2,14 @@ import { h } from "preact";
 import { useState } from "preact/hooks";
 import { type Call, messageOf } from "../api.ts";
 import { isLive, mayAct, now, tiles } from "../live.ts";
-import { type Field, freeze, type Order, type Values } from "../orders.ts";
+import { type Field, freeze, type Order, type Values, version } from "../orders.ts";
 import { toRun } from "../route.ts";
 import { noteBriefly, notice, send, sendToEach, series } from "../sending.ts";
 import { count, joined, some } from "../words.ts";
 import { closeDialog, openDialog } from "./dialog.ts";
 import { html, problem, type View } from "./marks.ts";
 import { preview, usePlans } from "./preview.ts";
+import { upgradeText } from "./versions.ts";
 
 const nameOf = (targets: readonly string[]) => (targets.length === 1 ? targets[0] : count(targets.length, "machine"));
 
@@ -40,6 +41,11 @@ function valuesOf(form: HTMLFormElement, fields: readonly Field[]): Values {
   });
   return Object.fromEntries(filled);
 }
+
+const machinesOf = ({ scope }: Order, targets: readonly string[]) =>
+  scope === "pool"
+    ? [...tiles.value.values()].filter(({ pool }) => targets.includes(pool))
+    : targets.flatMap((name) => tiles.value.get(name) ?? []);
 
 function OrderForm({ asOf, id, order, targets }: { order: Order; targets: readonly string[]; id: string; asOf: string }): View {
   const [{ typed, ...values }, setValues] = useState<Values>({});
@@ -79,6 +85,7 @@ function OrderForm({ asOf, id, order, targets }: { order: Order; targets: readon
   return html`<form onSubmit=${submit} onInput=${read} autocomplete="off">
     <p class="quiet">${order.explains} ${how} ${isSeries && order.planned && "Keep this page open."}</p>
     ${fields.map(input)}
+    ${order.fields.includes(version) && html`<p class="marked">${upgradeText(machinesOf(order, targets))}</p>`}
     ${order.planned && html`<div class="preview" role="status">${preview(targets, plans)}</div>`}
     ${taken.length > 0 && html`<p class="marked">Another run has ${some(taken)}. Your order waits for it, or replaces it.</p>`}
     ${problem(state.error ?? blocked)}

@@ -11,6 +11,8 @@ type Judged = { readonly says: string; readonly guard: string; readonly reason: 
 export interface Preview {
   readonly is: Mark;
   readonly text: string;
+  /** That of the guard which `text` quotes. */
+  readonly reason?: string;
   readonly steps?: PlannedRun["steps"];
 }
 
@@ -25,18 +27,25 @@ const objections = [
 /** The strongest objection among these verdicts. */
 export function objectionIn(verdicts: readonly Judged[]): Preview | undefined {
   return objections.flatMap(([kind, is, words]) =>
-    verdicts.filter(({ says }) => says === kind).map(({ reason }) => ({ is, text: `${words}: ${reason}` })),
+    verdicts.filter(({ says }) => says === kind).map(({ reason }) => ({ is, reason, text: `${words}: ${reason}` })),
   )[0];
 }
 
-/** What each guard says, and why. */
-export function verdictList(verdicts: readonly Judged[]): View {
+function guardRows(verdicts: readonly Judged[]): View {
   const row = ({ guard, reason, says }: Judged) =>
     html`<li>
       ${mark(objections.find(([kind]) => kind === says)?.[1] ?? "check", says)}
       <span>${guard}</span><span class="faint">${reason}</span>
     </li>`;
-  return html`<ul class="guards small">${verdicts.map(row)}</ul>`;
+  return verdicts.length > 0 && html`<ul class="guards small">${verdicts.map(row)}</ul>`;
+}
+
+/** What the guards that block say. Those that allow are one line, which opens. */
+export function verdictList(verdicts: readonly Judged[]): View {
+  const { allow = [], block = [] } = Object.groupBy(verdicts, ({ says }) => (says === "allow" ? "allow" : "block"));
+  const others = block.length > 0 ? "other " : "";
+  const summary = count(allow.length, `${others}guard allows it`, `${others}guards allow it`);
+  return [guardRows(block), allow.length > 0 && html`<details><summary>${summary}</summary>${guardRows(allow)}</details>`];
 }
 
 const verdictsOf = (steps: PlannedRun["steps"]): Verdict[] => steps.flatMap((step) => step.verdicts ?? []);
@@ -45,7 +54,9 @@ async function plan([method, address, body = {}]: Call): Promise<Preview> {
   const { plan: runs } = await call<{ plan: PlannedRun[] }>([method, `${address}?plan=true`, body]);
   const steps = runs.flatMap((run) => run.steps);
   const stops = runs.find((run) => run.stops)?.stops;
-  const otherwise: Preview = stops ? { is: "refuse", text: `Would stop: ${stops}` } : { is: "check", text: "No guard objects." };
+  const needless = runs.find((run) => run.needless)?.needless;
+  if (needless) return { is: "look", text: `Nothing to do: ${needless}` };
+  const otherwise: Preview = stops ? { is: "refuse", text: `Would stop: ${stops}` } : { is: "check", text: "No guard blocks." };
   return { ...(objectionIn(verdictsOf(steps)) ?? otherwise), steps };
 }
 
@@ -78,14 +89,15 @@ export function preview(targets: readonly string[], plans: ReadonlyMap<string, P
   const [first] = plans.values();
   if (targets.length === 1 && first) {
     const { is, steps = [], text } = first;
+    // What a step has read or assumed is JSON, and the verdicts say what follows from it.
     const list = steps.map(
-      ({ step, verdicts, what }) =>
-        html`<li>${mark(verdicts ? "act" : "look")}<span>${capital(step)}</span><span class="faint">${what}</span></li>`,
+      ({ assumed, found, step, verdicts, what }) =>
+        html`<li>${mark(verdicts ? "act" : "look")}<span>${capital(step)}</span><span class="faint">${found === undefined && !assumed && what}</span></li>`,
     );
     const verdicts = steps.find((step) => step.verdicts)?.verdicts;
     return html`<p class="marked">${mark(is)}${text}</p>
       ${steps.length > 0 && html`<details><summary>${count(steps.length, "step")}</summary><ol class="guards small">${list}</ol></details>`}
-      ${verdicts && html`<details><summary>What each guard says to its first act</summary>${verdictList(verdicts)}</details>`}`;
+      ${verdicts && verdictList(verdicts.filter(({ reason }) => reason !== first.reason))}`;
   }
   const groups = Map.groupBy(targets, (name) =>
     plans.get(name)?.text.replace(/[\w-]+(\.[\w-]+)*/g, (word) => (word === name ? "…" : word)),

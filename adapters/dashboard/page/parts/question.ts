@@ -6,7 +6,8 @@ import { isLive, mayAct, refreshCount } from "../live.ts";
 import { orders } from "../orders.ts";
 import { toRun } from "../route.ts";
 import { age, clock, span, when } from "../words.ts";
-import { html, isEmpty, mark, problem, say, section, tree, type View } from "./marks.ts";
+import { isEmpty, tree } from "./fields.ts";
+import { html, mark, problem, say, section, type View } from "./marks.ts";
 import { orderButton } from "./order.ts";
 
 /** The question that a view shows. */

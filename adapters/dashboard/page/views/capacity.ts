@@ -45,9 +45,10 @@ export function Capacity({ board }: { board: Board }): View {
     </div>`;
 }
 
-function sentence({ capacity: { halted, machines, pools, ups }, pending }: Board): View {
+function sentence({ capacity: { halted, machines, pools, ups }, frozen, pending }: Board): View {
   const battery = ups.find(({ on }) => on === "battery");
   if (battery) return say("fault", `${battery.name} is on battery.`, upsLine(battery).below);
+  if (halted && frozen) return say("asleep", "No machine wakes or sleeps.");
   if (halted) return say("fault", "No machine wakes or sleeps.", halted);
   if (pools.length === 0)
     return say(

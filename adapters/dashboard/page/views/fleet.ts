@@ -5,21 +5,23 @@ import { me, path, useRead } from "../api.ts";
 import { mayAct, refreshCount, tiles } from "../live.ts";
 import { hold, orders, poolOrders } from "../orders.ts";
 import { clearFilter, filterBox, noMatch } from "../parts/lines.ts";
-import { gpus, html, lampLegend, lamps, mark, say, type View } from "../parts/marks.ts";
+import { html, lampLegend, lamps, mark, type View } from "../parts/marks.ts";
 import { orderButton } from "../parts/order.ts";
 import { objectionIn } from "../parts/preview.ts";
 import { FleetMap, maxBlocks, stateNames, stateText } from "../parts/rack.ts";
+import { programs, tally, versionMark } from "../parts/versions.ts";
 import { route, setQuery, toMachine } from "../route.ts";
-import { figure, joined, watts } from "../words.ts";
-import { fleetSummary, headline, noMachines } from "./now.ts";
+import { figure, joined, readable, watts } from "../words.ts";
+import { noMachines, sayState } from "./now.ts";
 
 const states = Object.keys(stateNames) as Tile["state"][];
 const pageSize = 50;
 
-/** Every word must occur. `pool:gpu` and `rack:a1` must match exactly. */
-function matches({ id, model, pool, rack, says, system, trouble, why }: Tile, text: string): boolean {
-  const places = [`pool:${pool}`, `rack:${rack}`];
-  const all = joined([id, pool, rack, trouble, says, why, model, system], " ").toLowerCase();
+/** Every word must occur. `pool:gpu`, `rack:a1`, `talos:v1.13.9` and `kubernetes:v1.36.1` must match exactly. */
+function matches({ id, model, pool, rack, says, system, trouble, versions, why }: Tile, text: string): boolean {
+  const places = [`pool:${pool}`, `rack:${rack}`, ...programs.map(([key]) => `${key}:${versions[key].running}`)];
+  const runs = programs.map(([key, name]) => versions[key].running && `${name} ${versions[key].running}`);
+  const all = joined([id, pool, rack, trouble, says, why, model, system, ...runs, versions.drift], " ").toLowerCase();
   return places.includes(text) || text.split(/\s+/).every((word) => places.includes(word) || all.includes(word.toLowerCase()));
 }
 
@@ -36,15 +38,17 @@ export function Fleet({ board }: { board: Board }): View {
     const rows = found.filter((tile) => isIn(tile, state)).toSorted((a, b) => states.indexOf(a.state) - states.indexOf(b.state));
     return { found, rows, shown: new Set(rows) };
   }, [machines, text, state, about, entry]);
+  const columns = useMemo(() => allColumns.filter(({ has }) => machines.some(has)), [machines]);
   if (machines.length === 0) return noMachines;
   const answer = questions.length > 0 && html`<a class="btn btn-lamp" href="#/">Go to the questions</a>`;
   return html`<div class="fleet">
-    ${say(...headline(board), fleetSummary(board), answer)}
+    ${sayState(board, "", answer)}
     <div class="bar">${filterBox("Filter machines", "Name, rack, pool, state, model, version")}${stateButtons(found, state)}</div>
     ${about && html`<p class="bar quiet">${entry?.what ?? "That is over."} ${clearFilter}</p>`}
     ${found.length > 0 && groupOrders(text)}
+    ${versionCounts(found)}
     ${machines.length > maxBlocks && h(FleetMap, { machines, shown })}
-    ${h(Table, { rows, text })}
+    ${h(Table, { rows, text, columns })}
   </div>`;
 }
 
@@ -59,6 +63,17 @@ function stateButtons(found: readonly Tile[], chosen: string): View {
   return html`<div class="states">${button("")}${states.map(button)}</div>`;
 }
 
+/** How many machines run each version. */
+function versionCounts(found: readonly Tile[]): View {
+  const counts = programs.map(([key, name]) => {
+    const link = ([version, many]: readonly [string, number]) =>
+      html`<a class="to" href=${path`#/machines?q=${key}:${version}`}>${version} on ${figure(many)}</a>`;
+    const links = tally(found, ({ versions }) => versions[key].running).map(link);
+    return links.length > 0 && html`<span class="bar">${name} ${links}</span>`;
+  });
+  return counts.some(Boolean) && html`<p class="bar versions small quiet">${counts}</p>`;
+}
+
 function groupOrders(text: string): View {
   const [, scope, name] = /^(pool|rack):(\S+)$/.exec(text) ?? [];
   if (!scope || !name || !mayAct.value) return undefined;
@@ -67,7 +82,7 @@ function groupOrders(text: string): View {
   return html`<p class="bar">The whole ${scope} ${name}: ${buttons}</p>`;
 }
 
-function Table({ rows, text }: { rows: readonly Tile[]; text: string }): View {
+function Table({ columns, rows, text }: { rows: readonly Tile[]; text: string; columns: readonly Column[] }): View {
   const [limit, setLimit] = useState(pageSize);
   const [picked, setPicked] = useState<ReadonlySet<string>>(new Set());
   const last = useRef("");
@@ -86,9 +101,9 @@ function Table({ rows, text }: { rows: readonly Tile[]; text: string }): View {
   const table = html`<table>
     <thead><tr>
       <td>${checkbox(`Select all ${figure(rows.length)}`, isAll, () => set(names, !isAll))}</td>
-      ${["Machine", "Status", "Lamps", "GPUs", "Pool", "Rack", "System", "Power"].map((head) => html`<th>${head}</th>`)}
+      ${["Machine", "Status", "Lamps", ...columns.map(({ head }) => head)].map((head) => html`<th>${head}</th>`)}
     </tr></thead>
-    <tbody>${rows.slice(0, limit).map((tile) => row(tile, picked.has(tile.id), (event) => toggle(tile.id, event)))}</tbody>
+    <tbody>${rows.slice(0, limit).map((tile) => row(tile, columns, picked.has(tile.id), (event) => toggle(tile.id, event)))}</tbody>
   </table>
   <p class="bar small faint">
     ${rows.length > limit && html`<button onClick=${() => setLimit(limit * 2)}>Show more</button>${limit} of ${figure(rows.length)}`}
@@ -103,14 +118,45 @@ const checkbox = (label: string, checked: boolean, onClick: (event: MouseEvent) 
 const placeLink = (scope: string, name: string | undefined) =>
   name && html`<a tabindex="-1" href=${path`#/machines?q=${scope}:${name}`}>${name}</a>`;
 
-const row = (tile: Tile, isPicked: boolean, toggle: (event: MouseEvent) => void) =>
+interface Column {
+  readonly head: string;
+  /** A column is left out if no machine has a value for it. */
+  has(tile: Tile): unknown;
+  cell(tile: Tile): View;
+}
+
+const gpuCell = ({ missing, of, used }: NonNullable<Tile["gpus"]>) =>
+  html`${missing > 0 && mark("fault")}${joined([used === undefined ? figure(of) : `${used} of ${of} in use`, missing && `${missing} missing`])}`;
+
+const versionCell = ({ versions }: Tile, key: (typeof programs)[number][0]) =>
+  html`${versionMark(versions[key])}${versions.lastKnown && versions[key].running && html`<span class="faint"> (last known)</span>`}`;
+
+const allColumns: readonly Column[] = [
+  { head: "GPUs", has: ({ gpus }) => gpus, cell: ({ gpus }) => gpus && gpuCell(gpus) },
+  { head: "Pool", has: () => true, cell: ({ pool }) => placeLink("pool", pool) },
+  { head: "Rack", has: ({ rack }) => rack, cell: ({ rack }) => placeLink("rack", rack) },
+  { head: "System", has: ({ system }) => system, cell: ({ system }) => system },
+  ...programs.map(
+    ([key, head]): Column => ({
+      head,
+      has: ({ versions }) => versions[key].running ?? versions[key].declared,
+      cell: (tile) => versionCell(tile, key),
+    }),
+  ),
+  { head: "Power", has: (tile) => tile.watts !== undefined, cell: (tile) => watts(tile.watts) || "–" },
+];
+
+/** A narrow screen has no columns for the versions, so they stand below the status. */
+const shortVersions = ({ versions }: Tile) =>
+  programs.map(([key, name]) => versions[key].running && html`<p class="small faint">${name} ${versionMark(versions[key])}</p>`);
+
+const row = (tile: Tile, columns: readonly Column[], isPicked: boolean, toggle: (event: MouseEvent) => void) =>
   html`<tr key=${tile.id} class=${isPicked ? "on" : ""}>
     <td>${checkbox(`Select ${tile.id}`, isPicked, toggle)}</td>
     <td><a class="row" data-row href=${toMachine(tile.id)}>${mark(tile.state)}<b>${tile.id}</b></a></td>
-    <td class="summary" title=${tile.why}>${joined([stateText(tile), tile.why], ": ")}</td>
-    <td>${lamps(tile.lamps)}</td><td>${gpus(tile)}</td>
-    <td>${placeLink("pool", tile.pool)}</td><td>${placeLink("rack", tile.rack)}</td>
-    <td>${tile.system}</td><td>${watts(tile.watts) || "–"}</td>
+    <td><p class="summary" title=${tile.why && readable(tile.why)}>${joined([stateText(tile), tile.why], ": ")}</p><div class="short">${shortVersions(tile)}</div></td>
+    <td>${lamps(tile.lamps)}</td>
+    ${columns.map(({ cell }) => html`<td>${cell(tile)}</td>`)}
   </tr>`;
 
 function Selection({ clear, hidden, selected }: { selected: readonly string[]; hidden: number; clear: () => void }): View {

@@ -1,17 +1,17 @@
-import { h } from "preact";
 import type { Board, GpuRow, MachineDetails, MachineList, MachineRow, Tile, Why } from "../../../operator/port.ts";
 import { me, path, useRead } from "../api.ts";
 import { mayAct, refreshCount, tiles } from "../live.ts";
-import { type Order, orders } from "../orders.ts";
+import { type Order, orders, release } from "../orders.ts";
+import { about, bootLines, versions, way } from "../parts/about.ts";
 import { axisOver, curve, lane, runLane, tickLabels, timesOf } from "../parts/charts.ts";
-import { openDialog } from "../parts/dialog.ts";
 import { faultyParts, hardware } from "../parts/hardware.ts";
+import { freezeEntry } from "../parts/freeze.ts";
 import { attentionLine, type Line, lines, runLine } from "../parts/lines.ts";
-import { gpus, gpuText, html, lampNames, lamps, lampWords, mark, problem, say, section, tree, type View } from "../parts/marks.ts";
+import { gpus, gpuText, html, lampNames, lamps, lampWords, mark, problem, say, section, type View } from "../parts/marks.ts";
 import { orderButton } from "../parts/order.ts";
 import { objectionIn, verdictList } from "../parts/preview.ts";
 import { questionBox, sayQuestion, useQuestion } from "../parts/question.ts";
-import { age, count, joined, predicate, span, watts, when } from "../words.ts";
+import { age, capital, count, joined, watts, when } from "../words.ts";
 import { holdLine, nextLine } from "./now.ts";
 
 /** One machine: what is wrong, what a person may do, and what has happened. */
@@ -26,42 +26,82 @@ export function Machine({ board, name }: { board: Board; name: string }): View {
   if (!tile) return say("unknown", `No machine is called “${name}”.`, html`It may have left lightsout.yaml. See all ${all}.`);
   const row = list.data?.machines[0];
   const holds = board.holds.filter((hold) => hold.scope === "all" || hold.name === { ...tile, machine: name }[hold.scope]);
-  const reason = (tile.state === "fault" && tile.why) || why?.answer;
+  // The hold that the sentence names is not listed again.
+  const hold = !shown && tile.state === "held" && holds.length === 1 ? holds[0] : undefined;
+  const top = hold
+    ? say(
+        "held",
+        sentence(tile, board),
+        holdText(hold, tile),
+        hold.scope !== "machine" && orderButton(release(hold.scope), [hold.name], ""),
+      )
+    : say(tile.state, sentence(tile, board), reasonOf(tile, board, story, why));
   return html`<p class="crumb small faint">${all} / ${joined([name, tile.model, `pool ${tile.pool}`, tile.rack && `rack ${tile.rack}`])}</p>
-    ${shown ? [sayQuestion(shown), questionBox(shown)] : say(tile.state, sentence(tile, board), reason)}
+    ${shown ? [sayQuestion(shown), questionBox(shown)] : top}
     ${fourLamps(tile, list.data, story)}${problem(error ?? list.error)}
     <div class="cols machine">
       <div>
         ${mayAct.value && actions(tile, board, row, why)}
         ${tile.gpus && section("GPUs", gpus(tile), gpuText(tile.gpus))}
-        ${row && guards(row, why)}
+        ${versions(tile)}
       </div>
       <div>
-        ${lines("Needs you", board.attention.filter(({ machines }) => machines.includes(name)).map(attentionLine))}
+        ${lines("Needs you", board.attention.filter(({ id, machines }) => id !== freezeEntry && machines.includes(name)).map(attentionLine))}
         ${story && lines("Faults of its GPUs", faultLines(story.gpus))}
         ${row?.hardware && faultyParts(row.hardware)}
-        ${lines("Held", holds.map(holdLine))}
+        ${!hold && lines("Held", holds.map(holdLine))}
         ${story && chart(story, tile)}
         ${lines("What comes next", board.next.filter(({ machine }) => machine === name).map(nextLine))}
         ${story && lines("What happened, and why", story.runs.map(runLine))}
+        ${story && lines("Boots", bootLines(story.boots), "until its Node was Ready")}
+        ${row && about(tile, row, why)}
+        ${row && guards(row, why)}
         ${row?.hardware && hardware(row.hardware)}
         ${row?.ways.map(way)}
-        ${row && facts(tile, row, why)}
       </div>
     </div>`;
 }
 
 function sentence({ id, run, says, state }: Tile, { runs }: Board): string {
   const working = runs.find((one) => one.id === run);
-  if (working && (state === "work" || state === "ask")) return `${id} ${predicate(working)}`;
+  if (working && (state === "work" || state === "ask")) return working.says;
   if (state === "fault" || state === "unknown") return `${id}: ${says}`;
   return `${id} is ${says === "Ready" ? says : says.charAt(0).toLowerCase() + says.slice(1)}`;
+}
+
+const holdText = ({ name, reason, scope, since, until }: Board["holds"][number], { trouble }: Tile): string =>
+  joined(
+    [
+      trouble && `${trouble}.`,
+      `${joined([scope === "machine" ? "Since" : `With ${scope === "all" ? "all machines" : `the ${scope} ${name}`}, since`, when(Date.parse(since)), until && `until ${when(Date.parse(until))}`], " ")}: ${reason}`,
+    ],
+    " ",
+  );
+
+/** Why it is as it is: first who or what started the run that works on it. */
+function reasonOf(tile: Tile, { frozen, runs }: Board, story: MachineDetails | undefined, why: Why | undefined): View {
+  const cause = runs.find(({ id }) => id === tile.run)?.cause;
+  // During a freeze the answer is the freeze, which the banner has.
+  const [last] = story?.runs ?? [];
+  const answer = frozen ? (tile.why ?? (last && !last.open && `${last.says} (${last.cause})`)) : why?.answer;
+  const parts = [
+    cause && capital(cause),
+    cause ? tile.why : (tile.state === "fault" && !why?.attention.length && tile.why) || answer,
+    tile.versions.drift && `It ${tile.versions.drift}`,
+  ];
+  return parts.filter(Boolean).map((part, index) => html`${index > 0 && html`<br />`}${part}`);
 }
 
 function fourLamps(tile: Tile, list: MachineList | undefined, story: MachineDetails | undefined): View {
   const since = (series: "powered" | "ready", lamp: string) => {
     const [at, value] = story?.[series].at(-1) ?? [];
-    return at && lamp !== "unknown" && lamp !== "work" && value === Number(lamp === "on") && `seen since ${when(at)}`;
+    return (
+      at &&
+      lamp !== "unknown" &&
+      lamp !== "work" &&
+      value === Number(lamp === "on") &&
+      `${(story?.[series].length ?? 0) > 1 ? "since" : "seen since"} ${when(at)}`
+    );
   };
   const details = [
     [list?.machines[0]?.bmc === "none" ? "it has no BMC" : list?.readAt && `BMC asked within ${age(Date.parse(list.readAt))}`],
@@ -76,6 +116,8 @@ function fourLamps(tile: Tile, list: MachineList | undefined, story: MachineDeta
     </li>`;
   return html`<ul class="marks">${tile.lamps.map(one)}</ul>`;
 }
+
+const isSaidAbove = ({ guard }: { readonly guard: string }): boolean => guard === "hold" || guard === "freeze";
 
 function actions(tile: Tile, { capacity, holds }: Board, row: MachineRow | undefined, why: Why | undefined): View {
   const { id, lamps, lost, pool, state } = tile;
@@ -98,16 +140,19 @@ function actions(tile: Tile, { capacity, holds }: Board, row: MachineRow | undef
     why?.attested ? orders.attest : orders.withdraw,
   ];
   const rare = Object.values(orders).filter((order) => !usual.includes(order) && !needless.includes(order));
+  const said = new Set<string | undefined>();
   const action = (order: Order) => {
     const { against, explains, label } = order;
     const judged = against && row?.objections.filter((one) => one.against.includes(against));
     // The list of machines has the objections to power orders. Another order may meet more, which its dialog shows.
     const isFree = judged && [orders.cycle, orders.off, orders.on].includes(order);
-    const { is, text } = (judged && objectionIn(judged)) ?? {
-      is: isFree ? "check" : "look",
-      text: joined([isFree && "No guard objects.", explains], " "),
-    };
-    return html`<li key=${label}>${orderButton(order, [id], "btn-soft")}${mark(is)}<span class="small quiet">${text}</span></li>`;
+    const blocked = judged && objectionIn(judged);
+    const is = blocked?.is ?? (isFree ? "check" : "look");
+    // Each objection is said once. The page has said a hold or a freeze already.
+    const own = judged && objectionIn(judged.filter((one) => !isSaidAbove(one) && !said.has(one.reason)));
+    said.add(own?.reason);
+    const text = own?.text ?? joined([isFree && !blocked && "No guard blocks.", explains], " ");
+    return html`<li key=${label}>${orderButton(order, [id], "btn-soft")}${mark(is, blocked && !own ? "A guard blocks this" : undefined)}<span class="small quiet">${text}</span></li>`;
   };
   const list = (some: Order[]) => html`<ul class="acts">${some.map(action)}</ul>`;
   return section("What you can do", html`${list(usual)}<details><summary>More</summary>${list(rare)}</details>`);
@@ -129,10 +174,13 @@ function faultLines(gpus: readonly GpuRow[]): Line[] {
 
 function guards({ objections }: MachineRow, why: Why | undefined): View {
   const against = objections.filter((one) => one.against.includes("recovery"));
+  const others = against.filter((one) => !isSaidAbove(one));
   const { act, verdicts = [] } = why?.runs.find((run) => run.act) ?? {};
+  const now = against.length === 0 ? html`<p class="small quiet">No guard blocks.</p>` : others.length > 0 && verdictList(others);
+  const then = verdicts.filter((one) => one.says === "allow" || !against.some(({ reason }) => reason === one.reason));
   return [
-    section("Guards, about a recovery now", against.length > 0 ? verdictList(against) : html`<p class="small quiet">None objects.</p>`),
-    act && section(`Guards, before “${act.step}”`, verdictList(verdicts), `${age(Date.parse(act.at))} ago`),
+    now && section("Guards, about a recovery now", now),
+    act && section(`Guards, before “${act.step}”`, verdictList(then), `${age(Date.parse(act.at))} ago`),
   ];
 }
 
@@ -146,41 +194,4 @@ function chart({ powered, ready, runs, watts: drawn }: MachineDetails, tile: Til
     <span />${tickLabels(axis)}
   </div>`;
   return section(`Since ${when(axis.from)}`, body, "blank: not known");
-}
-
-function way({ can, key, limits, name, proves }: MachineRow["ways"][number]): View {
-  const told = { by: name, can: can.join(", "), proves: proves.join(", ") || "nothing", but: limits.join("; ") || undefined };
-  return section(key === "bmc" ? "How it is switched" : "How it is fed", tree(told));
-}
-
-function facts({ id, system }: Tile, row: MachineRow, why: Why | undefined): View {
-  const { bmc, drill, identityDetail, left, node, pinned, power, role, trust, trustInForce, trustWhy } = row;
-  const known = {
-    node: joined([node, role, system]),
-    BMC: joined([bmc, bmc !== "none" && power]),
-    identity: identityDetail,
-    trust: trustWhy ? `${trustInForce}: ${trust} is set, but ${trustWhy}` : trust,
-    drill: drill ? joined([`passed ${age(Date.parse(drill.at))} ago`, `boots in ${span(drill.bootMs)}`, drill.lapsed]) : "none passed",
-    certificate: pinned,
-    attested: why?.attested,
-    leftOnIt: left.length > 0 ? left : undefined,
-    refusedBoots: why?.refusedBoots.length ? why.refusedBoots : undefined,
-  };
-  const link = (title: string, address: string) =>
-    html`<button class="btn-text" onClick=${() => openDialog(`${title}: ${id}`, h(Declared, { address }))}>${title}</button>`;
-  const links = [link("Declared configuration", path`v1/machines/${id}/config`), link("Differences", path`v1/machines/${id}/config/diff`)];
-  const ask = html`<button class="btn-text" onClick=${() => openDialog(`The BMC of ${id}`, h(LiveReading, { id }))}>Ask its BMC now</button>`;
-  return section("About it", html`${tree(known)}<p class="bar">${bmc !== "none" && ask}${mayAct.value && links}</p>`);
-}
-
-function LiveReading({ id }: { id: string }): View {
-  const { data, error } = useRead<MachineList>(path`v1/machines?name=${id}&live=true`);
-  const row = data?.machines[0];
-  return problem(error) ?? (row ? tree({ power: row.power, identity: row.identityDetail, witnesses: row.witnesses }) : "Asking…");
-}
-
-function Declared({ address }: { address: string }): View {
-  const { data, error } = useRead<{ text?: string; differences?: string[] }>(address);
-  const text = data ? (data.text ?? data.differences?.join("\n")) || "It runs what is declared." : "Reading…";
-  return problem(error) ?? html`<pre tabindex="0">${text}</pre>`;
 }

@@ -5,13 +5,14 @@ import { me } from "../api.ts";
 import { now, people, silentMs, stale } from "../live.ts";
 import { orders, release } from "../orders.ts";
 import { graph } from "../parts/charts.ts";
+import { freezeEntry, freezeTexts } from "../parts/freeze.ts";
 import { attentionLine, type Line, lines, markOfEntry, runLine } from "../parts/lines.ts";
 import { html, lampLegend, type Mark, say, section, type View } from "../parts/marks.ts";
 import { orderButton } from "../parts/order.ts";
 import { questionBox, sayQuestion, useQuestion } from "../parts/question.ts";
 import { FleetMap, maxBlocks, rack, stateText } from "../parts/rack.ts";
 import { toMachine, toRun } from "../route.ts";
-import { clock, count, energy, figure, joined, predicate, some, watts, when } from "../words.ts";
+import { byWhom, clock, count, energy, figure, joined, some, watts, when } from "../words.ts";
 
 /** What a site without machines shows. */
 export const noMachines = say("look", "No machines yet.", html`Add the first: <code>lightsout init</code>`);
@@ -19,13 +20,13 @@ export const noMachines = say("look", "No machines yet.", html`Add the first: <c
 const isOld = () => (silentMs.value ?? stale.value) !== undefined;
 
 /** The state of the site in one sentence. It says "All well" only about a fleet that was just seen to be so. */
-export function headline({ attention, capacity, frozen, machines, questions, runs, troubles }: Board): [Mark, string] {
+function headline({ attention, capacity, frozen, machines, questions, runs, troubles }: Board): [Mark, string] {
   if (isOld()) return ["unknown", `Nothing is known since ${clock(now.value)}.`];
   const are = (test: (tile: Tile) => unknown, one: string, many: string) => {
     const found = machines.filter(test);
     return found.length > 1 ? `${count(found.length, "machine")} ${many}.` : found[0] && `${found[0].id} ${one}.`;
   };
-  const entry = attention.find(({ severity }) => severity !== "news");
+  const entry = attention.find(({ id, severity }) => severity !== "news" && id !== freezeEntry);
   const run = runs.find(({ open }) => open);
   const sentences: [Mark, string | false | null | undefined][] = [
     [entry ? markOfEntry(entry) : "fault", entry?.what],
@@ -35,17 +36,18 @@ export function headline({ attention, capacity, frozen, machines, questions, run
     ["unknown", troubles.cluster && "Lightsout cannot see the cluster."],
     ["fault", are(({ state }) => state === "fault", "has a fault", "have a fault")],
     ["held", are(({ trouble }) => trouble, "is held, and has a fault", "are held, and have a fault")],
-    ["fault", capacity.pools.length > 0 && capacity.halted && "No machine wakes or sleeps."],
     ["freeze", frozen && "Everything is frozen."],
-    ["work", run && `${run.key} ${predicate(run)}.`],
+    ["fault", capacity.pools.length > 0 && capacity.halted && "No machine wakes or sleeps."],
+    ["work", run && `${run.says}.`],
     ["unknown", are(({ state }) => state === "unknown", "is not known to serve", "are not known to serve")],
+    ["differs", are(({ versions }) => versions.drift, "does not run its declared version", "do not run their declared versions")],
   ];
   const [is = "check", sentence] = sentences.find(([, text]) => text) ?? [];
   return [is, sentence || "All well."];
 }
 
 /** What the lost machines share, or else how many machines do what. */
-export function fleetSummary({ common, machines }: Board): string {
+function fleetSummary({ common, machines }: Board): string {
   if (isOld()) return "Everything below is from that time.";
   const shared = common.map(({ lost, of, what }) => `${lost} of the lost machines share ${what}, which has ${figure(of)}.`);
   const byState = Object.groupBy(machines, ({ state }) => state);
@@ -59,6 +61,13 @@ export function fleetSummary({ common, machines }: Board): string {
   return shared.join(" ") || (joined(parts) && `${joined(parts)}.`);
 }
 
+/** The state of the site on top of a view. If that is a freeze, it takes the place of the freeze's banner. */
+export function sayState(board: Board, more = "", buttons?: View): View {
+  const [is, sentence] = headline(board);
+  const frozen = is === "freeze" && freezeTexts(board);
+  return frozen ? say(is, ...frozen) : say(is, sentence, `${fleetSummary(board)} ${more}`, buttons);
+}
+
 function otherViewers(): string {
   const others = people.value.filter((name) => name !== me.value?.name);
   return others.length === 0 ? "" : `${some(others)} ${others.length === 1 ? "has" : "have"} this open too.`;
@@ -70,29 +79,40 @@ const maxLines = 8;
 export function Now({ board }: { board: Board }): View {
   const { attention, holds, machines, next, questions, runs } = board;
   const shown = useQuestion(questions);
-  const { news = [], due = [] } = Object.groupBy(attention, ({ severity }) => (severity === "news" ? "news" : "due"));
+  const { news = [], due = [] } = Object.groupBy(
+    attention.filter(({ id }) => id !== freezeEntry),
+    ({ severity }) => (severity === "news" ? "news" : "due"),
+  );
   if (machines.length === 0 && !shown && due.length === 0) return noMachines;
   const needs = [...(shown?.others ?? []).map(questionLine), ...due.map(attentionLine)];
-  const [is, sentence] = headline(board);
+  const [is] = headline(board);
   const isCalm = is === "check" || is === "work" || (shown && is !== "unknown");
   const nothing = isCalm ? `Nothing ${shown ? "else " : ""}needs you.` : "";
-  const more = `${needs.length === 0 ? nothing : `${figure(needs.length)} ${shown ? "more " : ""}to see to below.`} ${otherViewers()}`;
+  const other = shown ? "other " : "";
+  const more = `${needs.length === 0 ? nothing : `${count(needs.length, `${other}thing needs`, `${other}things need`)} you.`} ${otherViewers()}`;
   const working = runs.filter(({ open, status }) => open && status !== "asking" && status !== "parked");
   const allRuns = html`<a class="to" href="#/runs">All runs</a>`;
   const done = runs.filter((run) => !run.open && !(run.status === "ok" && run.function === "scale-up")).slice(0, maxLines);
   const named = new Set(due.flatMap((entry) => entry.machines));
   const faulty = machines.filter(({ id, state, trouble }) => (state === "fault" || trouble) && !named.has(id));
-  return html`${shown ? sayQuestion(shown, more) : say(is, sentence, `${fleetSummary(board)} ${more}`)}
+  const drifted = [
+    ...Map.groupBy(
+      machines.filter(({ versions }) => versions.drift),
+      ({ versions }) => versions.drift,
+    ).values(),
+  ];
+  return html`${shown ? sayQuestion(shown, more) : sayState(board, more)}
     <div class="cols">
       <div>
         ${shown && questionBox(shown)}
         ${lines("Needs you", needs)}
         ${firstLines("Faults", faulty, faultLine, "#/machines")}
+        ${firstLines("Not as declared", drifted, driftLine, "#/machines?q=declared")}
         ${firstLines("At work", working, runLine, "#/runs")}
         ${lines("What comes next", next.map(nextLine))}
         ${lines("What was done", done.map(runLine), allRuns) || section("What was done", html`<p class="empty">No run has ended yet.</p>`)}
         ${firstLines("Held", holds, holdLine, "#/machines?state=held")}
-        ${lines("Not urgent", [...news.map(attentionLine), ...(is === "check" ? drillLines(machines) : [])])}
+        ${lines("Not urgent", [...news.map(attentionLine), ...(is === "check" || is === "differs" ? drillLines(machines) : [])])}
       </div>
       <div>
         ${fleet(machines)}
@@ -123,6 +143,14 @@ const faultLine = (tile: Tile): Line => ({
   to: toMachine(tile.id),
 });
 
+/** The machines that differ from what is declared in the same way. */
+function driftLine(alike: readonly Tile[]): Line {
+  const drift = alike[0]?.versions.drift ?? "";
+  const names = alike.map(({ id }) => id);
+  const to = names.length === 1 ? toMachine(names[0] ?? "") : `#/machines?${new URLSearchParams({ q: drift })}`;
+  return { key: drift, is: "differs", subject: some(names), what: names.length === 1 ? drift : `each ${drift}`, to };
+}
+
 /** Something that will happen, with the button that postpones it. */
 export const nextLine = ({ at, delay, machine, what }: Upcoming): Line => ({
   ...{ key: `${machine} ${what}`, at, is: "wait", subject: machine, what, to: machine && toMachine(machine) },
@@ -135,7 +163,7 @@ export const holdLine = ({ by, name, reason, scope, since, until }: Hold): Line 
   at: Date.parse(since),
   is: "held",
   subject: scope === "machine" ? name : `${scope} ${name}`,
-  what: `is held by ${by}: ${reason}`,
+  what: `is held${byWhom(by)}: ${reason}`,
   more: until && `until ${when(Date.parse(until))}`,
   action: orderButton(release(scope), [name]),
 });
@@ -155,7 +183,7 @@ export function power({ capacity: { saved, watts: drawn }, history, machines }: 
   const measured = `${figure(machines.filter((tile) => tile.watts !== undefined).length)} of ${count(machines.length, "machine")} measured`;
   return html`<section aria-label="Power">
     <dl class="figures">
-      ${drawn.now !== undefined && amount("Now", watts(drawn.now), joined([measured, drawn.limit && `limit ${watts(drawn.limit)}`]))}
+      ${drawn.now !== undefined && amount("Now", watts(drawn.now), joined([measured, drawn.limit && `power cap ${watts(drawn.limit)}`]))}
       ${saved && amount("Saved by sleep", energy(saved.kWh), joined(["in all", saved.money && `worth ${figure(saved.money, 2)}`]))}
     </dl>
     ${graph(history.watts, drawn.now, watts)}

@@ -4,13 +4,14 @@ import type { Board, RunDetails, StepLine, StepNote, StepToCome } from "../../..
 import { path, useRead } from "../api.ts";
 import { mayAct, now, refreshCount, tiles } from "../live.ts";
 import { resumptions, stop } from "../orders.ts";
+import { isEmpty, tree } from "../parts/fields.ts";
 import { markOfRun } from "../parts/lines.ts";
-import { html, isEmpty, mark, problem, say, section, tree, type View } from "../parts/marks.ts";
+import { html, mark, problem, say, section, type View } from "../parts/marks.ts";
 import { orderButton } from "../parts/order.ts";
 import { verdictList } from "../parts/preview.ts";
 import { evidenceList, questionBox, sayQuestion, useQuestion } from "../parts/question.ts";
 import { toMachine, toRun } from "../route.ts";
-import { capital, clock, count, joined, predicate, progress, span, when } from "../words.ts";
+import { capital, clock, count, detailOf, joined, span, when } from "../words.ts";
 
 const allRuns = html`<a class="to" href="#/runs">Runs</a>`;
 
@@ -28,9 +29,10 @@ export function Run({ board, id }: { board: Board; id: string }): View {
   const byHand = obligations.map(
     ({ kind, undo }) => html`<p class="obligation">${capital(kind.replaceAll("-", " "))}<code>${undo}</code></p>`,
   );
+  const cause = run.cause && `${capital(run.cause)}.`;
   const top = shown
-    ? [sayQuestion(shown, "", stopping), questionBox(shown)]
-    : say(markOfRun(run), `${key} ${predicate(run)}`, status(run), stopping);
+    ? [sayQuestion(shown, cause, stopping), questionBox(shown)]
+    : say(markOfRun(run), run.says, html`${cause}${cause && html`<br />`}${status(run)}`, stopping);
   return html`${crumb(run)}
     ${top}
     ${parked && parkedBox(run, parked)}${problem(error)}
@@ -38,24 +40,24 @@ export function Run({ board, id }: { board: Board; id: string }): View {
       ${h(Journal, { run, choose, current: step, isChosen: chosen !== undefined })}
       <div>
         ${step && html`<div class="wide-only">${section(capital(step.name), notes(step))}</div>`}
-        ${byHand.length > 0 && section(open ? "Still to be undone" : "Left on it when it ended", byHand, "to do it by hand")}
+        ${byHand.length > 0 && section(open ? "Pending cleanup" : "Left on it when it ended", byHand, "to do it by hand")}
         ${!shown && evidence.length > 0 && section("What Lightsout knew", evidenceList(evidence))}
       </div>
     </div>`;
 }
 
-function crumb({ event, function: name, id, key, orderedBy, parent, startedAt }: RunDetails): View {
+function crumb({ function: name, id, key, parent, startedAt }: RunDetails): View {
   const subject = tiles.value.has(key) ? html`<a class="to" href=${toMachine(key)}>${key}</a>` : key;
-  const cause = parent
-    ? html`<a class="to" href=${toRun(parent)}>another run</a>`
-    : (orderedBy ?? (event === name ? "Lightsout" : `the event ${event}`));
-  return html`<p class="crumb small faint">${allRuns} / ${name} ${id.slice(0, 8)} of ${subject}, begun ${when(startedAt)} by ${cause}</p>`;
+  const by = parent && html` by <a class="to" href=${toRun(parent)}>another run</a>`;
+  return html`<p class="crumb small faint">${allRuns} / ${name} ${id.slice(0, 8)} of ${subject}, begun ${when(startedAt)}${by}</p>`;
 }
 
 function status(run: RunDetails): string {
-  const { nextWake = 0, open, startedAt, updatedAt } = run;
+  const { key, nextWake = 0, open, startedAt, updatedAt } = run;
   const looks = run.status === "waiting" && nextWake > now.value && `Looks again within ${span(nextWake - now.value)}`;
-  return `${joined([progress(run), open ? looks : `It ended at ${when(updatedAt)}, after ${span(updatedAt - startedAt)}`], ". ")}.`;
+  const detail = detailOf(run).replace(/\.$/, "");
+  const end = open ? looks : `It ended at ${when(updatedAt)}, after ${span(updatedAt - startedAt)}`;
+  return `${joined([detail.startsWith(key) ? detail : capital(detail), end], ". ")}.`;
 }
 
 function parkedBox({ id, key }: RunDetails, { step, undo }: NonNullable<RunDetails["parked"]>): View {
@@ -77,7 +79,24 @@ interface JournalProps {
   choose(at: number): void;
 }
 
-const isSmall = ({ from, is, to }: StepLine) => (is === "look" || is === "wait") && to !== undefined && to - from < 2000;
+/** The times at the beginning, in the middle and at the end of the bars. */
+function axis(steps: readonly StepLine[], widths: readonly number[], total: number): View {
+  const timeAt = (share: number) => {
+    let left = share * (total - 1);
+    for (const [at, { from, to = now.value }] of steps.entries()) {
+      const width = widths[at] ?? 0;
+      if (left <= width || at === steps.length - 1) return from + (to - from) * (width ? Math.min(1, left / width) : share);
+      left -= width;
+    }
+    return 0;
+  };
+  return html`<div class="axis small faint" aria-hidden="true">
+    <span>${widths.includes(foldMs) && "Long waits are folded."}</span>
+    <span class="spread">${[0, 0.5, 1].map((share) => html`<time>${clock(timeAt(share), true)}</time>`)}</span>
+  </div>`;
+}
+
+const isSmall = ({ from, is, proves, to }: StepLine) => (is === "look" || is === "wait") && !proves && to !== undefined && to - from < 2000;
 
 function Journal({ choose, current, isChosen, run: { earlier, id, steps, toCome } }: JournalProps): View {
   const [all, setAll] = useState(false);
@@ -96,6 +115,7 @@ function Journal({ choose, current, isChosen, run: { earlier, id, steps, toCome 
       <button class="step" data-row aria-pressed=${step === current} onClick=${() => choose(at)}>
         <time>${clock(from, true)}</time>${mark(kind, kinds[is])}<span class="name">${capital(name)}</span><span class="seen">${seen}</span>
         <svg class="bars" aria-hidden="true">
+          ${[0, 49.5, 99].map((x) => html`<line class="tick" x1="${x}%" x2="${x}%" y1="-6" y2="26" />`)}
           <rect x="${left}%" width="${Math.max(width, 0.8)}%" y=${kind === "look" ? 8 : 4.5} height=${kind === "look" ? 4 : 11} rx="1.5" />
           ${lengthOf(step) > foldMs && html`<line x1="${left + width / 2 + 1}%" x2="${left + width / 2 - 1}%" y2="20" />`}
         </svg>
@@ -109,6 +129,7 @@ function Journal({ choose, current, isChosen, run: { earlier, id, steps, toCome 
   const label = `${all ? "Hide" : "Show"} ${count(small.size, "small step")}`;
   const body = html`${earlier > 0 && html`<p class="empty">${count(earlier, "earlier step")}: <code>lightsout show ${id}</code></p>`}
     ${steps.length === 0 && html`<p class="empty">Its journal has no step.</p>`}
+    ${steps.length > 0 && axis(steps, widths, total)}
     <ol class="timeline">${steps.map(row)}${toCome.map(coming)}</ol>`;
   return section("Steps", body, small.size > 0 && html`<button class="btn-text" onClick=${() => setAll(!all)}>${label}</button>`);
 }
@@ -117,8 +138,8 @@ function notes(step: StepLine): View {
   const note = ({ at, text, title, value, verdicts }: StepNote) =>
     html`<li><time>${clock(at, true)}</time><div>
       <b>${title}</b><p class="quiet">${text}</p>
-      ${verdicts && html`<details><summary>Each guard</summary>${verdictList(verdicts)}</details>`}
-      ${!isEmpty(value) && html`<div class="small">${tree(value)}</div>`}
+      ${verdicts && verdictList(verdicts.filter(({ says }) => says === "allow" || text === ""))}
+      ${!isEmpty(value) && html`<details class="small"><summary>What it recorded</summary>${tree(value)}</details>`}
     </div></li>`;
   return html`<ol class="entry">${step.notes.map(note)}</ol>`;
 }

@@ -12,7 +12,7 @@ export function Runs({ board: { runs } }: { board: Board }): View {
   const { data, error } = useRead<RunLine[]>(text ? path`screen/runs?q=${text}` : undefined, ended[0]?.id);
   const words = text.toLowerCase().split(/\s+/);
   const matches = (run: RunLine) =>
-    words.every((word) => [run.id, run.function, run.key, run.status, run.reason].join(" ").toLowerCase().includes(word));
+    words.every((word) => [run.id, run.function, run.key, run.status, run.reason, run.cause].join(" ").toLowerCase().includes(word));
   const list = (title: string, some: readonly RunLine[], aside?: string) => lines(title, some.filter(matches).map(runLine), aside);
   const lists = [
     list("Waits for a person", ask),

@@ -1,0 +1,57 @@
+import { h } from "preact";
+import { useState } from "preact/hooks";
+import type { AuditEntry, AuditPage } from "../../../operator/port.ts";
+import { me, path, useRead } from "../api.ts";
+import { tree } from "../parts/fields.ts";
+import { type Line, lineList } from "../parts/lines.ts";
+import { html, type Mark, problem, say, type View } from "../parts/marks.ts";
+import { toMachine, toRun } from "../route.ts";
+import { joined } from "../words.ts";
+
+/** Who did what: to one machine, or to all. */
+export function Audit({ machine }: { machine: string }): View {
+  if (me.value?.role !== "admin") return say("refuse", "Only an admin may read the audit log.", `You are logged in as ${me.value?.role}.`);
+  const command = html`<code>lightsout audit${machine && ` --machine ${machine}`} --format csv</code>`;
+  return html`${machine && html`<p class="crumb small faint"><a class="to" href=${toMachine(machine)}>${machine}</a> / Audit log</p>`}
+    ${say("runs", machine ? `Who did what to ${machine}` : "Who did what", html`The newest first. To export it: ${command}`)}
+    ${h(Page, { address: path`v1/audit?limit=50` + (machine && path`&machine=${machine}`), isFirst: true })}`;
+}
+
+/** A page can be empty although more follow. Then the next one is read at once. */
+function Page({ address, before, isFirst }: { address: string; before?: number; isFirst: boolean }): View {
+  const { data, error } = useRead<AuditPage>(before ? `${address}&before=${before}` : address);
+  const [isWanted, setWanted] = useState(false);
+  if (!data) return problem(error) ?? html`<p class="empty">Reading…</p>`;
+  const { entries, next } = data;
+  const isEmpty = entries.length === 0;
+  if (next === undefined) return isEmpty ? isFirst && html`<p class="empty">It has no entry.</p>` : lineList(entries.map(lineOf));
+  const older =
+    isEmpty || isWanted
+      ? h(Page, { address, before: next, isFirst: isFirst && isEmpty })
+      : html`<button onClick=${() => setWanted(true)}>Show older ones</button>`;
+  return [!isEmpty && lineList(entries.map(lineOf)), older];
+}
+
+const marks: Readonly<Record<AuditEntry["kind"], Mark>> = {
+  request: "act",
+  run: "runs",
+  automatic: "runs",
+  access: "look",
+  refusal: "refuse",
+};
+
+function lineOf({ at, data, door, kind, machine, seq, what, who }: AuditEntry): Line {
+  const { detail, digest: _, reason, run, status, ...rest } = data;
+  const others = Object.entries(rest).filter(([, value]) => value !== false && value !== machine);
+  const told = others.map(([key, value]) => (value === true ? key : html`${key}: ${tree(value)}`));
+  return {
+    key: String(seq),
+    at: Date.parse(at),
+    is: marks[kind],
+    subject: who,
+    what: joined([what, machine && `for ${machine}`, status && `(${status})`], " "),
+    to: typeof run === "string" ? toRun(run) : undefined,
+    below: [reason, detail, ...told].filter(Boolean).map((part, index) => html`${index > 0 && "; "}${part}`),
+    more: door,
+  };
+}
