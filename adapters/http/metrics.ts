@@ -48,6 +48,9 @@ function* ofSite({ attention, frozen, holds, machines, readAt, runs }: FleetFigu
   yield ["lightsout_attention", "What needs a person, by severity.", countBy(attention, "severity", ["urgent", "normal", "news"])];
   const present = [...new Set(causes.map(({ cause }) => cause))];
   yield ["lightsout_attention_causes", "What needs a person, by cause.", countBy(causes, "cause", present)];
+  const diagnoses = machines.flatMap(({ diagnosis }) => diagnosis ?? []);
+  const codes = [...new Set(diagnoses.map(({ code }) => code))];
+  yield ["lightsout_diagnoses", "Machines that should serve and do not, by cause.", countBy(diagnoses, "code", codes)];
   yield ["lightsout_frozen", "Whether a freeze or a STOP file stops all acts.", [[frozen]]];
   yield ["lightsout_holds", "Holds in force.", [[holds]]];
   yield ["lightsout_power_read_timestamp_seconds", "All BMCs were asked since then.", readAt ? [[seconds(Date.parse(readAt))]] : []];
@@ -77,6 +80,13 @@ function* ofMachines(machines: readonly MachineFigures[]): Generator<Metric> {
   yield ["lightsout_machine_bmc_up", "Whether its BMC answers.", each(({ bmcUp }) => bmcUp)];
   yield ["lightsout_machine_watts", "What it draws.", each(({ watts }) => watts)];
   yield ["lightsout_machine_quarantined", "1 while it is in quarantine.", each(({ quarantined }) => quarantined || undefined)];
+  yield [
+    "lightsout_machine_diagnosis_since_timestamp_seconds",
+    "Since when it does not serve, with the code of its diagnosis.",
+    machines.flatMap(({ diagnosis, machine, pool }): Sample[] =>
+      diagnosis ? [[seconds(Date.parse(diagnosis.since)), { machine, pool, code: diagnosis.code }]] : [],
+    ),
+  ];
   yield [
     "lightsout_machine_wake_due_timestamp_seconds",
     "When its wake is overdue: after twice its boot time.",

@@ -1,5 +1,6 @@
 import type { AttentionEntry, RunSummary } from "#events";
 import type { Saving, UpsRow } from "./capacity.ts";
+import type { Diagnosis } from "./diagnosis.ts";
 import type { GpuRow } from "./gpus.ts";
 import type { HardwareRow } from "./hardware.ts";
 
@@ -14,6 +15,8 @@ export interface MachineFigures {
   readonly pool: string;
   readonly state: (typeof machineStates)[number];
   readonly quarantined: boolean;
+  /** Only one that lasts. */
+  readonly diagnosis?: Diagnosis | undefined;
   readonly isOn?: boolean | undefined;
   readonly bmcUp?: boolean | undefined;
   readonly watts?: number | undefined;

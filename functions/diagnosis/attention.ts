@@ -102,7 +102,7 @@ function entryOf(id: string, group: readonly Diagnosed[], isUrgent: boolean): Fo
   if (!first) return [];
   const { diagnosis } = first;
   const who = more.length === 0 ? `${nameOf(first)} is` : `${group.length} machines are`;
-  const why = evidenceText(diagnosis, 4);
+  const why = evidenceText(diagnosis, 5);
   return [
     {
       id,

@@ -1,6 +1,7 @@
 import type { NodeView, Picture } from "#adapters/cluster/port.ts";
 import { createPause, explain, forEachConcurrently, isHealthKey, isLeader, type RuntimeContext, type Stop, startPolling } from "#events";
 import type { Ports } from "../define.ts";
+import { waitsForPerson } from "../fleet/fleet.ts";
 import { readFacts } from "../fleet/read-facts.ts";
 import { type MachineFacts, shouldServe, symptomsOf } from "../fleet/status.ts";
 import { nodesSeen } from "../operator/fleet-view.ts";
@@ -13,6 +14,8 @@ import { createNotes, isAttended, twinFinder } from "./notes.ts";
 const paceMs = { changed: 5000, troubled: 15_000, quiet: 120_000 };
 /** How many records are written at the same time. */
 const atOnce = 16;
+/** A look at so many machines takes long enough to keep timers and sockets waiting. */
+const largeFleet = 1000;
 
 export interface DiagnosisWatcher extends Stop {
   /** Takes the pictures of the cluster's watch. */
@@ -55,7 +58,8 @@ export function watchHealth(
     const bootId = node?.bootID;
     const isNewBoot = bootId && !notes.of(facts).boots?.ids.includes(bootId);
     const isUnaskedBoot = isNewBoot ? await notes.isUnasked(facts, bootId) : false;
-    const isUnasked = hasServed && facts.cluster === "answers" && !isAttended(facts) && !run;
+    const isAtWork = run !== undefined && run.guard === undefined && !waitsForPerson(run);
+    const isUnasked = hasServed && facts.cluster === "answers" && !isAttended(facts) && !isAtWork;
     await notes.change(facts, (before) => {
       const record = withGpus(isNewBoot ? withBoot(before, bootId, now, isUnaskedBoot) : before, symptoms);
       return withService(symptoms, record, { isUnasked, twin });
@@ -79,7 +83,7 @@ export function watchHealth(
       async (machine) => {
         const facts = factsOf(machine);
         await note(facts, twinOf(facts));
-        await pause();
+        if (machines.length >= largeFleet) await pause();
       },
       signal,
     );

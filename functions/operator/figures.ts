@@ -91,6 +91,7 @@ function figuresOf(member: Member, facts: MachineFacts, hardware: MachineFigures
     pool: machine.pool,
     state,
     quarantined: entry.quarantine !== undefined,
+    diagnosis: status.diagnosis?.lasting ? status.diagnosis : undefined,
     bmcUp,
     isOn: bmcUp && power?.state ? power.state === "on" : undefined,
     watts: bmcUp === false ? undefined : drawOf(member),

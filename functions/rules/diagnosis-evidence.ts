@@ -75,8 +75,8 @@ export function allEvidence(symptoms: Symptoms): Clue[] {
     ...problemsOf(symptoms.node).map((condition) => ofCondition(condition, symptoms)),
     ...ofGpus(symptoms),
     ...(os?.services ?? []).map((service) => ofService(service, symptoms)),
-    // `nodeReady` only repeats the Node.
-    ...(os?.status?.unmet ?? []).filter(({ name }) => name !== "nodeReady").map((unmet) => ofUnmet(unmet, symptoms)),
+    // These conditions only repeat the Node and the services.
+    ...(os?.status?.unmet ?? []).filter(({ name }) => name !== "nodeReady" && !(name === "services" && os?.services?.length)).map((unmet) => ofUnmet(unmet, symptoms)),
     ...(os?.unread ? [ofTalos(`Talos cannot be read: ${os.unread.why}`, symptoms)] : []),
     ...ofPorts(symptoms),
     ...(trouble?.bmc?.faults ?? []).map((fault) => ofPart(fault, symptoms)),

@@ -38,6 +38,8 @@ export interface BmcReading {
 /** From the first moment at which a machine does not serve, until it has served for a while. */
 export interface Trouble {
   readonly since: number;
+  /** It began while a run worked on the machine, and has been neither a loss nor a matter for a repair. So it ends with the outage. */
+  readonly isPlanned?: true;
   /** Set while it does not serve. */
   readonly downSince?: number;
   /** Set while it serves again. */
@@ -86,6 +88,9 @@ export interface Symptoms {
   /** The run that works on it or waits to. */
   readonly run: string | undefined;
 }
+
+/** The id of the cause that a trouble stands for. */
+export const causeOf = (machine: string, { since }: Trouble): string => `${machine}@${new Date(since).toISOString()}`;
 
 /** The labels with which a person changes how many GPUs a Node counts. */
 const setupLabels = ["nvidia.com/mig.config", "nvidia.com/device-plugin.config", "nvidia.com/gpu.workload.config"];

@@ -1,4 +1,4 @@
-import { gpuSetup, type HealthRecord, isDown, type Symptoms, type Trouble } from "./diagnosis-facts.ts";
+import { causeOf, gpuSetup, type HealthRecord, isDown, type Symptoms, type Trouble } from "./diagnosis-facts.ts";
 
 const minuteMs = 60_000;
 
@@ -65,8 +65,9 @@ export function withService(
 ): HealthRecord {
   const { node, now } = symptoms;
   const { trouble } = record;
-  if (!isDown({ ...symptoms, record })) return trouble ? withServing(record, trouble, now) : record;
-  const { servingSince: _, twin: _twin, ...kept }: Trouble = trouble ?? { since: now };
+  if (!isDown({ ...symptoms, record })) return trouble ? withServing(record, trouble, symptoms) : record;
+  const fresh: Trouble = { since: now, ...(symptoms.run !== undefined && !seen.isUnasked && { isPlanned: true }) };
+  const { isPlanned, servingSince: _, twin: _twin, ...kept } = trouble ?? fresh;
   const text = node?.ready === "false" ? (node.readyMessage ?? node.readyReason) : undefined;
   const begins = kept.downSince === undefined;
   const { os, ...rest } = record;
@@ -77,6 +78,7 @@ export function withService(
     ...(begins && seen.isUnasked && { outages: withTime(record.outages, now) }),
     trouble: {
       ...kept,
+      ...(isPlanned && !symptoms.isLost && { isPlanned }),
       downSince: kept.downSince ?? now,
       // The kubelet's message may hold a duration, which changes all the time.
       ...(text !== undefined && (kept.said?.at ?? 0) < (kept.downSince ?? now) && { said: { at: now, text } }),
@@ -85,10 +87,11 @@ export function withService(
   };
 }
 
-function withServing(record: HealthRecord, trouble: Trouble, now: number): HealthRecord {
+function withServing(record: HealthRecord, trouble: Trouble, { now, repairs }: Symptoms): HealthRecord {
   const { downSince: _, twin: _twin, servingSince = now, ...kept } = trouble;
   const { os: _os, trouble: _trouble, ...rest } = record;
-  const isOver = now - Math.max(servingSince, kept.bootedAt ?? 0) >= settledMs && !isChronic(record, now);
+  const wasPlanned = kept.isPlanned && repairs?.cause !== causeOf(record.machine, trouble);
+  const isOver = (wasPlanned || now - Math.max(servingSince, kept.bootedAt ?? 0) >= settledMs) && !isChronic(record, now);
   return isOver ? rest : { ...rest, trouble: { ...kept, servingSince } };
 }
 

@@ -1,7 +1,7 @@
 import type { Diagnosis, DiagnosisCode, Clue, NextStep } from "#adapters/operator/port.ts";
 import { causes, type Finding } from "./diagnosis-causes.ts";
 import { allEvidence } from "./diagnosis-evidence.ts";
-import { isDown, type Symptoms } from "./diagnosis-facts.ts";
+import { causeOf, isDown, type Symptoms } from "./diagnosis-facts.ts";
 import { isChronic } from "./diagnosis-history.ts";
 import { attemptsFor } from "./repair.ts";
 import { cluesOfRepair, insteadOfRepair } from "./repair-advice.ts";
@@ -25,7 +25,7 @@ export function diagnose(symptoms: Symptoms): Diagnosis | undefined {
   const repeats = code === "flapping" || code === "restarting" || !down;
   const downSince = trouble.downSince ?? now;
   const isExamined = record.os !== undefined || seen.power === "off";
-  const cause = `${machine.name}@${new Date(trouble.since).toISOString()}`;
+  const cause = causeOf(machine.name, trouble);
   const state = {
     ...(remedy && { remedy }),
     podsCanEnd: (seen.node === "ready" || seen.node === "not-ready") && !keepPods.includes(code) && subject !== "KernelDeadlock",

@@ -6,6 +6,14 @@ import type { LabScene } from "./talos-api.ts";
 import { hang, refuse } from "./talos-rules.ts";
 import { isWholeSnapshot } from "./talos-snapshot.ts";
 
+const running = (id: string) => ({
+  id,
+  state: "Running",
+  events: { events: [{ msg: "Health check successful" }] },
+  health: { healthy: true },
+});
+const waitingKubelet = { id: "kubelet", state: "Waiting", events: { events: [{ msg: "Waiting for time sync, network" }] }, health: {} };
+
 /** The calls of Talos's machine service that are about etcd. A call that etcd cannot answer gets no answer. */
 export function etcdService(scene: LabScene): Partial<ServiceImpl<typeof MachineService>> {
   const { os, etcd, clock, membership } = scene;
@@ -30,7 +38,8 @@ export function etcdService(scene: LabScene): Partial<ServiceImpl<typeof Machine
       const healthy = membership?.own() !== undefined;
       const state = healthy ? "Running" : failure ? "Failed" : "Preparing";
       const service = { id: "etcd", state, events: { events: failure ? [failure] : [] }, health: { healthy } };
-      return { messages: [{ services: os.reading()?.role === "control-plane" ? [service] : [] }] };
+      const others = [running("apid"), running("containerd"), running("cri"), os.servicesRun() ? running("kubelet") : waitingKubelet];
+      return { messages: [{ services: [...(os.reading()?.role === "control-plane" ? [service] : []), ...others] }] };
     },
     async etcdMemberList({ queryLocal }, context) {
       // Talos asks the etcd of any control plane, unless it is told to ask its own.

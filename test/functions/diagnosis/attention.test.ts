@@ -1,0 +1,72 @@
+import { expect, test } from "vitest";
+import { holdRequested } from "#events";
+import powerOff from "#functions/power-off.ts";
+import { operatorOf } from "../scaling/operator.ts";
+import { startSite } from "./site.ts";
+
+const machines = ["a", "b", "c", "d", "e", "f"];
+
+test("machines that share a cause are one entry, and one sample of the figures each", async () => {
+  const site = await startSite({ machines });
+  for (const name of ["c", "a", "b"]) site.box(name).sickness.begin("hung-runtime");
+  site.box("d").sickness.begin("full-disk");
+  await site.pass(8);
+  expect(await site.entries()).toMatchObject([
+    { severity: "urgent", what: "3 machines are sick: the container runtime is down", machines: ["a", "b", "c"] },
+    { severity: "normal", what: "d is sick: the disk is full", commands: ["lightsout why d"] },
+  ]);
+  const { fleet } = await operatorOf(site).figures();
+  expect(fleet.machines.flatMap(({ diagnosis }) => diagnosis?.code ?? [])).toEqual([...Array(3).fill("runtime-down"), "disk-pressure"]);
+});
+
+test("a held machine has a diagnosis and no entry; one that is meant to be off has neither", async () => {
+  const site = await startSite({ machines });
+  await site.say(holdRequested.type, { scope: "machine", name: "a", reason: "new disk" });
+  await site.say(powerOff.on.type, { machine: "b" });
+  site.box("a").sickness.begin("hung-runtime");
+  await site.pass(20);
+  expect(await site.entries()).toEqual([]);
+  expect([...(await site.ports.diagnoses.all())]).toMatchObject([["a", { next: { hands: expect.stringContaining("on hold") } }]]);
+});
+
+test("where trust is observe, no command is offered that would do nothing", async () => {
+  const site = await startSite({ machines: [{ name: "a", trust: "observe" }] });
+  site.box("a").sickness.begin("hung-runtime");
+  await site.pass(8);
+  expect(await site.entries()).toMatchObject([{ hands: expect.stringContaining("only observes"), commands: ["lightsout why a"] }]);
+});
+
+test("entries stay while the cluster does not answer", async () => {
+  const site = await startSite({ machines });
+  site.box("a").sickness.begin("hung-runtime");
+  await site.pass(8);
+  const before = await site.entries();
+  site.world.api.reachable = false;
+  await site.pass(10);
+  expect([before.length, await site.entries()]).toEqual([1, before]);
+});
+
+test("a recovery that fails says why, and its machine has one entry with that cause", async () => {
+  const site = await startSite({ machines, recovers: true, patience: "2m" });
+  site.box("a").sickness.begin("waits-for-time", { atNextStart: true });
+  site.box("a").hang();
+  await site.until("the recovery ends", async () => (await site.runsOf("a")).some(({ status }) => status === "finished"));
+  const [{ outcome }] = await site.runsOf("a");
+  expect(outcome).toMatchObject({ status: "failed", detail: expect.stringMatching(/Diagnosis: .*time is not synced.*time servers/) });
+  await site.pass(15);
+  const entries = await site.entries();
+  expect(entries).toMatchObject([{ machines: ["a"], hands: expect.stringContaining("time servers") }]);
+  expect(JSON.stringify(entries)).toContain("time is not synced");
+});
+
+test("a machine on which a run works is listed only when that takes too long", async () => {
+  const site = await startSite({ machines, recovers: true, patience: "1h" });
+  site.box("a").hang();
+  await site.pass(11);
+  expect(await site.entries()).toEqual([]);
+  await site.pass(4);
+  const [{ run }] = await site.runsOf("a");
+  expect(await site.entries()).toMatchObject([
+    { what: "a is down: the machine is silent", commands: [`lightsout show ${run}`, "lightsout why a"] },
+  ]);
+});

@@ -1,0 +1,81 @@
+import { expect, test, vi } from "vitest";
+import { gpuFaultsDismissed, isHealthKey } from "#events";
+import { watchHealth } from "#functions/diagnosis/watcher.ts";
+import gpuDismiss from "#functions/gpu-dismiss.ts";
+import powerCycle from "#functions/power-cycle.ts";
+import { startSite } from "./site.ts";
+
+test("a Node that flaps has one cause and one entry, across restarts and with two watchers, until it is steady", async () => {
+  const site = await startSite({ machines: ["w"] });
+  const second = watchHealth(site.runtime, site.ports);
+  const [causes, ids] = [new Set(), new Set()];
+  for (let times = 0; times < 6; times += 1) {
+    for (const [sick, length] of [
+      ["PLEG is not healthy", 4],
+      [undefined, 6],
+    ]) {
+      site.box("w").host.sick = sick;
+      await site.pass(length);
+      causes.add((await site.diagnosis("w"))?.cause);
+      for (const { id } of await site.entries()) ids.add(id);
+    }
+    await site.restart();
+    await site.pass(0.5);
+  }
+  await second();
+  expect([[...causes].filter(Boolean).length, [...ids]]).toEqual([1, ["sick/flapping"]]);
+  expect((await site.entries())[0].why).toMatch(/6 times within 1 h; NotReady: PLEG is not healthy/);
+  await site.pass(30);
+  expect(await site.entries()).toEqual([]);
+});
+
+test("a machine that keeps restarting is listed, even if it is quick", async () => {
+  const site = await startSite({ machines: ["w"] });
+  for (let times = 0; times < 3; times += 1) {
+    expect(await site.entries()).toEqual([]);
+    site.box("w").goDown("kexec");
+    await site.pass(20);
+    await site.restart();
+  }
+  expect(await site.entries()).toMatchObject([{ id: "sick/restarting", why: "it has restarted by itself 3 times within 1 h" }]);
+});
+
+test("restarts that people order count for nothing, and leave no record", async () => {
+  const site = await startSite({ machines: ["w"] });
+  for (let times = 0; times < 5; times += 1) {
+    expect(await site.ended(await site.say(powerCycle.on.type, { machine: "w" }))).toBe("ok");
+    await site.pass(3);
+  }
+  expect(await site.entries()).toEqual([]);
+  expect((await site.runtime.store.kv.list("seen")).filter(({ key }) => isHealthKey(key))).toEqual([]);
+});
+
+test("GPUs that nobody declared are missed after a restart, until a person dismisses that", async () => {
+  const site = await startSite({ machines: ["w"], functions: [gpuDismiss] });
+  let count = 4;
+  site.showNodes((nodes) => nodes.map((node) => ({ ...node, gpus: { allocatable: count, capacity: count } })));
+  await site.pass(3);
+  count = 3;
+  await site.restart();
+  await site.pass(8);
+  expect(await site.entries()).toMatchObject([{ id: "sick/gpus-missing", why: "its Node offers 3 of 4 GPUs" }]);
+  await site.say(gpuFaultsDismissed.type, { machine: "w" });
+  await site.pass(3);
+  expect(await site.entries()).toEqual([]);
+});
+
+test("only machines that do not serve are asked, and few at a time", async () => {
+  const names = Array.from({ length: 50 }, (_, at) => `w${at}`);
+  const site = await startSite({ machines: [...names, "well"] });
+  const { os } = site.ports;
+  let [now, most] = [0, 0];
+  const asked = vi.spyOn(os, "signsOfLife").mockImplementation(async () => {
+    most = Math.max(most, ++now);
+    await site.clock.sleep(3000);
+    now -= 1;
+    return [];
+  });
+  for (const name of names) site.box(name).host.sick = "container runtime is down";
+  await site.pass(1.25);
+  expect([most, asked.mock.calls.map(([name]) => name).toSorted()]).toEqual([32, names.toSorted()]);
+});
