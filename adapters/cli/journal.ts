@@ -1,4 +1,4 @@
-import type { RunStory, Trusted } from "#adapters/operator/port.ts";
+import type { RunCause, RunStory, Trusted } from "#adapters/operator/port.ts";
 import { type Entry, humanDuration, type Obligation, type RunSummary, type Verdict } from "#events";
 import type { Line } from "./layout.ts";
 import { paint, timeText } from "./text.ts";
@@ -55,7 +55,7 @@ const cordons: ReadonlyMap<unknown, string> = new Map([
 /** Returns a function that gives the lines of a run's entries, in their order. A time has its date if that is not the one before. */
 export function createJournalLines(
   now: number,
-  { all, cause }: Partial<RunStory> & { all?: boolean | undefined },
+  { all, cause }: { all?: boolean | undefined; cause?: RunCause | undefined },
 ): (entry: Entry) => Line[] {
   let before = now;
   const indent = 10;

@@ -73,7 +73,9 @@ const maxInline = 160;
 
 /** A step with its result: behind it if that is short, and beneath it if it has a table, or if `all` of a long one is wanted. */
 export function withValue(head: string, value: unknown, { all = false, indent }: { all?: boolean | undefined; indent: number }): Line[] {
-  const text = valueText(value);
+  const [only, ...others] = isRecord(value) ? Object.entries(value) : [];
+  // The step's name often says already what its one field is.
+  const text = only && others.length === 0 && head.endsWith(` ${labelOf(only[0])}`) ? valueText(only[1], only[0]) : valueText(value);
   if (text === "") return [head];
   const hasTable = [value, ...(isRecord(value) ? Object.values(value) : [])].some((one) => isTable(one) && one.length > 1);
   if (hasTable || (all && text.length > maxInline)) return [`${head}:`, ...valueLines(value, indent)];

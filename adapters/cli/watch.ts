@@ -24,10 +24,13 @@ export const readRun = (shell: Shell, run: string): Promise<Run> => shell.client
 async function begun(shell: Shell, run: string): Promise<Run> {
   const start = shell.clock.mono();
   for (;;) {
+    const late = shell.clock.mono() - start > beginMs;
     try {
-      return await readRun(shell, run);
+      const found = await readRun(shell, run);
+      // Only the journal knows the cause.
+      if (late || !found.cause || found.journal.length > 0 || found.summary.status === "finished") return found;
+      await shell.clock.sleep(20);
     } catch (error) {
-      const late = shell.clock.mono() - start > beginMs;
       if (!(error instanceof Failure) || error.code !== "LO_UNKNOWN_RUN" || late) throw error;
       await shell.clock.sleep(200);
     }
@@ -45,7 +48,8 @@ export async function watch(
 ): Promise<{ exit: Exit } & Run> {
   let last = "";
   let breaks = 0;
-  const linesOf = createJournalLines(shell.clock.now(), { ...(await begun(shell, run)), all: options.all });
+  const { cause } = await begun(shell, run);
+  const linesOf = createJournalLines(shell.clock.now(), { cause, all: options.all });
   for (;;) {
     for await (const sent of shell.client.events(`/v1/runs/${segment(run)}/events`, last)) {
       last = sent.id;

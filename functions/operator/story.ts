@@ -112,10 +112,22 @@ function ownCause(event: Trigger, site: string): RunCause {
   return cause("lightsout", part ?? "Lightsout", `started by ${part ?? `the event ${type}`}`);
 }
 
+/** The cause of a run without a journal. Its summary does not say whether a person sent the event. */
+const bareCause = (event: RunSummary["event"], site: string): RunCause =>
+  event.source.startsWith(`lightsout/${site}/`)
+    ? ownCause(event, site)
+    : { is: "program", by: event.source, text: `started by the event ${event.type}` };
+
 /** Runs can start each other without end. */
 const maxParents = 4;
 /** A cause never changes, so a list that is shown again reads no journal. */
 const maxKept = 5000;
+
+function keep<Value>(kept: Map<string, Value>, run: string, value: Value): Value {
+  if (kept.size >= maxKept) kept.clear();
+  kept.set(run, value);
+  return value;
+}
 
 /** Returns a function that tells a run's story. It reads the first entry of the run's journal, and those of its parents. */
 export function createStories(
@@ -123,35 +135,28 @@ export function createStories(
   runs: Pick<Runs, "get">,
 ): (summary: RunSummary) => Promise<RunStory> {
   const causes = new Map<string, RunCause>();
-  const unwritten = new Set<string>();
   const parents = new Map<string, RunSummary | undefined>();
-  const remembered = async <Value>(kept: Map<string, Value>, run: string, find: () => Promise<Value>): Promise<Value> => {
-    const value = kept.get(run) ?? (await find());
-    if (kept.size >= maxKept) kept.clear();
-    kept.set(run, value);
-    return value;
-  };
 
-  async function read({ event, run, status, subject }: RunSummary, depth: number): Promise<RunCause> {
-    const [first] = await store.log.read("journal", subject, { limit: 1 });
-    const started = first?.data as Entry | undefined;
-    if (!started && status !== "finished") unwritten.add(run);
-    // The summary outlives the journal, and still knows the event's type and source.
-    const own = ownCause(started?.is === "started" ? started.event : event, site);
+  async function causeOf(summary: RunSummary, depth: number): Promise<RunCause> {
+    const known = causes.get(summary.run);
+    if (known) return known;
+    const [first] = await store.log.read("journal", summary.subject, { limit: 1 });
+    const entry = first?.data as Entry | undefined;
+    const own = entry?.is === "started" ? ownCause(entry.event, site) : bareCause(summary.event, site);
+    const cause = await withParent(own, summary, depth);
+    // A run is listed a moment before its journal begins.
+    return entry || summary.status === "finished" ? keep(causes, summary.run, cause) : cause;
+  }
+
+  async function withParent(own: RunCause, { event }: RunSummary, depth: number): Promise<RunCause> {
     const id = runOfSource(site, event.source);
     if (id === undefined) return own;
-    const parent = depth < maxParents ? await remembered(parents, id, () => runs.get(id)) : undefined;
+    const parent = depth < maxParents ? (parents.get(id) ?? keep(parents, id, await runs.get(id))) : undefined;
     const before = parent && (await causeOf(parent, depth + 1));
     const part = `part of ${parent ? parent.function : "another run"}`;
     const why = own.reason === undefined || own.reason === parent?.function ? part : `${own.reason}; ${part}`;
     const origin = before ?? (own.is === "person" ? { by: own.by, text: `ordered by ${personText(own.by)}` } : undefined);
     return { ...own, is: "run", by: origin?.by ?? own.by, parent: id, text: origin ? `${why}, ${origin.text}` : why };
-  }
-  async function causeOf(summary: RunSummary, depth: number): Promise<RunCause> {
-    const cause = await remembered(causes, summary.run, () => read(summary, depth));
-    // A run is listed a moment before its journal begins.
-    if (unwritten.delete(summary.run)) causes.delete(summary.run);
-    return cause;
   }
 
   return async (summary) => ({ cause: await causeOf(summary, 0), says: sentenceOf(summary) });

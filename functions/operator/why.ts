@@ -76,10 +76,13 @@ async function runsAbout(name: string, holder: Claim | undefined, { runtime, run
   return Promise.all(
     mine
       .toSorted((one, other) => rank(one) - rank(other))
-      .map(async (summary) => {
-        const { entries } = await readJournal(runtime.store, summary.subject);
+      .map(async (listed) => {
+        const { entries } = await readJournal(runtime.store, listed.subject);
         const judged = entries.findLast((entry) => entry.is === "judged" || entry.is === "intent");
         const last = entries.at(-1);
+        const outcome = last?.is === "finished" ? outcomeOfEnd(last) : undefined;
+        // The index is a moment behind the journal, and `why` is often typed right after `--wait`.
+        const summary: RunSummary = outcome ? { ...listed, status: "finished", reason: outcomeText(outcome), outcome } : listed;
         return {
           summary,
           ...(await tell(summary)),
@@ -87,7 +90,7 @@ async function runsAbout(name: string, holder: Claim | undefined, { runtime, run
           ...(judged && {
             act: { step: judged.step, at: new Date(judged.at).toISOString(), ...(judged.is === "intent" && { verb: judged.verb }) },
           }),
-          ...(last?.is === "finished" && { ended: outcomeText(outcomeOfEnd(last)) }),
+          ...(outcome && { ended: summary.reason }),
         };
       }),
   );

@@ -13,8 +13,8 @@ test("a quoted text is one word", () => {
 test("only times, durations, ports and the number of guards may differ", () => {
   const { matches } = comparison();
   expect(matches(["→ cordon (guards: all 18 allow)"], "→ cordon (guards: all 19 allow)")).toBe(true);
-  expect(matches(["16:00:01Z  done  in 2m 3s at 127.0.0.1:80"], "04:05:06Z  done  in 7s at 127.0.0.1:65000")).toBe(true);
-  expect(matches(["16:00:01Z  done  power On"], "16:00:01Z  done  power Off")).toBe(false);
+  expect(matches(["16:00:01  done  in 2m 3s at 127.0.0.1:80"], "04:05:06  done  in 7s at 127.0.0.1:65000")).toBe(true);
+  expect(matches(["16:00:01  done  power On"], "16:00:01  done  power Off")).toBe(false);
 });
 
 test("… matches anything on its line, and any lines if it is alone", () => {

@@ -33,12 +33,12 @@ export interface Comparison {
 
 /** Patterns for the values that differ in every run, or with each new guard. */
 const forms = {
-  time: String.raw`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z|\d\d:\d\d:\d\dZ|\d{4}-\d\d-\d\d`,
+  time: String.raw`(?:\d{4}-\d\d-\d\d )?\d\d:\d\d:\d\d|\d{4}-\d\d-\d\d`,
   uuid: "[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}",
   digest: String.raw`\b[0-9a-f]{16}\b`,
   host: String.raw`(?<=\bhttp@)\S+`,
   port: String.raw`(?<=127\.0\.0\.1:)\d+`,
-  guards: String.raw`(?<=\bguards: all )\d+`,
+  guards: String.raw`(?<=\bguards: all )\d+|\d+(?= asked\))`,
   took: String.raw`\b\d+[hms](?: \d+[ms])?\b`,
   blanks: String.raw`\s{2,}`,
 } as const;
@@ -79,7 +79,8 @@ export function comparison(): Comparison {
     matches(lines, output) {
       const fresh = new Map<string, string>();
       const wanted = lines.map((line) => (line.trim() === "…" ? "(?:.*\\n)*?" : `${pattern(line, fresh)}\\n`)).join("");
-      const found = new RegExp(`^${wanted}$`).exec(output === "" ? "" : `${output}\n`);
+      // A journal has a line with the date when the lab passes midnight.
+      const found = new RegExp(`^${wanted}$`).exec(output === "" ? "" : `${output}\n`.replace(/^\d{4}-\d\d-\d\d\n/gm, ""));
       for (const [id, group] of found ? fresh : []) ids.set(id, found?.groups?.[group] ?? id);
       return found !== null;
     },

@@ -51,7 +51,7 @@ export function upgradeCommand(program: Command, shell: Shell): void {
       const asks = "If several machines are due it asks you, and shows their order";
       return send(
         shell,
-        `upgrade of ${pool ?? "all machines"}${goal}`,
+        `upgrade of ${pool === undefined ? "all machines" : `the pool ${pool}`}${goal}`,
         { type: "rollout-requested", data: { pool, version, now } },
         { ...rest, asks },
       );
