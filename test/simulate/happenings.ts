@@ -1,5 +1,6 @@
 import { createDice, type Dice } from "#test/fuzz/mutate.ts";
 import { byMonitoring } from "./alerts.ts";
+import { onBadDays } from "./bad-days.ts";
 import { onDemand } from "./demand.ts";
 import { byTheWorld } from "./faults.ts";
 import { inGpus } from "./gpus.ts";
@@ -51,6 +52,7 @@ const kinds = {
   ...inGpus,
   ...atTheConsole,
   ...inSickness,
+  ...onBadDays,
 };
 export type What = keyof typeof kinds;
 
@@ -172,6 +174,16 @@ export function withSickness(history: History): History {
     operator: true,
     happenings: [...happenings, ...more].toSorted((one, other) => one.at - other.at),
   };
+}
+
+/** Gives every seed with sickness a few bad days, with their own dice. With outlets, half of them hit a machine that has only a plug. */
+export function withBadDays(history: History): History {
+  const { days, happenings, machines, outlets, seed } = history;
+  if (seed < firstWithSickness) return history;
+  const workers = machineNames(machines).slice(3);
+  const names = outlets ? workers.flatMap((name) => (fed[name]?.bmc === false ? [name, name, name] : name)) : workers;
+  const more = draw(createDice(seed + 19_000_000), days, names, onBadDays).filter((_, index) => index % 12 === 0);
+  return { ...history, happenings: [...happenings, ...more].toSorted((one, other) => one.at - other.at) };
 }
 
 /** Adds a mistake in the configuration to every third rebuild: shortly before its order, or while it runs. It has its own dice. */

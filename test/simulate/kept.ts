@@ -26,11 +26,28 @@ const understood = "a quarantine is for what nobody understands";
 const list = "what needs a person is on the list, and nothing stays there";
 const falseAlarm = "everything is frozen only where another machine fell silent by itself";
 const harms = "no act of ours takes etcd's majority, or harms what it touches";
+const takesOver = "a hard order takes over within seconds";
 export const shutDownByHand = "no recovery switches on what a person has shut down, unless somebody agrees";
 export const ends = "every state has a command that ends it, and nothing of ours is left over";
 
 /** Regression tests for fixed defects. These histories must not violate any invariant. */
 export const mended: readonly Kept[] = [
+  ...[
+    kept("a power cycle that was ordered while the cluster's API was away knows no boot id, and misses a start by hand", twice, [
+      happening(600, "the API is away", "worker-1", 900),
+      happening(660, "loses power", "worker-1"),
+      happening(720, "on", "worker-1"),
+      happening(780, "cycle", "worker-1"),
+      happening(840, "presses its button", "worker-1"),
+    ]),
+    kept("a hard cycle without the API misses a reset by hand", twice, [happening(600, "is reset while its hard cycle waits", "worker-4")]),
+    kept("a hard order waits ten minutes for a drain", takesOver, [happening(600, "a hard order behind a drain", "worker-4", 20, 1)]),
+    kept("a hard cycle waits for a reboot that hangs", takesOver, [happening(600, "a hard cycle behind an upgrade", "worker-4")]),
+    kept("a plug without a meter proves a cut", harms, [happening(600, "is cut off with its cord elsewhere", "worker-1")]),
+    kept("a yes to a cut covers pods that have started since", "only a hard order cuts the mains of a machine that takes pods", [
+      happening(600, "is uncordoned before the yes to its cut", "worker-1"),
+    ]),
+  ].map((one) => ({ ...one, outlets: true, days: 0.05 })),
   kept("a poweroff soon after a start by the button is taken for our own power-off", shutDownByHand, [
     happening(600, "types poweroff soon after a start", "worker-4", 20, 1),
   ]),

@@ -1,5 +1,5 @@
 import { withAlerts } from "./alerts.ts";
-import { historyOf, withMistakes, withOddSigns, withPoweroffs, withSickGpus, withSickness } from "./happenings.ts";
+import { historyOf, withBadDays, withMistakes, withOddSigns, withPoweroffs, withSickGpus, withSickness } from "./happenings.ts";
 import type { History } from "./simulation.ts";
 import { withUpgrades } from "./upgrades.ts";
 
@@ -12,6 +12,7 @@ const additions: readonly ((history: History) => History)[] = [
   withOddSigns,
   withAlerts,
   withMistakes,
+  withBadDays,
 ];
 
 /** The history that `npm run simulate` plays for a seed. */

@@ -7,6 +7,7 @@ import { outletIds } from "#functions/probes/mains.ts";
 import { createFakeTime, createFakeUps, createFakeWorld, type FakeClock, type FakeWorld } from "#functions/testing/mod.ts";
 import { createDice } from "#test/fuzz/mutate.ts";
 import { diskInvariants, maintenanceInvariants } from "./agreed.ts";
+import { badDayInvariants } from "./bad-days.ts";
 import { createCapacityJudge } from "./capacity.ts";
 import { createRepairJudge, gpuInvariants } from "./gpus.ts";
 import { type Happening, kindOf } from "./happenings.ts";
@@ -126,6 +127,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
       for (const [name, judge] of Object.entries({
         ...requestInvariants,
         ...poweroffInvariants,
+        ...badDayInvariants,
         ...(history.repair && repairInvariants),
         ...maintenanceInvariants,
         ...capacity?.ofRequests,
