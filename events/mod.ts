@@ -102,8 +102,8 @@ export {
   type Watts,
   wattsKey,
 } from "./power-seen.ts";
-export { isRepair, isSickRepair } from "./repairs.ts";
 export { createRecords, followBucket } from "./records.ts";
+export { isRepair, isSickRepair } from "./repairs.ts";
 export type { Rate, Reservations, Use } from "./reservations.ts";
 export { createReservations, createSlot, parseRate } from "./reservations.ts";
 export { noteRestored } from "./restored.ts";

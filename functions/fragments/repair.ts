@@ -1,11 +1,11 @@
-import { causeText, nextText } from "#adapters/operator/port.ts";
+import { causeText } from "#adapters/operator/port.ts";
 import { type Duration, LightsoutError, milliseconds, RefusedError, type RepairLevel, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import { isServing, nodeWithGpus } from "../gpus/offered.ts";
 import { bootTimeout } from "../probes/lost.ts";
 import { readySteps } from "../rules/journals.ts";
 import { attemptsFor, attemptsText, type Case, type Course, courseOf, holds, levelText, type Try } from "../rules/repair.ts";
-import { untaint, uncordon } from "./service.ts";
+import { uncordon, untaint } from "./service.ts";
 import { untilItAnswers } from "./steps.ts";
 
 /** The ports that are needed to decide about a repair, and to prove it. */
@@ -61,8 +61,10 @@ async function examine(repair: Repair, ports: Examining, signal: AbortSignal, at
   // An order that names a level is for one attempt, also if its run begins anew.
   const isCarriedOut = order?.level !== undefined && attempts.some((one) => one.run === run);
   const course: Course = isCarriedOut ? { is: holds(diagnosis, attempts) ? "holds" : "used-up" } : courseOf(given);
-  const { cause, next, podsCanEnd } = diagnosis;
-  return { course, cause, why: causeText(diagnosis), podsCanEnd, advice: nextText(next), tried: attemptsText(attempts), bootId };
+  const { cause, code, next, podsCanEnd, remedy } = diagnosis;
+  // While this run has the machine, the command of its diagnosis only shows this run.
+  const advice = next.hands ?? `lightsout ${remedy ? "repair" : code === "off" ? "power on" : "recover"} ${machine}`;
+  return { course, cause, why: causeText(diagnosis), podsCanEnd, advice, tried: attemptsText(attempts), bootId };
 }
 
 /** Why a decision no longer holds; `null` if it does. Guards and people may take hours, and meanwhile somebody may mend the machine. */
@@ -143,7 +145,8 @@ export async function endWell(machine: string, found: Sickness | null, hasTried:
 export async function endSick(machine: string, found: Sickness, hasTried: boolean, step: Step, ports: Examining): Promise<never> {
   const { advice: hint, course, tried, why } = found;
   await uncordon(machine, step, ports);
-  if (hasTried) throw new TerminalError(`${machine} does not serve after ${tried}: ${why}`, { hint });
+  // The runtime adds the diagnosis to the reason of a run that has failed.
+  if (hasTried) throw new TerminalError(`${machine} does not serve after ${tried}`, { hint });
   const reasons: Readonly<Record<Course["is"], string>> = {
     try: "It has changed while its repair waited",
     holds: `It has served since ${tried}`,

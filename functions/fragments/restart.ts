@@ -1,7 +1,7 @@
 import { type Act, milliseconds, type Step } from "#events";
 import type { Ports } from "../define.ts";
-import { hasBmcThatCuts, type RestartLevel } from "../rules/ladder.ts";
 import { isFulfilled, notNeeded } from "../rules/journals.ts";
+import { hasBmcThatCuts, type RestartLevel } from "../rules/ladder.ts";
 import { needsAgent } from "../rules/ways.ts";
 import { clearNextStart } from "./boot.ts";
 import { actWhenDrained } from "./drained.ts";

@@ -1,3 +1,4 @@
+import type { Diagnosis } from "#adapters/operator/port.ts";
 import {
   type ActVerb,
   builtinTypeOf,
@@ -10,7 +11,6 @@ import {
   readJournal,
   switchesOff,
 } from "#events";
-import type { Diagnosis } from "#adapters/operator/port.ts";
 import { type Attempt, attemptsFor, type RepairRecord, repairKey } from "../rules/repair.ts";
 
 /** What the store keeps for the repairs of sick machines. Each change may be repeated. */

@@ -14,7 +14,6 @@ import {
 } from "#events";
 import type { Ports } from "#functions/define.ts";
 import { findSetAside } from "#functions/gpus/repair-needs.ts";
-import { watchRepairs } from "#functions/repair/watcher.ts";
 import nodeLost from "#functions/node-lost.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import powerOff from "#functions/power-off.ts";
@@ -22,6 +21,7 @@ import powerOn from "#functions/power-on.ts";
 import { findInCluster } from "#functions/recovery/attention.ts";
 import { createStormKeeper } from "#functions/recovery/storms.ts";
 import { watchCluster } from "#functions/recovery/watcher.ts";
+import { watchRepairs } from "#functions/repair/watcher.ts";
 import type { Policy } from "#functions/rules/policy.ts";
 import { findInCapacity } from "#functions/scaling/attention.ts";
 import { startScaler } from "#functions/scaling/scaler.ts";

@@ -19,6 +19,7 @@ export async function startSite(
   const entries = machines.map(({ name }, at) => ({
     name,
     serial: `S${at}X`,
+    // biome-ignore lint/suspicious/noTemplateCurlyInString: the syntax of lightsout.yaml
     bmc: { kind: "redfish", address: `10.0.1.${at + 1}`, user: "u", password: "${env:P}" },
   }));
   const config = parseConfig(JSON.stringify({ site: "test", machines: entries }), {
