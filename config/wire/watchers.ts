@@ -81,7 +81,7 @@ export async function startWatchers(config: Config, options: WatcherOptions): Pr
   };
   started(forgetRemoved(runtime, ports));
   started(await startRounds(runtime, runs));
-  const health = watchHealth(runtime, ports, { withLowPriority });
+  const health = watchHealth(runtime, ports, { withLowPriority, ...(intervalsMs && { slowerBy: intervalsMs.nodes / 5000 }) });
   started(health);
   if (watchesCluster) Object.assign(sources, await startClusterWatchers(config, options, health.saw));
   // A stopping worker keeps its share of the machines for as long as it has its lease, so their watchers stop after it.

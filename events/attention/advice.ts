@@ -3,6 +3,7 @@
 import type { Incident } from "../incidents.ts";
 import type { Obligation } from "../journal.ts";
 import type { LedgerEntry } from "../ledger.ts";
+import { holdsCovering } from "../settings.ts";
 import type { AttentionEntry } from "./list.ts";
 import type { Place, SiteRecords } from "./site.ts";
 
@@ -60,8 +61,8 @@ export function adviceForMarks(machine: string, obligations: readonly Obligation
 export function adviceForLoss({ last, machine }: Incident, site: SiteRecords): Advice {
   const [recover, why] = [`lightsout recover ${machine}`, `lightsout why ${machine}`];
   const { bmc, mains } = site.placeOf(machine) ?? {};
-  if (site.holds.some(({ name, scope }) => scope === "machine" && name === machine))
-    return { commands: [`lightsout release ${machine}`, why] };
+  const held = adviceForHold(machine, site);
+  if (held) return held;
   if (!bmc && !mains)
     return byHand(
       `Pull the cord of ${machine}: nothing else can switch it off`,
@@ -73,3 +74,37 @@ export function adviceForLoss({ last, machine }: Incident, site: SiteRecords): A
     return byHand(`Switch ${machine} off and on: its trust is observe`, machine, `lightsout trust ${machine} ask`);
   return byHand(last.status === "refused" ? `Settle what the guard has found on ${machine}` : lookAt(machine), machine, recover);
 }
+
+/** Only whoever has set a hold knows whether it may end. */
+function adviceForHold(machine: string, { holds, placeOf }: SiteRecords): Advice | undefined {
+  const place = placeOf(machine);
+  const [hold] = place ? holdsCovering(holds, { name: machine, ...place }) : [];
+  if (!hold) return undefined;
+  const whom = hold.scope === "machine" ? hold.name : `${hold.scope} ${hold.name}`;
+  return byHand(`Ask ${hold.by}, who holds ${whom}, whether the work on it is done`, machine, `lightsout release ${whom}`);
+}
+
+/** The orders about one machine that entries offer. Only `power` and `wake` are for a machine that is meant to be off. */
+const order = /^lightsout (?<verb>power \S+|wake|recover|repair|gpus repair|revive) (?<machine>\S+)/;
+
+/** The same entry, whose advice begins with what must end first if its first order would be refused now. Its source need not know of that. */
+export function withObstacles<Entry extends Advice>(entry: Entry, site: SiteRecords): Entry {
+  const { machine, verb = "" } = order.exec(entry.commands[0] ?? "")?.groups ?? {};
+  if (machine === undefined) return entry;
+  const ledger = site.ledger.get(machine);
+  const isMeantOff = ledger?.want === "off" && /recover|repair/.test(verb);
+  const first: Advice | undefined =
+    adviceForHold(machine, site) ??
+    (ledger?.quarantine ? adviceForQuarantine(ledger, site) : isMeantOff ? { commands: [`lightsout why ${machine}`] } : undefined);
+  return first ? { ...entry, ...first, commands: [...new Set([...first.commands, ...entry.commands])] } : entry;
+}
+
+/** What a person must do before these guards let a run go on. The others end by themselves, or wait for something with its own entry. */
+export const handsForGuard: Readonly<Record<string, string>> = {
+  freeze: "Remove the STOP file when it is safe",
+  hold: "Remove the annotation lightsout.dev/hold from its Node when the work on it is done",
+  lost: "Look at its console: it is not certain that it is dead",
+  quorum: "Bring the other control planes back, and check that etcd is healthy",
+  storage: "Bring the storage back to health",
+  watts: "Switch another machine off, or raise watts.limit",
+};

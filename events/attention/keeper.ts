@@ -14,6 +14,7 @@ import type { RuntimeContext } from "../runtime/context.ts";
 import { createControl } from "../runtime/control.ts";
 import { activeSettings } from "../settings.ts";
 import type { Bucket, Stop } from "../store.ts";
+import { withObstacles } from "./advice.ts";
 import type { NewEntry, StoredEntry } from "./list.ts";
 import { entriesOfMachines, lostControlPlanes } from "./machines.ts";
 import type { Found, Place, SiteRecords } from "./site.ts";
@@ -76,9 +77,11 @@ export function keepAttention(options: {
     control.wake();
   });
   const listed = async () => [...(await picture.records<StoredEntry>("attention")).values()].map(({ value }) => value);
+  let lastSite: SiteRecords | undefined;
   const ofStore: Source = async () => {
     const raised = (await listed()).filter(({ source }) => source === undefined);
     const site = await readSite(runtime, placeOf, raised, options.nodes?.() ?? []);
+    lastSite = site;
     const found = entriesOf(site);
     const down = new Set(
       found.flatMap(({ machines, severity }) => (severity === "urgent" && machines.length <= maxCovered ? machines : [])),
@@ -130,7 +133,8 @@ export function keepAttention(options: {
     if (diagnosed) current.set(diagnosisSource, delayedDiagnoses(diagnosed.found, ids));
     for (const [name, found] of current) {
       const amended = found.map((entry) => diagnosed?.amended.get(entry.id) ?? entry);
-      if (found.length > 0 || listedSources.has(name)) await attention.sync(name, amended);
+      const advised = amended.map((entry) => (lastSite ? withObstacles(entry, lastSite) : entry));
+      if (found.length > 0 || listedSources.has(name)) await attention.sync(name, advised);
     }
     const gone = [...listedSources].filter((name) => name.startsWith(workerPrefix) && !workers.includes(name.slice(workerPrefix.length)));
     for (const name of gone) await attention.sync(name, []);

@@ -5,7 +5,7 @@ import { repairDue } from "../catalogue/repair.ts";
 import type { RunSummary } from "../runs.ts";
 import { covers, frozenByLightsout, type Hold } from "../settings.ts";
 import { builtinTypeOf } from "../shadowing.ts";
-import { byHand } from "./advice.ts";
+import { byHand, handsForGuard } from "./advice.ts";
 import type { AttentionEntry } from "./list.ts";
 import { type Found, isDown, isMissed, listed, patienceMs, type SiteRecords } from "./site.ts";
 
@@ -111,6 +111,7 @@ function ofWait(id: string, { root, runs }: Wait, site: SiteRecords): Found[] {
       // A used-up budget is listed at once, because a person may request one more recovery.
       const spent = id.startsWith("held/budget");
       const isForPerson = spent || id === "held/gpu-storm" || id === "held/sick-storm";
+      const hands = handsForGuard[root.guard ?? ""];
       const advice = isForPerson
         ? byHand(
             "Find out why machines fail so often, before you order one more restart",
@@ -118,7 +119,7 @@ function ofWait(id: string, { root, runs }: Wait, site: SiteRecords): Found[] {
             orderInstead(builtinTypeOf(root.event), root.key),
             cancel,
           )
-        : { commands: [...machines.slice(0, 1).map((one) => `lightsout why ${one}`), cancel] };
+        : { ...(hands !== undefined && { hands }), commands: [...machines.slice(0, 1).map((one) => `lightsout why ${one}`), cancel] };
       return [{ ...about, ...why, what, ...advice, afterMs: isForPerson ? 0 : patienceMs }];
     }
     default:

@@ -23,6 +23,8 @@ const aboutOutages = new Set([
   "storm",
   "repair",
 ]);
+/** These say what a run waits for, and not what is wrong with its machine. Their advice is about the wait. */
+const aboutWaits = new Set(["held", "behind", "freeze", "question", "parked"]);
 /** The kinds of entries that say why GPUs are missing. */
 const aboutGpus = new Set(["gpu-fault", "gpu-aside"]);
 /** These say no more than that a machine is down. */
@@ -59,7 +61,10 @@ export function findSick(sources: DiagnosisSources, isCovered?: (machine: string
     const amended = new Map<string, NewEntry>();
     for (const entry of due) {
       const all = about(entry);
-      const known = all.filter((one) => !isPlain(one) && (one.diagnosis.lasting || one.facts.health?.os || isOverdue(one.facts)));
+      const known = all.filter(
+        (one) =>
+          (!isPlain(one) || aboutWaits.has(kindOf(entry))) && (one.diagnosis.lasting || one.facts.health?.os || isOverdue(one.facts)),
+      );
       const causes = [...Map.groupBy(known, idOf).values()].slice(0, maxCauses);
       for (const one of [...all.filter(isPlain), ...causes.flat()]) told.add(one);
       if (all.length > 0 && !aboutGpus.has(kindOf(entry))) amended.set(entry.id, withCauses(entry, all, causes));
@@ -148,7 +153,7 @@ function withCauses(entry: NewEntry, all: readonly Diagnosed[], causes: readonly
   const explained = { ...entry, what, ...(why !== "" && { why }) };
   if (!only || causes.length === 0 || only.facts.hold) return explained;
   const { commands, hands } = adviceFor(only);
-  if (entry.run !== undefined) return { ...explained, commands: [...new Set([...entry.commands, ...commands])] };
+  if (aboutWaits.has(kindOf(entry))) return { ...explained, commands: [...new Set([...entry.commands, ...commands])] };
   // A quarantine must be released first, and its own advice says when.
   if (only.facts.entry.quarantine && only.diagnosis.remedy?.level !== "hands") return explained;
   const { hands: _, ...rest } = explained;

@@ -24,12 +24,12 @@ export interface DiagnosisWatcher extends Stop {
 
 /**
  * Notes when machines stop serving, restart or lose GPUs, and asks Talos and the BMC about those that do not serve. Diagnoses are derived
- * from these notes. Only the leader does this, and it finds its work in the fleet picture.
+ * from these notes. Only the leader does this, and it finds its work in the fleet picture. A simulation looks `slowerBy` times as seldom.
  */
 export function watchHealth(
   runtime: RuntimeContext,
   ports: Ports,
-  { withLowPriority = (work) => work() }: Partial<Pick<ExaminationOptions, "withLowPriority">> = {},
+  { slowerBy = 1, withLowPriority = (work) => work() }: Partial<Pick<ExaminationOptions, "withLowPriority"> & { slowerBy: number }> = {},
 ): DiagnosisWatcher {
   const { clock, log, picture } = runtime;
   const stopped = new AbortController();
@@ -102,9 +102,9 @@ export function watchHealth(
       onError(error);
       return true;
     });
-    if (isTroubled) dueAt = Math.min(dueAt, clock.mono() + paceMs.troubled);
+    if (isTroubled) dueAt = Math.min(dueAt, clock.mono() + slowerBy * paceMs.troubled);
   };
-  const stopPolling = startPolling(clock, round, () => paceMs.changed);
+  const stopPolling = startPolling(clock, round, () => slowerBy * paceMs.changed);
 
   let count: number | undefined;
   const saw = ({ changed, nodes, reachable }: Picture) => {

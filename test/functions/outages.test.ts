@@ -179,7 +179,7 @@ test("a machine that is lost while a person holds it is not urgent, and the list
   rig.world.machine("gpu-02").hang();
   await rig.clock.sleep(20 * minuteMs);
   const [entry] = await rig.runtime.attention.all();
-  expect(entry).toMatchObject({ severity: "normal", commands: ["lightsout release gpu-02", "lightsout why gpu-02"] });
+  expect(entry).toMatchObject({ severity: "normal", commands: ["lightsout why gpu-02", "lightsout release gpu-02"] });
   expect(entry?.why).toContain("Anna has it open");
   expect(rig.world.machine("gpu-02").did).toEqual(untouched);
 });

@@ -1,4 +1,5 @@
 import type { FakeWorld } from "#functions/testing/mod.ts";
+import { hasMoved } from "#functions/testing/symptoms.ts";
 import { askedAbout, type Shown } from "./attention.ts";
 import type { Down, Observed, SeenRun, Sent } from "./observed.ts";
 import { ago } from "./story.ts";
@@ -85,8 +86,10 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
     if (!recoveries.includes(name) || !takesAway.has(verb)) return undefined;
     const box = world.machine(machine);
     if (box.isReady()) return `${machine} is cut by a recovery while its Node is Ready`;
-    const talosAnswers = box.answers() !== undefined && !box.system.faults.silent;
-    return box.up() || talosAnswers ? `${machine} is cut by a recovery while its ${talosAnswers ? "Talos" : "kubelet"} answers` : undefined;
+    const talosAnswers = box.answers() !== undefined && !box.system.faults.silent && !hasMoved(box);
+    return box.reports() || talosAnswers
+      ? `${machine} is cut by a recovery while its ${talosAnswers ? "Talos" : "kubelet"} answers`
+      : undefined;
   },
 
   "no recovery cuts a machine that was lost in a storm"(sent, { observed, world }) {
@@ -250,7 +253,7 @@ export const periodicInvariants: Readonly<Record<string, (shown: Shown, down: re
     for (const { guard, key, reason, status } of runs) {
       if (status !== "waiting" || guard !== "budget") continue;
       const ofFleet = reason.startsWith("budget: the fleet");
-      const alike = reason.includes("budget for GPUs") ? ["gpu-repair", "reboot-request"] : ["node-lost", "revive"];
+      const alike = reason.includes("budget for GPUs") ? ["gpu-repair", "reboot-request"] : ["node-lost", "repair", "revive"];
       const recoveries = ofFleet ? spent(alike, inDay) : spent([...useBudget, "revive"], 7 * 24 * hourMs, key);
       if (recoveries < (ofFleet ? 4 : 2)) return `the recovery of ${key} waits after ${recoveries} recoveries: ${reason}`;
     }

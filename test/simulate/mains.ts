@@ -1,5 +1,6 @@
 import { powerCycle, powerOffRequested, reviveRequested } from "#events";
 import type { FakeMachine, FakeOutlet, FakeWorld } from "#functions/testing/mod.ts";
+import { hasDeadRuntime } from "#functions/testing/symptoms.ts";
 import type { Shown } from "./attention.ts";
 import { forAWhile, forDuration } from "./faults.ts";
 import type { Kind } from "./happenings.ts";
@@ -221,6 +222,9 @@ export function createMainsJudge({ observed, world }: Site) {
     "a machine that runs is shut down before its mains are cut"(sent) {
       const { machine, run, verb } = sent;
       if (verb !== "mains-off" || !world.machine(machine).up() || observed.runs.get(run)?.hard) return undefined;
+      // A machine whose pods cannot end is fenced.
+      const box = world.machine(machine);
+      if (/^(repair|node-lost|recover)/.test(sent.function) && (!box.reports() || hasDeadRuntime(box))) return undefined;
       return yesOf(sent).some((yes) => yes.includes("Cut its mains anyway?")) ? undefined : `${machine} loses its mains while it runs`;
     },
 

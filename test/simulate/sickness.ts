@@ -92,10 +92,11 @@ const levelOf = ({ verb }: Sent): RepairLevel | undefined =>
   verb === "service-restart" ? "restart" : verb === "os-reboot" ? "reboot" : takesAway.has(verb) ? "power-cycle" : undefined;
 
 export const repairInvariants: typeof requestInvariants = {
-  "no repair goes further than its pool allows"(sent, { world }) {
+  "no repair goes further than its pool allows, unless somebody agrees"(sent, { observed, world }) {
     if (sent.function !== "repair") return undefined;
     const { repair = "report" } = world.machine(sent.machine).facts;
-    const isTooFar = repair === "report" || levels.indexOf(levelOf(sent) ?? "report") > levels.indexOf(repair);
+    const isAgreed = observed.runs.get(sent.run)?.yes.some((question) => question.includes("Try a power cycle?"));
+    const isTooFar = repair === "report" || (!isAgreed && levels.indexOf(levelOf(sent) ?? "report") > levels.indexOf(repair));
     return isTooFar ? `${sent.verb} reaches ${sent.machine}, whose pool has repair: ${repair}` : undefined;
   },
 
