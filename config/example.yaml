@@ -33,8 +33,8 @@ cluster:
 # etcd: { ca: ./etcd/ca.crt, cert: ./etcd/client.crt, key: ./etcd/client.key }
 
 trust: observe                   # observe: only show; ask: a person decides; auto: act
-patience: 5m                     # how long a lost machine may take to come back by itself
-# grace: 2m                      # how long a Node must renew no lease to be lost; patience follows
+# patience: 5m                   # how long a silent machine may take to come back by itself; default: learned from its boots
+# grace: 2m                      # no Node counts as lost for this long after a start or an outage of the API
 # stopFile: ./STOP               # while this file exists, Lightsout does nothing:  touch STOP
 
 guards:

@@ -13,6 +13,10 @@ export interface Incident {
   /** Wall clock milliseconds. */
   readonly openedAt: number;
   readonly closedAt?: number;
+  /** Its last sign of life, or the end of the time in which none could be expected or seen. On the same clock as `openedAt`. */
+  readonly silentSince?: number;
+  /** Its Node had announced a shutdown. */
+  readonly announced?: true;
   /** The number of the current round. Each round has one event, and the same round never starts two runs. */
   readonly round: number;
   readonly bootID?: string;
@@ -33,6 +37,8 @@ export interface Incident {
   readonly workloads?: readonly string[];
   /** The workloads that could have crashed the machine. If two lost machines have the same suspect, that is suspicious. */
   readonly suspects?: readonly string[];
+  /** The workloads with a pod that had arrived only minutes before. Absent if the age of the pods is unknown. */
+  readonly newcomers?: readonly string[];
 }
 
 export interface Incidents {
@@ -46,7 +52,9 @@ export interface Incidents {
     machine: string,
     reason: string,
     now: number,
-    seen?: Pick<Incident, "bootID" | "doubt" | "workloads" | "suspects"> & { readonly healthyAt?: number },
+    seen?: Pick<Incident, "bootID" | "doubt" | "workloads" | "suspects" | "newcomers" | "silentSince" | "announced"> & {
+      readonly healthyAt?: number;
+    },
   ): Promise<Incident>;
   /** Moves an open incident to its next round. Returns `undefined` if no incident is open, or if it is no longer in the round `from`. */
   nextRound(machine: string, from?: number): Promise<Incident | undefined>;

@@ -3,10 +3,11 @@ import { defineFunction } from "./define.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { finishingRecovery } from "./fragments/bring-back.ts";
 import { fence } from "./fragments/fence.ts";
-import { askIfFoundOff, collectEvidence, verifyLoss } from "./fragments/lost.ts";
+import { askIfFoundOff, collectEvidence } from "./fragments/lost.ts";
 import { stayOff } from "./fragments/power.ts";
 import { buttonFirst } from "./fragments/power-button.ts";
 import { noteBefore, proveReturned, returnToService, uncordon } from "./fragments/service.ts";
+import { verifyLoss } from "./fragments/silence.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
 import { switchOn, untilBmcAnswers } from "./fragments/switch-on.ts";
 import { wakeLost } from "./fragments/wake-only.ts";
@@ -21,7 +22,7 @@ export default defineFunction(
     revision: 1,
     ifInterrupted: finishingRecovery,
     on: nodeLost,
-    uses: ["inventory", "power", "cluster", "os", "netboot", "restrictions", "policy", "capacity", "mains", "drills"],
+    uses: ["inventory", "power", "cluster", "os", "netboot", "restrictions", "policy", "capacity", "mains", "drills", "history"],
     acts: ["cordon", "power-off", "force-off", "mains-off", "taint-out-of-service", "mains-on", "boot-once", "power-on"],
     // Only a person can restart a machine without a BMC or outlets, so it is not cordoned for a recovery that cannot happen.
     certain: ["force-off"],
@@ -37,8 +38,6 @@ export default defineFunction(
     const { incident, machine, openedAt } = event.data;
     if (await noteSleep(machine, step, ports))
       throw new RefusedError(`${machine} is not lost: it is asleep`, { hint: `To wake it: lightsout wake ${machine}` });
-    if (await step.waitFor("give it a chance to return", nodeReady, { within: ports.inventory.patience(machine) }))
-      return returnToService(machine, step, ports);
     const loss = await verifyLoss(machine, incident, step, ports);
     if (loss === "returned") return returnToService(machine, step, ports);
     if (await wakeLost(machine, step, ports)) return;

@@ -13,7 +13,7 @@ export default defineFunction(
     revision: 1,
     ifInterrupted: finishingRecovery,
     on: recoveryRequested,
-    uses: [...(nodeLost.uses as readonly (keyof Ports)[]), "history"],
+    uses: nodeLost.uses as readonly (keyof Ports)[],
     acts: nodeLost.acts,
     certain: nodeLost.certain,
     aim: "on",
@@ -25,7 +25,7 @@ export default defineFunction(
   async ({ event, step, ports }) => {
     const loss = await step.read("what is known of its loss", async () => (await ports.history.loss(event.data.machine)) ?? null);
     // The person who gave the order has already given the machine time to come back by itself.
-    const inventory = { ...ports.inventory, patience: () => "1s" as const };
+    const inventory = { ...ports.inventory, patience: () => "1s" as const, learnPatience: undefined };
     await nodeLost.handler({ event: { ...event, data: { ...event.data, ...loss } }, step, ports: { ...ports, inventory } as never });
   },
 );

@@ -213,6 +213,8 @@ export interface PodView {
   readonly phase: string;
   /** It is marked for deletion. Its phase may be Succeeded or Failed already, but a StatefulSet replaces it only when it is gone. */
   readonly deleting?: true;
+  /** When its kubelet accepted it, or else when it was created; ISO 8601. */
+  readonly since?: string;
   /** Its priority is below -10, so it keeps no machine awake. */
   readonly expendable?: true;
   /** Why the pod cannot be replaced elsewhere: no controller, a hostPath or local volume, or labelled/annotated `lightsout.dev/pet=true`. */
@@ -249,6 +251,10 @@ export interface Kubeconfig {
    */
   keep(text: string): Promise<string>;
 }
+
+/** Whether its kubelet has announced that the machine shuts down or restarts. It says so only among the errors in this message. */
+export const isShuttingDown = ({ readyMessage, readyReason }: NodeView): boolean =>
+  (readyMessage ?? readyReason)?.includes("node is shutting down") === true;
 
 /** The run of this site that cordoned the Node; `undefined` if the Node is not cordoned or somebody else cordoned it. */
 export function cordonedByUs({ cordonedBy, unschedulable }: NodeView, site: string): string | undefined {
@@ -294,4 +300,18 @@ export function workloadsOn(pods: readonly PodView[]): Required<Pick<Incident, "
   const own = pods.filter((pod) => !pod.daemonSet && !pod.mirror);
   const names = (some: readonly PodView[]) => [...new Set(some.map(workloadOf))];
   return { workloads: names(own), suspects: names(own.filter(({ risk }) => risk !== undefined)) };
+}
+
+/** A pod that arrived this shortly before its machine was lost may be the cause. */
+export const newcomerMs = 10 * 60_000;
+
+/**
+ * The workloads with a pod that arrived shortly before the machine was lost. Nothing if the age of a pod is unknown.
+ *
+ * @param lostAt milliseconds since the epoch, best by the cluster's clock
+ */
+export function newcomersOn(pods: readonly PodView[], lostAt: number): Pick<Incident, "newcomers"> {
+  const ageOf = ({ since = "" }: PodView) => lostAt - Date.parse(since);
+  if (pods.length === 0 || pods.some((pod) => Number.isNaN(ageOf(pod)))) return {};
+  return { newcomers: workloadsOn(pods.filter((pod) => ageOf(pod) < newcomerMs)).workloads };
 }

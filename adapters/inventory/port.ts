@@ -10,8 +10,10 @@ export interface Inventory {
   has(name: string): boolean;
   /** The machine whose Kubernetes Node has this name. */
   byNode(node: string): Machine | undefined;
-  /** How long to wait for a lost machine to come back by itself. */
+  /** How long a silent machine gets to come back by itself: as written, or else as learned from its boots. */
   patience(name: string): Duration;
+  /** Brings what `patience` has learned about the machine up to date. Returns false if its patience is written. */
+  learnPatience?(name: string): Promise<boolean>;
 }
 
 export type Role = "worker" | "control-plane";

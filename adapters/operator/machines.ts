@@ -158,6 +158,8 @@ export interface Why extends Trusted {
   readonly ledger: LedgerEntry;
   readonly ways: readonly Way[];
   readonly incident?: Incident;
+  /** Set while Lightsout gives a silent machine time to come back by itself. */
+  readonly silence?: Silence;
   readonly holds: readonly string[];
   readonly frozen?: string;
   /** Who stated that the machine is off, until when that counts, and why. */
@@ -175,6 +177,12 @@ export interface Why extends Trusted {
   readonly runs: readonly WhyRun[];
   /** The explanation in one plain sentence. */
   readonly answer: string;
+}
+
+/** Since when a machine is known to be silent, and when its recovery begins if it stays so. ISO 8601. */
+export interface Silence {
+  readonly since: string;
+  readonly until: string;
 }
 
 /** A recent run, and the guards' last verdicts. */

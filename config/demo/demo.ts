@@ -23,7 +23,7 @@ export interface DemoResult {
   readonly moved: { readonly pod: string; readonly to: string | null };
   /** Time that the simulated machine needed to power off and boot. */
   readonly hardwareMs: number;
-  /** Time that Lightsout added to the hardware's own time, from the first act to the end. */
+  /** Time that Lightsout added to the hardware's own time, from the failure to the end. */
   readonly wasteMs: number;
 }
 
@@ -44,6 +44,7 @@ async function recoverOne(lab: Lab, say: (line: string) => void): Promise<DemoRe
   const before = { bootId: host.bootId(), off: host.count.off, on: host.count.on, busy: host.busyMs() };
   say(`${machine} hangs now: its kernel is dead, its power is on, and the pod ${pod} is stuck on it`);
   host.faults.hang = true;
+  const failedAt = lab.clock.now();
   const recovery = async () => (await lightsout.worker.runs.since(0, machine)).find((summary) => summary.function === "node-lost");
   const journal = await followed(lab, recovery, { withinMs: 3_600_000 });
   const node = rack.kube.node(machine);
@@ -56,8 +57,7 @@ async function recoverOne(lab: Lab, say: (line: string) => void): Promise<DemoRe
   };
   const powerActions = { off: host.count.off - before.off, on: host.count.on - before.on };
   const hardwareMs = Math.round(host.busyMs() - before.busy);
-  const acted = journal.find((entry) => entry.is === "intent");
-  const wasteMs = Math.max(0, Math.round((last?.at ?? 0) - (acted?.at ?? 0) - hardwareMs));
+  const wasteMs = Math.max(0, Math.round((last?.at ?? 0) - failedAt - hardwareMs));
   const status = last?.is === "finished" ? last.status : "unfinished";
   const now = rack.kube.object("pods", pod, "default") as SimPod | undefined;
   const moved = { pod, to: now?.spec.nodeName ?? null };

@@ -8,7 +8,8 @@ import {
   permissions,
 } from "#adapters/cluster/kubernetes/mod.ts";
 import type { NodeView } from "#adapters/cluster/port.ts";
-import { systemClock } from "#events";
+import { milliseconds, systemClock } from "#events";
+import { shortGrace } from "#functions/recovery/grace.ts";
 import type { Config } from "../schema/schema.ts";
 import { broken, type Finding, failure, judgeClock, judgeExpiry, ok, tryWithin, warning } from "./check.ts";
 
@@ -52,7 +53,8 @@ export async function checkCluster(config: Config, options: { withinMs: number; 
       expiresAt === undefined
         ? ok("kubeconfig", `${file}: logs in with ${loginKinds[kind]}`)
         : judgeExpiry("kubeconfig", `${file}: its ${kind}`, expiresAt, now, renew);
-    return await inspect(config, cluster, [login], options);
+    const tooShort = shortGrace(milliseconds(config.grace));
+    return await inspect(config, cluster, [login, ...(tooShort ? [warning("grace", tooShort.seen, tooShort.todo)] : [])], options);
   } catch (error) {
     return { findings: [broken("kubeconfig", error)], now };
   } finally {

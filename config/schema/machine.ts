@@ -71,7 +71,9 @@ const kindOfMachine = {
 
 const ofMachineOrPool = {
   trust: trust.optional().describe("How much Lightsout may do: observe shows, ask asks a person, auto acts."),
-  patience: duration("24h").optional().describe("How long a lost machine may take to come back by itself."),
+  patience: duration("24h")
+    .optional()
+    .describe("How long it may take to come back by itself, from its last sign of life; default: learned."),
   disposable: flag.optional().describe("May be wiped without asking; default false."),
 };
 

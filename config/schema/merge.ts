@@ -37,6 +37,8 @@ export interface MachineConfig {
   readonly bootTime: Duration;
   readonly offFor: Duration;
   readonly patience: Duration;
+  /** Those of its times that are no defaults. Absent if all are. */
+  readonly written?: { readonly patience?: Duration; readonly bootTime?: Duration };
   readonly trust: Trust;
   readonly disposable: boolean;
   readonly pet: boolean;
@@ -54,9 +56,12 @@ export interface Inherited {
   /** Absent if nothing is written about the machine's pool. */
   readonly pool: Pool | undefined;
   readonly trust: Trust;
-  readonly patience: Duration;
+  readonly patience: Duration | undefined;
   readonly talos?: TalosConfig | undefined;
 }
+
+/** The patience of a machine of which nothing has been learned. */
+export const usualPatience: Duration = "5m";
 
 /** Default time from power on to Ready. Memory and GPU checks make large machines slow. */
 const usualBootTime = (gpus: number): Duration => (gpus > 0 ? "10m" : "5m");
@@ -86,6 +91,10 @@ export function mergeMachine(written: WrittenMachine, above: Inherited, report: 
   const deceptive = alive && bmc && givenByBmc(alive, bmc);
   if (deceptive)
     report({ path: ["alive"], message: `alive: ${sign} ${deceptive}`, fix: "Name a port of the operating system, such as tcp:22" });
+  const times = present({
+    patience: written.patience ?? shared?.patience ?? above.patience,
+    bootTime: written.bootTime ?? shared?.bootTime ?? defaults.bootTime,
+  });
   return {
     name: written.name,
     ...present({ uuid, serial, rack, address, bmc, talos, watts: written.watts ?? shared?.watts ?? defaults.watts }),
@@ -98,9 +107,10 @@ export function mergeMachine(written: WrittenMachine, above: Inherited, report: 
     gpus,
     ...present({ gpuFaults: mergeGpuFaults(defaults.gpuFaults, shared?.gpuFaults, written.gpuFaults) }),
     ...(repair !== "report" && { repair }),
-    bootTime: written.bootTime ?? shared?.bootTime ?? defaults.bootTime ?? usualBootTime(gpus),
+    bootTime: times.bootTime ?? usualBootTime(gpus),
     offFor: written.offFor ?? shared?.offFor ?? defaults.offFor ?? (bmc && (drivers[bmc.kind] as PowerDriver).offFor) ?? "10s",
-    patience: written.patience ?? shared?.patience ?? above.patience,
+    patience: times.patience ?? usualPatience,
+    ...(Object.keys(times).length > 0 && { written: times }),
     trust: written.trust ?? shared?.trust ?? above.trust,
     disposable: written.disposable ?? shared?.disposable ?? false,
     pet: written.pet ?? shared?.pet ?? defaults.pet ?? false,

@@ -10,7 +10,7 @@ import { guards } from "./guards.ts";
 import { http } from "./http.ts";
 import { type KeepConfig, keep } from "./keep.ts";
 import { machineDefaults, pool, pools, trust, writtenMachine } from "./machine.ts";
-import { type MachineConfig, mergeMachine } from "./merge.ts";
+import { type MachineConfig, mergeMachine, usualPatience } from "./merge.ts";
 import { type MqttConfig, mqtt } from "./mqtt.ts";
 import { type NetbootConfig, netboot } from "./netboot.ts";
 import { type NightwatchConfig, nightwatch } from "./nightwatch.ts";
@@ -62,11 +62,15 @@ export const writtenConfig = section({
     .describe("The Kubernetes cluster."),
   etcd: etcd.optional().describe("Without Talos: how to ask etcd whether a control plane may go down."),
   trust: trust.prefault("observe").describe("How much Lightsout may do: observe shows, ask asks a person, auto acts."),
-  patience: duration("24h").prefault("5m").describe("How long a lost machine may take to come back by itself."),
+  patience: duration("24h")
+    .optional()
+    .describe(
+      "How long a machine may take to come back by itself, from its last sign of life; default: learned from its cold boots, at least 90s, and 5m until one is measured.",
+    ),
   grace: duration("2h")
     .prefault("2m")
     .describe(
-      "How long a Node must renew no lease to be lost; `patience` follows. It begins again after a start, a resume or a clock jump.",
+      "How long no Node counts as lost after a start, a resume, a clock jump or an outage of the cluster's API; at least 15s are used.",
     ),
   guards: guards.prefault({}).describe("The limits on recoveries; they can be changed, but not turned off."),
   talos: talos.optional().describe("How to log in to Talos, and what machines are installed with."),
@@ -105,7 +109,7 @@ export interface Config extends Policies, TriggersConfig {
   /** The trust of machines and pools that set none. */
   readonly trust: Trust;
   readonly patience: Duration;
-  /** How long a Node must renew no lease to be lost; `patience` follows. It begins again after a start, a resume or a clock jump. */
+  /** How long no Node counts as lost after a start, a resume, a clock jump or an outage of the cluster's API. */
   readonly grace: Duration;
   readonly guards: z.output<typeof guards>;
   readonly machines: readonly MachineConfig[];
@@ -210,6 +214,7 @@ export const configSchema = ({ elsewhere, inherited, onMerged }: Merging) =>
       }
     return {
       ...rest,
+      patience: rest.patience ?? usualPatience,
       machines,
       scale: Object.fromEntries(Object.entries(shared).flatMap(([name, { scale }]) => (scale ? [[name, scale]] : []))),
       ...present({ talos: site && login(site), netboot, snapshots, cni, functions, cluster: cluster && present(cluster) }),

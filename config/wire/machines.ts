@@ -7,7 +7,7 @@ import type { Config, MachineConfig } from "../schema/schema.ts";
 
 /** The configured machines as the inventory needs them, without credentials. */
 export function machinesOf(config: Config): Machine[] {
-  return config.machines.map(({ patience: _, talos: __, bmc, mains, ...machine }) => ({
+  return config.machines.map(({ patience: _, talos: __, written: ___, bmc, mains, ...machine }) => ({
     ...machine,
     ...(mains && { mains: mains.map((outlet) => ({ kind: outlet.kind, name: outletName(outlet) })) }),
     ...(bmc && {

@@ -33,6 +33,7 @@ import { createMakeSafe } from "#functions/fragments/make-safe.ts";
 import { createGpus } from "#functions/gpus/gpus.ts";
 import { createGpuRepairs } from "#functions/gpus/repairs.ts";
 import { createGuards } from "#functions/guards/mod.ts";
+import { withLearnedPatience } from "#functions/recovery/patience.ts";
 import { createRepairs } from "#functions/repair/repairs.ts";
 import { precedence } from "#functions/rules/precedence.ts";
 import { createCapacity } from "#functions/scaling/capacity.ts";
@@ -85,13 +86,15 @@ export function createSiteWorker(
     readonly drills: boolean;
   } & Pick<BaseOptions & WorkerOptions, "prepare" | "leases">,
 ): SiteWorker {
-  const { clock, drills, functions, inventory, leases, log, prepare, store, world } = options;
+  const { clock, drills, functions, leases, log, prepare, store, world } = options;
   const { site } = config;
-  const rules = { precedence: withoutNamesakes(precedence, functions), check: knownNames(inventory) };
+  const rules = { precedence: withoutNamesakes(precedence, functions), check: knownNames(options.inventory) };
   const base = createWorkerBase({ site, store, clock, functions, ...rules, ...(prepare && { prepare }) });
   const { accept, runtime } = base;
   const { picture, settings } = runtime;
   const now = () => clock.now();
+  const written = new Map(config.machines.map((machine) => [machine.name, machine.written]));
+  const inventory = withLearnedPatience(options.inventory, runtime, (machine) => written.get(machine));
   const stopped = stopFile(config);
 
   const powers = withOutlets(world.power, { mains: world.mains, inventory, clock });

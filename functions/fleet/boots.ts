@@ -9,14 +9,7 @@ import {
   type PowerSeen,
   powerKey,
 } from "#events";
-
-/** What decides how long a machine's firmware takes to start it. What is unknown is absent. */
-export interface BootHardware {
-  readonly bios?: string | undefined;
-  readonly bmc?: string | undefined;
-  /** In bytes, as its Node reports it. */
-  readonly memory?: number | undefined;
-}
+import type { BootHardware } from "../rules/patience.ts";
 
 /** One start of a machine's operating system. */
 export interface Boot {
@@ -41,20 +34,25 @@ const kept = { all: 10, cold: 5 };
 /** The cold boots that say how long the machine needs now. */
 export const recentColdBoots = (boots: readonly Boot[]): readonly Boot[] => boots.filter(({ cold }) => cold).slice(-kept.cold);
 
-/** A machine's recent boots, the newest last. `store` may be the fleet picture. */
-export async function readBoots(store: EventStore, machine: string): Promise<readonly Boot[]> {
-  const [stored, drill] = await Promise.all([store.kv.get("seen", bootsKey(machine)), createSettings(store).drill(machine)]);
-  return withDrill((stored?.value ?? []) as readonly Boot[], drill);
-}
+/** Records of the store by key, as the fleet picture has them. */
+type Seen = Pick<ReadonlyMap<string, { readonly value: unknown } | undefined>, "get">;
+
+const read = async ({ kv }: EventStore, keys: readonly string[]): Promise<Seen> =>
+  new Map(await Promise.all(keys.map(async (key) => [key, await kv.get("seen", key)] as const)));
+
+/** A machine's recent boots, the newest last. */
+export const bootsIn = (seen: Seen, machine: string, drill: Drill | undefined): readonly Boot[] =>
+  withDrill((seen.get(bootsKey(machine))?.value ?? []) as readonly Boot[], drill);
+
+/** Like `bootsIn`, from the store or the fleet picture. */
+export const readBoots = async (store: EventStore, machine: string): Promise<readonly Boot[]> =>
+  bootsIn(await read(store, [bootsKey(machine)]), machine, await createSettings(store).drill(machine));
 
 /** The versions of a machine's firmware as they were last read. */
-export async function readFirmware({ kv }: Pick<EventStore, "kv">, machine: string): Promise<BootHardware> {
-  const [hardware, power] = await Promise.all([kv.get("seen", hardwareKey(machine)), kv.get("seen", powerKey(machine))]);
-  return {
-    bios: (hardware?.value as HardwareSeen | undefined)?.firmware.bios,
-    bmc: (power?.value as PowerSeen | undefined)?.bmc?.identity.firmware,
-  };
-}
+export const firmwareIn = (seen: Seen, machine: string): BootHardware => ({
+  bios: (seen.get(hardwareKey(machine))?.value as HardwareSeen | undefined)?.firmware.bios,
+  bmc: (seen.get(powerKey(machine))?.value as PowerSeen | undefined)?.bmc?.identity.firmware,
+});
 
 /**
  * Adds a boot. Every worker sees it and calls this; their clocks may differ, so the longest time counts.
@@ -67,7 +65,8 @@ export async function noteBoot(
   boot: Omit<Boot, "hardware">,
   memory: { readonly before: number | undefined; readonly now: number | undefined },
 ): Promise<void> {
-  const [firmware, drill] = await Promise.all([readFirmware(store, machine), createSettings(store).drill(machine)]);
+  const [seen, drill] = await Promise.all([read(store, [hardwareKey(machine), powerKey(machine)]), createSettings(store).drill(machine)]);
+  const firmware = firmwareIn(seen, machine);
   const added: Boot = { ...boot, hardware: { ...firmware, memory: memory.now } };
   await createRecords<readonly Boot[]>(store.kv, "seen").change(bootsKey(machine), (stored = []) => {
     const known = stored.find(({ bootId }) => bootId === boot.bootId);

@@ -29,6 +29,11 @@ export interface History {
   /** The open incident of a machine that Lightsout saw disappear, and when it was opened. */
   loss(machine: string): Promise<{ readonly incident: string; readonly openedAt: string } | undefined>;
   /**
+   * Of a machine with an open incident: its last sign of life before that was opened, and whether its Node had announced a shutdown. Times
+   * are milliseconds since the epoch.
+   */
+  silence?(machine: string): Promise<{ readonly since: number; readonly openedAt: number; readonly isAnnounced: boolean } | undefined>;
+  /**
    * The repairs of the machine's drift in the last day: how many changed its Node, and whether all have finished without a person denying
    * one.
    */
@@ -59,6 +64,11 @@ export function createHistory(store: EventStore, now: () => number): History {
     async loss(machine) {
       const known = await incidents.of(machine);
       return known?.state === "open" ? { incident: known.id, openedAt: new Date(known.openedAt).toISOString() } : undefined;
+    },
+    async silence(machine) {
+      const known = await incidents.of(machine);
+      if (known?.state !== "open") return undefined;
+      return { since: known.silentSince ?? known.openedAt, openedAt: known.openedAt, isAnnounced: known.announced === true };
     },
     async rolledBack(machine) {
       const found = await bus.since(upgradeRolledBack, machine, 0);

@@ -1,39 +1,6 @@
-import { explain, type Json, nodeReady, type Step, TerminalError, withTimeout } from "#events";
+import { explain, type Json, type Step, withTimeout } from "#events";
 import type { Ports } from "../define.ts";
-import type { ProbePorts } from "../probes/lost.ts";
-import { answerOrReason, confirmLost } from "../probes/lost.ts";
-
-/**
- * Waits until nothing on the machine answers, or until it has come back. If something still answers after half an hour, or the machine
- * cannot be checked, a person has to look. The power is not touched.
- *
- * @param incident the incident, if Lightsout itself saw the machine disappear
- */
-export async function verifyLoss(
-  machine: string,
-  incident: string | undefined,
-  step: Step,
-  ports: ProbePorts,
-): Promise<"lost" | "reachable" | "returned"> {
-  const look = (signal: AbortSignal) => confirmLost(machine, ports, signal, incident !== undefined);
-  const { bmc, mains } = ports.inventory.machine(machine);
-  const hasBmcAndOutlets = bmc !== undefined && mains !== undefined;
-  const sure = await step.until(
-    "nothing on it answers",
-    async (signal) => {
-      const finding = await look(signal);
-      if (finding.is === "lost" || finding.is === "returned") return finding;
-      // Its outlets can cut a machine whose BMC is silent.
-      if (finding.is === "silent" && hasBmcAndOutlets) return finding;
-      // The message is shown as the reason in lists.
-      throw new Error(finding.why);
-    },
-    { every: "15s", within: "30m", wakeOn: nodeReady },
-  );
-  const found = sure ?? (await step.read("what stands in the way", look));
-  if (found.is === "alive") throw new TerminalError(`The cluster has lost ${machine}, but ${found.why}. Its power was not touched`);
-  return found.is === "returned" ? "returned" : found.isReachable ? "reachable" : "lost";
-}
+import { answerOrReason, type ProbePorts } from "../probes/lost.ts";
 
 /** Timeout for collecting the evidence. */
 const evidenceMs = 8000;

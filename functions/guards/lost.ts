@@ -1,7 +1,17 @@
-import { type ActIntent, type Guard, type Incident, recoveryRequested, switchesOff } from "#events";
+import {
+  type ActIntent,
+  type EventStore,
+  type Guard,
+  type Incident,
+  type Runs,
+  readJournal,
+  recoveryRequested,
+  switchesOff,
+} from "#events";
 import type { Ports } from "../define.ts";
-import { confirmLost } from "../probes/lost.ts";
+import { confirmLost, type Finding, findingOfNode } from "../probes/lost.ts";
 import { recovers } from "../rules/acts.ts";
+import { lastFinding } from "../rules/journals.ts";
 import { allow, ask, refuse, wait } from "../rules/verdict.ts";
 
 /**
@@ -16,6 +26,19 @@ const endedBy = (loss: Incident | undefined, { function: spec, machine }: Pick<A
 const hasNoMains = ({ machine, observed }: ActIntent, { inventory }: Pick<Ports, "inventory">): boolean =>
   observed.is === "done" && inventory.machine(machine).mains !== undefined;
 
+/** A probe that ended this recently is as fresh as the verdicts with which an act is sent. */
+const freshMs = 5000;
+
+/** Returns a function that finds out whether a run has only just found its machine lost. Probing it again would take seconds. */
+export const createJustFound =
+  (runs: Runs, store: EventStore, now: () => number) =>
+  async ({ machine, run }: ActIntent): Promise<Finding | undefined> => {
+    const summary = await runs.get(run, machine);
+    const last = summary && lastFinding((await readJournal(store, summary.subject)).entries);
+    const found = last && Math.abs(now() - last.at) <= freshMs ? (last.result as Finding | undefined) : undefined;
+    return found?.is === "lost" ? found : undefined;
+  };
+
 /** At the gate every guard must answer within a second. */
 const gateMs = 700;
 
@@ -27,6 +50,7 @@ const gateMs = 700;
 export function lostGuard(
   ports: Pick<Ports, "inventory" | "power" | "cluster" | "os">,
   incident: (machine: string) => Promise<Incident | undefined>,
+  justFound: (intent: ActIntent) => Promise<Finding | undefined>,
 ): Guard {
   return {
     name: "lost",
@@ -35,7 +59,11 @@ export function lostGuard(
         return allow("this act needs no proof that the machine is lost");
       const loss = await incident(intent.machine);
       const open = loss?.state === "open";
-      const { is, why } = await confirmLost(intent.machine, ports, undefined, open);
+      // The cut that follows the cordon always gets a probe of its own.
+      const known = intent.first ? await justFound(intent) : undefined;
+      const { is, why } = known
+        ? (findingOfNode(await ports.cluster.node(intent.machine), open) ?? known)
+        : await confirmLost(intent.machine, ports, undefined, open);
       if (is === "returned") return refuse(`${why}: there is nothing to recover`);
       const ended = endedBy(loss, intent);
       if (ended !== undefined) return refuse(ended);

@@ -13,7 +13,7 @@ import { capacityGuard } from "./capacity.ts";
 import { gpuStormGuard } from "./gpu-storm.ts";
 import { freezeGuard, holdGuard, ledgerGuard } from "./holds.ts";
 import { identityGuard } from "./identity.ts";
-import { lostGuard } from "./lost.ts";
+import { createJustFound, lostGuard } from "./lost.ts";
 import { mainsGuard } from "./mains.ts";
 import { oldEtcdGuard } from "./old-etcd.ts";
 import { quietGuard } from "./quiet.ts";
@@ -88,7 +88,7 @@ export function createGuards(
       attested: async (machine) => (await settings.attestation(machine, now())) !== undefined,
     }),
     ...(ports.inventory.machines().some(({ mains }) => mains) ? [mainsGuard(ports)] : []),
-    lostGuard(ports, incident),
+    lostGuard(ports, incident, createJustFound(runs, runtime.store, now)),
     againGuard({
       incident,
       async repairs(machine) {

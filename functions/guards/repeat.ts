@@ -1,7 +1,8 @@
+import { newcomerMs } from "#adapters/cluster/port.ts";
 import { type ActIntent, builtinTypeOf, type EventStore, followBucket, type Guard, type Incident, isRepair, type KvEntry } from "#events";
 import { allow, ask } from "../rules/verdict.ts";
 
-type Loss = Pick<Incident, "machine" | "openedAt" | "workloads" | "suspects">;
+type Loss = Pick<Incident, "machine" | "openedAt" | "closedAt" | "announced" | "workloads" | "suspects" | "newcomers">;
 
 /** Two losses within this time may have the same cause. */
 const repeatMs = 86_400_000;
@@ -21,10 +22,17 @@ export function followLosses({ kv }: Pick<EventStore, "kv">, now: () => number):
   };
 }
 
+/** Whether a workload that moved between two machines may have arrived on the second only shortly before that was lost too. */
+function hasJustArrived(workload: string, one: Loss, other: Loss): boolean {
+  const [first, second] = one.openedAt < other.openedAt ? [one, other] : [other, one];
+  // Without the age of the pod: it has moved when the first machine was back, at the latest.
+  return second.newcomers?.includes(workload) ?? second.openedAt - (first.closedAt ?? second.openedAt) < newcomerMs;
+}
+
 /**
  * Asks a person if the same workload ran on two machines that were lost within a day, because it may be the cause. Only a workload that
- * could take a machine down counts: it uses GPUs, has access to the host, is pinned to both machines by name, or is a single pod that moved
- * from one machine to the other. A workload with many replicas runs everywhere and proves nothing.
+ * could take a machine down counts: it uses GPUs, has access to the host, is pinned to both machines by name, or is a single pod whose new
+ * machine was lost soon after it arrived. A workload with many replicas runs everywhere and proves nothing.
  */
 export function repeatGuard(options: {
   incidents: () => Promise<readonly Loss[]>;
@@ -48,7 +56,8 @@ export function repeatGuard(options: {
       const since = options.now() - repeatMs;
       const mine = incidentOf(intent.machine, all);
       if (!mine || mine.openedAt <= since) return nothingShared;
-      const recent = all.filter(({ openedAt }) => openedAt > since);
+      // No workload has crashed a machine that was shut down.
+      const recent = all.filter(({ announced, openedAt }) => openedAt > since && !announced);
       const on = (other: (typeof recent)[number], which: "workloads" | "suspects") =>
         other === mine ? [] : (mine[which] ?? []).filter((workload) => other[which]?.includes(workload));
       const asked = (shared: readonly string[], { machine }: (typeof recent)[number]) =>
@@ -57,11 +66,12 @@ export function repeatGuard(options: {
         const shared = on(other, "suspects");
         if (shared.length > 0) return asked(shared, other);
       }
-      const common = new Set(recent.flatMap((other) => on(other, "workloads")));
+      const moved = (other: Loss) => on(other, "workloads").filter((workload) => hasJustArrived(workload, mine, other));
+      const common = new Set(recent.flatMap(moved));
       if (common.size === 0) return nothingShared;
       const replicas = await options.replicas([...common]);
       for (const other of recent) {
-        const alone = on(other, "workloads").filter((workload) => replicas.get(workload) === 1);
+        const alone = moved(other).filter((workload) => replicas.get(workload) === 1);
         if (alone.length > 0) return asked(alone, other);
       }
       return allow("nothing in common with another lost machine that could be the cause");

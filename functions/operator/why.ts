@@ -6,6 +6,7 @@ import { statusOf } from "../fleet/status.ts";
 import { type FleetSources, viewFleet } from "./fleet-view.ts";
 import { drillOf, holdsOn, leftOn, trustedNow, waysNow } from "./machine-state.ts";
 import { readVersions } from "./machine-versions.ts";
+import { silenceOf, silenceText } from "./silence.ts";
 import { createStories } from "./story.ts";
 
 const recentRuns = 5;
@@ -34,6 +35,7 @@ export async function explainMachine(
     options.arms?.of(name),
     runsAbout(name, holder, look),
   ]);
+  const silence = await silenceOf(facts, options);
   const found: Omit<Why, "answer"> = {
     machine: name,
     now: new Date(runtime.clock.now()).toISOString(),
@@ -44,6 +46,7 @@ export async function explainMachine(
     }),
     ledger,
     ...(incident && { incident }),
+    ...(silence && { silence }),
     ...trusted,
     ways: await waysNow(machine, look),
     holds,
@@ -105,6 +108,8 @@ function answerTo(found: Found, status: MachineStatus): string {
     const next = waiting.hands ?? waiting.commands.find((command) => command !== `lightsout why ${found.machine}`);
     return `${waiting.what}${waiting.why === undefined ? "" : ` (${waiting.why})`}${next === undefined ? "" : `. Next: ${next}`}`;
   }
+  const silent = silenceText(found);
+  if (silent !== undefined) return silent;
   const [latest] = found.runs;
   if (latest && latest.summary.status !== "finished") return workOf(latest.summary);
   if (found.frozen !== undefined) return `Everything is frozen: ${found.frozen}`;

@@ -1,3 +1,4 @@
+import type { NodeView } from "#adapters/cluster/port.ts";
 import { DeviceError, explain, milliseconds, UnsupportedError } from "#events";
 import type { Ports } from "../define.ts";
 
@@ -8,7 +9,7 @@ export type ProbePorts = Pick<Ports, "inventory" | "power" | "cluster" | "os">;
  * `lost`: nothing answers. `returned`: the Node is Ready. `alive`: something still answers. `silent`: nothing answers, not even the BMC, so
  * the machine cannot be fenced.
  */
-type Finding = {
+export type Finding = {
   readonly is: "lost" | "returned" | "alive" | "silent";
   readonly why: string;
   /** It is lost, but refuses connections, so its operating system may still hear the power button. */
@@ -24,11 +25,8 @@ type Finding = {
  */
 export async function confirmLost(machine: string, ports: ProbePorts, signal?: AbortSignal, seenToGo = false): Promise<Finding> {
   const node = await ports.cluster.node(machine, signal);
-  if (node?.ready === "true") return { is: "returned", why: `Node ${node.name} is Ready` };
-  if (node?.ready === "false")
-    return { is: "alive", why: `Node ${node.name} reports itself not ready (${node.readyReason ?? "no reason"}): sick, not lost` };
-  if (node?.ready === "missing") return { is: "alive", why: "its Node has not reported yet whether it is ready" };
-  if (!node && !seenToGo) return { is: "alive", why: "it has no Node, and Lightsout did not see it disappear" };
+  const reported = findingOfNode(node, seenToGo);
+  if (reported) return reported;
   const signs = await ports.os.signsOfLife(machine, signal);
   if (signs.length === 0) throw nobodyToAsk(machine);
   const answering = signs.find((sign) => sign.answered);
@@ -48,6 +46,15 @@ export async function confirmLost(machine: string, ports: ProbePorts, signal?: A
   if (signs.some(({ refused }) => refused))
     return { is: "lost", why: `${gone}; it refuses connections, but neither kubelet nor Talos runs (${activity.raw})`, isReachable: true };
   return { is: "lost", why: `${gone}; kubelet, Talos and firmware silent (${activity.raw})` };
+}
+
+/** What a machine's Node alone shows; `undefined` if the machine may be lost. */
+export function findingOfNode(node: NodeView | undefined, seenToGo: boolean): Finding | undefined {
+  if (node?.ready === "true") return { is: "returned", why: `Node ${node.name} is Ready` };
+  if (node?.ready === "false")
+    return { is: "alive", why: `Node ${node.name} reports itself not ready (${node.readyReason ?? "no reason"}): sick, not lost` };
+  if (node?.ready === "missing") return { is: "alive", why: "its Node has not reported yet whether it is ready" };
+  return node || seenToGo ? undefined : { is: "alive", why: "it has no Node, and Lightsout did not see it disappear" };
 }
 
 /** The error for a machine without a known address: it cannot be probed, so its silence proves nothing. */

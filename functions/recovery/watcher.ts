@@ -1,4 +1,4 @@
-import { type Cluster, type NodeView, type Picture, workloadsOn } from "#adapters/cluster/port.ts";
+import { type Cluster, isShuttingDown, type NodeView, newcomersOn, type Picture, workloadsOn } from "#adapters/cluster/port.ts";
 import {
   clusterSeen,
   endLoss,
@@ -20,6 +20,7 @@ import {
   stableId,
 } from "#events";
 import { createBootWatcher } from "./boot-watcher.ts";
+import { leastGraceMs, noteGrace, shortGrace } from "./grace.ts";
 import { createHeldNodes } from "./held-nodes.ts";
 import { createLastHealthy } from "./last-healthy.ts";
 import { createReadyEvents } from "./ready-events.ts";
@@ -30,6 +31,10 @@ interface Watched {
   node: NodeView;
   /** When the lease was last seen to change. */
   renewedAt: number;
+  /** Since then it was meant to be down for a time, so its silence counts only from the incident. */
+  wasExcused?: boolean;
+  /** Its last report has announced a shutdown. */
+  isAnnounced?: boolean;
   /**
    * When the Node was last seen to become Ready, or Ready with a renewed lease. Wall clock milliseconds; 0 if this process has not seen
    * that.
@@ -59,9 +64,9 @@ const lateMs = 5000;
 
 /**
  * Turns the state of the cluster into events: `node-lost` for a machine that was seen healthy and then disappeared (Ready is unknown and
- * its lease was not renewed for the whole grace period), `node-sick`, `node-ready`, and `node-lost-before` for a machine that was never
- * seen healthy. When this process cannot see the cluster (the API does not answer, the process was stopped, a clock jumped), every grace
- * period starts again, and nothing is concluded about nodes.
+ * its lease is not renewed), `node-sick`, `node-ready`, and `node-lost-before` for a machine that was never seen healthy. After a time in
+ * which this process could not see the cluster (it starts, the API did not answer, it was stopped, a clock jumped), nothing is concluded
+ * about nodes for the grace period.
  *
  * The store records which machines were healthy, so a machine that dies while Lightsout restarts is reported as lost too. If no process
  * watched for 15 minutes, the recovery asks a person first.
@@ -74,8 +79,11 @@ export function watchCluster(options: {
   /** How often machines are checked for losses. Default 1 second. */
   tickMs?: number;
 }): Promise<Stop> {
-  const { cluster, runtime, graceMs, tickMs = 1000 } = options;
+  const { cluster, runtime, tickMs = 1000 } = options;
   const { clock, bus, log } = runtime;
+  const graceMs = Math.max(options.graceMs, leastGraceMs);
+  const tooShort = shortGrace(options.graceMs);
+  if (tooShort) log.note("warn", `${tooShort.seen}. ${tooShort.todo}`);
   const source = `lightsout/${runtime.site}/cluster`;
   const keepHolds = createHeldNodes(runtime.settings);
   const noteBoots = createBootWatcher(runtime, options.runs);
@@ -108,14 +116,20 @@ export function watchCluster(options: {
   };
 
   const reachability = (next: Picture) => {
-    seeingSince = next.reachable ? clock.mono() : undefined;
+    seeingSince = undefined;
     const detail = next.reachable ? "the cluster's API answers" : "the cluster's API does not answer: no Node counts as lost until it does";
     log.note(next.reachable ? "info" : "warn", detail);
     guarded(
       bus.publish(clusterSeen, { reachable: next.reachable, detail }, { id: stableId("seen", runtime.worker(), clock.now()), source }),
     );
-    if (!next.reachable) return;
-    for (const one of watched.values()) one.renewedAt = clock.mono();
+    if (next.reachable) beginGrace();
+  };
+
+  /** Any machine may have been alive until now. */
+  const beginGrace = () => {
+    seeingSince = clock.mono();
+    for (const one of watched.values()) one.renewedAt = seeingSince;
+    guarded(noteGrace(runtime.store, { since: clock.now(), until: clock.now() + graceMs }));
   };
 
   const see = (machine: string, node: NodeView) => {
@@ -123,7 +137,9 @@ export function watchCluster(options: {
     const before = watched.get(machine);
     const renewed = before !== undefined && node.leaseRenewed !== before.node.leaseRenewed;
     const one: Watched = before ?? { machine, node, renewedAt: clock.mono(), healthyAt: 0, ready: "missing", settled: false, checkAt: 0 };
-    if (renewed) one.renewedAt = clock.mono();
+    const hasReported = node.ready !== "unknown" && (node.ready !== one.ready || node.bootID !== one.node.bootID);
+    if (renewed || hasReported) Object.assign(one, { renewedAt: clock.mono(), wasExcused: false });
+    if (isShuttingDown(node) || (renewed && node.ready !== "unknown")) one.isAnnounced = isShuttingDown(node);
     // A kubelet that has just reported Ready is alive, even if the machine is lost before it renews its lease.
     const isBack = before !== undefined && before.ready !== "true";
     if (node.ready === "true" && (renewed || isBack)) {
@@ -140,9 +156,9 @@ export function watchCluster(options: {
     guarded(readyEvents.changed(machine, node, before === undefined));
   };
 
-  /** Whether a machine has been gone for the whole grace period and is due for a check. */
+  /** Whether a machine is gone and is due for a check. */
   const gone = (one: Watched) =>
-    !one.settled && one.node.ready === "unknown" && clock.mono() - one.renewedAt >= graceMs && clock.mono() >= one.checkAt;
+    !one.settled && one.node.ready === "unknown" && clock.mono() - one.renewedAt >= leastGraceMs && clock.mono() >= one.checkAt;
 
   const findLosses = async () => {
     if (readyEvents.hasReturns()) await readyEvents.reportReturns();
@@ -170,16 +186,18 @@ export function watchCluster(options: {
 
   /** The incident of a machine that is gone; `undefined` if the machine is not lost, or not yet. */
   const lossOf = async (machine: string, one: Watched): Promise<Incident | undefined> => {
-    const { asleep, before: underWay, by = "somebody", want, why = "no reason given" } = await runtime.ledger.of(machine);
+    const { asleep, before: underWay, by = "somebody", switched, want, why = "no reason given" } = await runtime.ledger.of(machine);
     if (want === "off") {
       // A machine that wakes counts as asleep until it serves, and nobody wants it off.
       if (one.checkAt === 0 && !asleep) log.note("info", `${machine} is down, but not lost: ${by} wants it off (${why})`);
+      one.wasExcused = true;
       one.checkAt = clock.mono() + (underWay ? heldMs : wantedOffMs);
       // While a run is still switching the machine off, the request may be withdrawn, so store nothing yet.
       if (!underWay && lastHealthy.has(machine)) await lastHealthy.noteOffOnRequest(machine);
       return undefined;
     }
     if (isAsleep(underWay) || (underWay && lastHealthy.isOffOnRequest(machine)) || (await isTakenAway(machine, one))) {
+      one.wasExcused = true;
       one.checkAt = clock.mono() + heldMs;
       return undefined;
     }
@@ -199,7 +217,7 @@ export function watchCluster(options: {
       return undefined;
     }
     if (known?.state === "open" && known.ended) await endLoss(runtime, machine);
-    const opened = await open(machine, one);
+    const opened = await open(one, switched ? Date.parse(switched.at) : 0);
     if (opened.ended) one.settled = true;
     return opened.ended ? undefined : opened;
   };
@@ -225,13 +243,20 @@ export function watchCluster(options: {
     return taken !== undefined && healthyAt < taken.until + shutdownMs;
   };
 
-  const open = async (machine: string, { healthyAt, node }: Watched): Promise<Incident> => {
+  /** @param switchedAt when a run last switched the machine, which may be booting since */
+  const open = async ({ healthyAt, isAnnounced, machine, node, renewedAt, wasExcused }: Watched, switchedAt: number): Promise<Incident> => {
     const pods = await cluster.pods(machine).catch(() => []);
-    const reason = `Node ${node.name} is Unknown and renewed no lease for ${Math.round(graceMs / 1000)} s`;
+    const [now, silentMs] = [clock.now(), Math.round(clock.mono() - renewedAt)];
+    const reason = `Node ${node.name} is Unknown and renewed no lease for ${Math.round(silentMs / 1000)} s`;
     const doubt = lastHealthy.doubtOf(machine);
-    return runtime.incidents.open(machine, reason, clock.now(), {
-      ...{ bootID: node.bootID, healthyAt, ...workloadsOn(pods) },
-      ...(doubt === undefined ? {} : { doubt }),
+    return runtime.incidents.open(machine, reason, now, {
+      bootID: node.bootID,
+      healthyAt,
+      silentSince: wasExcused ? now : Math.min(now, Math.max(now - silentMs, switchedAt)),
+      ...workloadsOn(pods),
+      ...newcomersOn(pods, Date.parse(node.readySince ?? "") || now),
+      ...(isAnnounced && { announced: true }),
+      ...(doubt !== undefined && { doubt }),
     });
   };
 
@@ -252,8 +277,7 @@ export function watchCluster(options: {
       const jumped = Math.abs(now.wall - before.wall - (now.mono - before.mono)) > gapMs;
       before = now;
       if ((paused || jumped) && seeingSince !== undefined) {
-        seeingSince = now.mono;
-        for (const one of watched.values()) one.renewedAt = now.mono;
+        beginGrace();
         log.note("warn", `${paused ? "this process was stopped" : "the clock was changed"}: every Node gets a new grace period`);
       }
       await findLosses().then(() => troubles.clear(), trouble);

@@ -7,6 +7,14 @@ export const cutQuestion = "agree to cut its mains";
 /** The step in which an upgrade waits for a Talos below 1.13, which installs on its way down. */
 export const installerStep = "its installer has ended";
 
+/** How the names of the steps begin in which a recovery waits for its machine's patience, and in which it finds the machine silent. */
+export const chanceToReturn = "give it a chance to return";
+export const nothingAnswers = "nothing on it answers";
+
+/** The last finding of a recovery about its machine. */
+export const lastFinding = (journal: readonly Entry[]) =>
+  journal.findLast((entry): entry is Extract<Entry, { is: "done" }> => entry.is === "done" && entry.step.startsWith(nothingAnswers));
+
 /** The result of a planned wake whose cause has gone. */
 export const unneeded = "it is no longer needed, and sleeps on";
 

@@ -248,6 +248,7 @@ const podView = (pod: FakePod): PodView => ({
   daemonSet: pod.daemonSet ?? false,
   mirror: pod.mirror ?? false,
   phase: pod.terminating ? "Succeeded" : "Running",
+  ...(pod.since !== undefined && { since: pod.since }),
   ...(pod.terminating && { deleting: true }),
   ...(pod.irreplaceable === undefined ? {} : { irreplaceable: pod.irreplaceable }),
   ...(pod.risk === undefined ? {} : { risk: pod.risk }),

@@ -135,6 +135,8 @@ export interface FakePod {
   readonly irreplaceable?: "unmanaged" | "local-volume" | "pet";
   readonly risk?: "gpu" | "privileged" | "pinned";
   readonly toleratesOutOfService?: boolean;
+  /** When it arrived on the machine, ISO 8601. Default: unknown. */
+  readonly since?: string;
   /** The PodDisruptionBudget that blocks the pod's eviction. */
   readonly blockedBy?: string;
   /** It is marked for deletion and its containers have ended, but it stays until the test removes it, as with a volume that is busy. */

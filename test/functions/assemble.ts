@@ -25,6 +25,7 @@ import { createGpus } from "#functions/gpus/gpus.ts";
 import { createGpuRepairs } from "#functions/gpus/repairs.ts";
 import { createGuards } from "#functions/guards/mod.ts";
 import { createRepairs } from "#functions/repair/repairs.ts";
+import { type WrittenTimes, withLearnedPatience } from "#functions/recovery/patience.ts";
 import { precedence } from "#functions/rules/precedence.ts";
 import { createCapacity } from "#functions/scaling/capacity.ts";
 import type { FakeWorld } from "#functions/testing/mod.ts";
@@ -57,6 +58,8 @@ export function assemble(options: {
   drills?: boolean;
   approvals?: Approvals;
   supplies?: Ports["supplies"];
+  /** What the file says about the times of each machine. With it, a patience that is not written there is learned. */
+  written?: WrittenTimes;
 }): { worker: Worker; ports: Ports } {
   const { clock, functions, stopFile = () => undefined, store, world } = options;
   const functionOf = ({ type }: EventDefinition): string => {
@@ -70,6 +73,7 @@ export function assemble(options: {
   const base = createWorkerBase({ site: "test", store, clock, functions, precedence });
   const others = {
     ...world.ports,
+    ...(options.written && { inventory: withLearnedPatience(world.ports.inventory, base.runtime, () => options.written) }),
     power: withOutlets(world.ports.power, { ...world.ports, clock }),
     drills,
     restrictions,

@@ -19,6 +19,7 @@ test("node-lost: the machine is fenced, switched on and proven to be back", asyn
   expect(await rig.lines(run)).toMatchInlineSnapshot(`
     [
       "started node-lost for gpu-02",
+      "done "how long it may take to return" {"patienceMs":30000,"leftMs":30000,"isMissed":true}",
       "waiting "give it a chance to return"",
       "done "give it a chance to return"",
       "waiting "nothing on it answers"",

@@ -4,7 +4,12 @@ import type { FakePod } from "#functions/testing/faults.ts";
 import { type Rig, rack, shows, startRig, untouched } from "./rig.ts";
 
 /** gpu-02 is lost with these pods on it and recovered, and an hour later gpu-07 is lost with those. Returns the run about gpu-07. */
-async function twoLosses(first: readonly FakePod[], second: readonly FakePod[], before?: (rig: Rig) => Promise<void>) {
+async function twoLosses(
+  first: readonly FakePod[],
+  second: readonly FakePod[],
+  before?: (rig: Rig) => Promise<void>,
+  since?: (now: number) => string,
+) {
   const rig = await startRig({ machines: rack, watch: true });
   await rig.clock.sleep(120_000);
   await before?.(rig);
@@ -15,11 +20,15 @@ async function twoLosses(first: readonly FakePod[], second: readonly FakePod[], 
   one.pods = [];
   other.pods = [...second, { name: "cilium", daemonSet: true, owner: "DaemonSet/cilium", risk: "privileged" }];
   await rig.clock.sleep(3_600_000);
+  if (since) other.pods = other.pods.map((pod) => ({ ...pod, since: since(rig.clock.now()) }));
   other.hang();
   await rig.until("it is missed", async () => (await rig.runsOf("gpu-07")).length > 0);
   const [run] = await rig.runsOf("gpu-07");
   return { rig, run: run?.run ?? "" };
 }
+
+const db: FakePod = { name: "db-0", owner: "StatefulSet/db" };
+const longAgo = "2001-01-01T00:00:00Z";
 
 test.each<[string, FakePod[], FakePod[], string]>([
   [
@@ -32,15 +41,32 @@ test.each<[string, FakePod[], FakePod[], string]>([
     "default/Job/checkpoint also ran on gpu-02, which was lost less than a day ago",
   ],
   [
-    "the only pod of a workload, which moved from one to the other,",
-    [{ name: "db-0", owner: "StatefulSet/db" }],
-    [{ name: "db-0", owner: "StatefulSet/db" }],
+    "a privileged pod",
+    [{ ...db, risk: "privileged" }],
+    [{ ...db, risk: "privileged", since: longAgo }],
     "StatefulSet/db also ran on gpu-02",
   ],
 ])("two machines that had %s are lost within a day: a person is asked about that workload", async (_, first, second, question) => {
   const { rig, run } = await twoLosses(first, second);
   await shows(rig, run, question);
   expect(rig.world.machine("gpu-07").did).toEqual(untouched);
+});
+
+test.each([
+  ["of unknown age", db],
+  ["that is known to be old", { ...db, since: longAgo }],
+])("a plain pod %s that moved, and whose new machine is lost an hour later, is no reason to ask", async (_, moved) => {
+  const { rig, run } = await twoLosses([db], [moved]);
+  expect(await rig.ended(run)).toBe("ok");
+});
+
+test.each([
+  [3, "asking"],
+  [30, "finished"],
+])("a plain pod arrives hours after the first loss, and its machine is lost %i minutes later: the run is %s", async (minutes, status) => {
+  const { rig, run } = await twoLosses([db], [db], undefined, (now) => new Date(now - minutes * 60_000).toISOString());
+  await rig.clock.sleep(300_000);
+  expect((await rig.summary(run))?.status).toBe(status);
 });
 
 test("a person is asked also if the fleet picture has not heard of the first loss", async () => {

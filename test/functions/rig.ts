@@ -73,12 +73,14 @@ export async function startRig(
     approvals?: Approvals;
     supplies?: Ports["supplies"];
     policy?: Partial<Policy>;
+    written?: Parameters<typeof assemble>[0]["written"];
   },
 ): Promise<Rig> {
   const time = createFakeTime({ turns: 0 });
   const clock = time.clock();
   const store = createMemoryStore({ clock });
-  const world = createFakeWorld(clock, options);
+  // A watcher misses a machine after 40 s. That leaves a test 30 s until the recovery acts, as without one.
+  const world = createFakeWorld(clock, { ...(options.watch && { patience: "70s" }), ...options });
   Object.assign(world.policy, options.policy);
   const { functions = builtin } = options;
   const { ports, worker } = assemble({ ...options, functions, store, clock, world, stopFile: () => rig.stopFile });

@@ -152,7 +152,7 @@ test.each([-2, 2])(
     const time = createFakeTime();
     const clock = time.clock();
     const store = createMemoryStore({ clock });
-    const world = createFakeWorld(clock, { machines: rack });
+    const world = createFakeWorld(clock, { machines: rack, patience: "70s" });
     const begin = async (mine: ReturnType<typeof time.clock>) => {
       const ports = { ...world.ports, history: createHistory(store, () => clock.now()) };
       const guards = (sources: GuardSources) => guardsOf(sources.runtime, { ports });

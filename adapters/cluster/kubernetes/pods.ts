@@ -83,6 +83,7 @@ export function podRead(pod: unknown, local: ReadonlySet<string>): PodRead | und
   const finished = phase === "Succeeded" || phase === "Failed";
   const irreplaceable = daemonSet || mirror || finished ? undefined : whyIrreplaceable(pod, annotations, owner, local);
   const risk = riskOf(field(pod, "spec"));
+  const since = text(field(pod, "status", "startTime")) ?? text(field(pod, "metadata", "creationTimestamp"));
   const grace = field(pod, "metadata", "deletionGracePeriodSeconds") ?? field(pod, "spec", "terminationGracePeriodSeconds");
   return {
     name,
@@ -91,6 +92,7 @@ export function podRead(pod: unknown, local: ReadonlySet<string>): PodRead | und
     daemonSet,
     mirror,
     phase,
+    ...(since !== undefined && { since }),
     ...(Number(field(pod, "spec", "priority")) < -10 && { expendable: true }),
     ...(irreplaceable === undefined ? {} : { irreplaceable }),
     ...(risk === undefined ? {} : { risk }),

@@ -218,6 +218,8 @@ const incident = component<Incident>()(
       reason: z.string(),
       openedAt: z.number(),
       closedAt: z.number().exactOptional(),
+      silentSince: z.number().exactOptional().describe("its last sign of life, from which patience counts"),
+      announced: z.literal(true).exactOptional().describe("its Node had announced a shutdown"),
       round: z.int(),
       bootID: text,
       doubt: text.describe("why a person is asked before anything is done about it"),
@@ -232,6 +234,7 @@ const incident = component<Incident>()(
         .describe("the position in the events when it was opened, or when a person last ordered the machine back"),
       workloads: z.array(z.string()).exactOptional(),
       suspects: z.array(z.string()).exactOptional().describe("workloads that could have taken it down"),
+      newcomers: z.array(z.string()).exactOptional().describe("workloads with a pod that had arrived only minutes before"),
     })
     .describe("a lost machine, from leaving Ready until its verified return; times are milliseconds since 1970"),
 );
@@ -246,6 +249,10 @@ export const why = component<Why>()(
       ledger: ledgerEntry,
       ways: z.array(way),
       incident: incident.exactOptional(),
+      silence: z
+        .strictObject({ since: timestamp, until: timestamp.describe("when its recovery begins, if it stays silent") })
+        .exactOptional()
+        .describe("set while Lightsout gives a silent machine time to come back by itself"),
       ...trusted,
       holds: z.array(z.string()),
       frozen: text,

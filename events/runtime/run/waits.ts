@@ -34,7 +34,9 @@ export async function countdown(context: RunContext, step: string, withinMs: num
     (entry): entry is Extract<Entry, { is: "waiting" }> =>
       entry.is === "waiting" && entry.step === step && (entry.until !== undefined || entry.left !== undefined) && isOurs(entry),
   );
-  const began = journal.entries.findLast((entry) => entry.is === "outcome" && entry.step === since && isOurs(entry))?.at ?? clock.now();
+  const from = journal.entries.findLastIndex((entry) => entry.is === "outcome" && entry.step === since);
+  const [outcome, ...after] = from < 0 ? [] : journal.entries.slice(from);
+  const began = outcome && isOurs(outcome) ? outcome.at : clock.now() - (outcome ? timeShownBy([outcome, ...after]) : 0);
   // Another worker's wall clock may differ by minutes, so never wait longer than requested.
   const within = (ms: number) => Math.min(Math.max(0, ms), withinMs);
   let end = clock.mono() + within((noted?.until ?? began + withinMs) - clock.now());
@@ -63,6 +65,13 @@ export async function countdown(context: RunContext, step: string, withinMs: num
     },
   };
 }
+
+/** The time that has passed between these entries for certain. Only the times of one worker can be compared. */
+const timeShownBy = (entries: readonly Entry[]): number =>
+  entries.reduce((sum, { at, by }, index) => {
+    const before = entries[index - 1];
+    return before?.by === by ? sum + at - before.at : sum;
+  }, 0);
 
 /** Like `countdown`, for a wait that is never paused. Returns a function that returns the remaining time. */
 export const deadline = async (context: RunContext, step: string, withinMs: number, since?: string): Promise<() => number> =>

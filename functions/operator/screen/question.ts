@@ -10,6 +10,7 @@ import {
   type RunSummary,
   waitsFor,
 } from "#events";
+import { lastFinding } from "../../rules/journals.ts";
 import type { Member } from "../../fleet/fleet.ts";
 
 /** The fields of a value from a journal; none if it is not an object. */
@@ -54,7 +55,7 @@ function wipeFirst(plan: Readonly<Record<string, unknown>>, isBuiltin: boolean):
 const collected = (journal: readonly Entry[]) => resultOf(journal, "collect evidence");
 
 /** The step in which a recovery has probed its machine. */
-export const probeIn = (journal: readonly Entry[]): ReturnType<typeof resultOf> => resultOf(journal, "nothing on it answers");
+export const probeIn = (journal: readonly Entry[]): ReturnType<typeof resultOf> => lastFinding(journal);
 
 function line(source: string, parts: unknown, at = 0, between = ", "): Evidence[] {
   const says = [parts].flat().filter(Boolean).join(between);

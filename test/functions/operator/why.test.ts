@@ -39,8 +39,8 @@ test("why begins with what needs a person about this machine, and omits other ma
 test("the name of a step is shown as the current step, not as something that was found", async () => {
   const rig = await site();
   const run = await lost(rig);
-  await rig.until("it is at a step", async () => (await rig.summary(run))?.step === "give it a chance to return");
-  expect((await rig.why()).answer).toBe('node-lost is working on it, at its step "give it a chance to return"');
+  await rig.until("it is at a step", async () => (await rig.summary(run))?.step === "a new boot id");
+  expect((await rig.why()).answer).toBe('node-lost is working on it, at its step "a new boot id"');
 });
 
 test("a cordon that a Lightsout run left is shown with the command that removes it, and a person's cordon is not", async () => {

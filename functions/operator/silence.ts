@@ -1,0 +1,34 @@
+import type { Silence, Why } from "#adapters/operator/port.ts";
+import { humanDuration, milliseconds, readJournal } from "#events";
+import type { MachineFacts } from "../fleet/status.ts";
+import { readGrace } from "../recovery/grace.ts";
+import { chanceToReturn, lastFinding } from "../rules/journals.ts";
+import type { FleetSources } from "./fleet-view.ts";
+
+/** The wait for a silent machine; `undefined` if Lightsout does not wait for it now. */
+export async function silenceOf(facts: MachineFacts, { ports, runtime }: FleetSources): Promise<Silence | undefined> {
+  const { entry, incident, machine, node, now, run } = facts;
+  const between = (since: number, until: number): Silence => ({
+    since: new Date(since).toISOString(),
+    until: new Date(until).toISOString(),
+  });
+  if (incident && run?.step?.startsWith(chanceToReturn) && run.nextWake !== undefined) {
+    const answeredUntil = lastFinding((await readJournal(runtime.store, run.subject)).entries)?.at;
+    return between(answeredUntil ?? incident.silentSince ?? incident.openedAt, Date.parse(run.nextWake));
+  }
+  if (incident || run || node?.ready !== "unknown" || entry.want === "off" || entry.quarantine) return undefined;
+  const grace = await readGrace(runtime.store);
+  if (!grace || grace.until < now) return undefined;
+  await ports.inventory.learnPatience?.(machine.name);
+  return between(grace.since, Math.max(grace.until, grace.since + milliseconds(ports.inventory.patience(machine.name))));
+}
+
+/** The wait in a sentence, unless something else will keep Lightsout from acting after it. */
+export function silenceText({ frozen, holds, machine, now, silence, trustInForce }: Omit<Why, "answer">): string | undefined {
+  if (!silence || frozen !== undefined || holds.length > 0) return undefined;
+  const between = (from: string, to: string) => humanDuration(Math.max(1, Math.round((Date.parse(to) - Date.parse(from)) / 1000)) * 1000);
+  const does = trustInForce === "auto" ? "recovers it" : trustInForce === "ask" ? "asks to recover it" : "shows what it would do";
+  const waits = `It has been silent for ${between(silence.since, now)}, and may be restarting by itself`;
+  const then = `If it stays silent, Lightsout ${does} in ${between(now, silence.until)}`;
+  return `${waits}. ${then}${trustInForce === "observe" ? "" : `. To do that now: lightsout recover ${machine}`}`;
+}

@@ -1,0 +1,29 @@
+import { createRecords, type EventStore, humanDuration } from "#events";
+
+/** A kubelet renews its lease every 10 s, so a shorter silence shows nothing. */
+export const leastGraceMs = 15_000;
+
+/** The warning about a `grace` that is too short to work; `undefined` if it works. */
+export const shortGrace = (graceMs: number): { readonly seen: string; readonly todo: string } | undefined =>
+  graceMs >= leastGraceMs
+    ? undefined
+    : {
+        seen: `grace is ${humanDuration(graceMs)}, less than a kubelet needs to renew its lease, so Lightsout uses ${humanDuration(leastGraceMs)}`,
+        todo: `Write grace: ${leastGraceMs / 1000}s or more, or remove it`,
+      };
+
+/** A time in which no Node counts as lost, in milliseconds since the epoch. */
+export interface Grace {
+  readonly since: number;
+  readonly until: number;
+}
+
+const graceKey = "grace.now";
+
+/** Records the newest grace period of any worker. It is only shown. */
+export async function noteGrace({ kv }: Pick<EventStore, "kv">, grace: Grace): Promise<void> {
+  await createRecords<Grace>(kv, "seen").change(graceKey, () => grace);
+}
+
+export const readGrace = async ({ kv }: Pick<EventStore, "kv">): Promise<Grace | undefined> =>
+  (await createRecords<Grace>(kv, "seen").get(graceKey))?.value;

@@ -1,0 +1,45 @@
+import type { Inventory } from "#adapters/inventory/port.ts";
+import { type Duration, milliseconds, type RuntimeContext, settingsOf } from "#events";
+import { bootsIn, firmwareIn, recentColdBoots } from "../fleet/boots.ts";
+import { learnPatience } from "../rules/patience.ts";
+
+type Records = ReadonlyMap<string, { readonly value: unknown }>;
+
+/** What the file says about how long a machine takes. Defaults are absent. */
+export interface WrittenTimes {
+  readonly patience?: Duration | undefined;
+  readonly bootTime?: Duration | undefined;
+}
+
+/** Returns the same inventory, but a machine without a written `patience` has the one that its boots call for. */
+export function withLearnedPatience(
+  inventory: Inventory,
+  { picture }: Pick<RuntimeContext, "picture">,
+  writtenOf: (machine: string) => WrittenTimes | undefined,
+): Inventory {
+  /** `patience` cannot wait for the store, so it reads the records that the picture has. */
+  let known: readonly [seen: Records, settings: Records] | undefined;
+  const load = async () => {
+    known = await Promise.all([picture.records("seen"), picture.records("settings")]);
+  };
+  picture.onChange((_, key) => {
+    // The next change, or the next recovery, tries again.
+    if (!known || /^(boots|drill|hardware)\./.test(key)) load().catch(() => undefined);
+  });
+  const isLearned = (name: string) => writtenOf(name)?.patience === undefined;
+  return {
+    ...inventory,
+    patience(name) {
+      if (!isLearned(name)) return inventory.patience(name);
+      const [seen = new Map(), settings = new Map()] = known ?? [];
+      const boots = bootsIn(seen, name, settingsOf(inventory.machine(name), settings).drill);
+      const hardware = { ...firmwareIn(seen, name), memory: boots.at(-1)?.hardware?.memory };
+      const { bootTime } = writtenOf(name) ?? {};
+      return `${learnPatience(recentColdBoots(boots), hardware, bootTime && milliseconds(bootTime)) / 1000}s`;
+    },
+    async learnPatience(name) {
+      if (isLearned(name)) await load();
+      return isLearned(name);
+    },
+  };
+}
