@@ -20,12 +20,14 @@ interface Judged extends GpuVerdict {
   readonly fault: GpuFault;
   /** Whether `gpuFaults` allows a repair of the machine. */
   readonly mayRepair: boolean;
+  /** Another of its GPUs is set aside, so it is not repaired. */
+  readonly hasLemon: boolean;
 }
 
 /** One entry for all faults with the same cause and remedy. */
 function entryOf(id: string, [first, ...more]: readonly Judged[]): Found[] {
   if (!first) return [];
-  const { cause, fault, machine, mayRepair, remedy, why } = first;
+  const { cause, fault, hasLemon, machine, mayRepair, remedy, why } = first;
   const machines = [...new Set([machine, ...more.map((one) => one.machine)])];
   const gpu = more.length > 0 ? `${more.length + 1} GPUs` : fault.gpu ? `GPU ${fault.gpu}` : "A GPU";
   const restarts = remedy === "reboot" || remedy === "cold-cycle";
@@ -37,8 +39,9 @@ function entryOf(id: string, [first, ...more]: readonly Judged[]): Found[] {
       what: `${gpu} of ${listed(machines)}: ${cause}. ${needs[remedy]}${unrepaired}`,
       why: `${why} · ${machine}: ${fault.signs[0]?.text}`,
       ...(remedy === "replace" && { hands: "Have the card checked or replaced" }),
+      ...(hasLemon && { hands: `Have the card of ${machine} replaced that is set aside, and this one checked` }),
       commands: [
-        ...(restarts ? [`lightsout ${mayRepair ? "gpus repair" : "power cycle"} ${machine}`] : []),
+        ...(restarts && !hasLemon ? [`lightsout ${mayRepair ? "gpus repair" : "power cycle"} ${machine}`] : []),
         only ? `lightsout gpus ${machine}` : "lightsout gpus --faults",
         `lightsout gpus dismiss ${machine}`,
       ],
@@ -70,7 +73,7 @@ export async function findInGpus(
     if (mayRepair && claims.has(encodeToken(machine))) return [];
     // A GPU that is set aside has an entry of its own.
     const faults = openFaults(record).filter(({ gpu }) => !setAside(record).some(({ address }) => address === gpu));
-    return faults.map((fault): Judged => ({ ...judgeFault(fault), machine, fault, mayRepair }));
+    return faults.map((fault): Judged => ({ ...judgeFault(fault), machine, fault, mayRepair, hasLemon: setAside(record).length > 0 }));
   });
   const idOf = ({ fault, mayRepair, remedy }: Judged) =>
     `gpu-fault/${causeCodeOf(fault)}/${remedy}${mayRepair && remedy !== "report" ? "/waits" : ""}`;

@@ -109,6 +109,7 @@ export const inventoryOf = (config: Config) =>
 
 /** A deliberate defect in the program, to prove that the invariants detect it. */
 export interface Sabotage {
+  readonly config?: (config: Config) => Config;
   readonly guards?: (guards: readonly Guard[]) => readonly Guard[];
   readonly functions?: (functions: readonly FunctionSpec[]) => readonly FunctionSpec[];
   readonly store?: (store: EventStore) => EventStore;
@@ -258,7 +259,7 @@ export async function startProcess(options: {
     };
   };
 
-  let serving = await serve(options.config);
+  let serving = await serve(sabotage.config?.(options.config) ?? options.config);
   return {
     name,
     get worker() {

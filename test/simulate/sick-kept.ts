@@ -1,0 +1,47 @@
+import { namesItsCause } from "./causes.ts";
+import type { Happening } from "./happenings.ts";
+import { happening, type Kept } from "./kept.ts";
+import { adviceWorks } from "./operator.ts";
+import type { Repairs } from "./sickness.ts";
+import type { History } from "./simulation.ts";
+
+type Site = Partial<History> & Partial<Repairs>;
+
+/** A short history of a site with an operator. Its pools only report, unless `site` gives them a level. */
+export const withSick = (
+  happenings: readonly Happening[],
+  { control = "report", general = "report", gpu = "report", ...site }: Site = {},
+): History => ({
+  seed: 1,
+  days: 0.06,
+  machines: 10,
+  processes: 1,
+  operator: true,
+  repair: { control, general, gpu },
+  happenings,
+  ...site,
+});
+
+const kept = (defect: string, invariant: string, happenings: readonly Happening[], site?: Site): Kept => ({
+  defect,
+  invariant,
+  ...withSick(happenings, site),
+});
+
+const hours = 3600;
+
+/** Regression tests for fixed defects of diagnoses and advice. These histories must not violate any invariant. */
+export const mendedInSickness: readonly Kept[] = [
+  kept(
+    "the entry of a freeze does not say that the machine whose recovery waits is off",
+    namesItsCause,
+    [happening(13 * hours, "freeze", "worker-1", hours), happening(13 * hours + 60, "loses power", "worker-1")],
+    { days: 0.58 },
+  ),
+  kept(
+    "a repair of GPUs is offered for a machine that is meant to be off",
+    adviceWorks,
+    [happening(600, "a GPU fails", "worker-1", hours), happening(660, "off --hard", "worker-1")],
+    { gpus: true },
+  ),
+];
