@@ -19,7 +19,7 @@ export const nodeLost = defineEvent("node-lost", {
   key: (data) => data.machine,
 });
 
-/** A Node reports that it is not ready. Lightsout reports this, but does not power the machine off or on. */
+/** A Node reports that it is not ready. If that lasts, its machine gets a diagnosis, and a repair as far as `repair` allows. */
 export const nodeSick = defineEvent("node-sick", {
   schema: z.strictObject({ machine, reason: z.string() }),
   key: (data) => data.machine,

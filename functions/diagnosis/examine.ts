@@ -4,7 +4,7 @@ import type { Talos, TalosService } from "#adapters/os/port.ts";
 import type { LogEntry } from "#adapters/power/port.ts";
 import { compareIdentity, type Hardware, messageOf, plainAddress } from "#events";
 import type { Ports } from "../define.ts";
-import type { BmcReading, OsReading } from "../rules/diagnosis-facts.ts";
+import { type BmcReading, hasCrashed, type OsReading } from "../rules/diagnosis-facts.ts";
 
 // What is asked of a machine that does not serve. Nothing here changes it, and what does not answer is left out.
 
@@ -72,9 +72,8 @@ async function askTalos(machine: Machine, talos: Talos, ports: Asked, now: numbe
 /** Other services may end or be skipped, and an extension without its configuration waits for ever. */
 const mustRun = ["containerd", "cri", "kubelet", "etcd"];
 
-/** Between two tries of a service that crashes, its state is `Waiting` (Talos's system/runner/restart). */
-const isUnwell = ({ healthy, message, name, state }: TalosService): boolean =>
-  state === "Failed" || healthy === false || (state !== "Running" && (mustRun.includes(name) || /^Error running/.test(message ?? "")));
+const isUnwell = (service: TalosService): boolean =>
+  hasCrashed(service) || service.healthy === false || (service.state !== "Running" && mustRun.includes(service.name));
 
 const maxLines = 3;
 const maxFaults = 8;

@@ -1,5 +1,14 @@
 import type { Arms, Refused } from "#adapters/netboot/port.ts";
-import { type MachineStatus, type OperatorApi, type RefusedBoot, type Why, type Words, wordFor } from "#adapters/operator/port.ts";
+import {
+  causeText,
+  type MachineStatus,
+  nextText,
+  type OperatorApi,
+  type RefusedBoot,
+  type Why,
+  type Words,
+  wordFor,
+} from "#adapters/operator/port.ts";
 import { type Claim, humanDuration, outcomeOfEnd, outcomeText, type RunSummary, readJournal } from "#events";
 import { readFacts } from "../fleet/read-facts.ts";
 import { statusOf } from "../fleet/status.ts";
@@ -113,7 +122,13 @@ function answerTo(found: Found, status: MachineStatus): string {
   const [latest] = found.runs;
   if (latest && latest.summary.status !== "finished") return workOf(latest.summary);
   if (found.frozen !== undefined) return `Everything is frozen: ${found.frozen}`;
-  return wordFor(status, answers)?.(found) ?? lastNews(found);
+  return wordFor(status, answers)?.(found) ?? sickness(status) ?? lastNews(found);
+}
+
+/** A loss has an answer of its own. */
+function sickness({ diagnosis, states }: MachineStatus): string | undefined {
+  if (!diagnosis || (diagnosis.code === "silent" && states.includes("lost"))) return undefined;
+  return `It does not serve: ${causeText(diagnosis)}. ${diagnosis.lasting ? `Next: ${nextText(diagnosis.next)}` : "That may still pass"}`;
 }
 
 const asleep = ({ ledger, machine }: Found): string => `It sleeps (${ledger.by}: ${ledger.why}). To wake it now: lightsout wake ${machine}`;

@@ -70,13 +70,16 @@ export function ofPorts(symptoms: Symptoms): Clue[] {
 /** All that is known to be wrong, whatever the cause. */
 export function allEvidence(symptoms: Symptoms): Clue[] {
   const { os, trouble } = symptoms.record ?? {};
+  const isListed = (part: string) => os?.services?.some(({ name }) => part.startsWith(`${name} `));
+  const repeats = ({ name, reason }: { name: string; reason: string }) =>
+    name === "nodeReady" || (name === "services" && reason.split(", ").every(isListed));
   return [
     ...ofReadiness(symptoms),
+    ...(os?.talos === "foreign" ? [ofTalos("another machine, or Talos of another cluster, answers at its address", symptoms)] : []),
     ...problemsOf(symptoms.node).map((condition) => ofCondition(condition, symptoms)),
     ...ofGpus(symptoms),
     ...(os?.services ?? []).map((service) => ofService(service, symptoms)),
-    // These conditions only repeat the Node and the services.
-    ...(os?.status?.unmet ?? []).filter(({ name }) => name !== "nodeReady" && !(name === "services" && os?.services?.length)).map((unmet) => ofUnmet(unmet, symptoms)),
+    ...(os?.status?.unmet ?? []).filter((unmet) => !repeats(unmet)).map((unmet) => ofUnmet(unmet, symptoms)),
     ...(os?.unread ? [ofTalos(`Talos cannot be read: ${os.unread.why}`, symptoms)] : []),
     ...ofPorts(symptoms),
     ...(trouble?.bmc?.faults ?? []).map((fault) => ofPart(fault, symptoms)),

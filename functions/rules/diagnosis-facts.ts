@@ -1,7 +1,7 @@
 import { keepsGpuPodsOff, type NodeCondition, type NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { MachineStatus } from "#adapters/operator/port.ts";
-import type { MachineStatus as TalosStatus, TalosPresence, TalosService } from "#adapters/os/port.ts";
+import type { TalosPresence, TalosService, MachineStatus as TalosStatus } from "#adapters/os/port.ts";
 import type { LogEntry } from "#adapters/power/port.ts";
 import type { PartFault } from "#events";
 import type { RepairRecord } from "./repair.ts";
@@ -89,6 +89,10 @@ export interface Symptoms {
   readonly run: string | undefined;
 }
 
+/** Between two tries of a service that crashes, its state is `Waiting` (Talos's system/runner/restart). */
+export const hasCrashed = (service: TalosService | undefined): boolean =>
+  service?.state === "Failed" || (service?.state === "Waiting" && service.message?.startsWith("Error running") === true);
+
 /** The id of the cause that a trouble stands for. */
 export const causeOf = (machine: string, { since }: Trouble): string => `${machine}@${new Date(since).toISOString()}`;
 
@@ -124,9 +128,22 @@ export function startupTaint(node: NodeView | undefined): string | undefined {
 /** True is good for some conditions, such as `EtcdIsVoter` or `KernelReady`, and only announces something for others. */
 const badIfTrue = /Pressure$|Unavailable$|Unhealthy$|Problem|Error|Fail|Deadlock|Corrupt|Read[Oo]nly|^Frequent|^XfsShutdown$/;
 
-/** The conditions of a Node that name a problem. Those of a silent kubelet are out of date. */
-export const problemsOf = (node: NodeView | undefined): readonly NodeCondition[] =>
-  node?.conditions?.filter(({ type }) => badIfTrue.test(type) && !/^No[A-Z]/.test(type)) ?? [];
+/** The taints with which Kubernetes keeps pods off a Node under pressure. */
+const pressureTaints = [
+  ["node.kubernetes.io/disk-pressure", "DiskPressure"],
+  ["node.kubernetes.io/memory-pressure", "MemoryPressure"],
+  ["node.kubernetes.io/pid-pressure", "PIDPressure"],
+] as const;
+
+/** The conditions of a Node that name a problem. A taint that outlasts its condition keeps pods off all the same. */
+export function problemsOf(node: NodeView | undefined): readonly NodeCondition[] {
+  const found = node?.conditions?.filter(({ type }) => badIfTrue.test(type) && !/^No[A-Z]/.test(type)) ?? [];
+  for (const [key, type] of node?.taints.length ? pressureTaints : []) {
+    if (node?.taints.some((taint) => taint.startsWith(key)) && !found.some((one) => one.type === type))
+      found.push({ type, reason: `taint ${key}` });
+  }
+  return found;
+}
 
 /** Whether the machine fails to serve at this moment. Without a cluster, only its power tells. */
 export function isDown(symptoms: Symptoms): boolean {

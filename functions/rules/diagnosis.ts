@@ -1,8 +1,9 @@
-import type { Diagnosis, DiagnosisCode, Clue, NextStep } from "#adapters/operator/port.ts";
-import { causes, type Finding } from "./diagnosis-causes.ts";
+import type { Clue, Diagnosis, DiagnosisCode, NextStep } from "#adapters/operator/port.ts";
+import { causes } from "./diagnosis-causes.ts";
 import { allEvidence } from "./diagnosis-evidence.ts";
 import { causeOf, isDown, type Symptoms } from "./diagnosis-facts.ts";
 import { isChronic } from "./diagnosis-history.ts";
+import type { Finding } from "./diagnosis-rule.ts";
 import { attemptsFor } from "./repair.ts";
 import { cluesOfRepair, insteadOfRepair } from "./repair-advice.ts";
 

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { nextText } from "#adapters/operator/diagnosis.ts";
 import { wayText } from "#adapters/operator/machines.ts";
 import type { DrillRow, Why, WhyPod, WhyRun } from "#adapters/operator/port.ts";
 import { humanDuration, listed } from "#events";
@@ -51,6 +52,7 @@ async function explainPod(shell: Shell, word: string, name: string, namespace: s
 function lines(why: Why, all: boolean): Line[] {
   const { answer, attention, attested, drill, ledger, incident, holds, frozen, left, now, refusedBoots, runs, silent, versions, ways } =
     why;
+  const diagnosis = why.status?.diagnosis;
   const field = (label: string, texts: readonly (string | false | undefined)[]) =>
     texts.flatMap((text) => (text ? `  ${label.padEnd(11)}  ${text}` : []));
   return [
@@ -62,6 +64,9 @@ function lines(why: Why, all: boolean): Line[] {
       "no answer",
       silent.map((whom) => `${whom}; this report may be incomplete`),
     ),
+    ...field("diagnosis", [diagnosis && `${diagnosis.summary} (${diagnosis.code}), since ${diagnosis.since}`]),
+    ...field("evidence", diagnosis?.evidence.map(({ at, source, text }) => `${at} ${source}: ${text}`) ?? []),
+    ...field("next", [diagnosis?.lasting && nextText(diagnosis.next)]),
     ...field("frozen", [frozen]),
     ...field("quarantine", [ledger.quarantine && `${ledger.quarantine.reason} (release it with: lightsout release ${ledger.machine})`]),
     ...field("hold", holds),

@@ -33,6 +33,7 @@ export function tileOf(facts: MachineFacts, member: Member, drilled: boolean, ve
     lost: isLost(status) || undefined,
     undrilled: (bmc ?? mains) && !drilled ? true : undefined,
     ...state,
+    ...(diagnosis && state.state === "ready" && { state: "fault", says: "Sick", since: timeOf(diagnosis.since) }),
     ...(diagnosis && !facts.entry.quarantine && { why: diagnosis.summary }),
   };
 }

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { holdRequested } from "#events";
 import powerOff from "#functions/power-off.ts";
-import { operatorOf } from "../scaling/operator.ts";
+import { operatorOf, screenOf } from "../scaling/operator.ts";
 import { startSite } from "./site.ts";
 
 const machines = ["a", "b", "c", "d", "e", "f"];
@@ -17,6 +17,15 @@ test("machines that share a cause are one entry, and one sample of the figures e
   ]);
   const { fleet } = await operatorOf(site).figures();
   expect(fleet.machines.flatMap(({ diagnosis }) => diagnosis?.code ?? [])).toEqual([...Array(3).fill("runtime-down"), "disk-pressure"]);
+});
+
+test("why and the dashboard name the cause of a Ready machine", async () => {
+  const site = await startSite({ machines });
+  site.box("a").sickness.begin("full-disk");
+  await site.pass(2);
+  expect((await operatorOf(site).why("a")).answer).toMatch(/^It does not serve: the disk is full .* may still pass$/);
+  await site.pass(5);
+  expect((await screenOf(site).board()).machines[0]).toMatchObject({ state: "fault", says: "Sick", why: "the disk is full" });
 });
 
 test("a held machine has a diagnosis and no entry; one that is meant to be off has neither", async () => {

@@ -33,6 +33,7 @@ test.for([
   ["PLEG is not healthy: pleg was last seen active 3m4s ago", "runtime-down"],
   ["container runtime network not ready: NetworkReady=false reason:NetworkPluginNotReady", "network-not-ready"],
   ["node is shutting down", "shutdown-stuck"],
+  ["write /var/lib/kubelet/x: no space left on device", "disk-pressure"],
   ["failed to initialize CSINode", "not-ready"],
 ])("a kubelet that says %s has the diagnosis %s", async ([message, code]) => {
   const site = await startSite({ machines });
@@ -75,6 +76,24 @@ test("a machine that has joined under another name is found by its uuid", async 
   ]);
   await site.pass(3);
   expect(await site.diagnosis("w")).toMatchObject({ code: "node-renamed", next: byHand("node: talos-x7k") });
+});
+
+test("a boot that does not end is named with what Talos waits for", async () => {
+  const site = await startSite({ machines });
+  const status = { stage: "booting", ready: false, unmet: [{ name: "services", reason: "udevd not healthy" }] };
+  Object.assign(site.ports.talos.of("w"), { status: async () => status, services: async () => [] });
+  site.box("w").sickness.begin("dead-kubelet");
+  await site.pass(9);
+  expect(await site.entries()).toMatchObject([{ what: "w is sick: Talos is still booting", why: expect.stringContaining("udevd") }]);
+});
+
+test("the last conditions of a machine that has gone silent ask for no repair", async () => {
+  const site = await startSite({ machines: ["w"] });
+  site.showNodes((nodes) => nodes.map((node) => ({ ...node, conditions: [{ type: "KernelDeadlock" }] })));
+  site.box("w").hang();
+  await site.pass(3);
+  const { code, evidence, remedy } = await site.diagnosis("w");
+  expect([code, remedy, evidence.map(({ text }) => text)]).toEqual(["silent", undefined, expect.arrayContaining(["KernelDeadlock: True"])]);
 });
 
 test("maintenance mode is never answered with a wipe", async () => {

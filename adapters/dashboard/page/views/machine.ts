@@ -4,8 +4,9 @@ import { mayAct, refreshCount, tiles } from "../live.ts";
 import { type Order, orders, release } from "../orders.ts";
 import { about, bootLines, versions, way } from "../parts/about.ts";
 import { axisOver, curve, lane, runLane, tickLabels, timesOf } from "../parts/charts.ts";
-import { faultyParts, hardware } from "../parts/hardware.ts";
+import { diagnosisLines } from "../parts/diagnosis.ts";
 import { freezeEntry } from "../parts/freeze.ts";
+import { faultyParts, hardware } from "../parts/hardware.ts";
 import { attentionLine, type Line, lines, runLine } from "../parts/lines.ts";
 import { gpus, gpuText, html, lampNames, lamps, lampWords, mark, problem, say, section, type View } from "../parts/marks.ts";
 import { orderButton } from "../parts/order.ts";
@@ -47,6 +48,7 @@ export function Machine({ board, name }: { board: Board; name: string }): View {
       </div>
       <div>
         ${lines("Needs you", board.attention.filter(({ id, machines }) => id !== freezeEntry && machines.includes(name)).map(attentionLine))}
+        ${why?.status?.diagnosis && diagnosisLines(why.status.diagnosis)}
         ${story && lines("Faults of its GPUs", faultLines(story.gpus))}
         ${row?.hardware && faultyParts(row.hardware)}
         ${!hold && lines("Held", holds.map(holdLine))}

@@ -31,6 +31,20 @@ const node = {
   },
 };
 
+test("a view has the kubelet's message and the conditions that are True, except those of GPUs", () => {
+  const conditions = [
+    { type: "Ready", status: "False", reason: "KubeletNotReady", message: "container runtime is down" },
+    { type: "MemoryPressure", status: "False" },
+    { type: "KernelDeadlock", status: "True", reason: "DockerHung", lastTransitionTime: "2026-01-01T00:00:00Z" },
+    { type: "SysLogsXIDError", status: "True" },
+  ];
+  const view = nodeView({ ...node, status: { conditions } }, undefined, machineOf);
+  expect([view?.readyMessage, view?.conditions]).toEqual([
+    "container runtime is down",
+    [{ type: "KernelDeadlock", reason: "DockerHung", since: "2026-01-01T00:00:00Z" }],
+  ]);
+});
+
 test("a Node and its lease are converted to the port's type", () => {
   const lease = { spec: { renewTime: "2026-01-01T00:00:00.000000Z", leaseDurationSeconds: 40 } };
   expect(nodeView(node, lease, machineOf)).toMatchInlineSnapshot(`

@@ -15,6 +15,7 @@ describe.each(versions)("Talos %s", (version) => {
     expect(await machine.schematic()).toBe(schematic);
     expect(await machine.extensions()).toEqual([{ name: "iscsi-tools", version: "v0.2.0" }]);
     expect(await machine.upgradePending()).toBe(false);
+    expect(await machine.services?.()).toContainEqual({ name: "cri", state: "Running", healthy: true, message: "Health check successful" });
     expect(await machine.system()).toEqual({ uuid: host.identity.uuid, serial: "SN-m1", manufacturer: "ACME", product: "Box1" });
     expect(await machine.nvidiaGpus()).toBe(2);
     expect((await machine.pciDevices())[0]).toEqual({
