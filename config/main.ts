@@ -1,7 +1,7 @@
 import { format } from "node:util";
-import { createCli, createPrinter } from "#adapters/cli/mod.ts";
-import { explain } from "#events";
-import { limitHeap } from "./serve/heap.ts";
+import { createCli } from "#adapters/cli/cli.ts";
+import { createPrinter } from "#adapters/cli/terminal.ts";
+import { explain } from "#plain";
 
 // Files that Lightsout writes contain tokens, people's plans and the cluster's secrets, so only this user may read them.
 process.umask(0o077);
@@ -27,6 +27,7 @@ process.on("warning", ({ message, name }) => {
   if (name !== "ExperimentalWarning") err(`${name}: ${message}`);
 });
 const quiet = { fact: () => undefined, note: () => undefined };
+const limitHeap = async () => (await import("./serve/heap.ts")).limitHeap();
 
 const cli = createCli({
   out,
@@ -36,7 +37,7 @@ const cli = createCli({
   // fast.
   async serve({ accept, config }) {
     // The server runs for months and shares its host with other programs.
-    limitHeap();
+    await limitHeap();
     const [{ serve }, { jsonLog, terminalLog }] = await Promise.all([import("./serve/serve.ts"), import("./serve/logging.ts")]);
     // A person at a terminal reads lines, a log collector reads JSON.
     const log = process.stdout.isTTY ? terminalLog(out) : jsonLog();
@@ -65,11 +66,11 @@ const cli = createCli({
   store: {
     // Both pass far more than they keep.
     async backup(asked) {
-      limitHeap();
+      await limitHeap();
       return (await import("./backup/backup.ts")).backup(asked, process.env);
     },
     async restore(asked) {
-      limitHeap();
+      await limitHeap();
       return (await import("./backup/restore.ts")).restore(asked, process.env);
     },
   },

@@ -2,13 +2,12 @@ export { type Advice, byHand } from "./attention/advice.ts";
 export { type AmendEntries, keepAttention, type Source } from "./attention/keeper.ts";
 export type { Attention, AttentionEntry, NewEntry } from "./attention/list.ts";
 export { createAttention } from "./attention/list.ts";
-export { byPlace, type Found, listed, type Place, patienceMs } from "./attention/site.ts";
+export { byPlace, type Found, type Place, patienceMs } from "./attention/site.ts";
 export { orderInstead } from "./attention/waits.ts";
 export type { Bus, StoredEvent } from "./bus.ts";
 export { createBus, invalidEvent, signedEvent, unsignedEvent } from "./bus.ts";
 export { limitBytes, readAll, TooLongError } from "./byte-limit.ts";
 export * from "./catalogue/mod.ts";
-export { type RepairLevel, repairLevels } from "./catalogue/repair.ts";
 export { type Claim, createClaims } from "./claims.ts";
 export type { Ages, Clock } from "./clock.ts";
 export { createAges, scaledClock, systemClock } from "./clock.ts";
@@ -83,6 +82,7 @@ export {
   standingCut,
   switchedOffBy,
 } from "./ledger.ts";
+export { listed } from "./listed.ts";
 export { coalesced, createPause, filterAsync, forEachConcurrently, jittered, startPolling } from "./loops.ts";
 export { cached, memoize, shareReadings } from "./memoize.ts";
 export { createMemoryStore } from "./memory-store.ts";
@@ -103,6 +103,7 @@ export {
   wattsKey,
 } from "./power-seen.ts";
 export { createRecords, followBucket } from "./records.ts";
+export { type RepairLevel, repairLevels } from "./repair-levels.ts";
 export { isRepair, isSickRepair } from "./repairs.ts";
 export type { Rate, Reservations, Use } from "./reservations.ts";
 export { createReservations, createSlot, parseRate } from "./reservations.ts";
@@ -153,6 +154,7 @@ export type { SeenHealthy, Watch } from "./seen-healthy.ts";
 export { createSeenHealthy } from "./seen-healthy.ts";
 export type { Attestation, Drill, Hold, HoldScope, NodeHold, Settings, Trust } from "./settings.ts";
 export { activeSettings, covers, createSettings, frozenByLightsout, holdsCovering, settingsOf } from "./settings.ts";
+export type { BuiltinType } from "./shadowing.ts";
 export { builtinEvents, builtinTypeOf, byName, definitionOf, isBuiltinThat, isEventOf, shadowsBuiltin } from "./shadowing.ts";
 export { agreeOnKey, checkEventKey, createSigner, eventKeySetting } from "./signature.ts";
 export type { Appended, Bucket, EventStore, Kv, KvEntry, Log, LogRecord, Stop, StoreHealth, Stream, Subject } from "./store.ts";

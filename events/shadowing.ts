@@ -10,6 +10,9 @@ import { LightsoutError } from "./errors.ts";
 /** All built-in events. Users' own functions may add more when the runtime is created. */
 export const builtinEvents: readonly EventDefinition[] = Object.values(catalogue) as unknown as readonly EventDefinition[];
 
+/** The type of a built-in event, such as `power-cycle`. */
+export type BuiltinType = (typeof catalogue)[keyof typeof catalogue]["type"];
+
 const builtinByType = new Map<string, Named>(builtinEvents.map((definition) => [definition.type, definition]));
 
 type Named = Pick<EventDefinition, "type">;

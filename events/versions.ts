@@ -32,16 +32,15 @@ export function isAtLeast(text: string | undefined, major: number, minor: number
   return version !== undefined && (version.major - major || version.minor - minor) >= 0;
 }
 
-/** `localeCompare` with options would create one of these for each comparison. */
-const byNumbers = new Intl.Collator("en", { numeric: true });
+/** A text that sorts as the stages do: alpha, beta, rc, release. */
+const stageOf = ({ preRelease = "release" }: Version): string => preRelease.replace(/\d+$/, (count) => count.padStart(9, "0"));
 
 /** Whether a version is older than another. A pre-release is older than its release. False unless both are whole versions. */
 export function isOlder(one: string, other: string): boolean {
   const [a, b] = [parseVersion(one), parseVersion(other)];
   if (a?.patch === undefined || b?.patch === undefined) return false;
-  // The word "release" sorts after alpha, beta and rc.
-  const byStage = byNumbers.compare(a.preRelease ?? "release", b.preRelease ?? "release");
-  return (a.major - b.major || a.minor - b.minor || a.patch - b.patch || byStage) < 0;
+  const byNumbers = a.major - b.major || a.minor - b.minor || a.patch - b.patch;
+  return byNumbers === 0 ? stageOf(a) < stageOf(b) : byNumbers < 0;
 }
 
 /** The version of Talos in a Node's `osImage`, such as `Talos (v1.13.9)`; `undefined` for another system. */

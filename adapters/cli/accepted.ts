@@ -1,21 +1,7 @@
 import { wayText } from "#adapters/operator/machines.ts";
 import type { PlannedRun } from "#adapters/operator/port.ts";
-import {
-  approvalDecided,
-  attestationEnded,
-  freezeReleased,
-  freezeRequested,
-  holdReleased,
-  holdRequested,
-  inventoryAccepted,
-  nodeRetired,
-  offAttested,
-  peakCorrected,
-  runCancelRequested,
-  runResumeRequested,
-  trustChanged,
-  waitsFor,
-} from "#events";
+import type { BuiltinType } from "#events";
+import { waitsFor } from "#plain";
 import { type Exit, exitCodes } from "./failure.ts";
 import { blocking, guardLines, nextLines, saysOf, verdictText } from "./journal.ts";
 import type { Line } from "./layout.ts";
@@ -35,20 +21,20 @@ export interface Accepted {
 
 /** The types of events that take effect as soon as they are accepted, without a function that listens to them. */
 const immediate: readonly string[] = [
-  approvalDecided,
-  attestationEnded,
-  freezeReleased,
-  freezeRequested,
-  holdReleased,
-  holdRequested,
-  inventoryAccepted,
-  nodeRetired,
-  offAttested,
-  runCancelRequested,
-  runResumeRequested,
-  peakCorrected,
-  trustChanged,
-].map(({ type }) => type);
+  "approval-decided",
+  "attestation-ended",
+  "freeze-released",
+  "freeze-requested",
+  "hold-released",
+  "hold-requested",
+  "inventory-accepted",
+  "node-retired",
+  "off-attested",
+  "run-cancel-requested",
+  "run-resume-requested",
+  "peak-corrected",
+  "trust-changed",
+] satisfies BuiltinType[];
 
 export const actsAtOnce = (type: string | undefined): boolean => type !== undefined && immediate.includes(type);
 

@@ -1,47 +1,9 @@
 import { readFileSync } from "node:fs";
 import { Command, CommanderError } from "commander";
-import { LightsoutError, messageOf, systemClock } from "#events";
+import { LightsoutError, messageOf, systemClock } from "#plain";
 import { createClient } from "./client.ts";
-import { approveCommand, questionsCommand } from "./commands/approve.ts";
-import { attentionCommand } from "./commands/attention.ts";
-import { attestCommand } from "./commands/attest.ts";
-import { auditCommand } from "./commands/audit.ts";
-import { capacityCommand } from "./commands/capacity.ts";
-import { clusterCommands } from "./commands/cluster.ts";
-import { completionCommands } from "./commands/completion.ts";
-import { configCommand } from "./commands/config.ts";
-import { consoleCommands } from "./commands/console.ts";
-import { deadCommand } from "./commands/dead.ts";
-import { doctorCommand } from "./commands/doctor.ts";
-import { emitCommand } from "./commands/emit.ts";
-import { freezeCommands } from "./commands/freeze.ts";
-import { gpusCommand } from "./commands/gpus.ts";
-import { holdCommand, releaseCommand } from "./commands/hold.ts";
-import { identifyCommand } from "./commands/identify.ts";
-import { importCommand } from "./commands/import.ts";
-import { initCommand } from "./commands/init.ts";
-import { loginCommands } from "./commands/login.ts";
-import { machinesCommand } from "./commands/machines.ts";
-import { maintenanceCommands } from "./commands/maintenance.ts";
-import { armsCommands, dnsmasqCommand } from "./commands/netboot.ts";
-import { nkeyCommand } from "./commands/nkey.ts";
-import { notifyCommand } from "./commands/notify.ts";
-import { openapiCommand } from "./commands/openapi.ts";
-import { powerCommand } from "./commands/power.ts";
-import { recoverCommand } from "./commands/recover.ts";
-import { repairCommand } from "./commands/repair.ts";
-import { cancelCommand, resumeCommand, runsCommand, showCommand } from "./commands/runs.ts";
-import { scaleCommands } from "./commands/scale.ts";
-import { demoCommand, serveCommand } from "./commands/serve.ts";
-import { sessionsCommand } from "./commands/sessions.ts";
-import { shadowCommand } from "./commands/shadow.ts";
-import { snapshotCommands } from "./commands/snapshot.ts";
-import { storeCommand } from "./commands/store.ts";
-import { tokenCommand } from "./commands/token.ts";
-import { trustCommand } from "./commands/trust.ts";
-import { upgradeCommand } from "./commands/upgrade.ts";
-import { whyCommand } from "./commands/why.ts";
 import { exitCodes, Failure } from "./failure.ts";
+import { loadCommands } from "./groups.ts";
 import { type CommandHelp, helpOf, withSuggestion } from "./help.ts";
 import { type Line, layOut, pageOf, wrapped } from "./layout.ts";
 import { targetOf } from "./logins.ts";
@@ -54,27 +16,14 @@ interface Cli {
   /** Runs one command and returns its exit code; never throws. `argv` starts after the program's name: `process.argv.slice(2)`. */
   run(argv: readonly string[]): Promise<number>;
   /** Every command that can be run, in the order of the help. */
-  readonly commands: readonly CommandHelp[];
+  commands(): Promise<readonly CommandHelp[]>;
 }
-
-/** The commands, under their headings in the help. */
-const groups = {
-  "Getting started": [demoCommand, initCommand, importCommand, doctorCommand, serveCommand, loginCommands],
-  Status: [attentionCommand, machinesCommand, whyCommand, shadowCommand, auditCommand],
-  Machines: [powerCommand, recoverCommand, repairCommand, attestCommand, identifyCommand, consoleCommands, gpusCommand],
-  Safety: [holdCommand, releaseCommand, freezeCommands, trustCommand],
-  "Runs and events": [runsCommand, showCommand, questionsCommand, approveCommand, cancelCommand, resumeCommand, emitCommand, deadCommand],
-  Scaling: [capacityCommand, scaleCommands],
-  Maintenance: [maintenanceCommands, upgradeCommand, clusterCommands, snapshotCommands, storeCommand],
-  "Configuration and network boot": [configCommand, armsCommands, dnsmasqCommand],
-  "Access and tools": [tokenCommand, sessionsCommand, notifyCommand, nkeyCommand, openapiCommand, completionCommands],
-};
 
 /** Creates the command line for the HTTP API. `serve`, `demo`, `init` and `doctor` call the hooks instead. */
 export function createCli(hooks: CliHooks): Cli {
   return {
-    get commands() {
-      return assemble(hooks, () => undefined).commands.flatMap((command) => helpOf(command));
+    async commands() {
+      return (await assemble(hooks, () => undefined)).commands.flatMap((command) => helpOf(command));
     },
     async run(argv) {
       const json = argv.slice(0, argv.indexOf("--") === -1 ? undefined : argv.indexOf("--")).includes("--json");
@@ -89,19 +38,20 @@ export function createCli(hooks: CliHooks): Cli {
 
 async function runOnce(hooks: CliHooks, argv: readonly string[]): Promise<number> {
   const left = { code: 0 };
-  const program = assemble(hooks, (code) => {
+  const leave = (code: number) => {
     left.code = code;
-  });
+  };
+  const program = await assemble(hooks, leave, argv[0]);
   await program.parseAsync([...argv], { from: "user" });
   return left.code;
 }
 
-function assemble(hooks: CliHooks, leave: (code: number) => void): Command {
+async function assemble(hooks: CliHooks, leave: (code: number) => void, only?: string): Promise<Command> {
   const program = createProgram(hooks);
   const shell = createShell(hooks, program, leave);
-  for (const [heading, commands] of Object.entries(groups)) {
+  for (const { add, heading } of await loadCommands(only)) {
     program.commandsGroup(`${heading}:`);
-    for (const add of commands) add(program, shell);
+    add(program, shell);
   }
   program.helpCommand(true);
   for (const command of program.commands) nameInErrors(command, command.name());

@@ -1,4 +1,4 @@
-import { LightsoutError } from "#events";
+import { LightsoutError } from "#plain";
 
 /** What the exit status of `lightsout` means. Scripts may rely on these numbers. */
 export const exitCodes = {

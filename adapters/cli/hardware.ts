@@ -1,5 +1,6 @@
 import type { HardwareRow, MachineRow } from "#adapters/operator/port.ts";
-import { type PartFault, type PartHealth, partKinds } from "#events";
+import type { PartFault, PartHealth } from "#events";
+import { partKinds } from "#plain";
 import { paint } from "./text.ts";
 
 /** The health in a few words. What is healthy is named, unless everything is. */

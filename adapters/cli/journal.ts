@@ -1,5 +1,6 @@
 import type { RunCause, RunStory, Trusted } from "#adapters/operator/port.ts";
-import { type Entry, humanDuration, type Obligation, type RunSummary, type Verdict } from "#events";
+import type { Entry, Obligation, RunSummary, Verdict } from "#events";
+import { humanDuration } from "#plain";
 import type { Line } from "./layout.ts";
 import { paint, timeText } from "./text.ts";
 import { withValue } from "./values.ts";

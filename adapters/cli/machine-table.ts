@@ -1,7 +1,7 @@
 import { type Way, wayText } from "#adapters/operator/machines.ts";
 import type { DrillRow, MachineRow, Objection } from "#adapters/operator/port.ts";
 import { type MachineStatus, wordFor } from "#adapters/operator/status.ts";
-import { humanDuration } from "#events";
+import { humanDuration } from "#plain";
 import { hardwareLines, healthText } from "./hardware.ts";
 import { type Line, layOut, table } from "./layout.ts";
 import { dayText, paint } from "./text.ts";

@@ -1,6 +1,7 @@
 import { type Command, InvalidArgumentError } from "commander";
 import type { PlannedRun } from "#adapters/operator/port.ts";
-import { forEachConcurrently, fullVersion, listed, present, waitsFor } from "#events";
+import type { BuiltinType } from "#events";
+import { forEachConcurrently, fullVersion, listed, present, waitsFor } from "#plain";
 import { type Accepted, actsAtOnce, showAccepted, showPlan } from "./accepted.ts";
 import { type Exit, exitCodes, Failure } from "./failure.ts";
 import { addGroupOptions, chooseMachines, type GroupOptions } from "./scope.ts";
@@ -76,7 +77,7 @@ export interface MachineOrder {
   /** The order's name in messages, such as `power cycle`. */
   readonly what: string;
   /** The type of the event that orders it. */
-  readonly type: string;
+  readonly type: BuiltinType;
   readonly data?: Readonly<Record<string, unknown>>;
   /** What a person will be asked before anything is done. */
   readonly asks?: string;

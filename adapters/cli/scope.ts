@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { InventoryEntry } from "#adapters/operator/port.ts";
-import { forEachConcurrently, listed } from "#events";
+import { forEachConcurrently, listed } from "#plain";
 import { isIn } from "../inventory/port.ts";
 import { type Exit, Failure } from "./failure.ts";
 import type { Shell } from "./shell.ts";

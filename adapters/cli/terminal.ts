@@ -1,5 +1,4 @@
 import { once } from "node:events";
-import { createInterface } from "node:readline/promises";
 import { Writable } from "node:stream";
 import { styleText } from "node:util";
 import { Failure } from "./failure.ts";
@@ -22,6 +21,7 @@ export function processTerminal(): Terminal | undefined {
   const { stdin: input, stdout: output } = process;
   if (!input.isTTY || !output.isTTY) return undefined;
   const read = async (question: string, shown: NodeJS.WritableStream) => {
+    const { createInterface } = await import("node:readline/promises");
     const lines = createInterface({ input, output: shown, terminal: true });
     try {
       const closed = once(lines, "close").then(() => undefined);

@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { styleText } from "node:util";
-import { harmless, harmlessJson, humanDuration } from "#events";
+import { harmless, harmlessJson, humanDuration } from "#plain";
 
 type Style = "red" | "green" | "yellow" | "cyan" | "dim" | "bold";
 

@@ -1,4 +1,4 @@
-import { cut, humanDuration, isObject } from "#events";
+import { cut, humanDuration, isObject } from "#plain";
 import { type Line, table } from "./layout.ts";
 import { shortHashes } from "./text.ts";
 

@@ -1,5 +1,6 @@
 import type { RunStory } from "#adapters/operator/port.ts";
-import { type Entry, type RunSummary, waitsFor } from "#events";
+import type { Entry, RunSummary } from "#events";
+import { waitsFor } from "#plain";
 import { segment } from "./client.ts";
 import type { Exit } from "./failure.ts";
 import { Failure } from "./failure.ts";

@@ -1,12 +1,13 @@
 import { isRecovery } from "../incidents.ts";
 import type { Obligation } from "../journal.ts";
 import { isAsleep, type LedgerEntry, oldEtcdText, switchedOffBy } from "../ledger.ts";
+import { listed } from "../listed.ts";
 import type { RunSummary } from "../runs.ts";
 import { builtinTypeOf } from "../shadowing.ts";
 import { adviceForHalfInstalled, adviceForLoss, adviceForMarks, adviceForQuarantine, byHand } from "./advice.ts";
 import { onSinceBackup } from "./restored.ts";
 import { hasBmcAndOutlets, silentBmcs } from "./silent.ts";
-import { byPlace, type Found, isDown, isMissed, isOff, listed, patienceMs, type SiteRecords, severityOfDown } from "./site.ts";
+import { byPlace, type Found, isDown, isMissed, isOff, patienceMs, type SiteRecords, severityOfDown } from "./site.ts";
 
 /** Machines that are down and that no run handles, machines that wait for a person's decision, and BMCs that do not answer. */
 export function entriesOfMachines(site: SiteRecords): Found[] {

@@ -84,14 +84,6 @@ function isHeld(machine: string, { holds, placeOf }: SiteRecords): boolean {
   return place !== undefined && holdsCovering(holds, { name: machine, ...place }).length > 0;
 }
 
-const maxNamed = 5;
-/** The first names in alphabetical order, and how many more there are. */
-export function listed(names: readonly string[]): string {
-  const more = names.length - maxNamed;
-  const sorted = names.toSorted();
-  return more <= 1 ? sorted.join(", ") : `${sorted.slice(0, maxNamed).join(", ")} and ${more} more`;
-}
-
 /** A problem in more places than this is listed as one problem of the whole site. */
 const maxPlaces = 3;
 

@@ -2,12 +2,13 @@ import { gpuRepairDue } from "../catalogue/gpu.ts";
 import { nodeLost } from "../catalogue/node.ts";
 import { reviveRequested } from "../catalogue/power.ts";
 import { repairDue } from "../catalogue/repair.ts";
+import { listed } from "../listed.ts";
 import type { RunSummary } from "../runs.ts";
 import { covers, frozenByLightsout, type Hold } from "../settings.ts";
 import { builtinTypeOf } from "../shadowing.ts";
 import { byHand, handsForGuard } from "./advice.ts";
 import type { AttentionEntry } from "./list.ts";
-import { type Found, isDown, isMissed, listed, patienceMs, type SiteRecords } from "./site.ts";
+import { type Found, isDown, isMissed, patienceMs, type SiteRecords } from "./site.ts";
 
 /** Runs that wait for the same thing. */
 interface Wait {

@@ -1,10 +1,7 @@
 import { z } from "zod";
 import { defineEvent } from "../define-event.ts";
+import { repairLevels } from "../repair-levels.ts";
 import { confirm, machine, reason } from "./fields.ts";
-
-/** The levels of a repair, the gentlest first. `restart` is that of the kubelet or of an extension's service. */
-export const repairLevels = ["restart", "reboot", "power-cycle"] as const;
-export type RepairLevel = (typeof repairLevels)[number];
 
 /** A machine is sick, and `repair` allows a level that was not tried for this cause yet. */
 export const repairDue = defineEvent("repair-due", {

@@ -19,7 +19,7 @@ export async function tables(): Promise<Readonly<Record<string, string>>> {
   return {
     events: events(),
     http: http(),
-    commands: commands(),
+    commands: await commands(),
     exits: exits(),
     functions: await functions(),
     guards: guards(),
@@ -110,7 +110,7 @@ function http(): string {
   return table(["route", "role", "what it does", "takes"], rows);
 }
 
-function commands(): string {
+async function commands(): Promise<string> {
   const none = async (): Promise<never> => {
     throw new Error("only its help is asked for");
   };
@@ -124,7 +124,7 @@ function commands(): string {
     doctor: none,
     init: none,
   });
-  const rows = cli.commands.map(({ description, options, usage }) => [
+  const rows = (await cli.commands()).map(({ description, options, usage }) => [
     code(`lightsout ${usage}`),
     description,
     options.map(({ flags }) => code(flags)).join(", "),

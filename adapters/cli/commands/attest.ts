@@ -1,5 +1,5 @@
 import { Argument, type Command } from "commander";
-import { isDuration } from "#events";
+import { isDuration } from "#plain";
 import type { Accepted } from "../accepted.ts";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";

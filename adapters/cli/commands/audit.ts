@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
 import { type AuditEntry, type AuditPage, auditKinds } from "#adapters/operator/audit.ts";
-import { harmlessJson, isDuration, milliseconds } from "#events";
+import { harmlessJson, isDuration, milliseconds } from "#plain";
 import { Failure } from "../failure.ts";
 import { type Line, table } from "../layout.ts";
 import type { Shell } from "../shell.ts";

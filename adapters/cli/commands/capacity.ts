@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { CapacityRow, CapacityView, Saving, UpsRow } from "#adapters/operator/port.ts";
-import { humanDuration } from "#events";
+import { humanDuration } from "#plain";
 import { segment } from "../client.ts";
 import { firstOf, type Line, table } from "../layout.ts";
 import { chooseMachines, type GroupOptions } from "../scope.ts";

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { listed } from "#events";
+import { listed } from "#plain";
 import { addPlanAndWait, addSendOptions, readVersion, type SendOptions, send } from "../orders.ts";
 import { addGroupOptions, chooseMachines, type GroupOptions, readMachine } from "../scope.ts";
 import type { Shell } from "../shell.ts";

@@ -1,6 +1,5 @@
 import type { Command } from "commander";
 import type { VendorReport } from "#adapters/operator/port.ts";
-import { gpuReleaseRequested, gpuRepairRequested } from "#events";
 import { segment } from "../client.ts";
 import { asIs } from "../layout.ts";
 import { addSelectOptions, addSendOptions, type SelectOptions, type SendOptions, sendToEach } from "../orders.ts";
@@ -16,7 +15,7 @@ export function gpuRepairCommands(gpus: Command, shell: Shell): void {
     .option("--confirm <machine>", "the machine's name again; needed for one that runs Lightsout");
   addSelectOptions(addSendOptions(repair)).action(
     shell.action((names: readonly string[], { confirm, ...given }: SendOptions & SelectOptions & { readonly confirm?: string }) =>
-      sendToEach(shell, names, { what: "repair the GPUs of", type: gpuRepairRequested.type, data: { confirm } }, given),
+      sendToEach(shell, names, { what: "repair the GPUs of", type: "gpu-repair-requested", data: { confirm } }, given),
     ),
   );
 
@@ -41,7 +40,7 @@ export function gpuRepairCommands(gpus: Command, shell: Shell): void {
     .argument("[machines...]", "several are handled one at a time, until one fails");
   addSelectOptions(addSendOptions(release)).action(
     shell.action((names: readonly string[], given: SendOptions & SelectOptions) =>
-      sendToEach(shell, names, { what: "release the GPUs of", type: gpuReleaseRequested.type }, given),
+      sendToEach(shell, names, { what: "release the GPUs of", type: "gpu-release-requested" }, given),
     ),
   );
 }

@@ -1,6 +1,5 @@
 import type { Command } from "commander";
 import type { GpuFaultRow, GpuList, GpuRow } from "#adapters/operator/port.ts";
-import { gpuFaultsDismissed } from "#events";
 import { segment } from "../client.ts";
 import { type Line, table } from "../layout.ts";
 import { addSelectOptions, addSendOptions, type SelectOptions, type SendOptions, sendToEach } from "../orders.ts";
@@ -56,7 +55,7 @@ export function gpusCommand(program: Command, shell: Shell): void {
     .argument("[machines...]", "several are handled one at a time, until one fails");
   addSelectOptions(addSendOptions(dismiss)).action(
     shell.action((names: readonly string[], given: SendOptions & SelectOptions) =>
-      sendToEach(shell, names, { what: "gpus dismiss", type: gpuFaultsDismissed.type }, given),
+      sendToEach(shell, names, { what: "gpus dismiss", type: "gpu-faults-dismissed" }, given),
     ),
   );
   gpuRepairCommands(gpus, shell);

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { humanDuration, isDuration } from "#events";
+import { humanDuration, isDuration } from "#plain";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
 import { addGroupOptions, askEach, chooseMachines, type GroupOptions } from "../scope.ts";

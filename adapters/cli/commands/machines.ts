@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import type { MachineList, MachineRow, OperatorApi } from "#adapters/operator/port.ts";
-import { type AttentionEntry, humanDuration, listed } from "#events";
+import type { AttentionEntry } from "#events";
+import { humanDuration, listed } from "#plain";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
 import { machineLines, machineTable } from "../machine-table.ts";

@@ -1,5 +1,4 @@
 import type { Command } from "commander";
-import { builtinEvents } from "#events";
 import type { Shell } from "../shell.ts";
 import { jsonLines } from "../text.ts";
 
@@ -11,9 +10,10 @@ export function openapiCommand(program: Command, shell: Shell): void {
     .action(
       shell.action(async () => {
         // The routes are loaded only here, so that other commands do not wait for them.
-        const [{ createDocument }, { routes }] = await Promise.all([
+        const [{ createDocument }, { routes }, { builtinEvents }] = await Promise.all([
           import("#adapters/http/openapi/document.ts"),
           import("#adapters/http/routes/mod.ts"),
+          import("#events"),
         ]);
         for (const line of jsonLines(createDocument(routes, { version: program.version() ?? "", events: builtinEvents })))
           shell.hooks.out(line);

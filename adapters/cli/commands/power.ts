@@ -1,10 +1,9 @@
 import { Argument, type Command } from "commander";
-import { powerCycle, powerOffRequested, powerOnRequested } from "#events";
 import { Failure } from "../failure.ts";
 import { addSelectOptions, addSendOptions, type SelectOptions, type SendOptions, sendToEach } from "../orders.ts";
 import type { Shell } from "../shell.ts";
 
-const types = { on: powerOnRequested.type, off: powerOffRequested.type, cycle: powerCycle.type } as const;
+const types = { on: "power-on-requested", off: "power-off-requested", cycle: "power-cycle" } as const;
 
 type Options = SendOptions & SelectOptions & { readonly hard?: boolean; readonly confirm?: string };
 

@@ -1,5 +1,6 @@
 import { type Command, Option } from "commander";
-import { type RepairLevel, repairLevels, repairRequested } from "#events";
+import type { RepairLevel } from "#events";
+import { repairLevels } from "#plain";
 import { addSelectOptions, addSendOptions, type SelectOptions, type SendOptions, sendToEach } from "../orders.ts";
 import type { Shell } from "../shell.ts";
 
@@ -18,7 +19,7 @@ export function repairCommand(program: Command, shell: Shell): void {
     .option("--confirm <machine>", "the machine's name again; needed for one that runs Lightsout");
   addSelectOptions(addSendOptions(command)).action(
     shell.action((names: readonly string[], { confirm, level, ...given }: Options) =>
-      sendToEach(shell, names, { what: "repair", type: repairRequested.type, data: { confirm, level } }, given),
+      sendToEach(shell, names, { what: "repair", type: "repair-requested", data: { confirm, level } }, given),
     ),
   );
 }

@@ -1,6 +1,7 @@
 import { Argument, type Command, InvalidArgumentError, Option } from "commander";
 import type { RunStory } from "#adapters/operator/port.ts";
-import { type RunSummary, waitsFor } from "#events";
+import type { RunSummary } from "#events";
+import { waitsFor } from "#plain";
 import type { Accepted } from "../accepted.ts";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { scaleUpRequested, sleepRequested, wakeRequested } from "#events";
+import type { BuiltinType } from "#events";
 import { Failure } from "../failure.ts";
 import { addSelectOptions, addSendOptions, type SelectOptions, type SendOptions, send, sendToEach } from "../orders.ts";
 import type { Shell } from "../shell.ts";
@@ -8,7 +8,7 @@ type Options = SendOptions & SelectOptions & { readonly for?: string; readonly d
 
 /** `wake`, `sleep` and `scale`: orders for the pools that scale. */
 export function scaleCommands(program: Command, shell: Shell): void {
-  const order = (what: string, type: string, description: string) =>
+  const order = (what: string, type: BuiltinType, description: string) =>
     addSelectOptions(addSendOptions(program.command(what).description(description)))
       .argument("[machines...]", "several are handled one at a time, until one fails")
       .action(
@@ -16,12 +16,12 @@ export function scaleCommands(program: Command, shell: Shell): void {
           sendToEach(shell, names, { what, type, data: { drain, for: lasts } }, given),
         ),
       );
-  const wake = order("wake", wakeRequested.type, "wake sleeping machines; they sleep again when they are idle");
+  const wake = order("wake", "wake-requested", "wake sleeping machines; they sleep again when they are idle");
   wake.option("--for <duration>", "keep them awake at least this long, such as 8h; at most 7d");
-  const sleep = order("sleep", sleepRequested.type, "put empty machines to sleep; whoever needs them may wake them");
+  const sleep = order("sleep", "sleep-requested", "put empty machines to sleep; whoever needs them may wake them");
   sleep.option("--drain", "evict their pods first");
 
-  const { type } = scaleUpRequested;
+  const type: BuiltinType = "scale-up-requested";
   const scale = program.command("scale").description("request a number of awake machines, and let Lightsout choose them");
   addSendOptions(scale.command("pool").description("keep machines of a pool awake; it replaces your earlier request for that pool"))
     .argument("<pool>", "a pool with scale: in lightsout.yaml")

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { Scorecard, ShadowRow, SleepShadow } from "#adapters/operator/port.ts";
-import { humanDuration } from "#events";
+import { humanDuration } from "#plain";
 import { Failure } from "../failure.ts";
 import { firstOf, type Line, table } from "../layout.ts";
 import type { Shell } from "../shell.ts";

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { nextText } from "#adapters/operator/diagnosis.ts";
 import { wayText } from "#adapters/operator/machines.ts";
 import type { DrillRow, Why, WhyPod, WhyRun } from "#adapters/operator/port.ts";
-import { humanDuration, listed } from "#events";
+import { humanDuration, listed } from "#plain";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
 import { blocking, guardLines, saysOf, trustLine } from "../journal.ts";

@@ -97,7 +97,7 @@ test("no command lets texts from machines, clusters or people control the termin
     frozen: { reason: "disks", by: "me", since: "2026-01-01T00:00:00Z" },
   });
   const quoting: string[] = [];
-  const calls = cli.commands.map(({ usage }) => usage.split(" ").filter((part) => !part.startsWith("[") && !part.endsWith("]")));
+  const calls = (await cli.commands()).map(({ usage }) => usage.split(" ").filter((part) => !part.startsWith("[") && !part.endsWith("]")));
   for (const parts of [...calls, ["show", "run-2", "--follow"], ["machines", "--json"], ["why", "nobody"]]) {
     const said = await run([...parts.map((part) => given[part] ?? part), ...(more[parts[0] ?? ""] ?? [])]);
     expect(foreign(said), parts.join(" ")).toEqual([]);

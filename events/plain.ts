@@ -1,0 +1,13 @@
+// What the command line needs of the core. Unlike mod.ts it loads neither zod nor the runtime, which would double the time of a command.
+
+export { systemClock } from "./clock.ts";
+export { humanDuration, isDuration, milliseconds } from "./duration.ts";
+export { explain, LightsoutError, messageOf } from "./errors.ts";
+export { partKinds } from "./hardware-seen.ts";
+export { cut, harmless, harmlessJson } from "./harmless.ts";
+export { waitsFor } from "./journal-queries.ts";
+export { isObject, present } from "./json.ts";
+export { listed } from "./listed.ts";
+export { forEachConcurrently } from "./loops.ts";
+export { repairLevels } from "./repair-levels.ts";
+export { fullVersion } from "./versions.ts";
