@@ -218,6 +218,13 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
         hung = true;
       });
     },
+    panic(timeoutMs, how = "firmware") {
+      machine.hang();
+      const mine = life;
+      timeline.after(timeoutMs, () => {
+        if (mine === life && power === "on") starting.restart(how);
+      });
+    },
     isolate(cut = true) {
       advance();
       change(() => {

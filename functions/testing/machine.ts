@@ -58,6 +58,8 @@ export interface FakeMachine {
   isReady(): boolean;
   /** Makes the operating system hang: nothing answers, but the power stays on. */
   hang(): void;
+  /** Makes the kernel panic, and restart the machine after its timeout. The power stays on. */
+  panic(timeoutMs: number, how?: "firmware" | "kexec"): void;
   /** Cuts the machine off from the network; `false` reconnects it. */
   isolate(cut?: boolean): void;
   /** Switches the power in `inMs` milliseconds. `ours` means that Lightsout did it, and not somebody or something else. */

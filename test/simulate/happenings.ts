@@ -12,6 +12,7 @@ import { byPeople } from "./people.ts";
 import { gpuMachines } from "./pool.ts";
 import { atTheConsole } from "./poweroffs.ts";
 import { machineNames } from "./process.ts";
+import { byThemselves } from "./restarts.ts";
 import type { Scene } from "./scene.ts";
 import { inSickness, repairsOf } from "./sickness.ts";
 import type { History } from "./simulation.ts";
@@ -51,6 +52,7 @@ const kinds = {
   ...atOutlets,
   ...inGpus,
   ...atTheConsole,
+  ...byThemselves,
   ...inSickness,
   ...onBadDays,
 };
@@ -184,6 +186,15 @@ export function withBadDays(history: History): History {
   const names = outlets ? workers.flatMap((name) => (fed[name]?.bmc === false ? [name, name, name] : name)) : workers;
   const more = draw(createDice(seed + 19_000_000), days, names, onBadDays).filter((_, index) => index % 12 === 0);
   return { ...history, happenings: [...happenings, ...more].toSorted((one, other) => one.at - other.at) };
+}
+
+/** Gives every seed with sickness slow servers, and machines that panic and restart by themselves, with their own dice. */
+export function withRestarts(history: History): History {
+  const { capacity, days, happenings, machines, seed } = history;
+  if (seed < firstWithSickness) return history;
+  const names = [...machineNames(Math.min(machines, small)), ...(capacity ? gpuMachines.map(({ name }) => name) : [])];
+  const more = draw(createDice(seed + 23_000_000), days, names, byThemselves).filter((_, index) => index % 6 === 0);
+  return { ...history, restarts: true, happenings: [...happenings, ...more].toSorted((one, other) => one.at - other.at) };
 }
 
 /** Adds a mistake in the configuration to every third rebuild: shortly before its order, or while it runs. It has its own dice. */

@@ -1,5 +1,14 @@
 import { withAlerts } from "./alerts.ts";
-import { historyOf, withBadDays, withMistakes, withOddSigns, withPoweroffs, withSickGpus, withSickness } from "./happenings.ts";
+import {
+  historyOf,
+  withBadDays,
+  withMistakes,
+  withOddSigns,
+  withPoweroffs,
+  withRestarts,
+  withSickGpus,
+  withSickness,
+} from "./happenings.ts";
 import type { History } from "./simulation.ts";
 import { withUpgrades } from "./upgrades.ts";
 
@@ -13,6 +22,7 @@ const additions: readonly ((history: History) => History)[] = [
   withAlerts,
   withMistakes,
   withBadDays,
+  withRestarts,
 ];
 
 /** The history that `npm run simulate` plays for a seed. */

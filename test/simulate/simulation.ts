@@ -24,6 +24,7 @@ import { fed } from "./outlets.ts";
 import { type Capacity, preparePool } from "./pool.ts";
 import { poweroffInvariants } from "./poweroffs.ts";
 import { configOf, inventoryOf, type Process, paces, type Sabotage, startProcess, stopFile } from "./process.ts";
+import { prepareRestarts, restartInvariants } from "./restarts.ts";
 import type { Scene } from "./scene.ts";
 import { settle } from "./settle.ts";
 import { type Repairs, repairInvariants } from "./sickness.ts";
@@ -53,6 +54,8 @@ export interface History {
   readonly repair?: Repairs;
   /** Somebody follows the advice of the attention list, and the list is judged by where that leads. */
   readonly operator?: boolean;
+  /** Two of its workers boot slowly, and restarts of machines by themselves are judged. */
+  readonly restarts?: boolean;
   /** Two people are told on their phones. */
   readonly phones?: boolean;
   /** How often its processes look at the site. Default `quick`. */
@@ -127,6 +130,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
       for (const [name, judge] of Object.entries({
         ...requestInvariants,
         ...poweroffInvariants,
+        ...restartInvariants,
         ...badDayInvariants,
         ...(history.repair && repairInvariants),
         ...maintenanceInvariants,
@@ -142,6 +146,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   });
   if (history.maintenance) await prepareMaintenance(world);
   if (history.capacity) preparePool(world);
+  if (history.restarts) prepareRestarts(world);
   if (history.lateGpus) for (const { host } of world.machines()) host.gpusLateMs = 12_000;
   const capacity = history.capacity && createCapacityJudge(history.capacity, { world, observed });
   const mains: MainsJudge | undefined = history.outlets ? createMainsJudge({ world, observed }) : undefined;

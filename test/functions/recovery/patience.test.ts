@@ -43,14 +43,6 @@ async function site(bootSeconds?: number, options: Partial<Parameters<typeof sta
       await rig.until("it is cut", () => cuts().length > 0);
       return ((cuts()[0]?.at ?? 0) - from) / 1000;
     },
-    /** The kernel panics, and restarts after its timeout. */
-    async panic(how: "firmware" | "kexec") {
-      box.isolate();
-      await pass(10);
-      box.goDown(how);
-      await pass(3);
-      box.isolate(false);
-    },
   };
 }
 
@@ -74,12 +66,12 @@ test.each([
 test.each([10, 35, 48, 60, 75, 90, 120, 200, 290, 420, 850])(
   "a machine that boots in %i s is never cut when it restarts by itself",
   async (boot) => {
-    const { box, panic, pass, rig } = await site(boot, { machines: rack.slice(0, 3).map((name) => ({ name, bootTime: "10m" })) });
+    const { box, pass, rig } = await site(boot, { machines: rack.slice(0, 3).map((name) => ({ name, bootTime: "10m" })) });
     const before = { ...box.did };
     // Quick restarts come first, and each begins at another time between two leases.
     for (const how of ["kexec", "kexec", "firmware", "kexec", "firmware"] as const) {
-      await panic(how);
-      await pass(boot);
+      box.panic(10_000, how);
+      await pass(10 + boot);
       await rig.until("it is back", () => box.isReady());
       await pass(23 + (10 - ((rig.clock.mono() / 1000) % 10)) + (how === "kexec" ? 0 : 6));
     }
