@@ -13,6 +13,8 @@ export interface ControlPlane {
   kubectl(...args: string[]): Promise<string>;
   node(name: string): Promise<SimNode | undefined>;
   pod(name: string): Promise<SimPod | undefined>;
+  /** The pods with this value of the label `app`. */
+  pods(app: string): Promise<readonly SimPod[]>;
 }
 
 /** The token with which a worker's kubelet logs in. */
@@ -82,5 +84,6 @@ export async function startControlPlane(bin: string): Promise<ControlPlane> {
     kubectl: (...args) => run(join(bin, "kubectl"), ["--kubeconfig=admin.kubeconfig", "--cache-dir=kubectl", ...args]),
     node: (name) => read(`/api/v1/nodes/${name}`),
     pod: (name) => read(`/api/v1/namespaces/default/pods/${name}`),
+    pods: async (app) => (await read<{ items: SimPod[] }>(`/api/v1/namespaces/default/pods?labelSelector=app%3D${app}`))?.items ?? [],
   };
 }

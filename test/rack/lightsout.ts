@@ -2,7 +2,7 @@ import type { ChildProcess } from "node:child_process";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parse, stringify } from "yaml";
-import type { RunSummary } from "#events";
+import type { AttentionEntry, Entry, RunSummary } from "#events";
 import { kill } from "#test/peers/child.ts";
 import { type ControlPlane, writeKubeconfig } from "./control-plane.ts";
 import { run, start, until } from "./programs.ts";
@@ -12,6 +12,8 @@ const checkout = join(import.meta.dirname, "../..");
 const main = join(checkout, "config/main.ts");
 const url = "http://127.0.0.1:7480";
 const file = "site/lightsout.yaml";
+
+const get = async <Body>(path: string): Promise<Body> => (await (await fetch(`${url}/v1/${path}`)).json()) as Body;
 
 /** Shorter waits and larger budgets than the defaults, so that one story can follow another. */
 const settings = {
@@ -27,7 +29,9 @@ export interface Lightsout {
   command(...args: string[]): Promise<string>;
   /** The runs on a machine that have started since a time, newest first. */
   runs(machine: string, since: number): Promise<RunSummary[]>;
-  /** Writes the file with these keys over the rack's settings. Lightsout reloads by itself. */
+  journal(run: string): Promise<readonly Entry[]>;
+  attention(): Promise<readonly AttentionEntry[]>;
+  /** Writes the file with these keys over the rack's settings; `undefined` removes one. Lightsout reloads by itself. */
   configure(keys: object): void;
   /** Sends SIGKILL, and starts it again. */
   crash(): Promise<void>;
@@ -63,9 +67,11 @@ export async function startLightsout(cluster: ControlPlane, workers: readonly Wo
   return {
     command,
     async runs(machine, since) {
-      const { runs } = (await (await fetch(`${url}/v1/runs?machine=${machine}`)).json()) as { runs: RunSummary[] };
+      const { runs } = await get<{ runs: RunSummary[] }>(`runs?machine=${machine}`);
       return runs.filter(({ startedAt }) => Date.parse(startedAt) >= since);
     },
+    journal: async (id) => (await get<{ journal: Entry[] }>(`runs/${id}`)).journal,
+    attention: async () => (await get<{ attention: AttentionEntry[] }>("attention")).attention,
     configure,
     async crash() {
       await kill(server);

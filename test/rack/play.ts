@@ -1,5 +1,7 @@
 import { join } from "node:path";
+import { benchmark } from "./benchmark.ts";
 import { gateway, makeCredentials, startControlPlane } from "./control-plane.ts";
+import type { Figures } from "./figures.ts";
 import { startLightsout } from "./lightsout.ts";
 import { run, say, until } from "./programs.ts";
 import { begin, deploy, type Rack, serves, workerOf } from "./scene.ts";
@@ -35,14 +37,18 @@ async function drill(rack: Rack): Promise<void> {
   await lightsout.command("trust", "pool", "gpu", "auto");
 }
 
-/** Each story has its own StatefulSet: Lightsout suspects a workload that was on two lost machines, and would ask about it. */
+let measured: Figures | undefined;
+
+/** Each story has its own StatefulSet: Lightsout suspects a pod whose new machine is lost soon after it has moved, and would ask about it. */
 async function play(rack: Rack, app: string): Promise<Record<string, number>> {
   const pod = `${app}-0`;
   await deploy(rack, app);
   const scene = await begin(rack, await until(`${pod} runs`, () => workerOf(rack, pod)));
-  await stories[app]?.({ rack, scene, app, pod });
+  const setting = { rack, scene, app, pod };
+  if (app === "benchmark") measured = await benchmark(setting);
+  else await stories[app]?.(setting);
   rack.lightsout.configure({});
-  await rack.cluster.kubectl("delete", "statefulsets,pods", "--all");
+  await rack.cluster.kubectl("delete", "deployments,replicasets,statefulsets,pods", "--all");
   return scene.figures;
 }
 
@@ -58,12 +64,12 @@ try {
     seconds[playing] = await play(rack, playing);
     say(`${playing} has passed`);
   }
-  console.log(JSON.stringify({ ok: true, seconds }));
+  console.log(JSON.stringify({ ok: true, seconds, benchmark: measured }));
   process.exit(0);
 } catch (error) {
   // The rack is in an unknown state now, so the other stories would prove nothing.
   say(`${playing} has failed: ${error instanceof Error ? error.message : error}`);
   for (const { name } of rack?.workers ?? []) console.log(await rack?.lightsout.command("why", name).catch(String));
-  console.log(JSON.stringify({ ok: false, failed: playing, seconds }));
+  console.log(JSON.stringify({ ok: false, failed: playing, seconds, benchmark: measured }));
   process.exit(1);
 }

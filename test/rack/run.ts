@@ -23,7 +23,7 @@ const needed: Readonly<Record<string, string>> = {
 const names = Object.keys(stories);
 const command: Command = new Command("test:rack")
   .description("play stories on two QEMU workers with real kubelets; needs root")
-  .addArgument(new Argument("[story...]", "which to play; default all").choices(names))
+  .addArgument(new Argument("[story...]", "which to play; default all but benchmark").choices([...names, "benchmark"]))
   .parse();
 
 const problems = Object.entries(needed)

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import type { RunSummary } from "#events";
+import type { SimPod } from "#test/lab/kube-objects.ts";
 import type { ControlPlane } from "./control-plane.ts";
 import type { Lightsout } from "./lightsout.ts";
 import { say, until } from "./programs.ts";
@@ -37,20 +38,29 @@ export async function serves(cluster: ControlPlane, { name }: Worker): Promise<b
   return isReady(node) && node?.status.allocatable?.["nvidia.com/gpu"] === "1" && !node.spec.unschedulable && !node.spec.taints?.length;
 }
 
-/** The worker on which a pod is Ready. */
-export async function workerOf({ cluster, workers }: Rack, name: string): Promise<Worker | undefined> {
-  const pod = await cluster.pod(name);
-  return isReady(pod) && !pod?.metadata.deletionTimestamp ? workers.find((worker) => worker.name === pod?.spec.nodeName) : undefined;
-}
+const runsOn = ({ workers }: Rack, pod: SimPod | undefined): Worker | undefined =>
+  isReady(pod) && !pod?.metadata.deletionTimestamp ? workers.find((worker) => worker.name === pod?.spec.nodeName) : undefined;
 
-/** Creates a StatefulSet, whose pod is replaced only when the old object is gone. Each of its pods takes `gpus` GPUs. */
-export async function deploy({ cluster }: Rack, name: string, { replicas = 1, gpus = 0 } = {}): Promise<void> {
+/** The worker on which a pod is Ready. */
+export const workerOf = async (rack: Rack, name: string): Promise<Worker | undefined> => runsOn(rack, await rack.cluster.pod(name));
+
+/** The workers on which pods of a workload are Ready. */
+export const workersOf = async (rack: Rack, app: string): Promise<Worker[]> =>
+  (await rack.cluster.pods(app)).flatMap((pod) => runsOn(rack, pod) ?? []);
+
+/** Creates a workload: by default a StatefulSet, whose pod is replaced only when the old object is gone. Each pod takes `gpus` GPUs. */
+export async function deploy({ cluster }: Rack, name: string, { kind = "StatefulSet", replicas = 1, gpus = 0 } = {}): Promise<void> {
   const limits = gpus > 0 ? { "nvidia.com/gpu": gpus } : {};
   const container = { name, image: "rack.invalid/busybox:1", imagePullPolicy: "Never", resources: { limits } };
   const labels = { app: name };
   const template = { metadata: { labels }, spec: { containers: [container] } };
-  const spec = { replicas, podManagementPolicy: "Parallel", selector: { matchLabels: labels }, template };
-  writeFileSync("workload.json", JSON.stringify({ apiVersion: "apps/v1", kind: "StatefulSet", metadata: { name }, spec }));
+  const spec = {
+    replicas,
+    ...(kind === "StatefulSet" && { podManagementPolicy: "Parallel" }),
+    selector: { matchLabels: labels },
+    template,
+  };
+  writeFileSync("workload.json", JSON.stringify({ apiVersion: "apps/v1", kind, metadata: { name }, spec }));
   await cluster.kubectl("apply", "-f", "workload.json");
 }
 

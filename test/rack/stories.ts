@@ -4,7 +4,7 @@ import { until } from "./programs.ts";
 import { begin, deploy, type Rack, type Scene, serves, workerOf } from "./scene.ts";
 
 /** A scene on the worker that runs `pod`, the only pod of the StatefulSet `app`. */
-interface Setting {
+export interface Setting {
   readonly rack: Rack;
   readonly scene: Scene;
   readonly app: string;
@@ -12,7 +12,9 @@ interface Setting {
 }
 
 const scaling = (idle: string): object => ({ pools: { gpu: { scale: { min: 1, idle } } } });
-const panic = (restartSeconds: number): string => `sync; echo ${restartSeconds} >/proc/sys/kernel/panic; echo c >/proc/sysrq-trigger`;
+/** The command that makes a kernel panic. With 0 it does not restart. */
+export const panic = (restartSeconds: number): string =>
+  `sync; echo ${restartSeconds} >/proc/sys/kernel/panic; echo c >/proc/sysrq-trigger`;
 
 /** The stories, in the order in which they are played. Each asserts what the BMC has done, and none asserts a time. */
 export const stories: Readonly<Record<string, (setting: Setting) => Promise<void>>> = {
@@ -65,10 +67,25 @@ export const stories: Readonly<Record<string, (setting: Setting) => Promise<void
     await recovery(setting, setting.rack.lightsout.crash);
   },
 
-  /** The kernel panics and restarts by itself. Lightsout does not touch the power. */
+  /** The container runtime hangs. Lightsout tells a person why, and does not touch the power. */
+  async "containerd-hung"({ pod, rack, scene }) {
+    const { worker } = scene;
+    const told = async () =>
+      (await rack.lightsout.attention()).find(({ machines, what }) => machines.includes(worker.name) && /container runtime/.test(what));
+    await worker.type("kill -STOP $(pidof containerd)");
+    const entry = await scene.see("a person is told", told);
+    assert.notEqual(entry.severity, "news");
+    assert.match(await rack.lightsout.command("why", worker.name), /container runtime/);
+    await worker.type("kill -CONT $(pidof containerd)");
+    await scene.see("it serves", () => serves(rack.cluster, worker));
+    await scene.see("the entry has ended", async () => !(await told()));
+    await scene.see("its pod runs", () => workerOf(rack, pod));
+    assert.deepEqual(scene.acts(), []);
+  },
+
+  /** The kernel panics and restarts by itself. With the patience that it has learned, Lightsout does not touch the power. */
   async restart({ pod, rack, scene }) {
-    // An emulated boot can take longer than the rack's short patience.
-    rack.lightsout.configure({ patience: "5m" });
+    rack.lightsout.configure({ patience: undefined });
     await scene.worker.type(panic(10));
     await scene.returns();
     await scene.see("its pod runs", () => workerOf(rack, pod));
