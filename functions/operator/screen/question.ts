@@ -12,6 +12,7 @@ import {
 } from "#events";
 import { lastFinding } from "../../rules/journals.ts";
 import type { Member } from "../../fleet/fleet.ts";
+import { personText } from "../../rules/holds.ts";
 
 /** The fields of a value from a journal; none if it is not an object. */
 export const fieldsOf = (value: unknown): Readonly<Record<string, unknown>> => (isObject(value) ? { ...value } : {});
@@ -67,7 +68,7 @@ function orderIn([started]: readonly Entry[]): Evidence[] {
   if (started?.is !== "started") return [];
   const { openedAt, reason } = fieldsOf(started.event.data);
   return [
-    ...line("Ordered by", started.event.lsactor, started.at),
+    ...line("Ordered by", started.event.lsactor && personText(started.event.lsactor), started.at),
     ...(typeof openedAt === "string" ? line("Kubernetes", reason, Date.parse(openedAt)) : line("Reason", reason, started.at)),
   ];
 }

@@ -17,7 +17,7 @@ import { actWords } from "./steps-to-come.ts";
 import { timeOf } from "./tiles.ts";
 
 /** A run as lists show it. */
-export function lineOf(summary: RunSummary): RunLine {
+function lineOf(summary: RunSummary): RunLine {
   const { function: name, guard, key, nextWake, reason, run, startedAt, status, updatedAt } = summary;
   const about = {
     id: run,

@@ -11,7 +11,7 @@ export const programs = [
 const differs = ({ declared, running }: RunningVersion): boolean => Boolean(running && declared && running !== declared);
 
 /** Such as `v1.14.0, declared v1.13.9`. The declared version is named only where it is not the running one. */
-export const versionText = ({ declared, running }: RunningVersion): string =>
+const versionText = ({ declared, running }: RunningVersion): string =>
   joined([running, declared && declared !== running && `declared ${declared}`]);
 
 /** A version for a list, with a mark if it is not the declared one. */

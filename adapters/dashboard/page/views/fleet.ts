@@ -147,8 +147,8 @@ const allColumns: readonly Column[] = [
 ];
 
 /** A narrow screen has no columns for the versions, so they stand below the status. */
-const shortVersions = ({ versions }: Tile) =>
-  programs.map(([key, name]) => versions[key].running && html`<p class="small faint">${name} ${versionMark(versions[key])}</p>`);
+const shortVersions = (tile: Tile) =>
+  programs.map(([key, name]) => tile.versions[key].running && html`<p class="small faint">${name} ${versionCell(tile, key)}</p>`);
 
 const row = (tile: Tile, columns: readonly Column[], isPicked: boolean, toggle: (event: MouseEvent) => void) =>
   html`<tr key=${tile.id} class=${isPicked ? "on" : ""}>
