@@ -45,7 +45,10 @@ test("a login that expires is reported a month before, and is urgent in the last
   await clock.sleep(2 * 24 * hourMs);
   expect(await find()).toMatchObject([{ id: "certificate/talosconfig", severity: "normal" }]);
   await clock.sleep(27 * 24 * hourMs);
-  expect(await find()).toMatchObject([{ severity: "urgent" }]);
+  expect(await find()).toMatchObject([{ severity: "urgent", hands: expect.stringContaining("config new") }]);
+  await clock.sleep(3 * 24 * hourMs);
+  // `talosctl config new` needs a login that works.
+  expect(await find()).toMatchObject([{ hands: expect.stringContaining("--with-secrets") }]);
   expiresAt += 365 * 24 * hourMs;
   await clock.sleep(2 * hourMs);
   expect(await find()).toEqual([]);

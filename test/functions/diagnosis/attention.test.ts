@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { exposition } from "#adapters/http/metrics.ts";
 import { holdRequested } from "#events";
 import powerOff from "#functions/power-off.ts";
 import { operatorOf, screenOf } from "../scaling/operator.ts";
@@ -6,7 +7,7 @@ import { startSite } from "./site.ts";
 
 const machines = ["a", "b", "c", "d", "e", "f"];
 
-test("machines that share a cause are one entry, and one sample of the figures each", async () => {
+test("machines that share a cause are one entry, and are counted in the metrics", async () => {
   const site = await startSite({ machines });
   for (const name of ["c", "a", "b"]) site.box(name).sickness.begin("hung-runtime");
   site.box("d").sickness.begin("full-disk");
@@ -15,8 +16,11 @@ test("machines that share a cause are one entry, and one sample of the figures e
     { severity: "urgent", what: "3 machines are sick: the container runtime is down", machines: ["a", "b", "c"] },
     { severity: "normal", what: "d is sick: the disk is full", commands: ["lightsout why d"] },
   ]);
-  const { fleet } = await operatorOf(site).figures();
-  expect(fleet.machines.flatMap(({ diagnosis }) => diagnosis?.code ?? [])).toEqual([...Array(3).fill("runtime-down"), "disk-pressure"]);
+  const metrics = Buffer.concat(
+    await Array.fromAsync(exposition(await operatorOf(site).figures(), { site: "test", version: "0" })),
+  ).toString();
+  expect(metrics).toContain('lightsout_diagnoses{code="runtime-down"} 3');
+  expect(metrics).toMatch(/^lightsout_machine_diagnosis_since_timestamp_seconds\{machine="d",.*code="disk-pressure"\} \d+/m);
 });
 
 test("why and the dashboard name the cause of a Ready machine", async () => {
