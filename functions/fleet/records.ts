@@ -122,6 +122,8 @@ export const provenKey = ({ profile, schematic, version }: SystemOn): string => 
 export const wakesKey = "wakes";
 
 export const airingCause = "airing";
+/** Whether the cause is a workload, `namespace/Kind/name`. */
+export const isWorkloadCause = (cause: string): boolean => /^[^:/]+\/[^/]+\/./.test(cause);
 /** The cause of a request. It names the sender, so that a program without a token cannot replace a person's request. */
 export const requestCause = (target: string, name: string | undefined, actor: string | undefined): string =>
   `request:${target}${name === undefined ? "" : `:${encodeURIComponent(name)}`}${actor === undefined ? "" : `@${actor}`}`;

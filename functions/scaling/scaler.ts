@@ -13,7 +13,7 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 import { type Fleet, isSleepUnfinished, type Member, waitsForPerson } from "../fleet/fleet.ts";
-import { backoffOf, createScaleRecords, type Learned } from "../fleet/records.ts";
+import { backoffOf, createScaleRecords, isWorkloadCause, type Learned } from "../fleet/records.ts";
 import { createDemandKeeper } from "./demands.ts";
 import { createIdleJudge, sleepsLeft } from "./down.ts";
 import { createLearner } from "./learner.ts";
@@ -132,7 +132,7 @@ function createPublisher({ bus, clock, site, worker }: Pick<RuntimeContext, "bus
   return {
     scaleUp(wakes: Plan["wakes"]) {
       const causes = new Set(wakes.flatMap(({ causes, machine }) => (causes.length > 0 ? causes : machine)));
-      const reason = listed([...causes]).slice(0, 500);
+      const reason = listed([...causes].map((cause) => (isWorkloadCause(cause) ? `pending pods of ${cause}` : cause))).slice(0, 500);
       return once(stableId(...wakes.map(({ machine }) => machine)), (about) => bus.publish(scaleUpRequested, { reason }, about));
     },
     sleep: (machine: string, reason: string, drain = false) =>

@@ -94,7 +94,7 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
     },
     async read(name, work, { assumed, brief, planned } = {}) {
       if (assumed || planned !== undefined) {
-        steps.push({ step: name, what: assumed ? "assumes that it passes" : `assumes ${JSON.stringify(planned)}`, assumed: true });
+        steps.push({ step: name, what: assumed ? "assumes that it passes" : `assumes ${JSON.stringify(planned)}`, ...(!assumed && { assumed: true }) });
         return planned as never;
       }
       const result = await work(signal);

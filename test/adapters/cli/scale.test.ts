@@ -172,3 +172,12 @@ test("capacity --rack shows the machines and the watts of that rack", async () =
   expect(shown).toContain("Draw: 12 W now, 900 W per rack");
   expect(await cli("capacity --rack z")).toContain("No machine is in rack z");
 });
+
+test("why says that pending pods woke a machine, and not that it is still meant to be on for them", async () => {
+  const { cli, pend, site } = await start({ machines: mixed });
+  await pend(2);
+  await site.clock.sleep(3 * minutes);
+  const why = await cli("why gpu-2");
+  expect(why).toMatch(/^gpu-2 was woken.*started by the scaler: pending pods of default\/Deployment\/train/);
+  expect(why).toMatch(/meant to be {2}on, by Lightsout, since [\d :-]+\n/);
+});
