@@ -182,6 +182,8 @@ export type Fact =
       readonly is: "finished";
       readonly status: RunStatus;
       readonly code?: OutcomeCode;
+      /** What a successful run has changed or found, for people. */
+      readonly result?: string;
       readonly reason?: string;
       readonly position?: number;
     };

@@ -5,6 +5,8 @@ export interface RunOutcome {
   readonly status: RunStatus;
   readonly code?: OutcomeCode;
   readonly detail?: string;
+  /** What a successful run has changed or found, for people. */
+  readonly result?: string;
 }
 
 /** How a run ended, from its summary in the index; `undefined` while it is open. */
@@ -20,12 +22,18 @@ export function outcomeOfRun(run: {
 }
 
 /** How a run ended, from the last entry of its journal. */
-export function outcomeOfEnd({ code, reason, status, v }: Extract<Entry, { is: "finished" }>): RunOutcome {
-  return v < 2 ? fromOldText(status, reason) : { status, ...(code && { code }), ...(reason && { detail: reason }) };
+export function outcomeOfEnd({ code, reason, result, status, v }: Extract<Entry, { is: "finished" }>): RunOutcome {
+  return v < 2
+    ? fromOldText(status, reason)
+    : { status, ...(code && { code }), ...(reason && { detail: reason }), ...(result && { result }) };
 }
 
 /** An outcome in one line, such as `failed: its BMC does not answer`. */
 export const outcomeText = ({ detail, status }: RunOutcome): string => (detail ? `${status}: ${detail}` : status);
+
+/** All that a run has told people about its end; empty if nothing. */
+export const endingText = ({ detail, result }: Pick<RunOutcome, "detail" | "result">): string =>
+  [result, detail].filter(Boolean).join("; ");
 
 /** Whether a person has stopped the run, or said no to its question. */
 export const isEndedByPerson = ({ code, status }: RunOutcome): boolean =>

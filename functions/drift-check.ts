@@ -54,6 +54,6 @@ export default defineFunction(
         throw new TerminalError(`${machine} could not be asked: ${found.unread.version}`);
     }
     await step.read("what could not be read", () => unread);
-    return driftResult(compared, Object.keys(unread), machines.length - compared.size);
+    step.endsAs(undefined, driftResult(compared, Object.keys(unread), machines.length - compared.size));
   },
 );

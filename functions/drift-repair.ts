@@ -21,10 +21,7 @@ export default defineFunction(
   async ({ event, step, ports }) => {
     const { drift, machine } = event.data;
     const allowed = ports.policy.drift.repair.filter((may) => drift.some(({ of }) => of === may));
-    const leave = (why: string) => {
-      step.endsAs("needless");
-      return why;
-    };
+    const leave = (why: string) => step.endsAs("needless", why);
     const others = drift.filter(({ of }) => !allowed.some((may) => may === of));
     const remains = others.length === 0 ? undefined : `it runs ${others.map(driftText).join(", ")}`;
     if (allowed.length === 0) return leave(remains ?? "nothing differs");
@@ -37,7 +34,7 @@ export default defineFunction(
       const act = allowed.includes("taints") ? unlessItEvictsMore(repair, await agreeToEvict(machine, again, step, ports), ports) : repair;
       if (times === 1) await agreeToRepeat(machine, allowed, step, ports);
       const { seen } = await step.act(`put ${allowed.join(" and ")} right${again}`, act, { attempts: 5 });
-      if (seen !== evictsMore) return remains && `only its ${allowed.join(" and ")}; ${remains}`;
+      if (seen !== evictsMore) return step.endsAs(undefined, `its ${allowed.join(" and ")}${remains ? `; ${remains}` : ""}`);
     }
   },
 );

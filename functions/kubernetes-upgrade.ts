@@ -42,7 +42,7 @@ export default defineFunction(
       await mustDispatch({ name, event: componentUpgradeRequested, data, within: "2h", pause: quietPause(step, ports) }, step, ports);
     }
     const left = await step.read("who is left for another time", () => ({ ...plan.later, ...stillOff, ...unpulled }));
-    return `Kubernetes ${plan.from === version ? "" : `${plan.from} to `}${version}${except(left)}`;
+    return step.endsAs(undefined, `Kubernetes ${plan.from === version ? "" : `${plan.from} to `}${version}${except(left)}`);
   },
 );
 

@@ -24,7 +24,9 @@ export default defineFunction(
     }
     await untilItsTurn("rollout", step, ports);
     const upgraded = await rollOut(plan, step, ports, event.data.now);
-    if (upgraded.length === 0) step.endsAs("needless");
-    return rolloutResult(plan, upgraded);
+    const result = rolloutResult(plan, upgraded);
+    if (upgraded.length > 0) return step.endsAs(undefined, result);
+    step.endsAs("needless");
+    return result;
   },
 );

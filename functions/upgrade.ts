@@ -80,7 +80,8 @@ export default defineFunction(
     await requireUpgraded(machine, outcome, target, step);
     const proven = () => ({ profile: ports.configs.declared(machine).profile, version: target.version, schematic: target.schematic });
     if (ports.policy.scale.size > 0) await step.run("sleepers may wake with this system", () => ports.capacity.noteProven(proven()));
-    return cold && started.restart !== "ours" ? notStartedCold : change(before.version, target.version);
+    step.endsAs(undefined, change(before.version, target.version));
+    return cold && started.restart !== "ours" ? notStartedCold : undefined;
   },
 );
 

@@ -120,7 +120,7 @@ function entryText(entry: Entry, cause: string | undefined): string {
     case "word":
       return `${speaker(entry)} says of ${entry.step}: ${entry.word}`;
     case "finished":
-      return `${entry.status === "ok" ? good("finished ok") : bad(`finished ${entry.status}`)}${entry.reason === undefined ? "" : `: ${entry.reason}`}`;
+      return `${entry.status === "ok" ? good("finished ok") : bad(`finished ${entry.status}`)}${[entry.result, entry.reason].map((text) => (text ? `: ${text}` : "")).join("")}`;
   }
 }
 

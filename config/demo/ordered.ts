@@ -89,7 +89,11 @@ export async function playStory(story: Story, lab: Lab, options: { say(line: str
   const evidence = await Promise.all(names.map((name) => seenOf(name, before.get(name), lab)));
   const ended = last?.is === "finished" ? { status: last.status, reason: last.reason ?? last.status } : { status: "parked", reason: "" };
   // The upgrade that was rolled back may be a child of the ordered run.
-  const isRolledBack = (await Array.fromAsync(lightsout.worker.runs.newest())).some(({ outcome }) => outcome?.code === "rolled-back");
+  const outcomes = [
+    last?.is === "finished" ? last : undefined,
+    ...(await Array.fromAsync(lightsout.worker.runs.newest(), ({ outcome }) => outcome)),
+  ];
+  const isRolledBack = outcomes.some((outcome) => outcome?.code === "rolled-back");
   const begun = entries.find(({ is }) => is === "decided") ?? entries[0];
   const tookMs = (last?.at ?? 0) - (begun?.at ?? 0);
   return {

@@ -33,7 +33,7 @@ function formatFact(fact: Fact): string | undefined {
     case "parked":
       return `${paint("red", "parked")}: ${fact.reason}`;
     case "finished":
-      return `finished ${fact.status}${fact.reason ? `: ${fact.reason}` : ""}`;
+      return `finished ${fact.status}${[fact.result, fact.reason].map((text) => (text ? `: ${text}` : "")).join("")}`;
     case "interrupted":
       return `${paint("yellow", "interrupted")}: ${fact.reason}`;
     case "restarted":

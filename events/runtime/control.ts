@@ -13,7 +13,14 @@ export class RunEnd extends Error {
 
 export type End =
   /** The run ends with this status. `urgent`: the machine goes to an order that takes its power away, whatever state it is in. */
-  | { readonly kind: "finish"; readonly status: RunStatus; readonly code?: OutcomeCode; readonly reason: string; readonly urgent?: true }
+  | {
+      readonly kind: "finish";
+      readonly status: RunStatus;
+      readonly code?: OutcomeCode;
+      readonly result?: string;
+      readonly reason: string;
+      readonly urgent?: true;
+    }
   /** The run waits for a person's decision. */
   | { readonly kind: "parked" }
   /** This worker stops. The run continues on another worker or later. */

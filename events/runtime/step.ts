@@ -218,4 +218,6 @@ export interface Step {
    * if (result === "already") step.endsAs("needless");
    */
   endsAs(code: OutcomeCode): void;
+  /** Tells people what a successful run has changed or found. Unlike a text that the handler returns, it leaves the run's `reason` at `ok`. */
+  endsAs(code: OutcomeCode | undefined, result: string): void;
 }

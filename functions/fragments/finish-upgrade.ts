@@ -29,5 +29,6 @@ export async function finishUpgrade({ acts, entries, event, machine, ports, step
   await uncordon(machine, step, ports);
   const proven = () => ({ profile: ports.configs.declared(machine).profile, version: target.version, schematic: target.schematic });
   if (ports.policy.scale.size > 0) await step.run("sleepers may wake with this system", () => ports.capacity.noteProven(proven()));
-  return { is: "done", reason: cold && !isRebooted ? notStartedCold : `it runs Talos ${target.version}` };
+  step.endsAs(undefined, `it runs Talos ${target.version}`);
+  return { is: "done", reason: cold && !isRebooted ? notStartedCold : undefined };
 }

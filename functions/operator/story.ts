@@ -3,6 +3,7 @@ import {
   builtinTypeOf,
   type CloudEvent,
   type Entry,
+  endingText,
   isObject,
   nodeLost,
   outcomeOfRun,
@@ -77,7 +78,7 @@ export function headlineOf(summary: RunSummary): string {
 export function sentenceOf(summary: RunSummary): string {
   const { guard, reason, status } = summary;
   const isHeldUp = guard !== undefined || status === "asking" || status === "parked";
-  const detail = status === "finished" ? outcomeOfRun(summary)?.detail : isHeldUp && reason;
+  const detail = status === "finished" ? endingText(outcomeOfRun(summary) ?? {}) : isHeldUp && reason;
   return detail ? `${headlineOf(summary)}: ${detail}` : headlineOf(summary);
 }
 

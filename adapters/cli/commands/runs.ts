@@ -71,7 +71,7 @@ const row = (run: Listed) => [
   run.step,
   run.startedAt,
   run.cause?.text,
-  run.reason === run.step ? "" : run.reason,
+  run.reason === run.step ? "" : [run.reason, run.outcome?.result].filter(Boolean).join(": "),
 ];
 
 /** `show`: prints a run's journal, and with `--follow` also new entries. */

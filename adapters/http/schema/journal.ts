@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { CloudEvent, Entry, Json } from "#events";
 import { component } from "./component.ts";
-import { obligation, outcomeCode, runStatus, verb, verdict } from "./run.ts";
+import { obligation, outcomeCode, runResult, runStatus, verb, verdict } from "./run.ts";
 
 const json = z.custom<Json>().describe("any JSON");
 const step = z.string();
@@ -103,6 +103,7 @@ export const entry = component<Entry>()(
       entryOf("finished", {
         status: runStatus,
         code: outcomeCode,
+        result: runResult,
         reason: z.string().exactOptional(),
         position: position.exactOptional(),
       }),

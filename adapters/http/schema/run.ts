@@ -28,6 +28,8 @@ export const outcomeCode = z
   .exactOptional()
   .describe("tells ends with the same status apart; later releases may add codes");
 
+export const runResult = z.string().exactOptional().describe("what a successful run has changed or found; for people");
+
 export const switched = component<Switched>()(
   "Switched",
   z.strictObject({ to: z.enum(["on", "off", "unknown"]), at: timestamp }).describe("what a run has seen of the power after it switched it"),
@@ -36,7 +38,7 @@ export const switched = component<Switched>()(
 const outcome = component<RunOutcome>()(
   "RunOutcome",
   z
-    .strictObject({ status: runStatus, code: outcomeCode, detail: z.string().exactOptional().describe("for people") })
+    .strictObject({ status: runStatus, code: outcomeCode, detail: z.string().exactOptional().describe("for people"), result: runResult })
     .describe("how a run ended"),
 );
 

@@ -2,6 +2,7 @@ import { runParked, runReleased } from "../../catalogue/run.ts";
 import { stableId } from "../../define-event.ts";
 import { milliseconds } from "../../duration.ts";
 import { DeniedError, explain, RefusedError } from "../../errors.ts";
+import { cut } from "../../harmless.ts";
 import { isRecovery } from "../../incidents.ts";
 import { replayable } from "../../interruptions.ts";
 import { type Entry, isFinished, RunLostError, type RunStatus, sourceOfRun } from "../../journal.ts";
@@ -44,6 +45,7 @@ export async function executeRun(context: RunContext): Promise<RunLeft> {
         is: "finished",
         status: end.status,
         ...(end.code && { code: end.code }),
+        ...(end.result && { result: end.result }),
         ...(end.reason ? { reason: end.reason } : {}),
         ...position,
       });
@@ -114,7 +116,8 @@ async function runFromTop(context: RunContext, steps: Steps): Promise<End> {
 }
 
 /** Adds the code that the handler has named, unless something else has ended the run, or the code of a question that nobody answered. */
-function withCode(end: Extract<End, { kind: "finish" }>, { code, context }: StepMemory): End {
+function withCode(end: Extract<End, { kind: "finish" }>, { code, context, result }: StepMemory): End {
+  if (end.status === "ok" && result) return { ...end, ...(code && { code }), result: cut(result, 2000) };
   if (end.status !== "denied") return code && (end.status === "ok" || end.status === "failed") ? { ...end, code } : end;
   return context.journal.entries.findLast((entry) => entry.is === "decided")?.who === noAnswer ? { ...end, code: "unanswered" } : end;
 }

@@ -1,6 +1,6 @@
 import type { Incoming } from "../../define-event.ts";
 import { explain } from "../../errors.ts";
-import type { Obligation, Verdict } from "../../journal.ts";
+import type { Obligation, OutcomeCode, Verdict } from "../../journal.ts";
 import { definitionOf, ownerOf } from "../../shadowing.ts";
 import { portsOf, type RuntimeContext } from "../context.ts";
 import type { Act, ActIntent, FunctionSpec, HandlerContext, Observation, Step } from "../function.ts";
@@ -89,12 +89,16 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
   const step: Step = {
     self: { run: "plan", inherited: [], marks: [], position: Number.POSITIVE_INFINITY, isPlan: true },
     left: (kind) => left.get(kind),
-    endsAs(code) {
+    endsAs(code: OutcomeCode | undefined) {
       isNeedless = code === "needless";
     },
     async read(name, work, { assumed, brief, planned } = {}) {
       if (assumed || planned !== undefined) {
-        steps.push({ step: name, what: assumed ? "assumes that it passes" : `assumes ${JSON.stringify(planned)}`, ...(!assumed && { assumed: true }) });
+        steps.push({
+          step: name,
+          what: assumed ? "assumes that it passes" : `assumes ${JSON.stringify(planned)}`,
+          ...(!assumed && { assumed: true }),
+        });
         return planned as never;
       }
       const result = await work(signal);

@@ -22,6 +22,7 @@ export interface StepMemory {
   readonly over: RunEnd | RunLostError | undefined;
   /** What the handler has said with `step.endsAs` since its last step. */
   code: OutcomeCode | undefined;
+  result?: string | undefined;
 }
 
 /** Creates the step memory for one pass of a run's handler. */
@@ -75,6 +76,7 @@ export function createStepMemory(context: RunContext): StepMemory {
         throw new LightsoutError("LO_STEP_TWICE", `step name "${name}" is used twice in one run: steps are remembered by name`);
       names.add(name);
       memory.code = undefined;
+      memory.result = undefined;
       const working = withRefusals(name, work);
       open = { name, ended: working.catch(() => undefined) };
       try {

@@ -2,7 +2,7 @@ import { type EventDefinition, stableId } from "../../define-event.ts";
 import { milliseconds } from "../../duration.ts";
 import { DeniedError, explain, LightsoutError, RefusedError, TerminalError } from "../../errors.ts";
 import { marksFound, replayable, withValidApprovals } from "../../interruptions.ts";
-import { type Obligation, RunLostError, sourceOfRun } from "../../journal.ts";
+import { type Obligation, type OutcomeCode, RunLostError, sourceOfRun } from "../../journal.ts";
 import { approvals, inheritedRuns, openObligations, waitPosition } from "../../journal-queries.ts";
 import type { Json } from "../../json.ts";
 import type { RunContext } from "../context.ts";
@@ -37,8 +37,9 @@ export function createStep(memory: StepMemory): Step {
     },
     left: (kind) => openObligations(journal.entries).find((open) => open.kind === kind),
     approved: () => approvals(withValidApprovals(journal.entries)).map(({ plan }) => plan),
-    endsAs(code) {
+    endsAs(code: OutcomeCode | undefined, result?: string) {
       memory.code = code;
+      memory.result = result;
     },
     read: (name, work, options) => step.run(name, (signal) => work(signal), options),
 

@@ -1,6 +1,7 @@
 import type { OperatorApi, RunDetails, RunLine, StepLine, StepNote } from "#adapters/operator/port.ts";
 import {
   type Entry,
+  endingText,
   humanDuration,
   isDecidedByPerson,
   noAnswer,
@@ -30,7 +31,8 @@ function lineOf(summary: RunSummary): RunLine {
   // Every page says who has frozen everything, and why.
   if (status !== "finished")
     return { ...about, open: true, status, reason: guard === "freeze" ? "for the end of the freeze" : reason, nextWake: timeOf(nextWake) };
-  const { detail = "", status: ended = "failed" } = outcomeOfRun(summary) ?? {};
+  const outcome = outcomeOfRun(summary) ?? { status: "failed" };
+  const [detail, ended] = [endingText(outcome), outcome.status];
   return { ...about, open: false, status: ended, reason: detail };
 }
 

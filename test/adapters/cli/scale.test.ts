@@ -28,7 +28,7 @@ async function start(options: Parameters<typeof startSite>[0]) {
 
 test("why pod and capacity follow a pod from pending until its machine is idle again", async () => {
   const { cli, pend, site } = await start({ machines: mixed, policy: { watts: { limit: 2000, price: 30 } } });
-  expect(await cli("why gpu-1")).toMatch(/^It sleeps [^]*\n {2}meant to be {2}asleep/);
+  expect(await cli("why gpu-1")).toMatch(/^It sleeps .*\n {2}meant to be {2}asleep.*v1.13.9 when last seen/s);
   const machines = await cli("machines");
   expect(machines).toMatch(/gpu-1 +asleep/);
   expect(machines).not.toContain("recovery refused");

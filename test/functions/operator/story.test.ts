@@ -45,6 +45,8 @@ test("an upgrade names its versions, and one that touched nothing says so", asyn
   expect(await says("rollout-requested", {})).toBe(`The cluster was not upgraded: All ${rack.length} already run v1.13.9`);
   expect(await says("upgrade-requested", { machine: "gpu-02" })).toBe("gpu-02 was not upgraded: it already runs Talos v1.13.9");
   expect(await says("upgrade-requested", { machine: "gpu-02", version: "v1.14.0" })).toBe("gpu-02 was upgraded: Talos v1.13.9 to v1.14.0");
+  // Scripts compare this with `ok`.
+  expect((await rig.runsOf("gpu-02")).map(({ reason }) => reason)).toContain("ok");
 });
 
 test("another version than the declared one is said in words, and its report carries the cause of the comparison", async () => {
