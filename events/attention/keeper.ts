@@ -209,6 +209,7 @@ async function readSite(
     incidents: byMachine(incidents, ({ value }) => value.state === "open"),
     power: { get: powerOf },
     isReady: (machine) => (nodeOf.has(machine) ? nodeOf.get(machine)?.ready === "true" : undefined),
+    isSick: (machine) => nodeOf.get(machine)?.ready === "false",
     offOrSilent,
     specs,
     placeOf,

@@ -227,6 +227,8 @@ function lost(site: SiteRecords, unattended: (machine: string) => boolean): Foun
   const gone = [...site.incidents.values()]
     // If a person ended the recovery, people know about the loss. But a machine that is off stays listed, and so does one that may be.
     .filter(({ ended, machine }) => (!ended || mayBeOff(machine)) && unattended(machine) && !isOff(machine, site))
+    // One that has come back sick is no longer lost. Its diagnosis lists it.
+    .filter(({ machine }) => !site.isSick?.(machine))
     .map((incident) => ({ ...incident, since: new Date(incident.openedAt).toISOString() }));
   return byPlace("lost", "switch:", gone, site.placeOf).map(({ first, who, ...found }) => ({
     ...found,

@@ -36,6 +36,8 @@ export interface SiteRecords {
   readonly power: Pick<ReadonlyMap<string, PowerSeen>, "get">;
   /** Whether its Node was last seen Ready; `undefined` if none was seen. */
   readonly isReady: (machine: string) => boolean | undefined;
+  /** Whether its kubelet reports that it is not ready. */
+  readonly isSick?: (machine: string) => boolean;
   /** The machines that were last seen off, or whose BMC does not answer. */
   readonly offOrSilent: readonly PowerSeen[];
   readonly freeze: { readonly reason: string; readonly by: string; readonly since: string } | undefined;

@@ -95,7 +95,7 @@ function ofWait(id: string, { root, runs }: Wait, site: SiteRecords): Found[] {
     case "parked": {
       const decisions = ["happened", "did-not-happen", "abandon"].map((word) => `lightsout resume ${run} ${word}`);
       const what = `${nameOf(root)} waits for a person to check: ${reason}`;
-      const hands = `Find out on ${root.key} whether the step "${root.step}" has happened, and tell the run`;
+      const hands = `Find out what has become of the step "${root.step}", and tell the run`;
       return [{ ...about, ...also, run, what, hands, commands: [show, ...decisions] }];
     }
     case "behind": {

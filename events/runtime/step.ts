@@ -100,6 +100,8 @@ export interface Approval {
   readonly kinds?: readonly ApprovalKind[];
   /** If true, the `overtakenBy` event proves that the person has done what was asked. By default that event ends the run. */
   readonly doneWhenOvertaken?: boolean;
+  /** If true, the `overtakenBy` event does not end the question. Only `needless` does. */
+  readonly outlastsEvent?: boolean;
   /** Called every 15 seconds while the question is open. A true result ends the question as the `overtakenBy` event does. */
   readonly needless?: (signal: AbortSignal) => Promise<unknown>;
   /** If false, nobody is asked unless the site requires a second person for one of the `kinds`. Default true. */

@@ -65,7 +65,9 @@ async function isAgreed({ course, found, machine, whyNot }: Level, doubt: Doubt,
   const pods = podsCanEnd || course.level === "restart" ? "" : ` Its pods cannot end, so it cannot be drained.${fences}`;
   const ask = `${machine}: ${why}.${reasons[doubt]}${pods} Try ${levelText(course)}${doubt === "cut-not-allowed" ? "" : " anyway"}?`;
   const question = { ask, plan: { machine, level: course.level, cause: found.cause }, within: "24h", needless: whyNot } as const;
-  const { by } = await orBackInService(machine, step, ports, () => step.approve("agree to it", { ...question, doneWhenOvertaken: true }));
+  // A Node that flaps is Ready again and again, and still needs its repair.
+  const approve = () => step.approve("agree to it", { ...question, doneWhenOvertaken: true, outlastsEvent: true });
+  const { by } = await orBackInService(machine, step, ports, approve);
   return isDecidedByPerson({ who: by }) && (await step.read("look again after the answer", whyNot, { attempts: untilItAnswers })) === null;
 }
 

@@ -61,6 +61,10 @@ export function isMeantToServe({ name }: FakeMachine, { observed }: Site): boole
 /** The functions that people do not order. While one of them waits, the cause must be on the list all the same. */
 const unordered: readonly string[] = ["node-lost", "repair", "csr-approver", "drift-repair", "drift-check"];
 
+/** A machine that keeps restarting is silent now and then. */
+const lasting = (causes: readonly Cause[]): readonly Cause[] =>
+  causes.some(({ is }) => is === "keeps-restarting") ? causes.filter(({ is }) => is !== "silent") : causes;
+
 const textOf = ({ what, why = "" }: AttentionEntry): string => `${what}. ${why}`;
 
 /** Compares the attention list with what is really wrong with each machine. */
@@ -76,12 +80,12 @@ export function createCauseJudge(site: Site) {
         const causes = isMeantToServe(box, site) ? causesOf(box) : [];
         const before = troubles.get(box.name);
         const isHidden = !canSee || (box.up() && box.system.faults.silent) || (!box.up() && observed.endedBy.has(box.name));
-        // A machine that keeps restarting is silent now and then.
-        const lasting = (all: readonly Cause[]) =>
-          namesOf(all.some(({ showsMs }) => showsMs) ? all.filter(({ is }) => is !== "silent") : all);
         if (causes.length === 0 || isHidden) troubles.delete(box.name);
         else
-          troubles.set(box.name, { causes, since: before && lasting(before.causes) === lasting(causes) ? before.since : observed.now() });
+          troubles.set(box.name, {
+            causes,
+            since: before && namesOf(lasting(before.causes)) === namesOf(lasting(causes)) ? before.since : observed.now(),
+          });
       }
     },
     read({ attention, runs }: Shown): string | undefined {
@@ -94,7 +98,7 @@ export function createCauseJudge(site: Site) {
         if (isNamed || isOrdered) troubles.set(machine, { causes, since: observed.now() });
         // After a request, the machine has its time to come back.
         const waited = observed.now() - Math.max(since, observed.sent.findLast((sent) => sent.machine === machine)?.at ?? 0);
-        if (isNamed || isOrdered || waited <= patienceMs + Math.min(...causes.map(({ showsMs = 0 }) => showsMs))) continue;
+        if (isNamed || isOrdered || waited <= patienceMs + Math.min(...lasting(causes).map(({ showsMs = 0 }) => showsMs))) continue;
         return `${machine} has been ${namesOf(causes)} for ${ago(waited)}, and the list says: ${entries.map(textOf).join(" | ") || "nothing"}`;
       }
       return undefined;

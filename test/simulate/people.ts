@@ -68,6 +68,7 @@ export async function reportOutcome({ send, store, world }: Scene, { key, run, s
   const intent = (await readJournal(store, subject)).entries.findLast((entry) => entry.is === "intent" && entry.step === step);
   const verb = intent?.is === "intent" ? intent.verb : undefined;
   const wanted = { "force-off": "off", "power-off": "off", "os-shutdown": "off", "power-on": "on" }[verb as string];
+  if (!world.ports.inventory.has(key)) return send(runResumeRequested.type, { run, step, word: "abandon" });
   const { outlets, power, up } = world.machine(key);
   const outlet = outlets.find(({ name }) => step.includes(name));
   const happened = outlet ? outlet.isOn() !== step.endsWith(" off") : wanted !== undefined && power() === wanted;

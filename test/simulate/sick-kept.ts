@@ -29,6 +29,7 @@ const kept = (defect: string, invariant: string, happenings: readonly Happening[
 });
 
 const hours = 3600;
+const list = "what needs a person is on the list, and nothing stays there";
 
 /** Regression tests for fixed defects of diagnoses and advice. These histories must not violate any invariant. */
 export const mendedInSickness: readonly Kept[] = [
@@ -43,5 +44,17 @@ export const mendedInSickness: readonly Kept[] = [
     adviceWorks,
     [happening(600, "a GPU fails", "worker-1", hours), happening(660, "off --hard", "worker-1")],
     { gpus: true },
+  ),
+  kept(
+    "the question about a Node that flaps ends whenever it is Ready, before anybody can answer",
+    adviceWorks,
+    [happening(600, "flaps", "worker-1", hours, 1)],
+    { days: 0.08 },
+  ),
+  kept(
+    "a machine that has come back sick is listed as lost",
+    list,
+    [happening(600, "its runtime hangs", "worker-1", hours, 2), happening(660, "is cut off", "worker-1", 240)],
+    { operator: false },
   ),
 ];

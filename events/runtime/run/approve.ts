@@ -34,6 +34,7 @@ interface Question {
   readonly wipes: boolean;
   readonly withinMs: number;
   readonly needless?: Approval["needless"];
+  readonly outlastsEvent?: boolean | undefined;
 }
 
 /**
@@ -65,9 +66,9 @@ export async function approveStep(memory: StepMemory, step: string, approval: Ap
     await memory.record(step, nobody);
     return nobody;
   }
-  const { ask, kinds = [], needless, plan, within } = approval;
+  const { ask, kinds = [], needless, outlastsEvent, plan, within } = approval;
   const wipes = kinds.includes("wipes");
-  const decided = await decide(context, step, { ask, plan, ...asked, wipes, needless, withinMs: milliseconds(within) });
+  const decided = await decide(context, step, { ask, plan, ...asked, wipes, needless, outlastsEvent, withinMs: milliseconds(within) });
   if (decided.who === overtaken && !approval.doneWhenOvertaken)
     throw new RefusedError(
       `${step}: ${needless ? "the question ended" : `${context.spec.overtakenBy?.type} arrived`} before somebody answered`,
@@ -131,7 +132,7 @@ async function ask(context: RunContext, step: string, digest: string, question: 
 }
 
 /** Returns the first decision on exactly this question. No answer by the deadline is a refusal, and every worker ignores later answers. */
-async function answer(context: RunContext, asked: Asked, { needless, withinMs }: Question): Promise<Decided> {
+async function answer(context: RunContext, asked: Asked, { needless, outlastsEvent, withinMs }: Question): Promise<Decided> {
   const { bus, clock } = context.runtime;
   const { step, nonce, digest, until, except } = asked;
   const end = clock.mono() + Math.min(Math.max(0, until - clock.now()), withinMs);
@@ -153,7 +154,7 @@ async function answer(context: RunContext, asked: Asked, { needless, withinMs }:
       return { is: "decided", step, digest, approved: approve, ...senderOf(mine.event), ...(note === undefined ? {} : { note }) };
     }
     const looked = needless && (await probeOnce(context, needless, needlessMs));
-    if ((looked && "found" in looked && looked.found) || (await isOvertaken(context, asked)))
+    if ((looked && "found" in looked && looked.found) || (!outlastsEvent && (await isOvertaken(context, asked))))
       return { is: "decided", step, digest, approved: false, who: overtaken };
     if (clock.mono() >= end) return { is: "decided", step, digest, approved: false, who: noAnswer };
     await context.control.wait(Math.min(end - clock.mono(), needless ? needlessMs : withinMs));
