@@ -47,7 +47,7 @@ async function watching(
   return { time, clock, store, world, worker, runtime: worker.runtime, events, lost, notes, stop };
 }
 
-test("a machine that was healthy and is then gone for the full grace period is lost, once", async () => {
+test("a machine that was healthy and is then Unknown is lost, once", async () => {
   const { clock, world, lost, events, runtime } = await watching();
   await clock.sleep(60_000);
   world.machine("gpu-02").pods = [
@@ -70,6 +70,32 @@ test("a machine that was healthy and is then gone for the full grace period is l
   await clock.sleep(3_600_000);
   expect(await lost()).toEqual(["gpu-02"]);
   expect((await events("node-lost"))[0]?.data.reason).toBe("Node gpu-02 is Unknown and renewed no lease for 40 s");
+});
+
+test("the grace period is not added to a loss that was watched, and the incident has the last sign of life", async () => {
+  const { clock, world, lost, runtime } = await watching({ graceMs: 600_000 });
+  await clock.sleep(700_000);
+  const failedAt = clock.now();
+  world.machine("gpu-02").hang();
+  await clock.sleep(45_000);
+  expect(await lost()).toEqual(["gpu-02"]);
+  expect(failedAt - ((await runtime.incidents.of("gpu-02"))?.silentSince ?? 0)).toBeLessThanOrEqual(10_000);
+});
+
+test("a grace period that is too short gets a warning, and the least that works", async () => {
+  const { clock, world, lost, notes } = await watching({ graceMs: 1000 });
+  await clock.sleep(60_000);
+  world.api.reachable = false;
+  world.machine("gpu-02").hang();
+  await clock.sleep(60_000);
+  world.api.reachable = true;
+  await clock.sleep(12_000);
+  expect(await lost()).toEqual([]);
+  await clock.sleep(6000);
+  expect(await lost()).toEqual(["gpu-02"]);
+  expect(notes.filter((note) => note.startsWith("grace is"))).toEqual([
+    "grace is 1s, less than a kubelet needs to renew its lease, so Lightsout uses 15s. Write grace: 15s or more, or remove it",
+  ]);
 });
 
 test("its return closes the incident, and the next loss opens another", async () => {
