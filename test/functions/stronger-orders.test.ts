@@ -2,7 +2,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { loadFunctions } from "#config/wire/functions.ts";
 import { createFakeUps } from "#functions/testing/mod.ts";
 import { watchUps } from "#functions/ups/watcher.ts";
-import { endOf, inService } from "./clusters.ts";
+import { cluster, endOf, inService } from "./clusters.ts";
 import { reload } from "./reload.ts";
 import { shows } from "./rig.ts";
 import { minutes, startSite } from "./scaling/site.ts";
@@ -227,6 +227,20 @@ describe("power cycle --hard behind an upgrade", () => {
     expect(Math.round(((site.offBy(run)?.at ?? 0) - installs) / 10_000)).toBe(24);
     expect([site.box.system.running?.version, site.box.did.reboot]).toEqual([to, 0]);
     await inService(site, machine);
+  });
+
+  test("of a control plane whose reboot hangs does not wait for that upgrade's turn", async () => {
+    const rig = await cluster({ functions: await loadFunctions(undefined) });
+    const box = rig.world.machine("cp-01");
+    rig.world.storage.replicated = true;
+    box.sickness.begin("hangs-at-shutdown");
+    await rig.say("upgrade-requested", { machine: "cp-01", version: to });
+    await rig.until("it reboots", () => box.did.reboot > 0);
+    await rig.clock.sleep(2 * minutes);
+    const run = await rig.say("power-cycle", { machine: "cp-01", hard: true });
+    await rig.until("it is off", () => box.did.off > 0, 15_000);
+    expect(await rig.ended(run)).toBe("ok");
+    await inService(rig, "cp-01");
   });
 
   test("of a Talos that installs while it goes down waits for the installer, but not for ever", async () => {
