@@ -129,6 +129,8 @@ export type Fact =
       readonly machine: string;
       readonly verb: ActVerb;
       readonly settleMs: number;
+      /** For an act that only switches power: the part of `settleMs` in which the device may still carry it out. */
+      readonly inFlightMs?: number;
       readonly before: string;
       readonly verdicts: readonly Verdict[];
     }

@@ -46,8 +46,8 @@ export interface LedgerEntry extends DesiredPower {
     /** Set once the machine has been on again, whoever started it. Earlier releases did not write this. */
     readonly over?: true;
   };
-  /** An act with an unknown outcome. The next run on the machine waits this long before it does anything. */
-  readonly unsettled?: { readonly run: string; readonly verb: ActVerb; readonly settleMs: number };
+  /** An act with an unknown outcome. The next run on the machine waits `settleMs` before it does anything, an urgent order `inFlightMs`. */
+  readonly unsettled?: { readonly run: string; readonly verb: ActVerb; readonly settleMs: number; readonly inFlightMs?: number };
 }
 
 /** `guard`: a guard has asked for it. `os-restart`: the run last told the operating system to go down, and has not touched the power. */

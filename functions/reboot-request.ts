@@ -8,8 +8,8 @@ import { cordonUnless, restart } from "./fragments/restart.ts";
 import { drain, uncordon } from "./fragments/service.ts";
 import { prefixed, untilItAnswers } from "./fragments/steps.ts";
 import gpuRepair from "./gpu-repair.ts";
-import { allowedLevels } from "./rules/ladder.ts";
 import { seriousFaults } from "./rules/gpu-storms.ts";
+import { allowedLevels } from "./rules/ladder.ts";
 
 /**
  * Reboot a machine through its firmware because NVSentinel asks for it with a label, and remove the label. Any restart since the label was

@@ -176,7 +176,7 @@ describe("a machine with a BMC and two outlets", () => {
     expect((await screenOf(site).board()).questions[0]?.steps.map(({ what }) => what).slice(0, 5)).toEqual([
       "Switch its outlets off",
       "Read “off” twice",
-      "Release its pods and volumes",
+      "Release its pods and volumes, if needed",
       "Switch its outlets on",
       "Set what it boots from, if needed",
     ]);

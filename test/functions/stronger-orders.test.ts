@@ -6,7 +6,7 @@ import { cluster, endOf, inService } from "./clusters.ts";
 import { reload } from "./reload.ts";
 import { shows } from "./rig.ts";
 import { minutes, startSite } from "./scaling/site.ts";
-import { policy } from "./ups/closet.ts";
+import { policy, startCloset } from "./ups/closet.ts";
 
 const machine = "box";
 const to = "v1.14.1";
@@ -275,4 +275,28 @@ describe("power cycle --hard behind an upgrade", () => {
     await shows(site, run, "quarantined since");
     expect(site.box.did.off).toBe(1);
   });
+});
+
+test.each([
+  ["before", 0],
+  ["after", 2 * minutes],
+])("a hard order %s the takeover does not wait for a hanging shutdown whose worker has died", async (_, laterMs) => {
+  const { acts, kill, pass, say, spawn, world } = await startCloset({ trust: "auto" });
+  const box = world.machine("gpu");
+  box.sickness.begin("hangs-at-shutdown");
+  await say("power-off-requested", { machine: "gpu" });
+  await pass(0.75);
+  expect(acts()).toContain("os-shutdown gpu");
+  kill();
+  const { worker } = await spawn();
+  await pass(laterMs / minutes);
+  await worker.accept({
+    type: "power-off-requested",
+    data: { machine: "gpu", hard: true },
+    origin: "operator",
+    source: "test",
+    actor: "bob",
+  });
+  await pass(laterMs === 0 ? 2 : 0.25);
+  expect(box.power()).toBe("off");
 });

@@ -72,6 +72,7 @@ export const entry = component<Entry>()(
         machine: z.string(),
         verb,
         settleMs: z.number(),
+        inFlightMs: z.number().exactOptional(),
         before: z.string(),
         verdicts: z.array(verdict),
       }),

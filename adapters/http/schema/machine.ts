@@ -203,7 +203,7 @@ const ledgerEntry = component<LedgerEntry>()(
         .exactOptional()
         .describe("the run that last ended with the machine switched off"),
       switched: switched.exactOptional(),
-      unsettled: z.strictObject({ run: z.string(), verb, settleMs: z.number() }).exactOptional(),
+      unsettled: z.strictObject({ run: z.string(), verb, settleMs: z.number(), inFlightMs: z.number().exactOptional() }).exactOptional(),
     })
     .describe("the power state that a machine should have, and the reasons not to act on it"),
 );

@@ -1,7 +1,7 @@
 import { humanDuration, milliseconds } from "../../duration.ts";
 import { LightsoutError, TerminalError } from "../../errors.ts";
 import type { Fact, Verdict } from "../../journal.ts";
-import { openObligations, unansweredBefore } from "../../journal-queries.ts";
+import { openObligations, switchesPower, unansweredBefore } from "../../journal-queries.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
 import type { Act, ActOutcome, Observation } from "../function.ts";
@@ -170,7 +170,8 @@ async function send(context: RunContext, step: string, act: Act, times: Times, {
   context.control.boundary();
   context.show({ status: "running", reason: `${verb} on ${machine}`, step, nextWake: runtime.clock.now() + times.settleMs });
   const attempt = outcomesOf(journal.entries, step).length + 1;
-  const intent = { is: "intent", step, attempt, machine, verb, settleMs: times.settleMs, before: before.seen, verdicts } as const;
+  const waits = { settleMs: times.settleMs, ...(switchesPower(verb) && { inFlightMs: times.inFlightMs }) };
+  const intent = { is: "intent", step, attempt, machine, verb, ...waits, before: before.seen, verdicts } as const;
   const performed = await perform(context, act, { intent, observed: before, timeoutMs: times.timeoutMs });
   return { ...performed, attempt, fresh };
 }

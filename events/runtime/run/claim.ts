@@ -137,8 +137,9 @@ async function inheritLeftovers(context: RunContext, machine: string): Promise<v
   if (unsettled && unsettled.run !== name.run) {
     const reason = `${unsettled.verb} by run ${unsettled.run} may still take effect: waiting until its effect must be visible`;
     await journal.append({ is: "waiting", step: "settle", reason, paused: true });
-    const until = runtime.clock.mono() + unsettled.settleMs;
-    context.show({ status: "waiting", reason, nextWake: runtime.clock.now() + unsettled.settleMs });
+    const waitMs = (isUrgent(context.event) && unsettled.inFlightMs) || unsettled.settleMs;
+    const until = runtime.clock.mono() + waitMs;
+    context.show({ status: "waiting", reason, nextWake: runtime.clock.now() + waitMs });
     while (runtime.clock.mono() < until) {
       await context.control.wait(until - runtime.clock.mono());
       context.control.boundary();

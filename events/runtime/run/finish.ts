@@ -74,6 +74,7 @@ export async function recordLeftovers(
   const intent = unresolvedIntent(entries);
   // If the outcome is `cannot-tell`, this run has already waited the full settle time, so the next run need not wait again.
   const mayShow = intent && !outcomeOf(entries, intent);
+  const inFlight = intent?.inFlightMs !== undefined && { inFlightMs: intent.inFlightMs };
   const quarantine = needsQuarantine(entries, status, keeps);
   if (obligations.length === 0 && !intent && !quarantine) return;
   const reason = `${name.function} ended ${status}: ${finished.reason ?? status}`;
@@ -86,7 +87,7 @@ export async function recordLeftovers(
     return {
       ...rest,
       ...(obligations.length > 0 ? { left: { run: name.run, obligations, ...(before.length > 0 && { before }) } } : {}),
-      ...(intent && mayShow ? { unsettled: { run: name.run, verb: intent.verb, settleMs: intent.settleMs } } : {}),
+      ...(intent && mayShow ? { unsettled: { run: name.run, verb: intent.verb, settleMs: intent.settleMs, ...inFlight } } : {}),
       ...(quarantine
         ? {
             quarantine: now.quarantine ?? { reason, run: name.run, since, ...(cause && { after: cause }), ...(notBooted && { notBooted }) },
