@@ -14,7 +14,7 @@ export default defineFunction(
   },
   async ({ event, step, ports }) => {
     const plan = await step.read("who is to be upgraded", (signal) => planRollout(event.data, ports, signal), { timeout: "2m" });
-    if (plan.order.length > 1) {
+    if (plan.order.length > (event.data.ask ? 0 : 1)) {
       const canaries = plan.order.filter(({ canary }) => canary).length;
       const wakes = plan.asleep ? ` ${plan.asleep.length} of them sleep, and are woken one at a time.` : "";
       const versions = listed([...new Set(plan.order.map(({ to }) => to))]);

@@ -62,6 +62,8 @@ export { machineQuarantined, runFinished, runParked, runReleased, runSuperseded 
 export { scaleUpRequested, sleepRequested, wakeRequested } from "./scale.ts";
 export {
   componentUpgradeRequested,
+  configApplyRequested,
+  configRolloutRequested,
   kubernetesUpgradeRequested,
   rolloutRequested,
   upgradeRequested,

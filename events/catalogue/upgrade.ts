@@ -26,11 +26,47 @@ export const upgradeRequested = defineEvent("upgrade-requested", {
   key: (data) => data.machine,
 });
 
-/** Upgrade a pool or all machines, one after the other. One machine of each hardware profile goes first, as a canary. */
+/** The machines of a rollout: those that are named, those of a pool, or else all. With both, the named machines of that pool. */
+const scope = { pool: z.string().min(1).optional(), machines: z.array(machine).min(1).optional() };
+
+/** Upgrade a pool or all machines. One machine of each hardware profile goes first, as a canary. */
 export const rolloutRequested = defineEvent("rollout-requested", {
   origin: "operator",
-  schema: z.strictObject({ pool: z.string().min(1).optional(), version: version.optional(), reason, now }),
+  schema: z.strictObject({
+    ...scope,
+    version: version.optional(),
+    /** Ask a person also if only one machine is due. */
+    ask: z.boolean().optional(),
+    reason,
+    now,
+  }),
   key: (data) => data.pool ?? "cluster",
+});
+
+/** Give machines their declared configuration, canaries first. A person is always asked, also for one machine. */
+export const configRolloutRequested = defineEvent("config-rollout-requested", {
+  origin: "operator",
+  schema: z.strictObject({
+    ...scope,
+    /** Drain and reboot each machine that changes, also if its Talos does not ask for it. */
+    reboot: z.boolean().optional(),
+    reason,
+    now,
+  }),
+  key: (data) => data.pool ?? "cluster",
+});
+
+/** Give one machine the configuration that a person has approved in a rollout. */
+export const configApplyRequested = defineEvent("config-apply-requested", {
+  schema: z.strictObject({
+    machine,
+    /** Identifies the approved difference. Any other is refused. */
+    digest: z.string().min(1),
+    /** The approved plan has a drain and a reboot. */
+    reboot: z.boolean(),
+    now,
+  }),
+  key: (data) => data.machine,
 });
 
 /** The new version did not start after an upgrade, so the machine runs its previous version again. */

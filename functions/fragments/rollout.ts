@@ -53,11 +53,17 @@ const perMachine: Duration = "26h";
  * machine, and a person repairs it or holds it.
  */
 export async function planRollout(
-  { pool, version }: { readonly pool?: string | undefined; readonly version?: string | undefined },
+  {
+    machines: named,
+    pool,
+    version,
+  }: { readonly machines?: readonly string[] | undefined; readonly pool?: string | undefined; readonly version?: string | undefined },
   ports: RolloutPorts,
   signal: AbortSignal,
 ): Promise<RolloutPlan> {
-  const machines = ports.inventory.machines().filter((machine) => pool === undefined || machine.pool === pool);
+  const machines = (named?.map((name) => ports.inventory.machine(name)) ?? ports.inventory.machines()).filter(
+    (machine) => pool === undefined || machine.pool === pool,
+  );
   const found = await Promise.all(
     machines.map(async ({ name, role }) => ({ machine: name, role, ...(await stateOf(name, version, ports, signal)) })),
   );
