@@ -1,4 +1,4 @@
-import { type Cluster, isShuttingDown, type NodeView, newcomersOn, type Picture, workloadsOn } from "#adapters/cluster/port.ts";
+import { type Cluster, isShuttingDown, type NodeView, type Picture } from "#adapters/cluster/port.ts";
 import {
   clusterSeen,
   endLoss,
@@ -23,23 +23,11 @@ import { createBootWatcher } from "./boot-watcher.ts";
 import { leastGraceMs, noteGrace, shortGrace } from "./grace.ts";
 import { createHeldNodes } from "./held-nodes.ts";
 import { createLastHealthy } from "./last-healthy.ts";
+import { type LastSeen, openIncident } from "./open-incident.ts";
 import { createReadyEvents } from "./ready-events.ts";
 
-/** What this process remembers about one machine's Node. Times are on its own monotonic clock, except `healthyAt`. */
-interface Watched {
-  readonly machine: string;
-  node: NodeView;
-  /** When the lease was last seen to change. */
-  renewedAt: number;
-  /** Since then it was meant to be down for a time, so its silence counts only from the incident. */
-  wasExcused?: boolean;
-  /** Its last report has announced a shutdown. */
-  isAnnounced?: boolean;
-  /**
-   * When the Node was last seen to become Ready, or Ready with a renewed lease. Wall clock milliseconds; 0 if this process has not seen
-   * that.
-   */
-  healthyAt: number;
+/** What this process remembers about one machine's Node. Times are on its own monotonic clock. */
+interface Watched extends LastSeen {
   ready: NodeView["ready"];
   /**
    * The open incident that this process has found, and whether it has seen the machine healthy since then. `incident` also says whether a
@@ -217,7 +205,7 @@ export function watchCluster(options: {
       return undefined;
     }
     if (known?.state === "open" && known.ended) await endLoss(runtime, machine);
-    const opened = await open(one, switched ? Date.parse(switched.at) : 0);
+    const opened = await openIncident(one, { doubt: lastHealthy.doubtOf(machine), switchedAt: switched?.at }, options);
     if (opened.ended) one.settled = true;
     return opened.ended ? undefined : opened;
   };
@@ -241,23 +229,6 @@ export function watchCluster(options: {
     if (!holder || recovery.includes(holder.function)) return false;
     const taken = lastDisruption((await readJournal(runtime.store, holder.subject)).entries);
     return taken !== undefined && healthyAt < taken.until + shutdownMs;
-  };
-
-  /** @param switchedAt when a run last switched the machine, which may be booting since */
-  const open = async ({ healthyAt, isAnnounced, machine, node, renewedAt, wasExcused }: Watched, switchedAt: number): Promise<Incident> => {
-    const pods = await cluster.pods(machine).catch(() => []);
-    const [now, silentMs] = [clock.now(), Math.round(clock.mono() - renewedAt)];
-    const reason = `Node ${node.name} is Unknown and renewed no lease for ${Math.round(silentMs / 1000)} s`;
-    const doubt = lastHealthy.doubtOf(machine);
-    return runtime.incidents.open(machine, reason, now, {
-      bootID: node.bootID,
-      healthyAt,
-      silentSince: wasExcused ? now : Math.min(now, Math.max(now - silentMs, switchedAt)),
-      ...workloadsOn(pods),
-      ...newcomersOn(pods, Date.parse(node.readySince ?? "") || now),
-      ...(isAnnounced && { announced: true }),
-      ...(doubt !== undefined && { doubt }),
-    });
   };
 
   const neverHealthy = async (machine: string) => {

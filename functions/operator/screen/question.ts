@@ -10,9 +10,9 @@ import {
   type RunSummary,
   waitsFor,
 } from "#events";
-import { lastFinding } from "../../rules/journals.ts";
 import type { Member } from "../../fleet/fleet.ts";
 import { personText } from "../../rules/holds.ts";
+import { lastFinding } from "../../rules/journals.ts";
 
 /** The fields of a value from a journal; none if it is not an object. */
 export const fieldsOf = (value: unknown): Readonly<Record<string, unknown>> => (isObject(value) ? { ...value } : {});

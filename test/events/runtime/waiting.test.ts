@@ -323,3 +323,22 @@ test("a wait that counts from an act has the right length, even if the next work
   await rig.untilLine(rested, id, "finished ok");
   expect(between(rig)).toBeGreaterThanOrEqual(50_000);
 });
+
+test("the time since an act that the journal shows as over is not waited again by the next worker", async () => {
+  const rested = toyFunction(async ({ step, ports }) => {
+    await step.act("off", turn(ports.box, "off"));
+    await step.sleep("moment", "40s");
+    await step.sleep("more", "1s");
+    await step.sleep("rest", "50s", { since: "off" });
+    await step.act("on", turn(ports.box, "on"));
+  });
+  const rig = createRig();
+  const first = await rig.spawn({ functions: [rested] });
+  const id = await rig.send(pressed, { machine: "box" });
+  await rig.untilLine(rested, id, 'done "moment"');
+  await first.worker.stop();
+  await rig.spawn({ functions: [rested], clock: rig.time.clock({ wallOffsetMs: 600_000 }) });
+  await rig.untilLine(rested, id, "finished ok");
+  const [off, on] = rig.box.writes;
+  expect((on?.at ?? 0) - (off?.at ?? 0)).toSatisfy((ms: number) => ms >= 50_000 && ms < 65_000);
+});

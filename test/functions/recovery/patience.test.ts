@@ -173,6 +173,20 @@ test("a machine in a boot loop is cut in the end", async () => {
   expect(cuts()).toHaveLength(1);
 });
 
+test("a recovery that was held back does not cut a machine that has been back since, and now restarts by itself", async () => {
+  const { box, cuts, pass, rig } = await site(150);
+  await rig.say("freeze-requested", { reason: "the network" });
+  box.isolate();
+  await pass(3600);
+  box.isolate(false);
+  await pass(15);
+  box.panic(10_000);
+  await pass(50);
+  await rig.say("freeze-released", {});
+  await pass(600);
+  expect([cuts(), box.isReady()]).toEqual([[], true]);
+});
+
 test("a report by another program, before the machine failed, does not shorten its wait", async () => {
   const { box, pass, rig, untilCut } = await site(20);
   await rig.say("node-lost", { machine: name }, { origin: "external" });

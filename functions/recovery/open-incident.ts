@@ -1,0 +1,44 @@
+import { type Cluster, type NodeView, newcomersOn, workloadsOn } from "#adapters/cluster/port.ts";
+import type { Incident, RuntimeContext } from "#events";
+
+/** What this process has last seen of a machine. */
+export interface LastSeen {
+  readonly machine: string;
+  node: NodeView;
+  /** When its lease or its report was last seen to change, on the monotonic clock. */
+  renewedAt: number;
+  /** Since then it was meant to be down for a time, so its silence counts only from the incident. */
+  wasExcused?: boolean;
+  /** Its last report has announced a shutdown. */
+  isAnnounced?: boolean;
+  /**
+   * When the Node was last seen to become Ready, or Ready with a renewed lease. Wall clock milliseconds; 0 if this process has not seen
+   * that.
+   */
+  healthyAt: number;
+}
+
+/**
+ * Opens the incident of a lost machine, with what ran on it and since when it is silent. Returns the open one, if there is one.
+ *
+ * @param known.switchedAt when a run last switched the machine, which may be booting since; ISO 8601
+ */
+export async function openIncident(
+  { healthyAt, isAnnounced, machine, node, renewedAt, wasExcused }: LastSeen,
+  known: { readonly doubt: string | undefined; readonly switchedAt: string | undefined },
+  { cluster, runtime: { clock, incidents } }: { readonly cluster: Cluster; readonly runtime: RuntimeContext },
+): Promise<Incident> {
+  const { doubt, switchedAt = "" } = known;
+  const pods = await cluster.pods(machine).catch(() => []);
+  const [now, silentMs] = [clock.now(), Math.round(clock.mono() - renewedAt)];
+  const reason = `Node ${node.name} is Unknown and renewed no lease for ${Math.round(silentMs / 1000)} s`;
+  return incidents.open(machine, reason, now, {
+    bootID: node.bootID,
+    healthyAt,
+    silentSince: wasExcused ? now : Math.min(now, Math.max(now - silentMs, Date.parse(switchedAt) || 0)),
+    ...workloadsOn(pods),
+    ...newcomersOn(pods, Date.parse(node.readySince ?? "") || now),
+    ...(isAnnounced && { announced: true }),
+    ...(doubt !== undefined && { doubt }),
+  });
+}
