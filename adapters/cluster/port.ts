@@ -217,8 +217,12 @@ export interface PodView {
   readonly since?: string;
   /** Its priority is below -10, so it keeps no machine awake. */
   readonly expendable?: true;
-  /** Why the pod cannot be replaced elsewhere: no controller, a hostPath or local volume, or labelled/annotated `lightsout.dev/pet=true`. */
+  /** Why the pod cannot be replaced elsewhere: no controller, data on this machine, or labelled/annotated `lightsout.dev/pet=true`. */
   readonly irreplaceable?: "unmanaged" | "local-volume" | "pet";
+  /** It only serves its own machine, as Longhorn's instance manager does. It keeps no machine awake, but a drain evicts it. */
+  readonly ofMachine?: true;
+  /** It has a hostPath that is not marked as safe to lose. An eviction deletes nothing there, but a wipe does. */
+  readonly hostPath?: true;
   /** Why the pod could take its machine down: it uses GPUs, has access to the host, or is bound to this machine by name. */
   readonly risk?: "gpu" | "privileged" | "pinned";
   readonly toleratesOutOfService: boolean;
@@ -230,6 +234,8 @@ export const hasEnded = ({ deleting, phase }: PodView): boolean => !deleting && 
 /** How long a drain may take, and the callback for its progress. */
 export interface DrainRequest {
   readonly deadlineMs: number;
+  /** Evicts only the pods that are `ofMachine`, and reports no others. */
+  readonly onlyOfMachine?: boolean;
   /** Called again and again while pods hold the drain up, with their names and the reasons. */
   readonly onBlocked?: (reason: string) => Promise<void>;
 }
@@ -239,7 +245,21 @@ export interface DrainReport {
   /** `namespace/name` and why the pod is still there: the PodDisruptionBudget's name, the deadline, an API refusal. */
   readonly left: readonly { readonly pod: string; readonly why: string }[];
   readonly irreplaceable: readonly string[];
+  /** Those of `left` that a PodDisruptionBudget keeps. Absent if there are none. */
+  readonly budgets?: readonly BudgetRefusal[];
+  /** Those of `left` about whose eviction the API has not decided, because it was busy or away. Absent if there are none. */
+  readonly undecided?: readonly string[];
 }
+
+/** A PodDisruptionBudget's refusal to let a pod go. */
+export type BudgetRefusal = {
+  /** `namespace/name`. */
+  readonly pod: string;
+  /** `namespace/name`. Absent if the API does not name it, as for a pod that has several. */
+  readonly budget?: string;
+  /** Such as `the last healthy replica of the Longhorn volume pvc-1`. */
+  readonly protects: string;
+};
 
 /** The kubeconfig with which Lightsout and people reach the cluster. */
 export interface Kubeconfig {
@@ -295,9 +315,9 @@ export const isGpuResource = (name: string): boolean =>
 export const workloadOf = ({ name, namespace, owner }: Pick<PodView, "name" | "namespace" | "owner">): string =>
   `${namespace}/${owner ?? name}`;
 
-/** The workloads on a machine when it was lost, without DaemonSets and mirror pods, and which of them could have taken the machine down. */
+/** The workloads on a machine when it was lost, without the pods that belong to the machine, and which of them could have taken the machine down. */
 export function workloadsOn(pods: readonly PodView[]): Required<Pick<Incident, "workloads" | "suspects">> {
-  const own = pods.filter((pod) => !pod.daemonSet && !pod.mirror);
+  const own = pods.filter((pod) => !pod.daemonSet && !pod.mirror && !pod.ofMachine);
   const names = (some: readonly PodView[]) => [...new Set(some.map(workloadOf))];
   return { workloads: names(own), suspects: names(own.filter(({ risk }) => risk !== undefined)) };
 }

@@ -16,7 +16,7 @@ export interface Scheduling {
   deleteNode(machine: string, saved: SavedNode, signal?: AbortSignal): Promise<void>;
   /**
    * Creates the Node as it was saved, with its cordon and the cordon's owner. If a kubelet has registered a new Node meanwhile, adds the
-   * labels, annotations and taints that it lacks, and does not cordon it. Removes the taints of cluster-autoscaler, also from a Node that
+   * labels, annotations and taints that it lacks, and cordons it only if no kubelet has reported on it. Removes the taints of cluster-autoscaler, also from a Node that
    * was never deleted. Idempotent.
    */
   restoreNode(machine: string, saved: SavedNode, signal?: AbortSignal): Promise<void>;
@@ -40,7 +40,7 @@ export interface NodeLoad {
   readonly template: Template;
   /** What is left of the template's room beside `pods`. */
   readonly free: Room;
-  /** The pods that keep it awake: all but finished, expendable and mirror pods, and those of DaemonSets. */
+  /** The pods that keep it awake: all but finished, expendable and mirror pods, and those of DaemonSets or of the machine itself. */
   readonly pods: readonly BoundPod[];
   /** False also while the Node is short of disk space or process ids. */
   readonly ready: boolean;
@@ -55,7 +55,7 @@ export type Template = {
   readonly node: string;
   readonly providerId?: string;
   readonly labels: Readonly<Record<string, string>>;
-  /** Without those that come and go with the Node's state, such as `node.kubernetes.io/*` and those of cluster-autoscaler. */
+  /** Without those that come and go with the Node's state, such as `node.kubernetes.io/not-ready` and those of cluster-autoscaler. */
   readonly taints: readonly Taint[];
   readonly allocatable: Amounts;
   /** `allocatable` without the share of DaemonSets and mirror pods, and the devices of its ResourceSlices. */

@@ -68,7 +68,7 @@ async function servingNode(machine: string, ports: Sleeping, signal: AbortSignal
 
 async function requireEmpty(machine: string, { cluster }: Sleeping, signal: AbortSignal): Promise<void> {
   const pods = (await cluster.pods(machine, signal))
-    .filter((pod) => !pod.daemonSet && !pod.mirror && !pod.expendable && !hasEnded(pod))
+    .filter((pod) => !pod.daemonSet && !pod.mirror && !pod.ofMachine && !pod.expendable && !hasEnded(pod))
     .map(({ name, namespace }) => `${namespace}/${name}`);
   if (pods.length > 0) throw staysAwake(machine, `it runs ${listed(pods)}`, `To evict its pods: lightsout sleep ${machine} --drain`);
 }

@@ -72,7 +72,10 @@ export async function lookBeforeWiping(machine: string, ports: Looking, signal: 
     serves: reports(node),
     answers: (await ports.talos.of(machine).presence(signal)).is === "ours",
     disks,
-    pods: pods.filter((pod) => !pod.daemonSet && !pod.mirror).map(podLine),
+    pods: pods
+      .filter((pod) => !pod.daemonSet && !pod.mirror)
+      .toSorted(byLoss)
+      .map(podLine),
     member: await findMember(machine, ports, signal),
     ...(runs !== undefined && isOlder(disks.version ?? runs, runs) && { newer: runs }),
     ...((await ports.restrictions.hasOldEtcd(machine)) && { oldEtcd: true }),
@@ -80,7 +83,10 @@ export async function lookBeforeWiping(machine: string, ports: Looking, signal: 
   };
 }
 
-const podLine = ({ namespace, name, irreplaceable }: PodView) => `${namespace}/${name}${irreplaceable ? ` (${irreplaceable})` : ""}`;
+const lossOf = ({ hostPath, irreplaceable }: PodView) => irreplaceable ?? (hostPath && "local-volume");
+const podLine = (pod: PodView) => `${pod.namespace}/${pod.name}${lossOf(pod) ? ` (${lossOf(pod)})` : ""}`;
+/** The question names only the first pods, so those that may lose something come first. */
+const byLoss = (a: PodView, b: PodView) => Number(!a.irreplaceable) - Number(!b.irreplaceable) || Number(!a.hostPath) - Number(!b.hostPath);
 
 /** An upgrade of Kubernetes changes the running configuration, and people forget to declare its version too. */
 async function requireNoOlderKubernetes(

@@ -49,7 +49,7 @@ export function createIdleJudge(ports: Pick<Ports, "scheduling" | "storage">, cl
     const isUnneeded = (member: Member) => isEmpty(member) || drainable.names.has(member.name);
     const age = unneeded(serving.filter(isUnneeded).map(({ name }) => name));
     const inMs = (member: Member) => Math.max(0, idleMs(member) - age(member.name));
-    for (const { name } of free.filter((member) => !isUnneeded(member))) verdicts.set(name, { stays: "it runs pods" });
+    for (const member of free.filter((one) => !isUnneeded(one))) verdicts.set(member.name, { stays: whatItRuns(member) });
 
     for (const pool of fleet.pools.values()) {
       const idle = pool.members.filter(({ name, state }) => state === "serving" && !verdicts.has(name));
@@ -60,6 +60,16 @@ export function createIdleJudge(ports: Pick<Ports, "scheduling" | "storage">, cl
 }
 
 const isEmpty = ({ node }: Member) => node?.pods.length === 0;
+
+/** Names one pod, and the same one for as long as it runs: every new text is a write to the store. */
+function whatItRuns({ learned, node, scale }: Member): string {
+  const pods = node?.pods ?? [];
+  const unmovable = scale?.drain ? pods.filter((pod) => pod.unmovable) : [];
+  const texts = (unmovable.length > 0 ? unmovable : pods).map(
+    (pod) => `it runs ${pod.name}${unmovable.length > 0 ? `, which cannot move: ${pod.unmovable}` : ""}`,
+  );
+  return texts.find((text) => text === learned.stays) ?? texts[0] ?? "it runs pods";
+}
 
 /** Why each storage node stays awake, or one reason for all Nodes while that is unknown. */
 type StorageNodes = ReadonlyMap<string, string> | string;

@@ -251,6 +251,8 @@ const podView = (pod: FakePod): PodView => ({
   ...(pod.since !== undefined && { since: pod.since }),
   ...(pod.terminating && { deleting: true }),
   ...(pod.irreplaceable === undefined ? {} : { irreplaceable: pod.irreplaceable }),
+  ...(pod.ofMachine && { ofMachine: true }),
+  ...(pod.hostPath && { hostPath: true }),
   ...(pod.risk === undefined ? {} : { risk: pod.risk }),
   toleratesOutOfService: pod.toleratesOutOfService ?? false,
 });

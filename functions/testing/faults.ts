@@ -133,6 +133,9 @@ export interface FakePod {
   readonly daemonSet?: boolean;
   readonly mirror?: boolean;
   readonly irreplaceable?: "unmanaged" | "local-volume" | "pet";
+  /** It only serves its own machine, as Longhorn's instance manager does. */
+  readonly ofMachine?: boolean;
+  readonly hostPath?: boolean;
   readonly risk?: "gpu" | "privileged" | "pinned";
   readonly toleratesOutOfService?: boolean;
   /** When it arrived on the machine, ISO 8601. Default: unknown. */

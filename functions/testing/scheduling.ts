@@ -8,8 +8,9 @@ import { type FakeMachine, type NodeMarks, unmarked } from "./machine.ts";
 import { createFakeScheduler, type FakeWorkloads, gpusOf, labelsOf } from "./workloads.ts";
 
 const ofAutoscaler = (key: string) => key.endsWith("ClusterAutoscaler");
+const ofState = /^node\.kubernetes\.io\/(not-ready|unreachable|unschedulable|\w+-pressure|network-unavailable|out-of-service)$/;
 const gpuAmount = (gpus: number) => (gpus > 0 ? { "nvidia.com/gpu": gpus } : {});
-const staysWithNode = (pod: FakePod) => pod.daemonSet || pod.mirror;
+const staysWithNode = (pod: FakePod) => pod.daemonSet || pod.mirror || pod.ofMachine;
 /** Keeps the old object if nothing has changed. */
 const kept = <Value>(old: Value | undefined, next: Value): Value => (old && isDeepStrictEqual(old, next) ? old : next);
 
@@ -41,7 +42,7 @@ export function createFakeScheduling(options: { clock: Clock; machines: readonly
       return { amounts: node.reported ? { ...left, memory: 128 * 2 ** 30, ...gpuAmount(gpus) } : {}, devices: [] };
     };
     const taints = Object.entries(node.taints)
-      .filter(([key]) => !ofAutoscaler(key) && !key.startsWith("node.kubernetes.io/"))
+      .filter(([key]) => !ofAutoscaler(key) && !ofState.test(key))
       .map(([key, taint]) => ({ key, value: taint.split(":").at(-2) ?? "", effect: taint.split(":").at(-1) ?? "" }));
     const room = beside(machine.pods.filter(staysWithNode));
     const old = shown?.nodes.get(facts.node);

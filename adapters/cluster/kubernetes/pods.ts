@@ -1,6 +1,7 @@
 import { isGpuResource, type PodView, workloadOf } from "../port.ts";
 import { field, items, strings, text, textAt } from "./json.ts";
 import type { NodeAccess } from "./nodes.ts";
+import { hasHostPath, hasLocalData, safeToEvict } from "./pod-data.ts";
 import { isReady, OUT_OF_SERVICE } from "./view.ts";
 
 /** A pod of one Node, with the fields that only the drain needs. */
@@ -11,6 +12,8 @@ export interface PodRead extends PodView {
   readonly finalizers: readonly string[];
   /** Its containers have ended. Its kubelet may still have to unmount its volumes. */
   readonly finished: boolean;
+  /** It is annotated `safe-to-evict: "false"`. */
+  readonly notSafeToEvict: boolean;
 }
 
 /** Pods bound to the machine's Node. Persistent volumes are read only when a pod has claims. */
@@ -61,7 +64,7 @@ export async function countReplicas(
 }
 
 /** Removes the fields that are not part of `PodView`. */
-export function podView({ uid: _, finalizers: _d, graceSeconds: _g, finished: _f, ...view }: PodRead): PodView {
+export function podView({ uid: _, finalizers: _d, graceSeconds: _g, finished: _f, notSafeToEvict: _n, ...view }: PodRead): PodView {
   return view;
 }
 
@@ -82,6 +85,8 @@ export function podRead(pod: unknown, local: ReadonlySet<string>): PodRead | und
   const phase = text(field(pod, "status", "phase")) ?? "Unknown";
   const finished = phase === "Succeeded" || phase === "Failed";
   const irreplaceable = daemonSet || mirror || finished ? undefined : whyIrreplaceable(pod, annotations, owner, local);
+  const notSafeToEvict = safeToEvict(pod) === "false";
+  const ofMachine = !daemonSet && !mirror && !irreplaceable && !notSafeToEvict && servesItsMachine(pod, owner);
   const risk = riskOf(field(pod, "spec"));
   const since = text(field(pod, "status", "startTime")) ?? text(field(pod, "metadata", "creationTimestamp"));
   const grace = field(pod, "metadata", "deletionGracePeriodSeconds") ?? field(pod, "spec", "terminationGracePeriodSeconds");
@@ -95,6 +100,8 @@ export function podRead(pod: unknown, local: ReadonlySet<string>): PodRead | und
     ...(since !== undefined && { since }),
     ...(Number(field(pod, "spec", "priority")) < -10 && { expendable: true }),
     ...(irreplaceable === undefined ? {} : { irreplaceable }),
+    ...(ofMachine && { ofMachine }),
+    ...(hasHostPath(pod) && { hostPath: true }),
     ...(risk === undefined ? {} : { risk }),
     toleratesOutOfService: items(field(pod, "spec", "tolerations")).some(coversOutOfService),
     uid: text(field(pod, "metadata", "uid")) ?? "",
@@ -102,6 +109,7 @@ export function podRead(pod: unknown, local: ReadonlySet<string>): PodRead | und
     finalizers: items(field(pod, "metadata", "finalizers")).flatMap((one) => text(one) ?? []),
     graceSeconds: typeof grace === "number" && Number.isFinite(grace) ? grace : 30,
     finished,
+    notSafeToEvict,
   };
 }
 
@@ -116,12 +124,16 @@ function riskOf(spec: unknown): PodView["risk"] {
   const inHost = ["hostNetwork", "hostPID", "hostIPC"].some((key) => field(spec, key) === true);
   const onHost = items(field(spec, "volumes")).some((volume) => field(volume, "hostPath") !== undefined);
   if (inHost || onHost || containers.some((one) => field(one, "securityContext", "privileged") === true)) return "privileged";
+  return isPinned(spec) ? "pinned" : undefined;
+}
+
+function isPinned(spec: unknown): boolean {
   const terms = items(field(spec, "affinity", "nodeAffinity", "requiredDuringSchedulingIgnoredDuringExecution", "nodeSelectorTerms"));
   const byName = terms.some(
     (term) =>
       items(field(term, "matchFields")).length > 0 || items(field(term, "matchExpressions")).some((one) => field(one, "key") === hostname),
   );
-  return byName || Object.hasOwn(strings(field(spec, "nodeSelector")), hostname) ? "pinned" : undefined;
+  return byName || Object.hasOwn(strings(field(spec, "nodeSelector")), hostname);
 }
 
 function whyIrreplaceable(
@@ -133,25 +145,23 @@ function whyIrreplaceable(
   const labels = strings(field(pod, "metadata", "labels"));
   if (labels["lightsout.dev/pet"] === "true" || annotations["lightsout.dev/pet"] === "true") return "pet";
   if (owner === undefined) return "unmanaged";
-  if (annotations[safeToEvict] === "true") return undefined;
+  if (safeToEvict(pod) === "true") return undefined;
   const namespace = text(field(pod, "metadata", "namespace")) ?? "";
-  // An emptyDir ends with its pod in every rollout, so it counts only if its owner says so.
-  if (annotations[safeToEvict] === "false" && hasDataIn("emptyDir", pod)) return "local-volume";
-  return hasDataIn("hostPath", pod) || claims(pod).some((claim) => local.has(`${namespace}/${claim}`)) ? "local-volume" : undefined;
+  // An emptyDir ends with its pod in every rollout, and an eviction deletes nothing in a hostPath. So they count only if their owner says so.
+  if (safeToEvict(pod) === "false" && hasLocalData(pod)) return "local-volume";
+  return claims(pod).some((claim) => local.has(`${namespace}/${claim}`)) ? "local-volume" : undefined;
 }
 
-// Many charts already use the cluster autoscaler's annotations to mark a pod or its scratch volumes as safe to evict:
-// https://github.com/kubernetes/autoscaler/blob/master/cluster-autoscaler/FAQ.md
-const safeToEvict = "cluster-autoscaler.kubernetes.io/safe-to-evict";
+/** Controllers that make a pod for each Node: Longhorn's, Datadog's, and the Node itself. */
+const perNode = /^(InstanceManager|BackingImageManager|ExtendedDaemonSetReplicaSet|Node)\//;
+/** Rook gives each Node with a daemon of Ceph these two Deployments. */
+const besideCeph = /^ReplicaSet\/rook-ceph-(crashcollector|exporter)(-|$)/;
 
-/** Whether a pod has a volume of this kind that is not marked as safe to lose. */
-export function hasDataIn(kind: "emptyDir" | "hostPath", pod: unknown): boolean {
-  const scratch = textAt(pod, "metadata", "annotations", `${safeToEvict}-local-volumes`)
-    .split(",")
-    .map((one) => one.trim());
-  return items(field(pod, "spec", "volumes")).some(
-    (volume) => field(volume, kind) !== undefined && !scratch.includes(textAt(volume, "name")),
-  );
+/** Whether a pod only serves its own machine, as those of a DaemonSet do. */
+function servesItsMachine(pod: unknown, owner = ""): boolean {
+  if (textAt(pod, "metadata", "annotations", "cluster-autoscaler.kubernetes.io/daemonset-pod") === "true") return true;
+  const byLabel = `ReplicaSet/${textAt(pod, "metadata", "labels", "app")}`;
+  return perNode.test(owner) || (isPinned(field(pod, "spec")) && (besideCeph.test(owner) || besideCeph.test(byLabel)));
 }
 
 /** Names of the claims that a pod mounts. The claim of a generic ephemeral volume is called `<pod>-<volume>`. */

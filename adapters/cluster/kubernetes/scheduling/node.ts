@@ -15,8 +15,13 @@ export interface NodeFacts extends Pick<NodeLoad, "ready" | "cordoned" | "staysA
 export const isAutoscalerTaint = (key: string): boolean =>
   key === "ToBeDeletedByClusterAutoscaler" || key === "DeletionCandidateOfClusterAutoscaler";
 
-const ofState =
-  /^(node\.(cloudprovider\.)?kubernetes\.io|node\.cilium\.io|(startup|status|ignore)-taint\.cluster-autoscaler\.kubernetes\.io)\//;
+/** Named one by one, because people use the same prefixes for taints of their own. */
+const ofState = [
+  /^node\.kubernetes\.io\/(not-ready|unreachable|unschedulable|(memory|disk|pid)-pressure|network-unavailable|out-of-service)$/,
+  /^node\.cloudprovider\.kubernetes\.io\/(uninitialized|shutdown)$/,
+  /^node\.cilium\.io\/agent-not-ready$/,
+  /^(startup|status|ignore)-taint\.cluster-autoscaler\.kubernetes\.io\//,
+];
 
 /** Such a Node is Ready, but the scheduler puts no ordinary pod on it. */
 const underPressure = /^node\.kubernetes\.io\/(disk|pid)-pressure$/;
@@ -31,7 +36,7 @@ export const taintsOf = (node: unknown): Taint[] =>
 
 /** The taints of a Node, without those that come and go with its state. */
 export const lastingTaints = (node: unknown): Taint[] =>
-  taintsOf(node).filter(({ key }) => key !== "" && !ofState.test(key) && !isAutoscalerTaint(key));
+  taintsOf(node).filter(({ key }) => key !== "" && !ofState.some((one) => one.test(key)) && !isAutoscalerTaint(key));
 
 /** Converts a Node from the API. */
 export const nodeFacts = (node: unknown, taints = lastingTaints): NodeFacts => ({

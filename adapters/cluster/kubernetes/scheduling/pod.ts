@@ -1,7 +1,8 @@
 import { isDuration, milliseconds } from "#events";
 import type { BoundPod, PendingPod, Shape } from "../../../scheduling/port.ts";
 import { field, items, textAt } from "../json.ts";
-import { claims, hasDataIn, isLocal, type PodRead, podRead } from "../pods.ts";
+import { hasLocalData } from "../pod-data.ts";
+import { claims, isLocal, type PodRead, podRead } from "../pods.ts";
 import type { Claim, DeviceClass } from "./devices.ts";
 import { shapeOf, sharedShape, termsOf } from "./shape.ts";
 
@@ -11,7 +12,7 @@ export interface PodFacts {
   readonly pod: PendingPod & BoundPod;
   /** Empty while it waits for one. */
   readonly node: string;
-  /** It is a mirror pod, or belongs to a DaemonSet. */
+  /** It is a mirror pod, or belongs to a DaemonSet or otherwise to its machine. */
   readonly daemon: boolean;
   /** The other objects that its demands depend on, as `namespace/name`. A claim is `own` if it was made for this pod. */
   readonly uses?: { readonly volumes: readonly string[]; readonly claims: readonly { readonly name: string; readonly own: boolean }[] };
@@ -38,7 +39,7 @@ export function podFacts(object: unknown): PodFacts | string {
   if (!read) return "it has no name";
   if (read.finished) return "it has finished";
   const node = textAt(object, "spec", "nodeName");
-  const daemon = read.daemonSet || read.mirror;
+  const daemon = read.daemonSet || read.mirror || read.ofMachine === true;
   const priority = field(object, "spec", "priority");
   if (!daemon && typeof priority === "number" && priority < expendableBelow) return `its priority ${priority} is below ${expendableBelow}`;
   const ignored = node ? undefined : whyNotWaiting(object, read);
@@ -58,9 +59,10 @@ export function podFacts(object: unknown): PodFacts | string {
   };
 }
 
-function whyNotWaiting(pod: unknown, { daemonSet, deleting }: PodRead): string | undefined {
+function whyNotWaiting(pod: unknown, { daemonSet, deleting, ofMachine }: PodRead): string | undefined {
   if (deleting) return "it is being deleted";
   if (daemonSet) return "it belongs to a DaemonSet";
+  if (ofMachine) return "it only serves its own machine";
   const gates = items(field(pod, "spec", "schedulingGates")).map((gate) => textAt(gate, "name"));
   if (gates.length > 0) return `it has scheduling gates: ${gates.join(", ")}`;
   const nominated = textAt(pod, "status", "nominatedNodeName");
@@ -77,7 +79,7 @@ function whyUnmovable(pod: unknown, { irreplaceable, owner }: PodRead): string |
     return { pet: "it is marked as a pet", unmanaged: "it has no controller", "local-volume": localStorage }[irreplaceable];
   const safe = annotation(pod, "safe-to-evict");
   if (safe === "true") return undefined;
-  if (hasDataIn("emptyDir", pod)) return localStorage;
+  if (hasLocalData(pod)) return localStorage;
   if (safe !== "") return "it is marked as not safe to evict";
   const ends = owner?.startsWith("Job/") || ["Never", "OnFailure"].includes(textAt(pod, "spec", "restartPolicy"));
   return ends ? "it is a job that would lose its work" : undefined;

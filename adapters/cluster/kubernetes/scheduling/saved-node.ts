@@ -82,9 +82,12 @@ function patchFor(node: unknown, saved: unknown): object | undefined {
     ...has.filter((one) => !isAutoscalerTaint(textAt(one, "key"))),
     ...spec.taints.filter(({ effect, key }) => !has.some((one) => field(one, "key") === key && field(one, "effect") === effect)),
   ];
+  // GitOps makes a deleted Node again. No kubelet has reported on that one, and pods must not come before the checks of the wake.
+  const cordons = spec.unschedulable && !isUnschedulable(node) && !textAt(node, "status", "nodeInfo", "bootID");
+  const owner = cordons ? { [CORDONED_BY]: metadata.annotations[CORDONED_BY] ?? null } : {};
   const patch = {
-    metadata: { labels: lacking("labels"), annotations: lacking("annotations") },
-    spec: { taints, providerID: textAt(node, "spec", "providerID") ? undefined : spec.providerID },
+    metadata: { labels: lacking("labels"), annotations: { ...lacking("annotations"), ...owner } },
+    spec: { taints, providerID: textAt(node, "spec", "providerID") ? undefined : spec.providerID, ...(cordons && { unschedulable: true }) },
   };
   return isSameJson(patch, { metadata: { labels: {}, annotations: {} }, spec: { taints: has } }) ? undefined : patch;
 }

@@ -18,7 +18,7 @@ test("evicts replaceable pods, also with an emptyDir, and skips DaemonSet, mirro
   expect(api.pods("w1").map((pod) => pod.metadata.name)).toEqual(["cni", "etcd-w1", "backup"]);
 });
 
-test("lists irreplaceable pods with their reason and never evicts them", async () => {
+test("lists irreplaceable pods with their reason and never evicts them, but evicts a pod with a hostPath", async () => {
   const { cluster, api } = await createRack();
   await cluster.cordon("m1", owner("r1"));
   api.addPod({ name: "bare", node: "w1", owner: "none" });
@@ -41,16 +41,15 @@ test("lists irreplaceable pods with their reason and never evicts them", async (
     ],
   });
   const report = await cluster.drain("m1", { deadlineMs: enough });
-  expect(report.evicted).toEqual(["default/declared"]);
-  expect(report.irreplaceable).toEqual(["default/bare", "default/pet", "default/scratch", "default/local"]);
+  expect(report.evicted).toEqual(["default/scratch", "default/declared"]);
+  expect(report.irreplaceable).toEqual(["default/bare", "default/pet", "default/local"]);
   expect(report.left).toEqual([
     { pod: "default/bare", why: "irreplaceable: no controller would start it again" },
     { pod: "default/pet", why: "irreplaceable: marked lightsout.dev/pet=true" },
-    { pod: "default/scratch", why: "irreplaceable: it has a volume on this machine" },
     { pod: "default/local", why: "irreplaceable: it has a volume on this machine" },
   ]);
   const evictions = api.requests.filter(({ path }) => path.endsWith("/eviction")).map(({ path }) => path);
-  expect(evictions).toEqual(["/api/v1/namespaces/default/pods/declared/eviction"]);
+  expect(evictions).toEqual(["scratch", "declared"].map((name) => `/api/v1/namespaces/default/pods/${name}/eviction`));
 });
 
 test("evicts pods one by one when a PodDisruptionBudget demands it, as replacements start", async () => {
