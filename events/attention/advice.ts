@@ -92,10 +92,11 @@ export function withObstacles<Entry extends Advice>(entry: Entry, site: SiteReco
   const { machine, verb = "" } = order.exec(entry.commands[0] ?? "")?.groups ?? {};
   if (machine === undefined) return entry;
   const ledger = site.ledger.get(machine);
-  const isMeantOff = ledger?.want === "off" && /recover|repair/.test(verb);
+  // Nothing is mended on a machine that is meant to be off, and the GPUs of a lost one cannot be read.
+  const isOutOfReach = ledger?.want === "off" ? /recover|repair/.test(verb) : verb === "gpus repair" && site.incidents.has(machine);
   const first: Advice | undefined =
     adviceForHold(machine, site) ??
-    (ledger?.quarantine ? adviceForQuarantine(ledger, site) : isMeantOff ? { commands: [`lightsout why ${machine}`] } : undefined);
+    (ledger?.quarantine ? adviceForQuarantine(ledger, site) : isOutOfReach ? { commands: [`lightsout why ${machine}`] } : undefined);
   return first ? { ...entry, ...first, commands: [...new Set([...first.commands, ...entry.commands])] } : entry;
 }
 

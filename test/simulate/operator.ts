@@ -30,6 +30,8 @@ const passesLimits = /^lightsout (recover|repair|gpus repair) \S/;
 interface Attempt {
   readonly at: number;
   readonly runs: Set<string>;
+  /** The attempt before it was refused. */
+  readonly isRetry: boolean;
   refusal?: string;
 }
 
@@ -62,7 +64,7 @@ export function createOperator(scene: Scene, happenings: readonly Happening[], s
   let typing: Attempt | undefined;
 
   const type = async (entry: AttentionEntry, command: string) => {
-    const attempt: Attempt = { at: observed.now(), runs: new Set() };
+    const attempt: Attempt = { at: observed.now(), runs: new Set(), isRetry: attempts.get(keyOf(entry))?.refusal !== undefined };
     attempts.set(keyOf(entry), attempt);
     typing = attempt;
     // This one reads a file on the operator's own computer.
@@ -84,20 +86,18 @@ export function createOperator(scene: Scene, happenings: readonly Happening[], s
           story.tell("operator", `mends ${machine}: ${entry.hands}`);
           mend(scene, machine);
         }
-      if (command === undefined || listedMs < noticeMs || (last && (onlyShows.test(command) || now - last.at < againMs))) continue;
-      await type(entry, command);
+      if (command === undefined || listedMs < noticeMs) continue;
+      if (!last || last.refusal !== undefined || (!onlyShows.test(command) && now - last.at >= againMs)) await type(entry, command);
     }
   };
 
-  /** An entry may be out of date for a moment. It is wrong if it still offers the command that was refused. */
+  /** An entry may be out of date for a moment. It is wrong if it still offers a command that was refused twice. */
   const judgeOffer = (entry: AttentionEntry): string | undefined => {
     const [command = ""] = entry.commands;
     const isLimit = /^(held\/|storm\/)/.test(entry.id) && passesLimits.test(command);
     if (wipesOrOverrides.test(command) || isLimit) return `${entry.id} first offers a wipe or a way past a guard: ${command}`;
-    const { at = 0, refusal } = attempts.get(keyOf(entry)) ?? {};
-    return refusal !== undefined && at > calmSince && observed.now() - at > 8 * minuteMs
-      ? `${entry.id} still offers ${command}: ${refusal}`
-      : undefined;
+    const { at = 0, isRetry, refusal } = attempts.get(keyOf(entry)) ?? {};
+    return isRetry && refusal !== undefined && at - noticeMs > calmSince ? `${entry.id} still offers ${command}: ${refusal}` : undefined;
   };
 
   const serves = (box: FakeMachine) => {

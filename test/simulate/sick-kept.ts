@@ -57,4 +57,14 @@ export const mendedInSickness: readonly Kept[] = [
     [happening(600, "its runtime hangs", "worker-1", hours, 2), happening(660, "is cut off", "worker-1", 240)],
     { operator: false },
   ),
+  kept(
+    "a repair of GPUs is offered for a machine that is lost",
+    adviceWorks,
+    [
+      happening(600, "a GPU fails", "worker-1", hours),
+      happening(660, "is cut off", "worker-1", 2 * hours),
+      happening(800, "cancel", "worker-1"),
+    ],
+    { gpus: true },
+  ),
 ];
