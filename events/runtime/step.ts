@@ -180,6 +180,8 @@ export interface Step {
       readonly wakeOn?: EventDefinition;
       /** Also counts time in which the cluster is unreachable. */
       readonly countsOutages?: boolean;
+      /** The time usually runs out, so that is not shown as a failure. */
+      readonly expectsTimeout?: boolean;
       /** The result that a plan assumes if the run itself would bring it about. */
       readonly planned?: Result;
     },

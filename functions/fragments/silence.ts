@@ -32,7 +32,7 @@ export async function verifyLoss(
     const wait = await step.read(named("how long it may take to return"), () => timeToReturn(machine, hasAnswered, ports));
     const look: Look = (signal) => confirmLost(machine, ports, signal, incident !== undefined);
     const watch = createWatch(machine, wait.isMissed || incident !== undefined, look, ports);
-    const options = { every, within: `${wait.leftMs}ms`, wakeOn: nodeReady, countsOutages: true } as const;
+    const options = { every, within: `${wait.leftMs}ms`, wakeOn: nodeReady, countsOutages: true, expectsTimeout: true } as const;
     const news = await step.until(named(chanceToReturn), watch.news, options);
     if (news?.is === "returned") return "returned";
     if (news?.is === "lost" && !isLast) continue;

@@ -66,7 +66,7 @@ export function createStep(memory: StepMemory): Step {
 
     act: (name, act, options) => memory.enter(name, () => actStep(context, name, act, options?.attempts ?? 2)),
 
-    until: (name, probe, { every, within, wakeOn, countsOutages = false }) =>
+    until: (name, probe, { every, within, wakeOn, countsOutages = false, expectsTimeout }) =>
       memory.enter(name, async () => {
         const before = memory.done(name);
         if (before) return before.result as never;
@@ -81,7 +81,7 @@ export function createStep(memory: StepMemory): Step {
           if (!isMet && !countsOutages) await countOutage("error" in probed ? outage(context, probed.error) : undefined);
           if (isMet || left() <= 0) {
             const result = isMet ? (met as Json) : undefined;
-            await memory.record(name, result, isMet ? {} : { timedOut: true });
+            await memory.record(name, result, isMet || expectsTimeout ? {} : { timedOut: true });
             return result as never;
           }
           // Lists show the last error, not only the name of the step.
