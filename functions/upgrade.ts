@@ -1,6 +1,7 @@
 import { upgradeRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { clearNextStart } from "./fragments/boot.ts";
+import { checkBeforeChange, checkWhenDrained, returnChecked } from "./fragments/checks.ts";
 import { forfeitLeadership } from "./fragments/etcd.ts";
 import { finishUpgrade } from "./fragments/finish-upgrade.ts";
 import { startNewSystem } from "./fragments/new-system.ts";
@@ -61,10 +62,12 @@ export default defineFunction(
     await step.read("see that it may go there", (signal) => requireUpgradable(machine, before, request, ports, signal), {
       planned: saved ? "it may" : undefined,
     });
+    const proof = await checkBeforeChange(machine, step, ports);
     const pull = (signal: AbortSignal) => ports.talos.of(machine).pullImage(target.image, signal);
     const image = await step.run("pull the installer", pull, { timeout: "16m", planned: target.image });
 
     await cordonAndDrain(machine, step, ports);
+    await checkWhenDrained(proof, step, ports);
     await clearNextStart(machine, step, ports);
     await forfeitLeadership(machine, step, ports);
     const started = await startNewSystem(machine, { before, target, image, cold }, step, ports);
@@ -75,7 +78,7 @@ export default defineFunction(
     if (["upgraded", "rolled-back", "interrupted"].includes(outcome.is)) {
       await requireServing(machine, step, ports);
       await untaint(machine, step, ports);
-      await uncordon(machine, step, ports);
+      await (outcome.is === "upgraded" ? returnChecked(proof, "after", step, ports) : uncordon(machine, step, ports));
     }
     await requireUpgraded(machine, outcome, target, step);
     const proven = () => ({ profile: ports.configs.declared(machine).profile, version: target.version, schematic: target.schematic });

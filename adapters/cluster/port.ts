@@ -1,5 +1,6 @@
 import type { Claim, GpuSign, Incident, LedgerEntry, Permit } from "#events";
 import type { Load } from "../scheduling/port.ts";
+import type { ClusterChecks } from "./checks.ts";
 
 /**
  * The cluster that the machines belong to. Machines are named as in the inventory; the adapter maps them to Node names. Failures are
@@ -9,6 +10,8 @@ import type { Load } from "../scheduling/port.ts";
 export interface Cluster {
   /** Set if no cluster is configured. No machine ever has a Node then. */
   readonly absent?: true;
+  /** Absent if this cluster cannot run the `checks:` of a pool. They fail then. */
+  readonly checks?: ClusterChecks;
   /** Reads the machine's Node from the API; `undefined` when there is no such Node. */
   node(machine: string, signal?: AbortSignal): Promise<NodeView | undefined>;
   /** All Nodes, including those that belong to no inventory machine. */
@@ -210,6 +213,9 @@ export interface PodView {
   readonly owner?: string;
   readonly daemonSet: boolean;
   readonly mirror: boolean;
+  /** Only for the pod of a DaemonSet: whether it is Ready, and when its newest running container started, by its kubelet's clock. */
+  readonly ready?: true;
+  readonly started?: string;
   readonly phase: string;
   /** It is marked for deletion. Its phase may be Succeeded or Failed already, but a StatefulSet replaces it only when it is gone. */
   readonly deleting?: true;

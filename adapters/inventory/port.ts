@@ -1,4 +1,5 @@
 import type { Duration, Rate, RepairLevel } from "#events";
+import type { Check } from "../cluster/checks.ts";
 import type { Capability } from "../power/port.ts";
 
 /** The machines in `lightsout.yaml`. Read-only: a reload replaces the whole inventory. */
@@ -51,6 +52,10 @@ export interface Machine {
   readonly gpuFaults?: GpuFaults;
   /** How far Lightsout goes by itself when the machine is sick. Absent if that is only reported. */
   readonly repair?: RepairLevel;
+  /** The site's own proof that it works. Absent if there is none. */
+  readonly checks?: readonly Check[];
+  /** Its upgrades restart it through the firmware, not by kexec. */
+  readonly coldUpgrade?: true;
   /** Expected time from power on to Ready. */
   readonly bootTime: Duration;
   /** How long a power cycle keeps the machine off, at least: GPUs and power supplies hold their charge for seconds. */

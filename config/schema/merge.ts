@@ -1,3 +1,4 @@
+import type { Check } from "#adapters/cluster/checks.ts";
 import type { Role, Trust } from "#adapters/inventory/mod.ts";
 import type { GpuFaults } from "#adapters/inventory/port.ts";
 import type { PowerDriver } from "#adapters/power/driver.ts";
@@ -6,6 +7,7 @@ import type { AnyOutlet } from "#adapters/power/mains/drivers.ts";
 import { type Duration, present, type RepairLevel } from "#events";
 import { givenByBmc, signAt } from "./alive.ts";
 import { completeBmc, driverAtMachine, needsNoAddress } from "./bmc.ts";
+import { mergeChecks } from "./checks.ts";
 import { mergeGpuFaults } from "./gpu-faults.ts";
 import type { MachineDefaults, Pool, WrittenMachine } from "./machine.ts";
 import { completeMains } from "./mains.ts";
@@ -34,6 +36,8 @@ export interface MachineConfig {
   readonly gpus: number;
   readonly gpuFaults?: GpuFaults;
   readonly repair?: RepairLevel;
+  readonly checks?: readonly Check[];
+  readonly coldUpgrade?: true;
   readonly bootTime: Duration;
   readonly offFor: Duration;
   readonly patience: Duration;
@@ -106,6 +110,8 @@ export function mergeMachine(written: WrittenMachine, above: Inherited, report: 
     node: written.node ?? written.name,
     gpus,
     ...present({ gpuFaults: mergeGpuFaults(defaults.gpuFaults, shared?.gpuFaults, written.gpuFaults) }),
+    ...present({ checks: mergeChecks(defaults.checks, shared?.checks, written.checks) }),
+    ...((written.coldUpgrade ?? shared?.coldUpgrade ?? defaults.coldUpgrade) && { coldUpgrade: true }),
     ...(repair !== "report" && { repair }),
     bootTime: times.bootTime ?? usualBootTime(gpus),
     offFor: written.offFor ?? shared?.offFor ?? defaults.offFor ?? (bmc && (drivers[bmc.kind] as PowerDriver).offFor) ?? "10s",

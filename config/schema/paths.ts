@@ -1,5 +1,7 @@
 import { accessSync, constants, existsSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
+import { isJobCheck } from "#adapters/cluster/checks.ts";
+import { readJobTemplate } from "#adapters/cluster/kubernetes/checks/template.ts";
 import type { AnyBmc } from "#adapters/power/drivers.ts";
 import type { AnyOutlet } from "#adapters/power/mains/drivers.ts";
 import type { BmcTls } from "#adapters/power/tls.ts";
@@ -28,10 +30,11 @@ export function withPaths(config: Config, { given, kept }: { given: Absolute; ke
     ...config,
     store: config.store.kind === "embedded" ? { ...config.store, path: ofStore(config.store.path) } : withTlsFiles(config.store, given),
     http: { ...config.http, tls: ofApi(config, { given, kept }) },
-    machines: config.machines.map(({ bmc, mains, talos, ...machine }) => ({
+    machines: config.machines.map(({ bmc, checks, mains, talos, ...machine }) => ({
       ...machine,
       ...present({
         bmc: bmc && ofDevice(bmc, given),
+        checks: checks?.map((check) => (isJobCheck(check) ? withFile(check, "job", given) : check)),
         mains: mains?.map((outlet) => ofDevice(outlet, given)),
         talos: talos && ofTalos(talos, given),
       }),
@@ -109,6 +112,8 @@ export interface NamedFile {
   readonly needed: "start" | "use" | "made";
   /** Checks whether other users could change it. */
   readonly writers: (path: string) => AccessTrouble | undefined;
+  /** Checks its content. */
+  readonly flaw?: (path: string) => AccessTrouble | undefined;
 }
 
 /** Lists every file and folder that the configuration names, each once, except those in references (`${file:path}`). */
@@ -152,7 +157,12 @@ export function namedFiles(config: Config): readonly NamedFile[] {
   // A name without a slash is looked up in PATH.
   const [program] = (cni && "command" in cni && cni.command) || [];
   if (program?.includes("/")) add(["cni", "command", 0], resolve(program), "the program that installs the CNI");
-  for (const [index, { bmc, mains, name, talos: own }] of machines.entries()) {
+  for (const [index, { bmc, checks = [], mains, name, pool, talos: own }] of machines.entries()) {
+    for (const check of checks.filter(isJobCheck))
+      add(["pools", pool, "checks", check.name, "job"], check.job, `the Job of the check ${check.name}`, {
+        needed: "start",
+        flaw: flawOfJob,
+      });
     const authority = authorityOf(bmc);
     add(["machines", index, "bmc", "tls", "ca"], authority, `the certificate authority of ${name}'s BMC`, { needed: "start" });
     for (const outlet of mains ?? [])
@@ -165,14 +175,19 @@ export function namedFiles(config: Config): readonly NamedFile[] {
 
 /** Reports files that the configuration names if they are required at the start but missing, or if other users can change them. */
 export function fileProblems(config: Config): readonly Finding[] {
-  return namedFiles(config).flatMap(({ at, kind, needed, path, what, writers }): Finding[] => {
+  return namedFiles(config).flatMap(({ at, flaw, kind, needed, path, what, writers }): Finding[] => {
     if (needed === "start" && !isThere(path, kind)) {
       const fix = "Correct the path; it is relative to the folder of this file";
       return [{ path: at, message: `${path} is not a readable ${kind}`, fix }];
     }
-    const trouble = writers(path);
+    const trouble = writers(path) ?? flaw?.(path);
     return trouble ? [{ path: at, message: `${what}: ${trouble.message}`, fix: trouble.fix }] : [];
   });
+}
+
+function flawOfJob(path: string): AccessTrouble | undefined {
+  const template = readJobTemplate(path);
+  return typeof template === "string" ? { message: template, fix: "Compare it with deploy/checks/gpu-load.yaml" } : undefined;
 }
 
 function isThere(path: string, what: "file" | "folder"): boolean {

@@ -28,9 +28,14 @@ const isKey = (key: unknown): key is Key => keys.some((one) => one === key);
 /** Stands for a secret that was not read. It is long enough for every device, so that it causes no second error. */
 const unread = "not read";
 
+/** The key of an expression in CEL, where `<` and `>` compare. */
+const verbatim = "condition";
+
 const placeholder = /<([^<>]*)>/g;
 const hasPlaceholder = (raw: Raw): boolean =>
-  typeof raw === "string" ? raw.search(placeholder) >= 0 : raw !== undefined && Object.values(raw).some(hasPlaceholder);
+  typeof raw === "string"
+    ? raw.search(placeholder) >= 0
+    : raw !== undefined && Object.entries(raw).some(([key, item]) => key !== verbatim && hasPlaceholder(item));
 
 /** Marks a missing value in a text until it is known whether the machine uses that text. The marker is valid in host names and labels. */
 const absent = (key: Key) => `x0no0${key}0x`;
@@ -154,6 +159,6 @@ function mapTexts(raw: Raw, path: (string | number)[], change: (text: string, pa
   };
   if (Array.isArray(raw)) return raw.map((item, index) => inside(index, item));
   const map: { [key: string]: Revealed } = {};
-  for (const key of Object.keys(raw)) map[key] = inside(key, raw[key]);
+  for (const key of Object.keys(raw)) map[key] = key === verbatim ? raw[key] : inside(key, raw[key]);
   return map;
 }

@@ -1,7 +1,9 @@
 import { type Sequel, upgradeRequested } from "#events";
 import type { Unfinished } from "../define.ts";
 import { bootIdIn, notStartedCold } from "../rules/journals.ts";
-import { uncordon, untaint } from "./service.ts";
+import { noteChecks, returnChecked } from "./checks.ts";
+import { untaint } from "./service.ts";
+import { agentsIn } from "./takes-pods.ts";
 import { runningNow } from "./talos.ts";
 import { requireServing, runsTarget, targetOf } from "./upgrade.ts";
 
@@ -26,7 +28,7 @@ export async function finishUpgrade({ acts, entries, event, machine, ports, step
     return { is: "park", why: `${machine} has restarted, but runs ${now.version} and not ${target.version} as declared` };
   await requireServing(machine, step, ports);
   await untaint(machine, step, ports);
-  await uncordon(machine, step, ports);
+  await returnChecked({ machine, checks: await noteChecks(machine, step, ports), agents: agentsIn(entries) }, "after", step, ports);
   const proven = () => ({ profile: ports.configs.declared(machine).profile, version: target.version, schematic: target.schematic });
   if (ports.policy.scale.size > 0) await step.run("sleepers may wake with this system", () => ports.capacity.noteProven(proven()));
   step.endsAs(undefined, `it runs Talos ${target.version}`);

@@ -1,5 +1,6 @@
 import { type Cluster, gpuFaultValue, type NodeView, noGpuPods, type Owner, type Picture, type PodView } from "#adapters/cluster/port.ts";
 import { admit, type Clock, DeviceError, isSameJson, memoize } from "#events";
+import { createFakeChecks } from "./checks.ts";
 import { createFakeCertificates } from "./cluster-certificates.ts";
 import { fakeKubernetes, lineOf } from "./configs.ts";
 import type { FakeApi, FakePod } from "./faults.ts";
@@ -47,6 +48,7 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
   };
 
   return {
+    checks: createFakeChecks(api, clock, of),
     gpuTaints: async (name) => [...of(name, "list GPUs").gpus.taints],
     async draGpus(name) {
       const machine = of(name, "list GPUs");
@@ -104,7 +106,7 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
     async pods(name) {
       const machine = of(name, "read pods");
       machine.power();
-      return machine.pods.map(podView);
+      return machine.pods.map((pod) => ({ ...podView(pod), ...(pod.daemonSet && !pod.notReady && machine.isReady() && { ready: true }) }));
     },
     async replicas(workloads, _, only) {
       of(machines[0]?.name ?? "", "read pods");

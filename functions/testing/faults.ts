@@ -3,6 +3,7 @@ import type { Activity, BmcIdentity, LogEntry, PowerStatus } from "#adapters/pow
 import type { Load } from "#adapters/scheduling/port.ts";
 import type { ActVerb } from "#events";
 import type { OldFakeApi } from "../compat/deprecated.ts";
+import type { FakeChecks } from "./checks.ts";
 
 /** The API of the fake cluster. Everything may be changed at any time. */
 export interface FakeApi extends OldFakeApi {
@@ -14,6 +15,8 @@ export interface FakeApi extends OldFakeApi {
   drainMs: number;
   /** The cluster lacks the admission policy for GPU pods, so a taint has to keep them off a Node. */
   lacksGpuPolicy?: boolean;
+  /** How checks end. Default: they pass. */
+  checks?: FakeChecks;
   /** The Kubernetes Events that were written for Nodes. */
   readonly reports: { readonly machine: string; readonly reason: string; readonly message: string }[];
   /** Nodes become Ready only when pods have a network: after manifests were applied, or when `hasCni` is set. Default false. */
@@ -131,6 +134,8 @@ export interface FakePod {
   readonly namespace?: string;
   readonly owner?: string;
   readonly daemonSet?: boolean;
+  /** The pod of a DaemonSet is not Ready although its Node is. */
+  readonly notReady?: boolean;
   readonly mirror?: boolean;
   readonly irreplaceable?: "unmanaged" | "local-volume" | "pet";
   /** It only serves its own machine, as Longhorn's instance manager does. */

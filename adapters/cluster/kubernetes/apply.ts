@@ -67,7 +67,7 @@ export async function applyManifests(
   return applied;
 }
 
-const baseOf = (apiVersion: string) => (apiVersion.includes("/") ? `/apis/${apiVersion}` : `/api/${apiVersion}`);
+export const baseOf = (apiVersion: string) => (apiVersion.includes("/") ? `/apis/${apiVersion}` : `/api/${apiVersion}`);
 
 /** Whether a manifest is the CustomResourceDefinition for the kind of `other`. */
 const defines = ({ kind, object }: Manifest, other: Manifest): boolean =>
@@ -76,7 +76,11 @@ const defines = ({ kind, object }: Manifest, other: Manifest): boolean =>
   field(object, "spec", "group") === other.apiVersion.split("/")[0];
 
 /** The kinds of a group and version, without subresources. Empty if the cluster does not have the group and version. */
-async function discover(client: KubeClient, apiVersion: string, signal: AbortSignal | undefined): Promise<ReadonlyMap<string, Resource>> {
+export async function discover(
+  client: KubeClient,
+  apiVersion: string,
+  signal: AbortSignal | undefined,
+): Promise<ReadonlyMap<string, Resource>> {
   const call = { method: "GET", path: baseOf(apiVersion), target: apiVersion, operation: "discover", signal } as const;
   const list = await client.call(call).catch((error: unknown) => {
     if (refusal(error)?.status === 404) return undefined;

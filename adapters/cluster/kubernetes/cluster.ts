@@ -1,8 +1,11 @@
 import type { Clock } from "#events";
 import type { Scheduling } from "../../scheduling/port.ts";
+import type { ObjectQuery } from "../checks.ts";
 import type { Cluster, NodeView, Picture } from "../port.ts";
 import { applyManifests } from "./apply.ts";
 import { createAttachments } from "./attachments.ts";
+import { evaluate, rightToRead } from "./checks/conditions.ts";
+import { createJobs } from "./checks/jobs.ts";
 import { createKubeClient } from "./client.ts";
 import { readComponents, readVersion } from "./components.ts";
 import { drain } from "./drain.ts";
@@ -61,6 +64,8 @@ export interface KubernetesCluster extends Cluster {
   readObjects(path: string, signal?: AbortSignal): Promise<readonly unknown[] | undefined>;
   /** Whether the account of the kubeconfig has this permission, according to the API. */
   may(permission: Permission, signal?: AbortSignal): Promise<boolean>;
+  /** The right that the condition of a check needs; `undefined` if the cluster has no such kind. */
+  rightToRead(objects: ObjectQuery, signal?: AbortSignal): Promise<Permission | undefined>;
   /** Whether the policy of `deploy/kubernetes/gpu-pods.yaml` is in force. */
   hasGpuPolicy(signal?: AbortSignal): Promise<boolean>;
   /** The API server's clock, milliseconds since the epoch; `undefined` if the response has no date. */
@@ -87,6 +92,7 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
 
   return {
     scheduling: createScheduling(access, { clock, idleMs: nodeIdle, maxBackoffMs: maxBackoff, onProblem }, stops),
+    checks: { evaluate: (machine, check, signal) => evaluate(access, machine, check, signal), ...createJobs(access) },
     async node(machine, signal) {
       const read = await readNode(access, machine, "read node", signal);
       return read && nodeView(read.node, await lease(machine, signal), machineOf);
@@ -152,6 +158,7 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
     watchGpuTaints: (onChange, signal) => followGpuTaints({ client, clock, idleMs: nodeIdle, machineOf }, onChange, signal),
     seen: () => seen,
     readObjects: (path, signal) => readObjects(client, path, signal),
+    rightToRead: (objects, signal) => rightToRead(client, objects, signal),
     may: (permission, signal) => review(client, permission, signal),
     now: (signal) => client.now(signal),
     async close() {

@@ -97,6 +97,7 @@ export function podRead(pod: unknown, local: ReadonlySet<string>): PodRead | und
     daemonSet,
     mirror,
     phase,
+    ...(daemonSet && readinessOf(pod)),
     ...(since !== undefined && { since }),
     ...(Number(field(pod, "spec", "priority")) < -10 && { expendable: true }),
     ...(irreplaceable === undefined ? {} : { irreplaceable }),
@@ -111,6 +112,12 @@ export function podRead(pod: unknown, local: ReadonlySet<string>): PodRead | und
     finished,
     notSafeToEvict,
   };
+}
+
+function readinessOf(pod: unknown): Pick<PodView, "ready" | "started"> {
+  const starts = items(field(pod, "status", "containerStatuses")).map((one) => textAt(one, "state", "running", "startedAt"));
+  const started = starts.sort().at(-1);
+  return isReady(pod) ? { ready: true, ...(started && { started }) } : {};
 }
 
 const hostname = "kubernetes.io/hostname";

@@ -24,7 +24,7 @@ export const verb = component<ActVerb>()(
 export const runStatus = z.enum(["ok", "failed", "refused", "observed", "denied", "cancelled", "superseded"]);
 
 export const outcomeCode = z
-  .enum(["unanswered", "needless", "unknown-gpu", "rolled-back", "not-booted"])
+  .enum(["unanswered", "needless", "unknown-gpu", "rolled-back", "not-booted", "check-failed"])
   .exactOptional()
   .describe("tells ends with the same status apart; later releases may add codes");
 

@@ -1,0 +1,129 @@
+import {
+  type Check,
+  type CheckOccasion,
+  type CheckState,
+  type ClusterChecks,
+  type ConditionCheck,
+  isJobCheck,
+  type JobCheck,
+} from "#adapters/cluster/checks.ts";
+import { DeviceError, explain, LightsoutError, RefusedError, type Step, TerminalError } from "#events";
+import type { Ports } from "../define.ts";
+import { orBackInService, uncordon } from "./service.ts";
+import { type Agents, noteAgents, requireTakingPods } from "./takes-pods.ts";
+
+type Checking = Pick<Ports, "inventory" | "cluster">;
+
+/** How one check ended. */
+export type CheckResult = { readonly name: string; readonly passed: boolean; readonly seen: string };
+
+/**
+ * The proof around a change that takes a machine out of service. Conditions are checked while it serves, because what they describe may
+ * need its pods. Jobs run while it is cordoned.
+ * @example
+ * const proof = await checkBeforeChange(machine, step, ports);
+ * await cordonAndDrain(machine, step, ports);
+ * await checkWhenDrained(proof, step, ports);
+ * // Change and restart it, wait until it is Ready, then:
+ * await returnChecked(proof, "after", step, ports);
+ */
+export interface Proof {
+  readonly machine: string;
+  readonly checks: readonly Check[];
+  /** The DaemonSets that were ready on it. */
+  readonly agents: Agents;
+}
+
+/** Notes the checks of a machine, so that a reload does not change them in the middle of a run. */
+export const noteChecks = (machine: string, step: Step, { inventory }: Pick<Ports, "inventory">): Promise<readonly Check[]> =>
+  step.read("note its checks", () => inventory.machine(machine).checks ?? [], { brief: true });
+
+/** Notes what runs on a machine, and refuses the change unless the conditions for `before` hold. */
+export async function checkBeforeChange(machine: string, step: Step, ports: Checking): Promise<Proof> {
+  const checks = await noteChecks(machine, step, ports);
+  await requireChecks(machine, conditionsOf(checks), "before", step, ports);
+  return { machine, checks, agents: await noteAgents(machine, step, ports) };
+}
+
+/** Refuses the change unless the Jobs for `before` succeed. The machine then serves again. */
+export const checkWhenDrained = ({ checks, machine }: Proof, step: Step, ports: Checking): Promise<void> =>
+  orBackInService(machine, step, ports, () => requireChecks(machine, checks.filter(isJobCheck), "before", step, ports));
+
+/** Uncordons a restarted machine once it takes pods and its Jobs have succeeded. Then its conditions must hold. */
+export async function returnChecked(proof: Proof, when: Exclude<CheckOccasion, "before">, step: Step, ports: Checking): Promise<void> {
+  const { agents, checks, machine } = proof;
+  await requireTakingPods(machine, agents, step, ports);
+  await requireChecks(machine, checks.filter(isJobCheck), when, step, ports);
+  await uncordon(machine, step, ports);
+  await requireChecks(machine, conditionsOf(checks), when, step, ports);
+}
+
+export const conditionsOf = (checks: readonly Check[]): readonly Check[] => checks.filter((check) => !isJobCheck(check));
+
+/** Runs those of `checks` that are due at this occasion, and throws at the first that fails. It cordons nothing. */
+export async function requireChecks(
+  machine: string,
+  checks: readonly Check[],
+  when: CheckOccasion,
+  step: Step,
+  ports: Checking,
+): Promise<void> {
+  for (const check of checks.filter((one) => one.when.includes(when))) {
+    const isBefore = when === "before";
+    const { name, passed, seen } = await runCheck(machine, check, `check ${check.name}${isBefore ? " first" : ""}`, step, ports);
+    if (passed) continue;
+    const hint = `When that is mended, try it with: lightsout check ${machine} --only ${name}`;
+    if (isBefore) throw new RefusedError(`${machine} is not changed, because the check ${name} failed: ${seen}`, { hint });
+    step.endsAs("check-failed");
+    throw new TerminalError(`${machine} failed the check ${name}: ${seen}`, { hint });
+  }
+}
+
+/** Runs one check. `title` names its steps. Whatever keeps it from passing in its time is a failure. */
+export async function runCheck(machine: string, check: Check, title: string, step: Step, { cluster }: Checking): Promise<CheckResult> {
+  const { checks } = cluster;
+  if (!checks) return { name: check.name, passed: false, seen: "no cluster is configured" };
+  const { is, seen } = await (isJobCheck(check)
+    ? runJob(machine, check, title, step, checks)
+    : awaitCondition(machine, check, title, step, checks));
+  return { name: check.name, passed: is === "passed", seen: is === "not-yet" ? `after ${check.within}, ${seen}` : seen };
+}
+
+const assumed: CheckState = { is: "passed", seen: "assumed" };
+
+const awaitCondition = (machine: string, check: ConditionCheck, title: string, step: Step, checks: ClusterChecks) =>
+  untilDecided(title, check, step, (signal) => checks.evaluate(machine, check, signal));
+
+async function runJob(machine: string, check: JobCheck, title: string, step: Step, checks: ClusterChecks): Promise<CheckState> {
+  const id = `${step.self.run} ${step.self.restarts ?? 0} ${title}`;
+  const start = (signal: AbortSignal) =>
+    checks.startJob(machine, check, id, signal).catch((error: unknown) => {
+      if (error instanceof DeviceError ? error.code !== "LO_CLUSTER_REFUSED" : !(error instanceof LightsoutError)) throw error;
+      return `its Job cannot be created: ${explain(error)}`;
+    });
+  const job = await step.run(`${title}: start its Job`, start, { planned: { namespace: "", name: check.name } });
+  if (typeof job === "string") return { is: "failed", seen: job };
+  const state = await untilDecided(title, check, step, (signal) => checks.jobState(machine, job, signal));
+  // A Job that stays changes no result: the next check removes it, or else its time to live.
+  await step.run(`${title}: remove its Job`, (signal) => checks.removeJob(job, signal).then(() => "removed", explain));
+  return state;
+}
+
+async function untilDecided(
+  title: string,
+  { within }: Check,
+  step: Step,
+  look: (signal: AbortSignal) => Promise<CheckState>,
+): Promise<CheckState> {
+  const decided = async (signal: AbortSignal) => {
+    const state = await look(signal);
+    // Lists show the error as what the run waits for.
+    if (state.is === "not-yet") throw new Error(state.seen);
+    return state;
+  };
+  const unread = (error: unknown): CheckState => ({ is: "not-yet", seen: `it cannot be read: ${explain(error)}` });
+  return (
+    (await step.until(title, decided, { every: "5s", within, countsOutages: true, planned: assumed })) ??
+    (await step.read(`${title}: why not`, (signal) => look(signal).catch(unread), { timeout: "2m" }))
+  );
+}
