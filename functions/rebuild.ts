@@ -1,9 +1,10 @@
 import { rebuildRequested } from "#events";
 import { defineFunction } from "./define.ts";
+import { noteChecks, returnChecked } from "./fragments/checks.ts";
 import { decommission, requireDispensable } from "./fragments/decommission.ts";
 import { installMachine, prepareBoot, requireValidConfig } from "./fragments/install.ts";
 import { proveJoined } from "./fragments/joined.ts";
-import { noteBootId, uncordon } from "./fragments/service.ts";
+import { noteBootId } from "./fragments/service.ts";
 import { restoreIfAsleep } from "./fragments/sleeper.ts";
 import { takeSnapshot } from "./fragments/snapshot.ts";
 import { agreeToWipe } from "./fragments/wipe-question.ts";
@@ -50,6 +51,6 @@ export default defineFunction(
     await installMachine(machine, { is: "off", profile, checked }, found.disks, step, ports);
     if (isControlPlane) await step.run("it has no old etcd data", () => ports.restrictions.setOldEtcd(machine, undefined));
     await proveJoined(machine, step, ports, bootBefore);
-    await uncordon(machine, step, ports);
+    await returnChecked({ machine, checks: await noteChecks(machine, step, ports), agents: {} }, "rebuild", step, ports);
   },
 );

@@ -51,8 +51,20 @@ export const checkWhenDrained = ({ checks, machine }: Proof, step: Step, ports: 
 
 /** Uncordons a restarted machine once it takes pods and its Jobs have succeeded. Then its conditions must hold. */
 export async function returnChecked(proof: Proof, when: Exclude<CheckOccasion, "before">, step: Step, ports: Checking): Promise<void> {
-  const { agents, checks, machine } = proof;
-  await requireTakingPods(machine, agents, step, ports);
+  await requireTakingPods(proof.machine, proof.agents, step, ports);
+  await uncordonChecked(proof.machine, proof.checks, when, step, ports);
+}
+
+/** Uncordons a repaired machine, with its checks. One that has kept its pods, because only a service was restarted, gets no Job. */
+export async function returnRepaired(machine: string, step: Step, ports: Checking): Promise<void> {
+  const due = async (signal: AbortSignal) => {
+    const { checks = [] } = ports.inventory.machine(machine);
+    return !checks.some(isJobCheck) || (await ports.cluster.node(machine, signal))?.unschedulable ? checks : conditionsOf(checks);
+  };
+  await uncordonChecked(machine, await step.read("note its checks", due, { brief: true }), "repair", step, ports);
+}
+
+async function uncordonChecked(machine: string, checks: readonly Check[], when: CheckOccasion, step: Step, ports: Checking): Promise<void> {
   await requireChecks(machine, checks.filter(isJobCheck), when, step, ports);
   await uncordon(machine, step, ports);
   await requireChecks(machine, conditionsOf(checks), when, step, ports);

@@ -5,6 +5,7 @@ import { type Reporting, writeReport } from "../gpus/report.ts";
 import { type Finding, nextStep } from "../rules/gpu-repair.ts";
 import { inGpuSeries, inGpuStorms, seriousFaults, troublesEver } from "../rules/gpu-storms.ts";
 import { allowedLevels, type RestartLevel } from "../rules/ladder.ts";
+import { returnRepaired } from "./checks.ts";
 import { allowGpuPods, endGpuMark } from "./gpu-pods.ts";
 import { proveGpus } from "./gpu-proof.ts";
 import { agreeToCut, type Cutting } from "./mains.ts";
@@ -119,7 +120,7 @@ export async function conclude({ machine, soak }: Repair, state: State, step: St
   if (next === "repaired") await step.run("end its faults", () => ports.gpus.end(machine, faults, { how: "repaired", why: proven }));
   if (next === "repaired" || next === "nothing") await allowGpuPods(machine, step, ports);
   if (next === "stay-aside") await endGpuMark(step);
-  await uncordon(machine, step, ports);
+  await (next === "repaired" ? returnRepaired : uncordon)(machine, step, ports);
   if (next === "nothing" || next === "stay-aside") return why;
   // Another GPU has failed, or somebody has restarted the machine. That takes a run of its own, with its own use of the budget.
   if (next !== "repaired") return `GPU pods stay off until the next repair: ${why}`;

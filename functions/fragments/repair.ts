@@ -5,6 +5,7 @@ import { isServing, nodeWithGpus } from "../gpus/offered.ts";
 import { bootTimeout } from "../probes/lost.ts";
 import { readySteps } from "../rules/journals.ts";
 import { attemptsFor, attemptsText, type Case, type Course, courseOf, holds, levelText, type Try } from "../rules/repair.ts";
+import { returnRepaired } from "./checks.ts";
 import { uncordon, untaint } from "./service.ts";
 import { untilItAnswers } from "./steps.ts";
 
@@ -122,7 +123,7 @@ export async function examineWhenSure(repair: Repair, step: Step, ports: Examini
 /** Lets the machine take pods again, and returns a summary. */
 export async function endMended(machine: string, message: string, step: Step, ports: Examining): Promise<string> {
   await untaint(machine, step, ports);
-  await uncordon(machine, step, ports);
+  await returnRepaired(machine, step, ports);
   await step.run("report", () => ports.cluster.report(machine, { reason: "LightsoutRepaired", message, type: "Normal" }));
   return message;
 }
@@ -130,7 +131,7 @@ export async function endMended(machine: string, message: string, step: Step, po
 /** Ends the repair of a machine that serves without the proof of a level. */
 export async function endWell(machine: string, found: Sickness | null, hasTried: boolean, step: Step, ports: Examining): Promise<string> {
   await untaint(machine, step, ports);
-  await uncordon(machine, step, ports);
+  await (hasTried ? returnRepaired : uncordon)(machine, step, ports);
   if (!hasTried) step.endsAs("needless");
   if (found) return `it has served since ${found.tried}`;
   return hasTried ? "it serves again" : "nothing is wrong with it, so there is nothing to repair";

@@ -68,6 +68,8 @@ test("a worker is wiped, reinstalled on its declared disk alone, and proven befo
       "untaint",
       "Node Ready and GPUs allocatable",
       "what its kubelet asks for",
+      "note its checks",
+      "it takes pods",
       "- cordon",
       "uncordon",
     ]
