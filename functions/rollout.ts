@@ -1,9 +1,17 @@
 import { listed, rolloutRequested } from "#events";
 import { defineFunction } from "./define.ts";
-import { untilItsTurn } from "./fragments/dispatch.ts";
-import { planRollout, rollOut, rolloutResult } from "./fragments/rollout.ts";
+import { rollOut } from "./fragments/rollout.ts";
+import { type Finding, namedOnly, paceText, planRollout } from "./fragments/rollout-plan.ts";
+import type { RolloutPorts } from "./fragments/rollout-room.ts";
+import { sleepNow, systemBeforeSleep } from "./fragments/sleeper.ts";
+import { runningNow } from "./fragments/talos.ts";
+import { requireFit, runsTarget, targetOf } from "./fragments/upgrade.ts";
+import { notStartedCold } from "./rules/journals.ts";
+import { subjects } from "./rules/rollout-plan.ts";
 
-/** Bring a pool, or every machine, to a version of Talos: canaries first, one machine at a time. It stops at the first failure. */
+const subject = subjects.rollout;
+
+/** Bring a pool, or every machine, to a version of Talos: canaries first. It stops at the first failure. */
 export default defineFunction(
   {
     id: "rollout",
@@ -13,20 +21,40 @@ export default defineFunction(
     timeout: "30d",
   },
   async ({ event, step, ports }) => {
-    const plan = await step.read("who is to be upgraded", (signal) => planRollout(event.data, ports, signal), { timeout: "2m" });
-    if (plan.order.length > (event.data.ask ? 0 : 1)) {
+    const { now = false, pool, version } = event.data;
+    const find = (signal: AbortSignal) => planRollout(event.data, (machine) => examine(machine, version, ports, signal), ports, signal);
+    const plan = await step.read(subject.planStep, find, { timeout: "10m" });
+    const { length } = plan.order;
+    if (length > (event.data.ask ? 0 : 1)) {
       const canaries = plan.order.filter(({ canary }) => canary).length;
-      const wakes = plan.asleep ? ` ${plan.asleep.length} of them sleep, and are woken one at a time.` : "";
-      const versions = listed([...new Set(plan.order.map(({ to }) => to))]);
-      const where = event.data.pool === undefined ? "" : ` of the pool ${event.data.pool}`;
-      const ask = `Upgrade ${plan.order.length} machines${where} to Talos ${versions} in this order, ${canaries} of them as canaries?${wakes}`;
-      await step.approve("agree to the order", { ask, plan, within: "24h", kinds: ["fleet"] });
+      const target = `${pool === undefined ? "" : ` of the pool ${pool}`} to Talos ${listed([...new Set(plan.order.map(({ to }) => to))])}`;
+      const what =
+        length === 1 ? `${plan.order[0]?.machine}${target}` : `${length} machines${target} in this order, ${canaries} of them as canaries`;
+      await step.approve("agree to the order", { ask: `Upgrade ${what}?${paceText(plan)}`, plan, within: "24h", kinds: ["fleet"] });
     }
-    await untilItsTurn("rollout", step, ports);
-    const upgraded = await rollOut(plan, step, ports, event.data.now);
-    const result = rolloutResult(plan, upgraded);
-    if (upgraded.length > 0) return step.endsAs(undefined, result);
-    step.endsAs("needless");
-    return result;
+    return await rollOut(
+      {
+        subject,
+        plan,
+        now,
+        dataFor: ({ machine, schematic, to }, isCanary) => ({ machine, version: to, schematic, cold: isCanary, reason: "rollout", now }),
+        hasTested: ({ reason }) => reason !== notStartedCold,
+        keeps: async ({ machine, to }, signal) => (await ports.talos.of(machine).version(signal)).tag === to,
+      },
+      step,
+      ports,
+    );
   },
 );
+
+async function examine(machine: string, version: string | undefined, ports: RolloutPorts, signal: AbortSignal): Promise<Finding> {
+  const special = namedOnly(machine, ports);
+  if (special !== undefined) return { is: "left", why: `${special}: lightsout upgrade ${machine} --confirm ${machine}` };
+  const target = targetOf(machine, version, ports);
+  const sleep = await sleepNow(machine, ports);
+  const now = sleep ? systemBeforeSleep(sleep) : await runningNow(machine, ports, signal);
+  if (!now) return { is: "left", why: `it is asleep, and its Talos could not be asked before: lightsout upgrade ${machine}` };
+  if (runsTarget(now, target)) return { is: "there", runs: target.version };
+  await requireFit(machine, now, { target, again: false, sleep }, ports, signal);
+  return { is: "due", planned: { from: now.version, to: target.version, schematic: target.schematic }, sleeps: sleep !== null };
+}

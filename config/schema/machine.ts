@@ -9,6 +9,7 @@ import { gpuFaults } from "./gpu-faults.ts";
 import { writtenMains } from "./mains.ts";
 import { scale } from "./scale.ts";
 import { sharedTalos, writtenTalos } from "./talos.ts";
+import { poolUpgrade } from "./upgrade.ts";
 
 const dns = /^[a-z0-9]([a-z0-9.-]{0,61}[a-z0-9])?$/;
 
@@ -90,6 +91,7 @@ export const machineDefaults = section({
 export const pool = section({
   ...kindOfMachine,
   ...ofMachineOrPool,
+  upgrade: poolUpgrade.optional().describe("How rollouts treat its machines."),
   scale: scale.optional().describe("Its machines sleep when nobody needs them, and wake for pending pods."),
 }).refine((given) => !("scale" in given) || given.scale !== undefined, {
   path: ["scale"],

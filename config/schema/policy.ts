@@ -4,6 +4,7 @@ import { choice, duration, path, Refused, section, text, value, whole, word } fr
 import type { ApprovalKind, Approvals } from "#events";
 import { cron, quiet } from "./schedule.ts";
 import { storage } from "./storage.ts";
+import { maxUnavailable } from "./upgrade.ts";
 
 const whoAgrees = choice(["anybody", "somebody-else"], { somebody: "Write somebody-else" }).prefault("anybody");
 
@@ -19,6 +20,9 @@ export const policies = {
   upgrade: section({
     soak: duration("7d").prefault("10m").describe("How long the first machine of a rollout must stay healthy."),
     within: duration("4h").prefault("30m").describe("How long one machine may take."),
+    maxUnavailable: maxUnavailable
+      .optional()
+      .describe("How many workers a rollout lets be unavailable after its canaries: a number, or a share such as 10%; default 1."),
   })
     .prefault({})
     .describe("Upgrades of Talos."),

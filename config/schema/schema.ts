@@ -2,6 +2,7 @@ import { z } from "zod";
 import { nearest, type Trust } from "#adapters/inventory/mod.ts";
 import { duration, path, Refused, section, text, value, whole, word } from "#adapters/values.ts";
 import { builtinEvents, type Duration, present } from "#events";
+import type { PoolUpgrade } from "#functions/rules/policy.ts";
 import { type AutoscalerConfig, autoscaler, scalerProblem } from "./autoscaler.ts";
 import { type BmcEventsConfig, bmcEvents } from "./bmc-events.ts";
 import { findings } from "./findings.ts";
@@ -115,6 +116,8 @@ export interface Config extends Policies, TriggersConfig {
   readonly machines: readonly MachineConfig[];
   /** The pools that scale, by name. */
   readonly scale: Readonly<Record<string, ScaleConfig>>;
+  /** `upgrade` of the pools that have it, by name. */
+  readonly poolUpgrades?: Readonly<Record<string, PoolUpgrade>>;
   /** How to log in to the Talos API. The other settings in `talos` are merged into the machines. */
   readonly talos?: { readonly talosconfig?: string; readonly context?: string };
   readonly autoscaler?: AutoscalerConfig | undefined;
@@ -212,11 +215,13 @@ export const configSchema = ({ elsewhere, inherited, onMerged }: Merging) =>
         const near = nearest(pool, used, 1)[0];
         report([key, "pools", index], "No machine is in this pool", near ? `Did you mean ${near}?` : "Remove it");
       }
+    const upgrades = Object.entries(shared).flatMap(([name, { upgrade }]) => (upgrade ? [[name, upgrade] as const] : []));
     return {
       ...rest,
       patience: rest.patience ?? usualPatience,
       machines,
       scale: Object.fromEntries(Object.entries(shared).flatMap(([name, { scale }]) => (scale ? [[name, scale]] : []))),
+      ...(upgrades.length > 0 && { poolUpgrades: Object.fromEntries(upgrades) }),
       ...present({ talos: site && login(site), netboot, snapshots, cni, functions, cluster: cluster && present(cluster) }),
     };
   });

@@ -23,7 +23,7 @@ export const policyOf = ({
 }: Config): Policy => ({
   storm: stormLimits(rest),
   rebootLabel: rest.nvsentinel?.reboots ? rest.nvsentinel.label : undefined,
-  upgrade,
+  upgrade: { ...upgrade, pools: new Map(Object.entries(rest.poolUpgrades ?? {})) },
   coldStart,
   drift: { repair: drift.repair },
   serving,

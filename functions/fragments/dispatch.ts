@@ -1,5 +1,6 @@
 import {
   componentUpgradeRequested,
+  configApplyRequested,
   type Duration,
   type EventDefinition,
   etcdBootstrapRequested,
@@ -59,7 +60,7 @@ export async function untilEnded<Data>(child: ChildRun<Data>, step: Step, ports:
   }
   if (ended) return ended;
   // Nobody expects an upgrade days after its rollout has failed, or a new etcd days after its restore.
-  if ([upgradeRequested, componentUpgradeRequested, etcdBootstrapRequested].some(({ type }) => type === event.type)) {
+  if ([upgradeRequested, configApplyRequested, componentUpgradeRequested, etcdBootstrapRequested].some(({ type }) => type === event.type)) {
     await step.emit(`${name}: end it`, runCancelRequested, { run: run(), reason: `it has not ended within ${within}` });
   }
   throw new TerminalError(`${name}: it has not ended within ${within}`, { hint: "`lightsout runs` shows what it waits for" });

@@ -1,228 +1,194 @@
-import {
-  type Duration,
-  explain,
-  filterAsync,
-  listed,
-  milliseconds,
-  RefusedError,
-  type Step,
-  TerminalError,
-  upgradeRequested,
-} from "#events";
-import type { Ports } from "../define.ts";
+import { type Duration, explain, milliseconds, runCancelRequested, type Step, TerminalError } from "#events";
+import type { Ended } from "../fleet/child-runs.ts";
 import { isServing, nodeWithGpus } from "../gpus/offered.ts";
-import { controlPlanesOf } from "../probes/etcd-picture.ts";
-import { notStartedCold } from "../rules/journals.ts";
-import { type Placed, wavesOf } from "../rules/waves.ts";
-import { dispatch, quietPause, untilQuietHoursEnd } from "./dispatch.ts";
-import { etcdNow } from "./etcd.ts";
-import { scales, sleepNow, systemBeforeSleep } from "./sleeper.ts";
+import { limitOf, type Planned, type RolloutPlan, rolloutResult, rolloutSteps, type Subject } from "../rules/rollout-plan.ts";
+import { dispatch, quietPause, untilItsTurn, untilQuietHoursEnd } from "./dispatch.ts";
+import { type RolloutPorts, roomFor, type Standing } from "./rollout-room.ts";
+import { scales } from "./sleeper.ts";
 import { runningNow } from "./talos.ts";
-import { requireFit, runsTarget, targetOf } from "./upgrade.ts";
 
-type RolloutPorts = Pick<
-  Ports,
-  "inventory" | "cluster" | "talos" | "configs" | "storage" | "restrictions" | "childRuns" | "history" | "policy" | "capacity"
->;
+/** What tells one kind of rollout from another. */
+export interface Rollout {
+  readonly subject: Subject;
+  readonly plan: RolloutPlan;
+  /** It goes on during quiet hours. */
+  readonly now: boolean;
+  /** The data of the event that changes one machine. */
+  dataFor(planned: Planned, isCanary: boolean): object;
+  /** Whether a canary's run has tested what it should. If somebody else has changed the machine, the next one like it is the canary. */
+  hasTested(ended: Ended): boolean;
+  /** Whether a canary still has its target. */
+  keeps(planned: Planned, signal: AbortSignal): Promise<boolean>;
+}
 
-/** What a rollout will do, as shown to a person. */
-export type RolloutPlan = {
-  readonly order: readonly (Pick<Placed, "machine" | "role" | "profile" | "canary" | "soaks"> & {
-    readonly from: string;
-    readonly to: string;
-    /** Absent in the journals of earlier versions. */
-    readonly schematic?: string;
-  })[];
-  /** The machines of `order` that sleep. Absent if none does. */
-  readonly asleep?: readonly string[];
-  /** The machines that already run the version. */
-  readonly there: readonly string[];
-  /** The versions that those run. Absent in the journals of earlier versions. */
-  readonly theyRun?: readonly string[];
-  /** The machines that are left alone, and why. */
-  readonly left: { readonly [machine: string]: string };
-};
-
-type Planned = RolloutPlan["order"][number];
+/** A rollout at work. All of this follows from the results of its steps, so a replay arrives at the same. */
+interface Progress extends Rollout, Standing {
+  readonly done: Planned[];
+  readonly underWay: Map<string, Planned>;
+  /** The kinds of machines whose canary has succeeded. */
+  readonly tested: Set<string>;
+  readonly failures: string[];
+  looks: number;
+}
 
 /** How long one machine may take, including the time in which people are asked. */
 const perMachine: Duration = "26h";
 
+const kindOf = ({ profile, role }: Planned): string => `${role} ${profile}`;
+
 /**
- * Finds the machines to upgrade, and their order. If one of them cannot be upgraded now, the rollout does not start: the error names the
- * machine, and a person repairs it or holds it.
+ * Carries an approved plan out, and returns the result of a run that had nothing to do. Canaries and control planes go alone, other workers
+ * side by side as far as the plan allows. After a failure no machine begins, and those under way end.
  */
-export async function planRollout(
-  {
-    machines: named,
-    pool,
-    version,
-  }: { readonly machines?: readonly string[] | undefined; readonly pool?: string | undefined; readonly version?: string | undefined },
-  ports: RolloutPorts,
-  signal: AbortSignal,
-): Promise<RolloutPlan> {
-  const machines = (named?.map((name) => ports.inventory.machine(name)) ?? ports.inventory.machines()).filter(
-    (machine) => pool === undefined || machine.pool === pool,
-  );
-  const found = await Promise.all(
-    machines.map(async ({ name, role }) => ({ machine: name, role, ...(await stateOf(name, version, ports, signal)) })),
-  );
-  const unfit = found.flatMap(({ is, why }) => (is === "unfit" ? [why] : []));
-  if (unfit.length > 0) {
-    throw new RefusedError(`the rollout does not start: ${unfit.join("; ")}`, {
-      hint: "Fix this, or leave the machine out with `lightsout hold`",
+export async function rollOut(rollout: Rollout, step: Step, ports: RolloutPorts): Promise<string | undefined> {
+  const { plan, subject } = rollout;
+  if (plan.order.length > 0) await untilItsTurn("rollout", step, ports);
+  const progress: Progress = { ...rollout, done: [], underWay: new Map(), tested: new Set(), failures: [], looks: 0 };
+  const reached = await beginEach(progress, step, ports);
+  while (progress.underWay.size > 0) await untilEndOrRoom([], progress, step, ports);
+  const { done, failures } = progress;
+  if (failures.length > 0) {
+    const changed = `${subject.done.replace(/^./, (first) => first.toUpperCase())}: ${list(done)}`;
+    throw new TerminalError(`${failures.join("; ")}. ${changed}. Not started: ${list(plan.order.slice(reached))}`, {
+      hint: "Fix this, then start the rollout again: it continues from there",
     });
   }
-  const due = found.filter(({ is }) => is === "due");
-  const order = wavesOf(due.map(({ machine, role }) => ({ machine, role, profile: ports.configs.declared(machine).profile })));
-  const versions = new Map(
-    due.map(({ from, machine, to }) => [machine, { from, to, schematic: ports.configs.declared(machine).schematic }]),
-  );
-  const asleep = due.flatMap(({ machine, sleeps }) => (sleeps ? machine : []));
-  return {
-    ...(asleep.length > 0 && { asleep }),
-    order: order.map((one) => ({ ...one, ...(versions.get(one.machine) ?? { from: "", to: "" }) })),
-    there: found.flatMap(({ is, machine }) => (is === "there" ? [machine] : [])),
-    theyRun: [...new Set(found.flatMap(({ is, to }) => (is === "there" ? [to] : [])))],
-    left: Object.fromEntries(found.flatMap(({ is, machine, why }) => (is === "left" ? [[machine, why]] : []))),
-  };
+  const result = rolloutResult(subject, plan, done);
+  if (done.length === 0) step.endsAs("needless");
+  else step.endsAs(undefined, result);
+  return done.length === 0 ? result : undefined;
 }
 
-interface State {
-  readonly is: "due" | "there" | "left" | "unfit";
-  readonly sleeps?: boolean;
-  readonly why: string;
-  readonly from: string;
-  readonly to: string;
+const maxNamed = 20;
+
+function list(machines: readonly Planned[]): string {
+  const names = machines.slice(0, maxNamed).map(({ machine }) => machine);
+  return `${names.join(", ") || "none"}${machines.length > maxNamed ? ` and ${machines.length - maxNamed} more` : ""}`;
 }
 
-async function stateOf(machine: string, version: string | undefined, ports: RolloutPorts, signal: AbortSignal): Promise<State> {
-  const state = (is: State["is"], why = "", from = "", to = ""): State => ({ is, why, from, to });
-  if (!ports.configs.has(machine)) return state("left", "its Talos is not declared");
-  const against = (await ports.restrictions.whyLeftAlone(machine)) ?? namedOnly(machine, ports);
-  if (against !== undefined) return state("left", against);
-  const target = targetOf(machine, version, ports);
-  try {
-    const sleep = await sleepNow(machine, ports);
-    const now = sleep ? systemBeforeSleep(sleep) : await runningNow(machine, ports, signal);
-    if (!now) return state("left", `it is asleep, and its Talos could not be asked before: lightsout upgrade ${machine}`);
-    if (runsTarget(now, target)) return state("there", "", now.version, target.version);
-    await requireFit(machine, now, { target, again: false, sleep }, ports, signal);
-    return { ...state("due", "", now.version, target.version), sleeps: sleep !== null };
-  } catch (error) {
-    return state("unfit", explain(error));
-  }
-}
-
-/** Why the machine is upgraded only if a person repeats its name to confirm. */
-function namedOnly(machine: string, { inventory }: RolloutPorts): string | undefined {
-  const { carriesLightsout, role } = inventory.machine(machine);
-  const command = `lightsout upgrade ${machine} --confirm ${machine}`;
-  if (carriesLightsout) return `it runs Lightsout: ${command}`;
-  const alone = role === "control-plane" && controlPlanesOf({ inventory }).length === 1;
-  return alone ? `it is the only control plane: ${command}` : undefined;
-}
-
-/**
- * Upgrades the machines one after another. Stops at the first failure, and reports which machines were upgraded and which were not started.
- */
-export async function rollOut({ order }: RolloutPlan, step: Step, ports: RolloutPorts, now = false): Promise<Planned[]> {
-  const done: Planned[] = [];
-  const canaries: Planned[] = [];
-  for (const [index, next] of order.entries()) {
-    const stop = (why: string): never => {
-      const rest = order.slice(index + 1).map(({ machine }) => machine);
-      throw new TerminalError(`${why}. Upgraded: ${list(done.map(({ machine }) => machine))}. Not started: ${list(rest)}`, {
-        hint: "Fix this, then start the rollout again: it continues from there",
-      });
-    };
-    const { machine, schematic, to } = next;
-    const like = (one: Planned) => one.profile === next.profile && one.role === next.role;
-    const canary = !canaries.some(like);
-    const soaks = order.slice(index + 1).some(like);
-    if (!now) await untilQuietHoursEnd(`the upgrade of ${machine}`, step, ports);
-    const against = await step.read(`what speaks against ${machine}`, async () => (await ports.restrictions.whyLeftAlone(machine)) ?? null);
+/** Begins the machines in their order, until one fails. Returns how many of them it has reached. */
+async function beginEach(progress: Progress, step: Step, ports: RolloutPorts): Promise<number> {
+  const { failures, plan, subject, tested, underWay } = progress;
+  const lastOfKind = new Map(plan.order.map((one) => [kindOf(one), one]));
+  let room = 0;
+  for (const [index, next] of plan.order.entries()) {
+    const { machine } = next;
+    while (room === 0 && underWay.size > 0 && failures.length === 0)
+      room = await untilEndOrRoom(companions(index, progress), progress, step, ports);
+    if (failures.length > 0) return index;
+    if (room === 0 && !progress.now) await untilQuietHoursEnd(`the ${subject.is} of ${machine}`, step, ports);
+    const against = await step.read(rolloutSteps.against(machine), async () => (await ports.restrictions.whyLeftAlone(machine)) ?? null);
+    if (against === null && room === 0) room = await untilFit(index, progress, step, ports);
+    if (failures.length > 0) return index;
+    room = Math.max(0, room - 1);
     if (against !== null) continue;
-    const obstacle = await waitUntilFit(next, done, step, ports);
-    if (obstacle !== undefined) stop(`the upgrade of ${machine} was not started: ${obstacle}`);
-    const child = { name: `upgrade ${machine}`, event: upgradeRequested, within: perMachine, pause: quietPause(step, ports) };
-    const { reason, run, status } = await dispatch(
-      { ...child, data: { machine, version: to, schematic, cold: canary, reason: "rollout", now } },
-      step,
-      ports,
-    );
-    if (status !== "ok") stop(`${machine}: ${status}: ${reason} (lightsout show ${run})`);
-    done.push(next);
-    // If somebody else has upgraded the canary, the next machine like it becomes the canary.
-    if (!canary || reason === notStartedCold) continue;
-    canaries.push(next);
-    if (soaks && !(await soaked(next, step, ports))) stop(`${machine} did not stay healthy after its upgrade to ${to}`);
+    const isCanary = !tested.has(kindOf(next));
+    const child = { name: subject.childStep(machine), event: subject.event, data: progress.dataFor(next, isCanary) };
+    if (!goesAlone(next, progress)) {
+      await step.emit(child.name, child.event, child.data);
+      underWay.set(machine, next);
+      continue;
+    }
+    const ended = await dispatch({ ...child, within: perMachine, pause: quietPause(step, ports) }, step, ports);
+    noteEnd(next, ended, progress);
+    if (ended.status !== "ok" || !isCanary || !progress.hasTested(ended)) continue;
+    tested.add(kindOf(next));
+    if (lastOfKind.get(kindOf(next)) !== next && !(await soaked(next, progress, step, ports)))
+      failures.push(`${machine} did not stay healthy after its ${subject.is} to ${next.to}`);
   }
-  return done;
+  return plan.order.length;
 }
 
-/** What a rollout has changed, what it has found done, and which machines it has left alone. */
-export function rolloutResult({ left, order, there, theyRun = [] }: RolloutPlan, upgraded: readonly Planned[]): string {
-  const changes = Map.groupBy(upgraded, ({ from, to }) => `from Talos ${from} to ${to}`);
-  const done = new Set(upgraded);
-  const alone = [...Object.keys(left), ...order.flatMap((one) => (done.has(one) ? [] : one.machine))];
-  const all = upgraded.length + alone.length === 0 ? "All " : "";
-  const already = there.length === 1 ? `${there[0]} already runs` : `${all}${there.length} already run`;
-  const parts = [
-    ...[...changes].map(([change, some]) => `${some.length === 1 ? some[0]?.machine : `${some.length} machines`} ${change}`),
-    there.length > 0 && `${already} ${listed(theyRun) || "that version"}`,
-    alone.length > 0 && `left alone: ${listed(alone)}`,
-  ];
-  return parts.filter(Boolean).join("; ") || "it has no machines";
+const goesAlone = (one: Planned, { plan, tested }: Progress): boolean => limitOf(plan, one) === 1 || !tested.has(kindOf(one));
+
+/** The machines from `index` on that may be away together with each other, and with those under way. */
+function companions(index: number, progress: Progress): Planned[] {
+  const { plan, underWay } = progress;
+  const first = underWay.values().next().value ?? plan.order[index];
+  const next = first ? plan.order.slice(index, index + limitOf(plan, first) - underWay.size) : [];
+  const other = next.findIndex((one) => one.pool !== first?.pool || goesAlone(one, progress));
+  return other === -1 ? next : next.slice(0, other);
 }
 
-const list = (names: readonly string[]): string => (names.length === 0 ? "none" : names.join(", "));
-
-/**
- * Waits until storage, etcd and the machines upgraded before are healthy, before the next machine is taken down. Returns what is still
- * unhealthy after the timeout.
- */
-async function waitUntilFit(next: Planned, done: readonly Planned[], step: Step, ports: RolloutPorts): Promise<string | undefined> {
-  const fit = async (signal: AbortSignal) => ((await unfitness(next, done, ports, signal)) === undefined ? true : undefined);
-  const well = await step.until(`all is well before ${next.machine}`, fit, { every: "15s", within: "1h", planned: true });
-  if (well) return undefined;
-  const why = (signal: AbortSignal) => unfitness(next, done, ports, signal).catch(explain);
-  return (await step.read(`what stands before ${next.machine}`, async (signal) => (await why(signal)) ?? null)) ?? undefined;
+function noteEnd(one: Planned, { reason, run, status }: Ended, { done, failures, underWay }: Progress): void {
+  underWay.delete(one.machine);
+  if (status === "ok") done.push(one);
+  else failures.push(`${one.machine}: ${status}: ${reason} (lightsout show ${run})`);
 }
 
-async function unfitness(next: Planned, done: readonly Planned[], ports: RolloutPorts, signal: AbortSignal): Promise<string | undefined> {
-  const { healthy, why } = await ports.storage.health(signal);
-  if (!healthy) return `storage is not healthy: ${why}`;
-  if (next.role === "control-plane") {
-    const etcd = await etcdNow(ports, signal);
-    if (etcd.is !== "whole") return etcd.why;
+/** While no machine is under way: waits until the next may begin, and returns how many may. Notes a failure if that takes too long. */
+async function untilFit(index: number, progress: Progress, step: Step, ports: RolloutPorts): Promise<number> {
+  const together = companions(index, progress);
+  const upcoming = together.length > 0 ? together : progress.plan.order.slice(index, index + 1);
+  const machine = upcoming[0]?.machine;
+  const look = (signal: AbortSignal) => roomFor(upcoming, progress, ports, signal);
+  const options = { every: "15s", within: "1h", planned: upcoming.length } as const;
+  const room = await step.until(`all is well before ${machine}`, async (signal) => (await look(signal)).count || undefined, options);
+  if (room) return room;
+  const obstacle = await step.read(`what stands before ${machine}`, (signal) => look(signal).then(({ why }) => why ?? null, explain));
+  if (obstacle !== null) progress.failures.push(`the ${progress.subject.is} of ${machine} was not started: ${obstacle}`);
+  return 1;
+}
+
+/** While machines are under way: waits until one of them has ended or some of `upcoming` may join them, and returns how many may. */
+async function untilEndOrRoom(upcoming: readonly Planned[], progress: Progress, step: Step, ports: RolloutPorts): Promise<number> {
+  const { childRuns, history, policy } = ports;
+  const { subject, underWay } = progress;
+  const machines = [...underWay.keys()];
+  const runOf = (machine: string) => childRuns.idOf(step.self.run, subject.childStep(machine), subject.event);
+  const pause = quietPause(step, ports);
+  const look = async (signal: AbortSignal) => {
+    // The ends are read last, so that a failure during the other readings lets no machine begin.
+    const mayBegin = upcoming.length > 0 && (progress.now || policy.quietUntil(history.now()) === undefined);
+    const room = mayBegin
+      ? await roomFor(upcoming, progress, ports, signal).then(
+          ({ count }) => count,
+          () => 0,
+        )
+      : 0;
+    const all = await Promise.all(machines.map((machine) => childRuns.ended(step.self.run, subject.childStep(machine), subject.event)));
+    const ended = machines.flatMap((machine, at) => (all[at] && all[at].status !== "parked" ? { machine, ...all[at] } : []));
+    if (ended.length > 0) return { ended, room: 0 };
+    // A run that is parked may yet turn out to have failed.
+    if (room > 0 && all.every((one) => one === undefined)) return { ended, room };
+    const held = await Promise.all(machines.map((machine) => pause.hasBegun(runOf(machine))));
+    return held.every(Boolean) ? ("paused" as const) : undefined;
+  };
+  progress.looks += 1;
+  const name = `one of ${machines.length} machines ends${upcoming.length > 0 ? ", or more may begin" : ""} (${progress.looks})`;
+  const planned = { ended: machines.map((machine) => ({ machine, run: "plan", status: "ok" as const, reason: "planned" })), room: 0 };
+  const news = await step.until(name, look, { every: "5s", within: perMachine, planned });
+  if (news === "paused") {
+    await pause.untilOver(`${machines[0]} (pause ${progress.looks})`);
+    return 0;
   }
-  const nodes = await ports.cluster.nodes(signal);
-  const serving = new Set(nodes.flatMap(({ machine, ready }) => (ready === "true" ? machine : [])));
-  const away = done.filter(({ machine }) => !serving.has(machine));
-  const notReady = await filterAsync(away, async ({ machine }) => {
-    // A sleeper that is quarantined has failed to wake with the new version.
-    return !(await sleepNow(machine, ports)) || (await ports.capacity.of(machine)).entry.quarantine !== undefined;
-  });
-  return notReady.length === 0 ? undefined : `already upgraded, but no longer Ready: ${list(notReady.map(({ machine }) => machine))}`;
+  for (const { machine, ...end } of news?.ended ?? []) noteEnd(underWay.get(machine) as Planned, end, progress);
+  if (news) return news.room;
+  // Nobody expects a machine to change days after its rollout has failed.
+  const reason = `it has not ended within ${perMachine}`;
+  for (const one of [...underWay.values()]) {
+    await step.emit(`${subject.childStep(one.machine)}: end it`, runCancelRequested, { run: runOf(one.machine), reason });
+    noteEnd(one, { run: runOf(one.machine), status: "cancelled", reason }, progress);
+  }
+  return 0;
 }
 
 /** Whether a canary is still healthy, in the same boot, at the end of the soak time. */
-async function soaked({ machine, to }: Planned, step: Step, ports: RolloutPorts): Promise<boolean> {
+async function soaked(canary: Planned, { keeps }: Rollout, step: Step, ports: RolloutPorts): Promise<boolean> {
+  const { machine, to } = canary;
   const healthy = async (signal: AbortSignal, boot?: string) => {
     const [now, node] = await Promise.all([runningNow(machine, ports, signal), nodeWithGpus(machine, ports, signal)]);
-    const runs = now.version === to && now.stage === "running" && now.ready && !now.pending && (boot ?? now.bootId) === now.bootId;
-    return runs && isServing(machine, node, ports) ? { boot: now.bootId } : undefined;
+    const runs = now.stage === "running" && now.ready && !now.pending && (boot ?? now.bootId) === now.bootId;
+    return runs && isServing(machine, node, ports) && (await keeps(canary, signal)) ? { boot: now.bootId } : undefined;
   };
   if (scales(machine, ports)) {
     // The two checks around the soak take up to two minutes each.
     const forMs = milliseconds(ports.policy.upgrade.soak) + 5 * 60_000;
     await step.run(`keep ${machine} awake`, () => ports.capacity.keepAwake(machine, forMs, `it is a canary for ${to}`));
   }
-  const planned = { boot: "plan" };
-  const look = { every: "5s", within: "2m", planned } as const;
-  const before = await step.until(`${machine} is healthy`, (signal) => healthy(signal), look);
+  const look = { every: "5s", within: "2m", planned: { boot: "plan" } } as const;
+  const before = await step.until<{ boot: string }>(rolloutSteps.healthy(machine), (signal) => healthy(signal), look);
   if (!before) return false;
   await step.sleep(`see whether ${machine} stays healthy`, ports.policy.upgrade.soak);
-  return (await step.until(`${machine} is healthy still`, (signal) => healthy(signal, before.boot), look)) !== undefined;
+  return (await step.until(rolloutSteps.healthyStill(machine), (signal) => healthy(signal, before.boot), look)) !== undefined;
 }

@@ -9,6 +9,10 @@ export interface Policy {
     readonly soak: Duration;
     /** How long a machine may take from its restart until it is seen to run the new version. After that it counts as lost. */
     readonly within: Duration;
+    /** How many workers of a rollout may be unavailable at a time. Default 1. */
+    readonly maxUnavailable?: MaxUnavailable | undefined;
+    /** What pools say for their own machines. */
+    readonly pools?: ReadonlyMap<string, PoolUpgrade>;
   };
   readonly coldStart: {
     /** Pools in the order in which they are switched on. Pools that are not listed come last, control planes before workers. */
@@ -33,6 +37,14 @@ export interface Policy {
   readonly quietUntil: (now: number) => number | undefined;
   /** The pools whose machines sleep when nobody needs them, by name. */
   readonly scale: ReadonlyMap<string, Scale>;
+}
+
+/** A number of machines, or a share of them. */
+export type MaxUnavailable = number | { readonly percent: number };
+
+/** The keys of `upgrade:` in a pool. */
+export interface PoolUpgrade {
+  readonly maxUnavailable?: MaxUnavailable | undefined;
 }
 
 /** How a pool scales. The keys are those of `scale:` in `lightsout.yaml`. */

@@ -17,7 +17,7 @@ export interface Placed extends RolloutMachine {
  * for a control plane, so the first control plane of each profile is a canary too. Control planes come before most workers, so that
  * problems that only show in etcd or an API server are found while most machines still run the old version.
  */
-export function wavesOf(members: readonly RolloutMachine[]): Placed[] {
+export function wavesOf<Member extends RolloutMachine>(members: readonly Member[]): (Member & Placed)[] {
   const kindOf = ({ profile, role }: RolloutMachine) => `${role} ${profile}`;
   const byKind = Map.groupBy(members, kindOf);
   const placed = members.map((one) => {

@@ -1,0 +1,119 @@
+import type { Machine } from "#adapters/inventory/port.ts";
+import { explain, forEachConcurrently, RefusedError } from "#events";
+import type { Ports } from "../define.ts";
+import { controlPlanesOf } from "../probes/etcd-picture.ts";
+import { countOf, groupOf, otherPools, type Planned, type RolloutPlan } from "../rules/rollout-plan.ts";
+import { wavesOf } from "../rules/waves.ts";
+
+type Planning = Pick<Ports, "inventory" | "configs" | "restrictions" | "policy" | "storage">;
+
+/** The machines of a rollout: those that are named, those of a pool, or else all. */
+export interface Scope {
+  readonly pool?: string | undefined;
+  readonly machines?: readonly string[] | undefined;
+}
+
+/** What a look at one machine has found. */
+export type Finding = { readonly is: "left"; readonly why: string } | { readonly is: "there"; readonly runs: string } | Due;
+
+interface Due {
+  readonly is: "due";
+  readonly planned: Omit<Planned, "machine" | "role" | "profile" | "canary" | "soaks" | "pool">;
+  /** What changes beyond `from` and `to`, in words. */
+  readonly changes?: readonly string[];
+  readonly sleeps?: boolean;
+}
+
+const readAtOnce = 64;
+
+/**
+ * Finds the machines to change, and their order. If `examine` throws for one of them, the rollout does not start: the error names the
+ * machine, and a person repairs it or holds it.
+ */
+export async function planRollout(
+  scope: Scope,
+  examine: (machine: string) => Promise<Finding>,
+  ports: Planning,
+  signal: AbortSignal,
+): Promise<RolloutPlan> {
+  const { configs, inventory, policy, restrictions } = ports;
+  const named = scope.machines && [...new Set(scope.machines)].map((name) => inventory.machine(name));
+  const machines = (named ?? inventory.machines()).filter(({ pool }) => scope.pool === undefined || pool === scope.pool);
+  const findings = new Map<string, Finding>();
+  const unfit = new Map<string, string>();
+  const look = async ({ name }: Machine) => {
+    const why = configs.has(name) ? await restrictions.whyLeftAlone(name) : "its Talos is not declared";
+    if (why !== undefined) findings.set(name, { is: "left", why });
+    else
+      await examine(name).then(
+        (found) => findings.set(name, found),
+        (error: unknown) => unfit.set(name, explain(error)),
+      );
+  };
+  await forEachConcurrently(machines, readAtOnce, look, signal);
+  signal.throwIfAborted();
+  if (unfit.size > 0) {
+    throw new RefusedError(`the rollout does not start: ${machines.flatMap(({ name }) => unfit.get(name) ?? []).join("; ")}`, {
+      hint: "Fix this, or leave the machine out with `lightsout hold`",
+    });
+  }
+  const all = <Is extends Finding["is"]>(is: Is) =>
+    machines.flatMap(({ name, pool, role }) => {
+      const found = findings.get(name);
+      return found?.is === is ? { ...(found as Extract<Finding, { is: Is }>), machine: name, role, group: groupOf(pool, policy) } : [];
+    });
+  // Machines under different limits are never away together, so those of one limit follow each other.
+  const due = [...Map.groupBy(all("due"), ({ group }) => group).values()].flat();
+  const members = due.map(({ group, machine, planned, role }) => ({
+    machine,
+    role,
+    profile: configs.declared(machine).profile,
+    ...planned,
+    ...(group !== otherPools && { pool: group }),
+  }));
+  const asleep = due.flatMap(({ machine, sleeps }) => (sleeps ? machine : []));
+  const changes = alike(due);
+  const maxUnavailable = await limitsOf(machines, ports, signal);
+  return {
+    ...(asleep.length > 0 && { asleep }),
+    order: wavesOf(members),
+    ...(changes.length > 0 && { changes }),
+    ...(maxUnavailable && { maxUnavailable }),
+    there: all("there").map(({ machine }) => machine),
+    theyRun: [...new Set(all("there").map(({ runs }) => runs))],
+    left: Object.fromEntries(all("left").map(({ machine, why }) => [machine, why])),
+  };
+}
+
+function alike(due: readonly (Due & { readonly machine: string })[]): NonNullable<RolloutPlan["changes"]> {
+  const changed = due.filter(({ changes = [] }) => changes.length > 0);
+  return [...Map.groupBy(changed, ({ changes }) => JSON.stringify(changes)).values()].map((some) => ({
+    machines: some.map(({ machine }) => machine),
+    lines: some[0]?.changes ?? [],
+  }));
+}
+
+/** The limits above one. A share is one of the rollout's workers under that limit, also those that need no change. */
+async function limitsOf(machines: readonly Machine[], { policy, storage }: Planning, signal: AbortSignal) {
+  const workers = machines.filter(({ role }) => role === "worker");
+  const limits = [...Map.groupBy(workers, ({ pool }) => groupOf(pool, policy))].flatMap(([group, some]) => {
+    const count = countOf(policy.upgrade.pools?.get(group)?.maxUnavailable ?? policy.upgrade.maxUnavailable ?? 1, some.length);
+    return count > 1 ? [[group, count] as const] : [];
+  });
+  // Replicated storage can do without one machine at a time.
+  return limits.length > 0 && (await storage.health(signal)).none ? Object.fromEntries(limits) : undefined;
+}
+
+/** Why the machine is taken down only if a person repeats its name to confirm. */
+export function namedOnly(machine: string, { inventory }: Pick<Ports, "inventory">): string | undefined {
+  const { carriesLightsout, role } = inventory.machine(machine);
+  if (carriesLightsout) return "it runs Lightsout";
+  return role === "control-plane" && controlPlanesOf({ inventory }).length === 1 ? "it is the only control plane" : undefined;
+}
+
+/** What the question of every rollout says of its order. */
+export function paceText({ asleep, maxUnavailable = {} }: RolloutPlan): string {
+  const most = Math.max(1, ...Object.values(maxUnavailable));
+  const wakes = asleep ? ` ${asleep.length} of them sleep, and are woken ${most > 1 ? "for their turn" : "one at a time"}.` : "";
+  return `${most > 1 ? ` After the canaries, up to ${most} workers go at a time.` : ""}${wakes}`;
+}
