@@ -59,6 +59,15 @@ export {
 } from "./identity.ts";
 export type { Incident, Incidents } from "./incidents.ts";
 export { createIncidents, incidentEventId, isRecovery } from "./incidents.ts";
+export {
+  type FactoryInstaller,
+  factoryInstaller,
+  factoryInstallerIn,
+  isStockInstaller,
+  publicFactory,
+  repositoryOf,
+  versionPlaceholder,
+} from "./installers.ts";
 export type { PastAct } from "./interruptions.ts";
 export { interruptionOf, isCommitted, pastActs, revisionOf, whyNotReplayed, withValidApprovals } from "./interruptions.ts";
 export type { Entry, Fact, Obligation, OutcomeCode, ResumeDecision, RunStatus, Verdict } from "./journal.ts";

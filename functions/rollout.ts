@@ -4,8 +4,9 @@ import { rollOut } from "./fragments/rollout.ts";
 import { type Finding, namedOnly, paceText, planRollout } from "./fragments/rollout-plan.ts";
 import type { RolloutPorts } from "./fragments/rollout-room.ts";
 import { sleepNow, systemBeforeSleep } from "./fragments/sleeper.ts";
+import { changesText, planUpgrade, toAgreeTo } from "./fragments/system-question.ts";
 import { runningNow } from "./fragments/talos.ts";
-import { requireFit, runsTarget, targetOf } from "./fragments/upgrade.ts";
+import { isNeedless, requireFit } from "./fragments/upgrade.ts";
 import { notStartedCold } from "./rules/journals.ts";
 import { subjects } from "./rules/rollout-plan.ts";
 
@@ -30,7 +31,12 @@ export default defineFunction(
       const target = `${pool === undefined ? "" : ` of the pool ${pool}`} to Talos ${listed([...new Set(plan.order.map(({ to }) => to))])}`;
       const what =
         length === 1 ? `${plan.order[0]?.machine}${target}` : `${length} machines${target} in this order, ${canaries} of them as canaries`;
-      await step.approve("agree to the order", { ask: `Upgrade ${what}?${paceText(plan)}`, plan, within: "24h", kinds: ["fleet"] });
+      await step.approve("agree to the order", {
+        ask: `Upgrade ${what}?${paceText(plan)}${changesText(plan)}`,
+        plan,
+        within: "24h",
+        kinds: ["fleet"],
+      });
     }
     return await rollOut(
       {
@@ -50,11 +56,13 @@ export default defineFunction(
 async function examine(machine: string, version: string | undefined, ports: RolloutPorts, signal: AbortSignal): Promise<Finding> {
   const special = namedOnly(machine, ports);
   if (special !== undefined) return { is: "left", why: `${special}: lightsout upgrade ${machine} --confirm ${machine}` };
-  const target = targetOf(machine, version, ports);
   const sleep = await sleepNow(machine, ports);
   const now = sleep ? systemBeforeSleep(sleep) : await runningNow(machine, ports, signal);
   if (!now) return { is: "left", why: `it is asleep, and its Talos could not be asked before: lightsout upgrade ${machine}` };
-  if (runsTarget(now, target)) return { is: "there", runs: target.version };
-  await requireFit(machine, now, { target, again: false, sleep }, ports, signal);
-  return { is: "due", planned: { from: now.version, to: target.version, schematic: target.schematic }, sleeps: sleep !== null };
+  const plan = await planUpgrade(machine, { version, saved: sleep && now }, ports, signal);
+  const { schematic, version: to } = plan.target;
+  if (isNeedless(now, plan)) return { is: "there", runs: to };
+  await requireFit(machine, now, { ...plan, again: false, sleep }, ports, signal);
+  const planned = { from: now.version, to, ...(schematic !== null && { schematic }) };
+  return { is: "due", planned, changes: toAgreeTo(plan), sleeps: sleep !== null };
 }

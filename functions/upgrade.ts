@@ -7,10 +7,12 @@ import { finishUpgrade } from "./fragments/finish-upgrade.ts";
 import { startNewSystem } from "./fragments/new-system.ts";
 import { cordonAndDrain, uncordon, untaint } from "./fragments/service.ts";
 import { noteSleep, systemBeforeSleep } from "./fragments/sleeper.ts";
+import { agreeToChanges, planUpgrade } from "./fragments/system-question.ts";
 import { runningNow } from "./fragments/talos.ts";
-import { requireServing, requireUpgradable, requireUpgraded, runsTarget, targetOf, waitForOutcome } from "./fragments/upgrade.ts";
+import { isNeedless, requireServing, requireUpgradable, requireUpgraded, waitForOutcome } from "./fragments/upgrade.ts";
 import { wakeFirst } from "./fragments/wake-first.ts";
 import { notStartedCold } from "./rules/journals.ts";
+import type { SystemPlan } from "./rules/system-target.ts";
 
 /**
  * Bring one machine to a version of Talos: drain it, install the new system beside the running one, restart it, and check what runs then.
@@ -36,6 +38,8 @@ export default defineFunction(
       "os",
       "mains",
       "drills",
+      "childRuns",
+      "snapshots",
     ],
     acts: ["cordon", "boot-once", "upgrade", "os-reboot", "power-on", "mains-on"],
     certain: ["upgrade"],
@@ -44,24 +48,38 @@ export default defineFunction(
   },
   async ({ event, step: first, ports }) => {
     const { machine, cold, confirm, schematic } = event.data;
-    const target = await first.read("what it should run", () => ({ ...targetOf(machine, event.data.version, ports) }));
-    const request = { target, again: confirm === machine, schematic };
+    const { version } = await first.read("what it should run", () => ({
+      version: event.data.version ?? ports.configs.declared(machine).version,
+    }));
+    const request = { again: confirm === machine, schematic };
     const already = () => {
       first.endsAs("needless");
-      return cold ? notStartedCold : `it already runs Talos ${target.version}`;
+      return cold ? notStartedCold : `it already runs Talos ${version}`;
     };
     const sleep = await noteSleep(machine, first, ports);
     const saved = sleep && systemBeforeSleep(sleep);
-    if (saved) {
-      if (runsTarget(saved, target)) return already();
-      await first.read("see that it is worth a wake", (signal) => requireUpgradable(machine, saved, { ...request, sleep }, ports, signal));
+    const asleep =
+      saved && (await first.read("what it ran before it slept", (signal) => planUpgrade(machine, { version, saved }, ports, signal)));
+    if (saved && asleep) {
+      if (isNeedless(saved, asleep)) return already();
+      await first.read("see that it is worth a wake", (signal) =>
+        requireUpgradable(machine, saved, { ...request, ...asleep, sleep }, ports, signal),
+      );
     }
     const step = await wakeFirst(event, sleep, first, ports);
     const before = await step.read("what it runs", (signal) => runningNow(machine, ports, signal), { planned: saved ?? undefined });
-    if (runsTarget(before, target)) return already();
-    await step.read("see that it may go there", (signal) => requireUpgradable(machine, before, request, ports, signal), {
-      planned: saved ? "it may" : undefined,
-    });
+    const plan = (signal: AbortSignal) => planUpgrade(machine, { version }, ports, signal);
+    const found = await step.read("what the upgrade changes", plan, { planned: asleep ?? undefined });
+    if (isNeedless(before, found)) return already();
+    const check = (one: SystemPlan, signal: AbortSignal) => requireUpgradable(machine, before, { ...request, ...one }, ports, signal);
+    await step.read("see that it may go there", (signal) => check(found, signal), { planned: saved ? "it may" : undefined });
+    const read = async (signal: AbortSignal) => {
+      if (step.self.isPlan) return found;
+      const now = await plan(signal);
+      await check(now, signal);
+      return now;
+    };
+    const { changes, target } = await agreeToChanges(event, { found, read }, step, ports);
     const proof = await checkBeforeChange(machine, step, ports);
     const pull = (signal: AbortSignal) => ports.talos.of(machine).pullImage(target.image, signal);
     const image = await step.run("pull the installer", pull, { timeout: "16m", planned: target.image });
@@ -70,7 +88,7 @@ export default defineFunction(
     await checkWhenDrained(proof, step, ports);
     await clearNextStart(machine, step, ports);
     await forfeitLeadership(machine, step, ports);
-    const started = await startNewSystem(machine, { before, target, image, cold }, step, ports);
+    const started = await startNewSystem(machine, { before, target, changes, image, cold }, step, ports);
 
     const outcome = await waitForOutcome(machine, started, target, step, ports);
     if (outcome.bootId !== null && outcome.bootId !== started.from.bootId)

@@ -1,4 +1,4 @@
-import { LightsoutError } from "#events";
+import { factoryInstaller, LightsoutError, publicFactory, versionPlaceholder } from "#events";
 import { decodeDocuments } from "./decode.ts";
 import {
   asDocuments,
@@ -41,6 +41,10 @@ export interface InstallerImage {
   /** Default `factory.talos.dev`. */
   readonly registry?: string;
   readonly secureBoot?: boolean;
+  /** Default `metal`. */
+  readonly platform?: string;
+  /** The whole name, which replaces all other parts. It may have `{version}` in it. */
+  readonly image?: string;
 }
 
 /** A machine configuration, and the settings that it cannot contain. */
@@ -55,8 +59,15 @@ export interface ComposedConfig {
 export const nvidiaModules: readonly string[] = ["nvidia", "nvidia_uvm", "nvidia_drm", "nvidia_modeset"];
 
 /** `factory.talos.dev/metal-installer/<schematic>:<version>`. */
-export function installerImage({ registry = "factory.talos.dev", schematic, secureBoot = false, version }: InstallerImage): string {
-  return `${registry}/metal-installer${secureBoot ? "-secureboot" : ""}/${schematic}:${version}`;
+export function installerImage({
+  image,
+  platform,
+  registry = publicFactory,
+  schematic,
+  secureBoot = false,
+  version,
+}: InstallerImage): string {
+  return image?.replaceAll(versionPlaceholder, version) ?? factoryInstaller({ platform, registry, schematic, secureBoot }, version);
 }
 
 /**

@@ -1,11 +1,11 @@
 import { readFile } from "node:fs/promises";
-import { LightsoutError } from "#events";
+import { LightsoutError, present } from "#events";
 import { checkMachineConfig } from "./check.ts";
 import { composeMachineConfig, type InstallerImage, installerImage } from "./compose.ts";
 import { type ConfigDifference, diffConfig } from "./diff.ts";
 import { type Document, printDocuments } from "./documents.ts";
 import { kubernetesComponents, kubernetesImage, kubernetesVersion, withImage, withKubernetes } from "./kubernetes.ts";
-import type { ConfigProblem, Declared, MachineConfigs, Rendered, Target } from "./port.ts";
+import type { ConfigProblem, Declared, MachineConfigs, Rendered, Stated, Target } from "./port.ts";
 import { error } from "./rules/rule.ts";
 
 /** What is declared for one machine. An absent field is not declared. */
@@ -24,6 +24,11 @@ export interface Declaration {
   /** Registry of the installer images; default `factory.talos.dev`. */
   readonly registry?: string;
   readonly secureBoot?: boolean;
+  readonly platform?: string;
+  /** A site's own installer, with `{version}` in its tag. */
+  readonly installer?: string;
+  /** Which of these values are declared, if some are merely defaults. */
+  readonly stated?: Stated;
   readonly disk?: { readonly serial: string } | { readonly wwid: string };
   /** File with the base configuration, including its secrets. */
   readonly base?: string;
@@ -89,7 +94,14 @@ export function createMachineConfigs(
       const { disk, extensions, kubernetes, labels, profile, schematic, taints, version, ...rest } = of(machine);
       const image = (other: string) => installerImage(installerOf({ ...rest, schematic }, other));
       return {
-        ...{ version, schematic, installer: image(version), labels, taints, profile, installerOf: image },
+        version,
+        schematic,
+        installer: image(version),
+        labels,
+        taints,
+        profile,
+        installerOf: image,
+        ...(rest.stated && { stated: rest.stated }),
         ...(extensions && { extensions }),
         ...(kubernetes !== undefined && { kubernetes }),
         ...(disk && { disk }),
@@ -108,8 +120,8 @@ export function createMachineConfigs(
         throw thrown;
       }
     },
-    async diff(machine, running) {
-      const { documents } = await compose(machine);
+    async diff(machine, running, target) {
+      const { documents } = await compose(machine, target);
       return diffConfig(documents, running).map(inWords);
     },
     withKubernetes,
@@ -124,9 +136,9 @@ interface Composed {
 }
 
 const installerOf = (
-  { registry, schematic, secureBoot }: { schematic: string; registry?: string; secureBoot?: boolean },
+  { image, installer, platform, registry, schematic, secureBoot }: Partial<Declaration> & Target & { readonly schematic: string },
   version: string,
-): InstallerImage => ({ schematic, version, ...(registry !== undefined && { registry }), ...(secureBoot !== undefined && { secureBoot }) });
+): InstallerImage => ({ schematic, version, ...present({ image: image ?? installer, platform, registry, secureBoot }) });
 
 const withAllImages = (documents: readonly Document[], version: string) =>
   kubernetesComponents.reduce((now, component) => withImage(now, component, version), documents);

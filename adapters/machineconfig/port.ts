@@ -18,7 +18,7 @@ export interface MachineConfigs {
   /** Problems of the machine's configuration, errors first. A machine with an error is not armed. Contains no secret. */
   problems(machine: string): Promise<readonly ConfigProblem[]>;
   /** Differences between `running` and the declared configuration. Contains no secret. */
-  diff(machine: string, running: string): Promise<readonly string[]>;
+  diff(machine: string, running: string, target?: Target): Promise<readonly string[]>;
   /**
    * Returns a running configuration with the image of one Kubernetes component set to another version, and nothing else changed. Upgrade
    * the components in the order of `talosctl upgrade-k8s`. Returns `undefined` if there is nothing to change.
@@ -33,7 +33,22 @@ export interface MachineConfigs {
 export type KubernetesComponent = "kube-apiserver" | "kube-controller-manager" | "kube-scheduler" | "kube-proxy" | "kubelet";
 
 /** The versions that a run installs. They override the current declaration. */
-export type Target = Partial<Pick<Declared, "version" | "schematic" | "kubernetes">>;
+export type Target = Partial<Pick<Declared, "version" | "schematic" | "kubernetes">> & {
+  /** The installer, if it keeps what the machine runs. */
+  readonly image?: string;
+};
+
+/** What lightsout.yaml says by name about a machine's system. For all else a machine keeps what it runs. */
+export interface Stated {
+  readonly schematic?: string | undefined;
+  readonly extensions?: readonly string[] | undefined;
+  /** A site's own installer, with `{version}` in its tag. */
+  readonly installer?: string | undefined;
+  readonly registry?: string | undefined;
+  readonly platform?: string | undefined;
+  readonly secureBoot?: boolean | undefined;
+  readonly arch?: string | undefined;
+}
 
 export interface Rendered {
   readonly text: string;
@@ -50,12 +65,14 @@ export interface NodeSettings {
 export interface Declared {
   /** Talos version, with `v`: `v1.13.9`. */
   readonly version: string;
-  /** Image Factory schematic: 64 hexadecimal digits. */
+  /** Image Factory schematic: 64 hexadecimal digits. If none is stated, the empty one, which a blank machine gets. */
   readonly schematic: string;
   /** Official extensions of the schematic, if they are listed. */
   readonly extensions?: readonly string[];
   /** The installer of this schematic and version. */
   readonly installer: string;
+  /** Which parts of that are declared, and are not merely defaults. Absent: the schematic, and what is not a default. */
+  readonly stated?: Stated;
   /** Kubernetes version, with `v`. */
   readonly kubernetes?: string;
   /** The disk that Talos is installed on, identified by its own serial or WWID. */

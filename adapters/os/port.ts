@@ -1,3 +1,4 @@
+export { type Build, readBuild } from "./build.ts";
 export type * from "./talos-facts.ts";
 export type * from "./talos-port.ts";
 

@@ -9,6 +9,7 @@ import {
   stableId,
   upgradeRolledBack,
 } from "#events";
+import type { Build } from "./build.ts";
 
 /** What runs on a machine, in which boot. */
 export interface Boot {
@@ -27,6 +28,8 @@ export interface Seen {
   readonly confirmed?: Pick<Boot, "version" | "schematic">;
   /** A digest of the running configuration. */
   readonly configuration?: string;
+  /** What its system is made of. A rebuild of a dead machine keeps that. */
+  readonly build?: Build;
 }
 
 /** Compares two states of a machine and publishes an event for each change. The first known state publishes nothing. */

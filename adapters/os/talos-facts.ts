@@ -15,6 +15,18 @@ export interface TalosVersion {
   readonly mode?: string;
 }
 
+/** Where the running system comes from, and how it was started. What is absent is not known. */
+export type TalosOrigin = {
+  /** Such as `metal` or `nocloud`. */
+  readonly platform?: string;
+  /** Whether the firmware has started it with Secure Boot. */
+  readonly secureBoot?: boolean;
+  /** The host of the Image Factory that built it. */
+  readonly factory?: string;
+  /** The installer that its configuration names. An upgrade does not change the configuration, so this may be out of date. */
+  readonly installer?: string;
+};
+
 export interface Extension {
   readonly name: string;
   readonly version: string;

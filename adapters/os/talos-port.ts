@@ -10,6 +10,7 @@ import type {
   TalosGpus,
   TalosMember,
   TalosNode,
+  TalosOrigin,
   TalosPresence,
   TalosService,
   TalosVersion,
@@ -59,6 +60,8 @@ export interface Talos {
   schematic(signal?: AbortSignal): Promise<string | undefined>;
   /** System extensions of the running image. */
   extensions(signal?: AbortSignal): Promise<readonly Extension[]>;
+  /** Needs os:admin. */
+  origin?(signal?: AbortSignal): Promise<TalosOrigin>;
   /** Check stage and ready together: most stages always report "ready". */
   status(signal?: AbortSignal): Promise<MachineStatus>;
   services?(signal?: AbortSignal): Promise<readonly TalosService[]>;
@@ -191,6 +194,8 @@ export interface UpgradeOptions {
   readonly reboot?: "default" | "power-cycle";
   /** Before 1.13 only: install early in the next boot, without a drain. @default false */
   readonly stage?: boolean;
+  /** Before 1.13 only: the machine does not check etcd, and so accepts a cluster of two members. @default false */
+  readonly force?: boolean;
 }
 
 export interface UpgradeReceipt extends TalosReceipt {

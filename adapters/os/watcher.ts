@@ -11,7 +11,7 @@ import {
   shareOf,
   startPolling,
 } from "#events";
-import type { Talos, TalosMachines } from "./port.ts";
+import { readBuild, type Talos, type TalosMachines } from "./port.ts";
 import { createSeen, publishChanges, type Seen } from "./seen.ts";
 
 /** Number of machines that are checked in parallel. */
@@ -59,13 +59,19 @@ export function watchTalos(options: {
     const system = schematic === undefined ? { version } : { version, schematic };
     const boot = { bootId, ...system };
     const confirmed = pending ? before?.confirmed : system;
-    const configuration = (await digest(machine, os, signal)) ?? before?.configuration;
+    const read = await digest(machine, os, signal);
+    const configuration = read ?? before?.configuration;
+    const kept = before?.build?.schematic === (schematic ?? null) ? before.build : undefined;
+    // The build changes only with a boot or a configuration. One that cannot be read is tried again with the configuration.
+    const isDue = before?.boot?.bootId !== bootId || (read !== undefined && (!kept || read !== before.configuration));
+    const build = isDue && configs?.has(machine) ? await readBuild(os, signal).catch(() => kept) : kept;
     return {
       presence: "ours",
       boot,
       pending,
       ...(confirmed === undefined ? {} : { confirmed }),
       ...(configuration === undefined ? {} : { configuration }),
+      ...(build && { build }),
     };
   };
 

@@ -5,7 +5,7 @@ import type { Finding } from "./problem.ts";
 import { type KnownSchematic, schematicOf } from "./schematic.ts";
 import type { SharedTalos, TalosConfig, WrittenTalos } from "./talos.ts";
 
-type Declared = Omit<Declaration, "role" | "hostname" | "schematic" | "extensions" | "kernelArgs">;
+type Declared = Omit<Declaration, "role" | "hostname" | "schematic" | "extensions" | "kernelArgs" | "stated">;
 
 /**
  * What a machine is meant to run, with the values of its pool, `defaults` and `talos` merged in. Paths are absolute after loading. The
@@ -19,12 +19,14 @@ export interface MachineTalos extends Declared {
   readonly dhcpHostname: boolean;
   readonly arch: "amd64" | "arm64";
   readonly secureBoot: boolean;
+  /** The keys that are written with their default value. A machine keeps what it runs only for keys that are not written. */
+  readonly namedDefaults?: readonly ("arch" | "registry" | "secureBoot")[];
 }
 
 type Report = (finding: Omit<Finding, "path"> & { path: string[] }) => void;
 
 /**
- * Merges the `talos` settings of one machine. The most specific value wins; `schematic` and `extensions` count as one value. Patches and
+ * Merges the `talos` settings of one machine. The most specific value wins; `schematic`, `extensions` and `installer` count as one value. Patches and
  * modules are combined, labels and taints are merged by key. Returns `undefined` if nothing is configured for Talos.
  */
 export function mergeTalos(
@@ -42,13 +44,27 @@ export function mergeTalos(
   if (!site && all.length === 0) return undefined;
   const nearest = <Key extends keyof SharedTalos>(key: Key) => all.findLast((one) => one[key] !== undefined)?.[key];
   const together = <Key extends "patches" | "modules">(key: Key) => [...new Set(all.flatMap((one) => one[key]))];
-  const schematic = chooseSchematic(all, own, report);
+  const image = all.findLast((one) => (one.schematic ?? one.extensions ?? one.installer) !== undefined);
+  const installer = image?.installer;
+  if (installer !== undefined && (image?.schematic ?? image?.extensions) !== undefined) {
+    const path = ["talos", ...(image === own ? ["installer"] : [])];
+    report({ path, message: "An installer of your own cannot have a schematic or extensions too", fix: "Remove one of the two" });
+  }
+  const schematic = installer === undefined ? chooseSchematic(all, own, report) : undefined;
+  const namedDefaults = [
+    ...(nearest("arch") === "amd64" ? (["arch"] as const) : []),
+    ...(site?.namesDefaultRegistry ? (["registry"] as const) : []),
+    ...(nearest("secureBoot") === false ? (["secureBoot"] as const) : []),
+  ];
   const { controlPlane, worker } = site?.base ?? {};
   return {
     ...present({
       version: nearest("version") ?? site?.version,
       kubernetes: nearest("kubernetes") ?? site?.kubernetes,
       schematic,
+      installer,
+      platform: nearest("platform"),
+      namedDefaults: namedDefaults.length > 0 ? namedDefaults : undefined,
       unchecked: nearest("unchecked"),
       disk: own?.disk,
       base: own?.config ?? (about.role === "control-plane" ? controlPlane : worker),
@@ -60,7 +76,7 @@ export function mergeTalos(
     registry: site?.registry ?? "factory.talos.dev",
     netboot: nearest("netboot") ?? "pxe",
     diskBoot: nearest("diskBoot") ?? "auto",
-    profile: nearest("profile") ?? [about.hardware, schematic?.id.slice(0, 8) ?? "no schematic"].join(", "),
+    profile: nearest("profile") ?? [about.hardware, schematic?.id.slice(0, 8) ?? installer ?? "no schematic"].join(", "),
     dhcpHostname: nearest("dhcpHostname") ?? false,
     arch: nearest("arch") ?? "amd64",
     secureBoot: nearest("secureBoot") ?? false,

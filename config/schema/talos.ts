@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { choice, flag, like, named, path, Refused, section, text, value, word } from "#adapters/values.ts";
-import { fullVersion, versionPattern } from "#events";
+import { fullVersion, publicFactory, versionPattern, versionPlaceholder } from "#events";
 import { extension, schematic } from "./schematic.ts";
 
 const version = (of: string, example: string) =>
@@ -24,6 +24,26 @@ const registry = value(
   word(/^[a-z0-9.-]+(:\d{1,5})?(\/[a-z0-9._-]+)*$/, "factory.talos.dev"),
 );
 
+const installerForm = /^[a-z0-9.-]+(:\d{1,5})?(\/[a-z0-9._-]+)+:[\w.-]*\{version\}[\w.-]*$/;
+const installerExample = `ghcr.io/you/installer:${versionPlaceholder}`;
+
+const installer = value(
+  `an installer image such as ${installerExample}`,
+  (given) =>
+    installerForm.test(given)
+      ? given
+      : new Refused(`is not an image with ${versionPlaceholder} in its tag`, `Write it like ${installerExample}; that stands for v1.13.9`),
+  word(installerForm, installerExample),
+);
+
+const platformForm = /^[a-z][A-Za-z0-9-]{1,39}$/;
+
+const platform = value(
+  "a platform of Talos such as nocloud",
+  (given) => (platformForm.test(given) ? given : new Refused("is not a platform", "Write it as the Image Factory does, such as nocloud")),
+  word(platformForm, "nocloud"),
+);
+
 /** `talos`: how to log in, and the default settings for machines. */
 export const talos = section({
   ...versions,
@@ -35,8 +55,15 @@ export const talos = section({
   })
     .optional()
     .describe("Machine configurations as talosctl gen config writes them."),
-  registry: registry.prefault("factory.talos.dev").describe("Registry of the installers, without https://."),
-});
+  registry: registry
+    .optional()
+    .meta({ default: publicFactory })
+    .describe("Registry of the installers, without https://. Unless it is written, an installed machine keeps its own."),
+}).transform(({ registry, ...rest }) => ({
+  ...rest,
+  registry: registry ?? publicFactory,
+  ...(registry === publicFactory && { namesDefaultRegistry: true }),
+}));
 
 const labelKey = /^([a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?\/)?[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?$/;
 const labelValue = /^([A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?)?$/;
@@ -80,6 +107,8 @@ const shared = {
   ...versions,
   schematic: schematic.optional().describe("What is in the image: the schematic's id, or the full schematic as for the Image Factory."),
   extensions: z.array(extension).optional().describe("Short form of a schematic that has only these official extensions."),
+  installer: installer.optional().describe("An installer image of your own instead of a schematic, with {version} in its tag."),
+  platform: platform.optional().describe("The installer's platform, such as nocloud; default: what the machine runs, or metal."),
   patches: z
     .array(path)
     .default([])
@@ -99,8 +128,8 @@ const shared = {
   dhcpHostname: flag.optional().describe("The DHCP server sends host names; default false."),
   arch: choice(["amd64", "arm64"], { x86_64: "Write amd64", aarch64: "Write arm64" })
     .optional()
-    .describe("Processor architecture; default amd64."),
-  secureBoot: flag.optional().describe("The machine boots with Secure Boot; default false."),
+    .describe("Processor architecture; default: what the machine runs, or amd64."),
+  secureBoot: flag.optional().describe("The machine boots with Secure Boot; default: as it does now. Only false gives it up."),
 };
 
 /** `talos` in `defaults` and in pools. */

@@ -1,8 +1,8 @@
 import type { Machine } from "#adapters/inventory/mod.ts";
-import type { Declaration } from "#adapters/machineconfig/mod.ts";
+import { type Declaration, schematicId } from "#adapters/machineconfig/mod.ts";
 import { drivers } from "#adapters/power/drivers.ts";
 import { outletName } from "#adapters/power/mains/drivers.ts";
-import { type Duration, present } from "#events";
+import { type Duration, factoryInstallerIn, present, publicFactory } from "#events";
 import type { Config, MachineConfig } from "../schema/schema.ts";
 
 /** The configured machines as the inventory needs them, without credentials. */
@@ -28,14 +28,28 @@ export function declarationsOf(config: Config): (machine: string) => Declaration
   return (machine) => known.get(machine);
 }
 
+/** What a blank machine gets if no schematic is declared. */
+const emptySchematic = schematicId({});
+
 function declarationOf({ node, role, talos }: MachineConfig): Declaration | undefined {
   if (!talos) return undefined;
-  const { arch: _, diskBoot: __, netboot: ___, schematic, ...rest } = talos;
+  const { arch, diskBoot: _, netboot: __, namedDefaults = [], schematic, ...rest } = talos;
+  const { installer, platform, registry, secureBoot } = rest;
   return {
     ...rest,
     role,
     // Talos names the Node after the host.
     hostname: node,
-    ...present({ schematic: schematic?.id, extensions: schematic?.extensions, kernelArgs: schematic?.kernelArgs }),
+    schematic: schematic?.id ?? factoryInstallerIn(installer)?.schematic ?? emptySchematic,
+    ...present({ extensions: schematic?.extensions, kernelArgs: schematic?.kernelArgs }),
+    stated: present({
+      schematic: schematic?.id,
+      extensions: schematic?.extensions,
+      installer,
+      platform,
+      arch: arch !== "amd64" || namedDefaults.includes("arch") ? arch : undefined,
+      registry: registry !== publicFactory || namedDefaults.includes("registry") ? registry : undefined,
+      secureBoot: secureBoot || namedDefaults.includes("secureBoot") ? secureBoot : undefined,
+    }),
   };
 }

@@ -1,3 +1,4 @@
+import type { Build } from "#adapters/os/port.ts";
 import {
   builtinTypeOf,
   createBus,
@@ -7,6 +8,7 @@ import {
   driftFound,
   driftGone,
   type EventStore,
+  encodeToken,
   hasActed,
   type LedgerEntry,
   readJournal,
@@ -20,6 +22,8 @@ export interface History {
   rolledBack(machine: string): Promise<readonly { readonly version: string; readonly at: number }[]>;
   /** The versions of Talos that these runs have installed before they were superseded, or gave up waiting for the boot. */
   unfinishedUpgrades?(machine: string, runs: readonly string[]): Promise<readonly string[]>;
+  /** What the system of a machine was made of when its Talos last answered; `undefined` if it never has. */
+  lastBuild?(machine: string): Promise<Build | undefined>;
   /** The run that last restarted the machine, with the event positions of the restart and of the run's end. */
   started(machine: string): Promise<LedgerEntry["anew"]>;
   /** How long ago a run last switched the machine off, in milliseconds; `undefined` if none has. */
@@ -56,6 +60,13 @@ export function createHistory(store: EventStore, now: () => number): History {
   const runs = createRuns(store);
   return {
     started: async (machine) => (await ledger.of(machine)).anew,
+    async lastBuild(machine) {
+      const seen = (await store.kv.get("seen", encodeToken(machine)))?.value as
+        | { build?: Build; boot?: { schematic?: string } }
+        | undefined;
+      // Earlier versions have noted only the schematic.
+      return seen?.build ?? (seen?.boot && { schematic: seen.boot.schematic ?? null });
+    },
     async cutAgo(machine) {
       const { cut } = await ledger.of(machine);
       return cut && now() - Date.parse(cut.at);

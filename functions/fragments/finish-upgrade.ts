@@ -3,16 +3,16 @@ import type { Unfinished } from "../define.ts";
 import { bootIdIn, notStartedCold } from "../rules/journals.ts";
 import { noteChecks, returnChecked } from "./checks.ts";
 import { untaint } from "./service.ts";
+import { planUpgrade } from "./system-question.ts";
 import { agentsIn } from "./takes-pods.ts";
 import { runningNow } from "./talos.ts";
-import { requireServing, runsTarget, targetOf } from "./upgrade.ts";
+import { requireServing, runsTarget } from "./upgrade.ts";
 
 type Upgrading = Unfinished<"inventory" | "cluster" | "talos" | "configs" | "history" | "policy" | "power" | "storage" | "capacity">;
 
 /** Ends an interrupted upgrade that has installed its system, if the machine comes up with it. It sends nothing to the machine. */
 export async function finishUpgrade({ acts, entries, event, machine, ports, step }: Upgrading): Promise<Sequel> {
   const { cold, version } = upgradeRequested.schema.parse(event.data);
-  const target = await step.read("what it should run", () => ({ ...targetOf(machine, version, ports) }));
   const install = entries.findLastIndex((entry) => entry.is === "intent" && entry.verb === "upgrade");
   const bootBefore = bootIdIn(entries.slice(0, install));
   const isRebooted = acts.some(({ verb }) => verb === "os-reboot");
@@ -24,6 +24,7 @@ export async function finishUpgrade({ acts, entries, event, machine, ports, step
   if (!now) return { is: "park", why: `${machine} has not come up in a new boot` };
   if (now.pending) return { is: "park", why: `The new system is installed beside ${now.version}, and starts at the next boot` };
   await step.run("it has restarted", () => undefined, { clears: "pending-upgrade" });
+  const target = await step.read("what it should run", async (signal) => (await planUpgrade(machine, { version }, ports, signal)).target);
   if (!runsTarget(now, target))
     return { is: "park", why: `${machine} has restarted, but runs ${now.version} and not ${target.version} as declared` };
   await requireServing(machine, step, ports);

@@ -5,6 +5,8 @@ import { installerStep, takenOver } from "../rules/journals.ts";
 import { restartsByItself, upgradeObstacle } from "../rules/upgrade-path.ts";
 import { actWhenDrained } from "./drained.ts";
 import { orBackInService } from "./service.ts";
+import { onlyIf } from "./steps.ts";
+import { requireNoOtherChange } from "./system-question.ts";
 import { changedMeanwhile, installed, installSystem, type Running, reboot, runningNow } from "./talos.ts";
 import { runsTarget, type Started, type Target } from "./upgrade.ts";
 
@@ -14,6 +16,8 @@ interface NewSystem {
   /** What the machine ran when the run began. */
   readonly before: Running;
   readonly target: Target;
+  /** What the machine may lose or gain by it. */
+  readonly changes: readonly string[];
   readonly image: string;
   readonly cold: boolean;
 }
@@ -40,7 +44,8 @@ async function unlessChanged(machine: string, system: NewSystem, again: string, 
     throw new RefusedError(`${machine} got another version while this run waited: ${obstacle}`, { hint: "Nothing was installed" });
   }
   const mode = cold ? "power-cycle" : "default";
-  const install = installSystem(machine, image, from, mode, ports);
+  const asAgreed = (signal: AbortSignal) => requireNoOtherChange(machine, system, ports, signal);
+  const install = onlyIf(asAgreed, installSystem(machine, image, from, mode, ports));
   const { seen } = await actWhenDrained(`install beside what runs${again}`, install, step, ports, { attempts: 1 });
   if (seen === changedMeanwhile.seen) return undefined;
   if (restartsByItself(from.version)) {

@@ -108,7 +108,8 @@ async function limitsOf(machines: readonly Machine[], { policy, storage }: Plann
 export function namedOnly(machine: string, { inventory }: Pick<Ports, "inventory">): string | undefined {
   const { carriesLightsout, role } = inventory.machine(machine);
   if (carriesLightsout) return "it runs Lightsout";
-  return role === "control-plane" && controlPlanesOf({ inventory }).length === 1 ? "it is the only control plane" : undefined;
+  const count = role === "control-plane" ? controlPlanesOf({ inventory }).length : 0;
+  return { 1: "it is the only control plane", 2: "it is one of only two control planes" }[count];
 }
 
 /** What the question of every rollout says of its order. */

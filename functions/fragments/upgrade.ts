@@ -1,7 +1,9 @@
 import { DeviceError, explain, RefusedError, type Step, TerminalError, upgradeRolledBack } from "#events";
 import type { Ports } from "../define.ts";
 import type { Sleep } from "../fleet/records.ts";
-import { upgradeObstacle } from "../rules/upgrade-path.ts";
+import type { SystemTarget } from "../rules/system-changes.ts";
+import type { SystemPlan } from "../rules/system-target.ts";
+import { gpuObstacle, upgradeObstacle } from "../rules/upgrade-path.ts";
 import { nodeIfReachable } from "./restarted.ts";
 import { untilItServes } from "./service.ts";
 import { type Running, runningNow } from "./talos.ts";
@@ -9,27 +11,17 @@ import { type Running, runningNow } from "./talos.ts";
 type Upgrading = Pick<Ports, "inventory" | "cluster" | "talos" | "configs" | "history" | "policy" | "power" | "storage">;
 
 /** What a machine should run. */
-export interface Target {
-  readonly version: string;
-  readonly schematic: string;
-  readonly image: string;
-}
-
-/**
- * The requested version, or else the declared one, always with the machine's own schematic: the image of another schematic would remove its
- * extensions.
- */
-export function targetOf(machine: string, version: string | undefined, { configs }: Pick<Ports, "configs">): Target {
-  const declared = configs.declared(machine);
-  const to = version ?? declared.version;
-  return { version: to, schematic: declared.schematic, image: declared.installerOf(to) };
-}
+export type Target = SystemTarget;
 
 export const runsTarget = (now: Running, { version, schematic }: Target): boolean =>
   now.version === version && now.schematic === schematic && !now.pending;
 
+/** Whether an upgrade would install what the machine runs already. */
+export const isNeedless = (now: Running, { target, isOtherPlatform }: SystemPlan): boolean => runsTarget(now, target) && !isOtherPlatform;
+
 interface UpgradeRequest {
   readonly target: Target;
+  readonly refusal?: SystemPlan["refusal"];
   /** A person wants this version although the machine did not come up with it before. */
   readonly again: boolean;
   /** The schematic that was declared when the upgrade was planned. */
@@ -69,19 +61,22 @@ export async function requireUpgradable(
 export async function requireFit(
   machine: string,
   now: Running,
-  { again, sleep, target, schematic = target.schematic }: UpgradeRequest,
+  { again, refusal, sleep, target, schematic }: UpgradeRequest,
   ports: Pick<Ports, "inventory" | "cluster" | "configs" | "history">,
   signal: AbortSignal,
 ): Promise<void> {
   const refuse = (why: string, hint: string): never => {
     throw notUpgraded(machine, target, why, hint);
   };
-  if (schematic !== target.schematic) refuse("another schematic has been declared since the plan was made", "Request it again");
+  if (refusal) refuse(refusal.why, refusal.hint);
+  if (schematic !== undefined && schematic !== target.schematic)
+    refuse("another schematic has been declared since the plan was made, or somebody has installed one", "Request it again");
   const { gpus } = ports.inventory.machine(machine);
   const node = sleep ? undefined : await ports.cluster.node(machine, signal);
   const kubernetes = sleep?.kubelet ?? node?.kubeletVersion;
-  const { extensions } = ports.configs.declared(machine);
-  const obstacle = upgradeObstacle({ from: now.version, to: target.version, kubernetes, gpus, extensions });
+  const noDriver = gpuObstacle(gpus, target.extensions);
+  if (noDriver !== undefined) refuse(noDriver, "Add the extension with their driver to its schematic in lightsout.yaml");
+  const obstacle = upgradeObstacle({ from: now.version, to: target.version, kubernetes, gpus: 0 });
   if (obstacle !== undefined) refuse(obstacle, "Upgrade Talos through every minor version, always to its latest patch");
   const before = (await ports.history.rolledBack(machine)).findLast(({ version }) => version === target.version);
   if (before && !again) {
@@ -115,12 +110,13 @@ export async function waitForOutcome(machine: string, started: Started, target: 
   const came = await step.until("it runs in a new boot", (signal) => settledIn(machine, before, ports, signal), {
     every: "5s",
     within: ports.policy.upgrade.within,
-    planned: { ...before, ...target, bootId: "plan" },
+    planned: { ...before, version: target.version, schematic: target.schematic, bootId: "plan" },
   });
   if (!came) return await step.read("why it does not", (signal) => whyNot(machine, before, ports, signal));
   const { version, schematic, bootId } = came;
   const seen = `${version}, schematic ${schematic?.slice(0, 12) ?? "none"}`;
-  if (version === target.version) return { is: schematic === target.schematic ? "upgraded" : "wrong-image", seen, bootId };
+  // A site's own installer may be made from a Factory's, and then has its schematic.
+  if (version === target.version) return { is: schematic === (target.schematic ?? schematic) ? "upgraded" : "wrong-image", seen, bootId };
   if (version !== before.version) return { is: "wrong-image", seen, bootId };
   return { is: restart === "early" ? "interrupted" : "rolled-back", seen, bootId };
 }

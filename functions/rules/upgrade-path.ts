@@ -45,10 +45,16 @@ export function upgradeObstacle({ from, to, kubernetes, gpus, extensions }: Upgr
   if (cluster !== undefined && (cluster < release.kubernetes[0] || cluster > release.kubernetes[1])) {
     return `Talos 1.${next} runs Kubernetes 1.${release.kubernetes[0]} to 1.${release.kubernetes[1]}, and the cluster runs ${kubernetes}`;
   }
-  if (gpus > 0 && extensions !== undefined && !extensions.some((name) => name.includes("nvidia"))) {
-    return `it has ${gpus} GPUs, but the image of its schematic has no NVIDIA extension: it could not use them`;
-  }
-  return undefined;
+  return gpuObstacle(gpus, extensions);
+}
+
+/** The extensions with the drivers of NVIDIA, AMD and Intel. */
+const gpuDriver = /nvidia|(^|\/)(amdgpu|i915|xe)(-|$)/;
+
+/** Why a machine could not use its GPUs with an image that has these extensions. */
+export function gpuObstacle(gpus: number, extensions: readonly string[] | undefined): string | undefined {
+  if (gpus === 0 || extensions === undefined || extensions.some((name) => gpuDriver.test(name))) return undefined;
+  return `it has ${gpus} GPUs, but the image of its schematic has no NVIDIA extension, and none for AMD or Intel: it could not use them`;
 }
 
 /** Whether a machine with this version reboots by itself after an upgrade is installed. Talos does so before 1.13. */

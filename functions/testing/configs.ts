@@ -1,5 +1,5 @@
-import type { ConfigProblem, Declared, KubernetesComponent, MachineConfigs, Target } from "#adapters/machineconfig/port.ts";
-import { LightsoutError } from "#events";
+import type { ConfigProblem, Declared, KubernetesComponent, MachineConfigs, Stated, Target } from "#adapters/machineconfig/port.ts";
+import { factoryInstaller, LightsoutError, present, publicFactory, versionPlaceholder } from "#events";
 
 /** The declared configurations of the fake world. Everything may be changed at any time. */
 export interface FakeConfigs extends MachineConfigs {
@@ -20,7 +20,10 @@ export const fakeKubernetes = "v1.36.3";
 /** 64 hexadecimal digits, like the schematic ids of the Image Factory. */
 const fakeSchematic = "4c4c4544".repeat(8);
 
-type Declaration = Omit<Declared, "installer" | "installerOf">;
+/** The Factory's schematic without any content. */
+const emptySchematic = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba";
+
+type Declaration = Omit<Declared, "installer" | "installerOf" | "schematic" | "extensions" | "stated"> & Stated;
 
 const controlPlaneParts = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"] as const;
 
@@ -61,12 +64,12 @@ export function createFakeConfigs(machines: readonly { readonly name: string; re
     });
   };
   const text = (machine: string, target: Target = {}): string => {
-    const { schematic, disk, kubernetes = fakeKubernetes, version } = { ...of(machine), ...target };
+    const { disk, image, kubernetes = fakeKubernetes, version, ...stated } = { ...of(machine), ...target };
     const role = machines.find(({ name }) => name === machine)?.role ?? "worker";
     return [
       `machine: ${machine}`,
       ...(disk ? [`disk: ${"serial" in disk ? disk.serial : disk.wwid}`] : []),
-      `installer: ${installerOf(schematic, version)}`,
+      `installer: ${image ?? installerOf(stated, version)}`,
       ...componentsOf(role).map((component) => `${component}: ${kubernetes}`),
       ...(configs.mistaken.has(machine) ? ["mistake: a value is not valid"] : []),
       "",
@@ -83,11 +86,15 @@ export function createFakeConfigs(machines: readonly { readonly name: string; re
       else declarations.delete(machine);
     },
     declared(machine) {
-      const declared = of(machine);
+      const { arch, extensions, installer, platform, registry, schematic, secureBoot, ...declared } = of(machine);
+      const stated = present({ arch, extensions, installer, platform, registry, secureBoot, schematic: installer ? undefined : schematic });
       return {
         ...declared,
-        installer: installerOf(declared.schematic, declared.version),
-        installerOf: (version) => installerOf(declared.schematic, version),
+        ...(extensions && { extensions }),
+        stated,
+        schematic: stated.schematic ?? emptySchematic,
+        installer: installerOf(stated, declared.version),
+        installerOf: (version) => installerOf(stated, version),
       };
     },
     has: (machine) => declarations.has(machine),
@@ -99,8 +106,8 @@ export function createFakeConfigs(machines: readonly { readonly name: string; re
       of(machine);
       return configs.wrong.get(machine) ?? [];
     },
-    async diff(machine, running) {
-      return configs.differs.get(machine) ?? differences(running, text(machine));
+    async diff(machine, running, target) {
+      return configs.differs.get(machine) ?? differences(running, text(machine, target));
     },
     kubernetesVersion: lineOf,
     kubernetesImage(running, component, version) {
@@ -124,4 +131,7 @@ export function differences(before: string, after: string): string[] {
   ];
 }
 
-const installerOf = (schematic: string, version: string) => `factory.talos.dev/metal-installer/${schematic}:${version}`;
+function installerOf(stated: Stated, version: string): string {
+  const { installer, platform, registry = publicFactory, schematic = emptySchematic, secureBoot = false } = stated;
+  return installer?.replaceAll(versionPlaceholder, version) ?? factoryInstaller({ platform, registry, schematic, secureBoot }, version);
+}

@@ -1,10 +1,19 @@
 import type { SequenceEnd, SystemInformation } from "#adapters/os/port.ts";
+import { factoryInstallerIn, isStockInstaller, present, publicFactory, repositoryOf } from "#events";
 
 /** One of the two systems on a disk. */
 export interface FakeSlot {
   /** With `v`, such as `v1.13.9`. */
   readonly version: string;
   readonly schematic: string | undefined;
+  /** It is signed for Secure Boot. */
+  readonly secureBoot?: boolean;
+  /** Default `metal`. */
+  readonly platform?: string;
+  /** The Image Factory that built it; default the public one. */
+  readonly factory?: string;
+  /** The repository of the installer, if it is a site's own. */
+  readonly own?: string;
 }
 
 export interface FakeDisk {
@@ -152,8 +161,17 @@ export function installBeside(system: FakeSystem, slot: FakeSlot): void {
 
 /** The version and schematic in the name of an installer image, such as `factory.talos.dev/metal-installer/<schematic>:v1.13.9`. */
 export function slotOf(image: string): FakeSlot | undefined {
-  const [, schematic, version] = /^[^\s:]+\/([^/:]+):(v\d+\.\d+\.\d+\S*)$/.exec(image) ?? [];
-  return version === undefined ? undefined : { version, schematic: schematic === "installer" ? undefined : schematic };
+  const [, last = "", version] = /^\S+\/([^/:]+):(v\d+\.\d+\.\d+\S*)$/.exec(image) ?? [];
+  if (version === undefined) return undefined;
+  const { platform, registry } = factoryInstallerIn(image) ?? {};
+  const schematic = /installer(-secureboot)?\/[^/]+$/.test(image) ? last : undefined;
+  const unusual = {
+    secureBoot: image.includes("secureboot") || undefined,
+    platform: platform === "metal" ? undefined : platform,
+    factory: registry === publicFactory ? undefined : registry,
+    own: schematic !== undefined || isStockInstaller(image) ? undefined : repositoryOf(image),
+  };
+  return { version, schematic, ...present(unusual) };
 }
 
 /** The minor version, such as 13 for `v1.13.9`. */

@@ -26,11 +26,11 @@ export function createFakeUpgrades(context: TalosContext): Pick<Talos, "pullImag
         system.pulled.add(image);
         return image;
       }),
-    async upgrade(permit, image, { reboot = "default", stage = false } = {}) {
+    async upgrade(permit, image, { force = false, reboot = "default", stage = false } = {}) {
       if (minorOf(running()) < 13) {
         return await act(permit, "upgrade", () => {
           const slot = requireSlot(image);
-          if (around.etcd.of(name) && (around.etcd.members.length === 2 || !around.etcd.quorate()))
+          if (!force && around.etcd.of(name) && (around.etcd.members.length === 2 || !around.etcd.quorate()))
             throw fail("upgrade", "LO_TALOS_REFUSED", "none", "etcd is not healthy enough for an upgrade");
           did.upgrade += 1;
           const receipt = begin("upgrading", reboot === "power-cycle" ? "firmware" : "kexec", () => {

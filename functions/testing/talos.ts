@@ -1,5 +1,5 @@
 import type { ConfigAnswer, Talos, TalosDisk, TalosMember } from "#adapters/os/port.ts";
-import { UnsupportedError } from "#events";
+import { present, publicFactory, UnsupportedError } from "#events";
 import { wipeSystem } from "./boot.ts";
 import { differences, lineOf } from "./configs.ts";
 import type { FakeMachine } from "./machine.ts";
@@ -63,6 +63,11 @@ export function createFakeTalos(context: TalosContext): Talos {
     bootId: () => read("boot id", () => machine.kernel()),
     schematic: () => read("schematic", () => system.running?.schematic),
     extensions: () => read("extensions", () => [...system.extensions]),
+    origin: () =>
+      read("platform", () => {
+        const { factory = publicFactory, platform = "metal", schematic, secureBoot = false } = system.running ?? {};
+        return present({ platform, secureBoot, factory: schematic && factory, installer: lineOf(system.configuration, "installer") });
+      }),
     status: () => read("status", status),
     services: () => read("services", () => servicesOf(machine)),
     upgradePending: () => read("upgrade pending", () => system.upgradePending),

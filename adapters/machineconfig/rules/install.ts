@@ -1,4 +1,4 @@
-import { isAtLeast } from "#events";
+import { factoryInstallerIn, isAtLeast } from "#events";
 import { at, kindOf, maps } from "../documents.ts";
 import { type ConfigProblem, error, type Rule, type Subject, warning } from "./rule.ts";
 
@@ -56,6 +56,8 @@ function argumentProblems(install: unknown): ConfigProblem[] {
 }
 
 function imageProblems({ expected }: Subject, path: string, image: unknown): ConfigProblem[] {
+  // Its name says nothing that could be checked, and the composition has put it there.
+  if (expected.installer !== undefined) return [];
   const own = expected.schematic ?? "<schematic>";
   const fix = `Write factory.talos.dev/metal-installer/${own}:${expected.version ?? "<version>"}`;
   const report = expected.schematic === undefined ? warning : error;
@@ -65,7 +67,7 @@ function imageProblems({ expected }: Subject, path: string, image: unknown): Con
     ];
   }
   const tag = /:([^/:@]+)(@sha256:[0-9a-f]{64})?$/.exec(image)?.[1];
-  const schematic = /\/(?:[a-z0-9]+-)?installer(?:-secureboot)?\/([0-9a-f]{64})[:@]/.exec(image)?.[1];
+  const schematic = factoryInstallerIn(image)?.schematic;
   const found: ConfigProblem[] = [];
   if (schematic === undefined) {
     found.push(report("installer-stock", path, "This installer has no schematic: extensions are missing after the install", fix));

@@ -20,6 +20,8 @@ export interface Expected {
   /** With `v`: `v1.13.9`. */
   readonly version?: string;
   readonly schematic?: string;
+  /** A site's own installer. */
+  readonly installer?: string;
   /** Official extensions of the schematic: `siderolabs/nvidia-container-toolkit-lts`. */
   readonly extensions?: readonly string[];
   readonly kernelArgs?: readonly string[];

@@ -40,7 +40,7 @@ export async function readBootId(ask: Ask, machine: string, signal: AbortSignal 
 
 /** All extensions except the one that represents the schematic. */
 export async function readExtensions(ask: Ask, signal: AbortSignal | undefined): Promise<readonly Extension[]> {
-  return (await extensionStatuses(ask, signal)).filter(({ name }) => name !== "schematic");
+  return (await extensionStatuses(ask, signal)).flatMap(({ name, version }) => (name === "schematic" ? [] : { name, version }));
 }
 
 /** From 1.14 on the schematic has its own resource. Without it, read the extension that the factory adds to its images. */
@@ -56,12 +56,18 @@ export async function readSchematic(ask: Ask, machine: string, signal: AbortSign
   return (await extensionStatuses(ask, signal)).find(({ name }) => name === "schematic")?.version;
 }
 
-async function extensionStatuses(ask: Ask, signal: AbortSignal | undefined): Promise<Extension[]> {
+/** The factory signs its extension as `Image Factory (https://factory.talos.dev)`. */
+export async function readFactory(ask: Ask, signal: AbortSignal | undefined): Promise<string | undefined> {
+  const author = (await extensionStatuses(ask, signal)).find(({ name }) => name === "schematic")?.author;
+  return /\(https?:\/\/([a-z0-9.:-]{1,255})\/?\)$/.exec(author ?? "")?.[1];
+}
+
+async function extensionStatuses(ask: Ask, signal: AbortSignal | undefined): Promise<(Extension & { readonly author: string })[]> {
   const kind = { namespace: "runtime", type: "ExtensionStatuses.runtime.talos.dev" };
   const found = await listResources(ask, kind, { operation: "extensions", signal });
   return found.map(({ id, spec }) => {
     const metadata = record(spec.metadata);
-    return { name: text(metadata?.name) ?? id, version: text(metadata?.version) ?? "" };
+    return { name: text(metadata?.name) ?? id, version: text(metadata?.version) ?? "", author: text(metadata?.author) ?? "" };
   });
 }
 

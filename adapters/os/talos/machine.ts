@@ -12,6 +12,7 @@ import type { TalosAddress } from "./handshake.ts";
 import { isNvidiaGpu, readDisks, readGpus, readPciDevices } from "./hardware.ts";
 import { unpackKubeconfig } from "./kubeconfig.ts";
 import { createMaintenance } from "./maintenance.ts";
+import { readOrigin } from "./origin.ts";
 import { askPresence, verifyMaintenance, verifyOurs } from "./presence.ts";
 import { followSequence } from "./sequence.ts";
 import { readServices } from "./services.ts";
@@ -88,6 +89,7 @@ export function createMachine(options: MachineOptions): { readonly talos: Talos;
     bootId: (signal) => readBootId(ask, machine, signal),
     schematic: (signal) => readSchematic(ask, machine, signal),
     extensions: (signal) => readExtensions(ask, signal),
+    origin: (signal) => readOrigin(client, signal),
     status: (signal) => readStatus(ask, signal),
     services: (signal) => readServices(ask, signal),
     upgradePending: (signal) => readUpgradePending(ask, signal),

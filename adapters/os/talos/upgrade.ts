@@ -90,10 +90,10 @@ const answeredAs = (code: Code, message: string) => new ConnectError(message, co
 
 /** The machine pulls the image and checks etcd before it acknowledges, which takes minutes. Then it drains and reboots by itself. */
 async function legacyUpgrade(act: Admitted, image: string, options: UpgradeOptions, timeoutMs: number): Promise<UpgradeReceipt> {
-  const { reboot = "default", stage = false } = options;
+  const { force = false, reboot = "default", stage = false } = options;
   const rebootMode = reboot === "power-cycle" ? UpgradeRequest_RebootMode.POWERCYCLE : UpgradeRequest_RebootMode.DEFAULT;
-  // `force` and `preserve` stay false: both would skip the machine's own etcd checks, and an upgrade wipes nothing anyway.
-  const request = { image, stage, rebootMode, preserve: false, force: false };
+  // `preserve` stays false: it would skip the machine's own etcd checks, and an upgrade wipes nothing anyway.
+  const request = { image, stage, rebootMode, preserve: false, force };
   return await act.send(MachineService, { operation: "upgrade", timeoutMs }, async (calls, callOptions) => {
     const { ack, actorId } = onlyMessage(await calls.upgrade(request, callOptions));
     return { ...sent(ack || "upgrade acknowledged", actorId), api: "legacy", reboots: true, log: [] };

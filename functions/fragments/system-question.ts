@@ -1,0 +1,89 @@
+import { type Build, readBuild } from "#adapters/os/port.ts";
+import { listed, RefusedError, type Step } from "#events";
+import type { Ports } from "../define.ts";
+import { type RolloutPlan, subjects } from "../rules/rollout-plan.ts";
+import { beyond, changesOf, type SystemTarget } from "../rules/system-changes.ts";
+import { planSystem, type SystemPlan } from "../rules/system-target.ts";
+import { agreedTo } from "./agreed.ts";
+
+/** What a machine runs: read now, or for a sleeper what was last seen of it. */
+export async function buildOf(
+  machine: string,
+  saved: Pick<Build, "schematic"> | null | undefined,
+  { history, talos }: Pick<Ports, "history" | "talos">,
+  signal: AbortSignal,
+): Promise<Build> {
+  if (!saved) return await readBuild(talos.of(machine), signal);
+  const seen = await history.lastBuild?.(machine);
+  return seen?.schematic === saved.schematic ? seen : { schematic: saved.schematic };
+}
+
+/** What an upgrade would install, and what it would change. A sleeper is read again when it is awake, so its unknowns do not count. */
+export async function planUpgrade(
+  machine: string,
+  { saved, version }: { readonly version: string | undefined; readonly saved?: Pick<Build, "schematic"> | null | undefined },
+  ports: Pick<Ports, "configs" | "history" | "talos">,
+  signal: AbortSignal,
+): Promise<SystemPlan> {
+  const plan = planSystem(await buildOf(machine, saved, ports, signal), ports.configs.declared(machine), version);
+  return saved ? { ...plan, unknown: [] } : plan;
+}
+
+/** All of a plan that needs a yes. */
+export const toAgreeTo = ({ changes, unknown }: SystemPlan): string[] => [...changes, ...unknown];
+
+/** Throws the refusal of a plan, if it has one. */
+export function requireAllowed(what: string, { refusal }: SystemPlan): void {
+  if (refusal) throw new RefusedError(`${what}: ${refusal.why}`, { hint: refusal.hint });
+}
+
+/** What the machines of a rollout lose or gain besides the version, for its question. */
+export const changesText = ({ changes = [] }: RolloutPlan): string =>
+  changes.map(({ lines, machines }) => ` ${listed(machines)}: ${lines.join("; ")}.`).join("");
+
+/**
+ * Asks a person about what an upgrade removes or changes, at any trust. The yes to a rollout covers the changes that it listed for this
+ * machine. Returns the plan as it is after the answer.
+ *
+ * @param read reads the plan again, and throws if the upgrade is refused by then
+ */
+export async function agreeToChanges(
+  event: { readonly source: string; readonly id: string; readonly data: { readonly machine: string } },
+  { found, read }: { readonly found: SystemPlan; readonly read: (signal: AbortSignal) => Promise<SystemPlan> },
+  step: Step,
+  { childRuns }: Pick<Ports, "childRuns">,
+): Promise<SystemPlan> {
+  const { machine } = event.data;
+  if (toAgreeTo(found).length === 0) return found;
+  const covered = await step.read("see what its rollout has listed", async () => {
+    const plan = await childRuns.agreed(event, {
+      function: "rollout",
+      asked: "agree to the order",
+      emitted: subjects.rollout.childStep(machine),
+    });
+    return (plan as RolloutPlan | undefined)?.changes?.find(({ machines }) => machines.includes(machine))?.lines ?? [];
+  });
+  if (beyond(covered, toAgreeTo(found)).length === 0) return found;
+  const ask = (plan: SystemPlan, name: string) => {
+    const [{ image, version }, changes] = [plan.target, toAgreeTo(plan)];
+    const question = `Upgrade ${machine} to Talos ${version}, although ${changes.join("; ")}?`;
+    return step.approve(name, { ask: question, plan: { machine, version, image, changes }, within: "24h" });
+  };
+  const covers = (shown: SystemPlan, now: SystemPlan) =>
+    toAgreeTo(now).length === 0 || (now.target.image === shown.target.image && beyond(toAgreeTo(shown), toAgreeTo(now)).length === 0);
+  return await agreedTo({ steps: { read: "what the upgrade changes", ask: "change its system" }, read, ask, covers }, step, found);
+}
+
+/** Refuses if the machine would lose more by the target than was agreed to, because somebody has changed it since. */
+export async function requireNoOtherChange(
+  machine: string,
+  { changes, target }: { readonly target: SystemTarget; readonly changes: readonly string[] },
+  { talos }: Pick<Ports, "talos">,
+  signal: AbortSignal,
+): Promise<void> {
+  const news = beyond(changes, changesOf(await readBuild(talos.of(machine), signal), target));
+  if (news.length === 0) return;
+  throw new RefusedError(`${machine} has changed while this run waited, and nobody has agreed that ${news.join("; ")}`, {
+    hint: "Nothing was installed. Request it again",
+  });
+}

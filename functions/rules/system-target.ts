@@ -1,0 +1,105 @@
+import type { Declared, Stated } from "#adapters/machineconfig/port.ts";
+import type { Build } from "#adapters/os/port.ts";
+import { factoryInstaller, factoryInstallerIn, isAtLeast, isStockInstaller, publicFactory, versionPlaceholder } from "#events";
+import { changesOf, hasSecureBoot, isSigned, ownInstallerOf, type SystemTarget, unknownOf } from "./system-changes.ts";
+
+/** What an upgrade or a rebuild would install, and what the machine would lose or gain by it. */
+export type SystemPlan = {
+  readonly target: SystemTarget;
+  /** What the target removes or changes besides the version, in words. Each needs a person's yes. */
+  readonly changes: readonly string[];
+  /** What could not be read and is not declared, in words. The target has the default for it. */
+  readonly unknown: readonly string[];
+  /** It needs an installation, even if its version and schematic stay. */
+  readonly isOtherPlatform?: true;
+  /** Why the target must not be installed, whatever a person says. */
+  readonly refusal?: { readonly why: string; readonly hint: string };
+};
+
+/**
+ * Chooses the system for a machine: what lightsout.yaml says by name, and for all else what the machine runs.
+ *
+ * @param running `undefined` if the machine was never seen
+ */
+export function planSystem(running: Build | undefined, declared: Declared, version: string = declared.version): SystemPlan {
+  const stated = statedIn(declared);
+  const own = stated.installer ?? (stated.schematic === undefined ? keptInstaller(running, version) : undefined);
+  const target = own === undefined ? fromFactory(running, declared, version) : fromImage(own, running, stated, version);
+  const refusal = refusalOf(running, stated, target, own !== undefined);
+  return {
+    target,
+    changes: running ? changesOf(running, target) : [],
+    unknown: unknownOf(running, stated),
+    ...(running?.platform !== undefined && running.platform !== (target.platform ?? running.platform) && { isOtherPlatform: true }),
+    ...(refusal && { refusal }),
+  };
+}
+
+/** A port of another program may not say what is stated. Then the name of its installer does. */
+export function statedIn({ extensions, installer, installerOf, schematic, stated }: Declared): Stated {
+  if (stated) return stated;
+  const named = factoryInstallerIn(installer);
+  if (!named) return { extensions, installer: installerOf(versionPlaceholder) };
+  return {
+    schematic,
+    extensions,
+    registry: named.registry === publicFactory ? undefined : named.registry,
+    platform: named.platform === "metal" ? undefined : named.platform,
+    secureBoot: named.secureBoot || undefined,
+  };
+}
+
+function fromFactory(running: Build | undefined, declared: Declared, version: string): SystemTarget {
+  const stated = statedIn(declared);
+  const configured = factoryInstallerIn(running?.installer);
+  const schematic = stated.schematic ?? running?.schematic ?? declared.schematic;
+  // The configuration may name a mirror, or may still have the default. The image itself names the factory that built it.
+  const registry = [configured?.registry, running?.factory].find((one) => one !== undefined && one !== publicFactory);
+  const installer = {
+    schematic,
+    registry: stated.registry ?? registry ?? publicFactory,
+    platform: stated.platform ?? running?.platform ?? configured?.platform ?? "metal",
+    secureBoot: stated.secureBoot ?? (running !== undefined && hasSecureBoot(running)),
+  };
+  const { platform, secureBoot } = installer;
+  const extensions = stated.schematic === undefined ? undefined : stated.extensions;
+  return { version, schematic, image: factoryInstaller(installer, version), platform, secureBoot, ...(extensions && { extensions }) };
+}
+
+function fromImage(template: string, running: Build | undefined, stated: Stated, version: string): SystemTarget {
+  const image = template.replaceAll(versionPlaceholder, version);
+  const named = factoryInstallerIn(image);
+  const platform = named?.platform ?? stated.platform;
+  return {
+    version,
+    image,
+    schematic: named?.schematic ?? null,
+    secureBoot: named?.secureBoot ?? stated.secureBoot ?? isSigned(image, running),
+    ...(platform !== undefined && { platform }),
+    ...(stated.extensions && { extensions: stated.extensions }),
+  };
+}
+
+/** The installer of a machine without a schematic, with a placeholder for the version in its tag. */
+function keptInstaller(running: Build | undefined, version: string): string | undefined {
+  if (running?.schematic !== null || running.installer === undefined) return undefined;
+  const { extensions = [], installer } = running;
+  // The stock installer has no extensions, and is not published from 1.14 on.
+  if (isStockInstaller(installer) ? extensions.length > 0 || isAtLeast(version, 1, 14) : !ownInstallerOf(running)) return undefined;
+  const [, name, suffix] = /^([^@]+:)v\d+\.\d+\.\d+(?:-(?:alpha|beta|rc)\.\d+)?([\w.-]*)(?:@.*)?$/.exec(installer) ?? [];
+  return name === undefined ? undefined : `${name}${versionPlaceholder}${suffix}`;
+}
+
+function refusalOf(running: Build | undefined, stated: Stated, target: SystemTarget, hasInstaller: boolean): SystemPlan["refusal"] {
+  if (running?.schematic === null && !hasInstaller && stated.schematic === undefined) {
+    return {
+      why: "it runs a Talos that is not from an Image Factory, and nothing says which installer keeps that",
+      hint: `Write talos.installer in lightsout.yaml, such as ghcr.io/you/installer:${versionPlaceholder}, or talos.schematic for a Factory's image`,
+    };
+  }
+  if (!running || !hasSecureBoot(running) || target.secureBoot || stated.secureBoot === false) return undefined;
+  return {
+    why: `it is installed for Secure Boot, and ${target.image} is not known to be signed`,
+    hint: "Declare a signed installer, with talos.secureBoot: true in lightsout.yaml. To give Secure Boot up, write talos.secureBoot: false",
+  };
+}
