@@ -92,7 +92,15 @@ function createReaders(runtime: Pick<RuntimeContext, "clock" | "picture" | "stor
     const fleet = await fleetWithLoad();
     const groups = poolsOf(fleet).map((pool) => groupOf({ fleet, pool, orders: orders.get(pool.name) ?? new Map() }, ports));
     const byInstance = new Map(groups.flatMap((group) => group.instances.map(({ id }) => [id, group])));
-    return { groups: new Map(groups.map((group) => [group.id, group])), groupOf: ({ providerId }) => byInstance.get(providerId) };
+    // cluster-autoscaler takes a cordoned Node that is Ready for one that has arrived, also without its GPUs, and would ask for another.
+    // It expects as many more Nodes as a group lacks. So a Node joins its group when its wake is over.
+    const instances = groups.flatMap((group) => group.instances);
+    const waking = new Set(instances.filter(({ failure, state }) => state === "creating" && failure === undefined).map(({ id }) => id));
+    return {
+      groups: new Map(groups.map((group) => [group.id, group])),
+      // It names an instance that has no Node by its id.
+      groupOf: ({ name, providerId }) => (waking.has(providerId) && name !== providerId ? undefined : byInstance.get(providerId)),
+    };
   };
   return { readPool, readView };
 }
