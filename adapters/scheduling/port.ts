@@ -30,7 +30,10 @@ export interface Scheduling {
 export type SavedNode = { readonly uid: string; readonly object: Json };
 
 export interface Load {
-  /** Pods that the scheduler has found unschedulable. Without gated, expendable and nominated pods, and without those of DaemonSets. */
+  /**
+   * Pods that the scheduler has found unschedulable, and those that name a Node which is absent or not Ready. Without gated, expendable and
+   * nominated pods, those of DaemonSets, and those that wait for something that no machine brings, such as a missing claim.
+   */
   readonly pending: readonly PendingPod[];
   /** By the name of the Node. An entry is the same object until it changes, and so is its template. */
   readonly nodes: ReadonlyMap<string, NodeLoad>;
@@ -60,15 +63,32 @@ export type Template = {
   readonly allocatable: Amounts;
   /** `allocatable` without the share of DaemonSets and mirror pods, and the devices of its ResourceSlices. */
   readonly room: Room;
+  /** The pods that come with the Node, such as those of DaemonSets. */
+  readonly daemons?: readonly Neighbour[];
+};
+
+/** What other pods notice of a pod. */
+export type Neighbour = {
+  readonly namespace: string;
+  readonly labels: Readonly<Record<string, string>>;
+  readonly ports?: readonly HostPort[];
+  readonly apart?: readonly PodTerm[];
 };
 
 /** By the name of the resource: cores, bytes or pieces. `pods` counts pods. */
 export type Amounts = Readonly<Record<string, number>>;
-export type Room = { readonly amounts: Amounts; readonly devices: readonly Device[] };
+/** `tainted` are further devices, which only a request with tolerations gets. */
+export type Room = { readonly amounts: Amounts; readonly devices: readonly Device[]; readonly tainted?: readonly Device[] };
 export type Taint = { readonly key: string; readonly value: string; readonly effect: string };
 
 /** A device of a ResourceSlice (dynamic resource allocation). Attributes and capacity are as the API has them. */
-export type Device = { readonly driver: string; readonly name: string; readonly attributes: Json; readonly capacity: Json };
+export type Device = {
+  readonly driver: string;
+  readonly name: string;
+  readonly attributes: Json;
+  readonly capacity: Json;
+  readonly taints?: readonly Taint[];
+};
 
 export interface Pod {
   /** `namespace/name`. */
@@ -76,11 +96,16 @@ export interface Pod {
   /** `namespace/Kind/name`. The pods of a Deployment or a CronJob name that, and not their ReplicaSet or Job. */
   readonly workload: string;
   readonly shape: Shape;
+  readonly labels?: Readonly<Record<string, string>>;
 }
 
 export interface PendingPod extends Pod {
   /** How long it must wait before it wakes a machine, if `cluster-autoscaler.kubernetes.io/pod-scale-up-delay` says so. */
   readonly delayMs?: number;
+  /** Its scheduler may hold it back until the other pods of its workload have room too. */
+  readonly gang?: true;
+  /** What else decides where it runs, and is missing in its shape. Each is a phrase, such as "the constraints of its ResourceClaim". */
+  readonly unmodelled?: readonly string[];
 }
 
 export interface BoundPod extends Pod {
@@ -101,11 +126,50 @@ export interface Shape {
   readonly devices: readonly (readonly DeviceRequest[])[];
   /** Two such pods cannot share a Node, because of a host port or a required anti-affinity to each other. */
   readonly onePerNode?: true;
+  readonly ports?: readonly HostPort[];
+  /** Its required affinity to pods. One pod must match all terms. */
+  readonly near?: readonly PodTerm[];
+  /** Its required anti-affinity to pods. */
+  readonly apart?: readonly PodTerm[];
+  /** Its topology spread constraints with `DoNotSchedule`. */
+  readonly spread?: readonly Spread[];
+  /** The claims that it shares with other waiting pods, and that tie all of them to the Node of the first. */
+  readonly together?: readonly string[];
+  readonly stocks?: readonly Stock[];
+  /** The id that it has without what follows from free volumes, capacities and devices. It stays while those come and go. */
+  readonly basis?: string;
 }
+
+/** `port` is such as `8000/TCP`. An empty `ip` stands for all addresses. */
+export type HostPort = { readonly port: string; readonly ip: string };
+
+/** The pods that meet all of `labels`, on the Nodes that have the same value of the label `topologyKey`. Without `namespaces`, in all. */
+export type PodTerm = { readonly labels: Term; readonly namespaces?: readonly string[]; readonly topologyKey: string };
+
+/** Only Nodes that meet `selectors` count, and with `honorsTaints` only those whose taints the pod tolerates. */
+export type Spread = PodTerm & {
+  readonly maxSkew: number;
+  readonly minDomains: number;
+  readonly selectors: Shape["selectors"];
+  readonly honorsTaints: boolean;
+};
+
+/**
+ * Things that waiting pods use up, and that are not part of a Node, such as free volumes. `free` counts them by the value of the Node's
+ * label `topologyKey`. If that is empty, `free[""]` counts those of the cluster.
+ */
+export type Stock = { readonly name: string; readonly needs: number; readonly topologyKey: string; readonly free: Amounts };
 
 /** A Node must meet all requirements of a term. The key `metadata.name` stands for its name. No Node meets an empty term. */
 export type Term = readonly { readonly key: string; readonly operator: string; readonly values: readonly string[] }[];
 /** An empty key or effect matches every one. Without a value, it matches every value. */
 export type Toleration = { readonly key: string; readonly value?: string; readonly effect: string };
 /** `selectors` are those of the DeviceClass and of the request. */
-export type DeviceRequest = { readonly deviceClass: string; readonly selectors: readonly string[]; readonly count: number | "all" };
+export type DeviceRequest = {
+  readonly deviceClass: string;
+  readonly selectors: readonly string[];
+  readonly count: number | "all";
+  readonly tolerations?: readonly Toleration[];
+  /** Set if several waiting pods share the claim. They get its devices once. */
+  readonly claim?: string;
+};

@@ -100,6 +100,12 @@ async function checkGpuPolicy(cluster: KubernetesCluster, withinMs: number): Pro
   return warning("GPU pods", seen, "kubectl apply -f deploy/kubernetes/gpu-pods.yaml");
 }
 
+/** What a site loses without the permissions that Lightsout can do without. */
+const losses: Partial<Record<NonNullable<Permission["only"]>, string>> = {
+  gpus: "faults that a DRA driver marks on GPUs are not seen",
+  volumes: "volumes that are not bound yet are not seen, so a pod may wake a machine that cannot have its volume,",
+};
+
 async function checkPermissions(
   { machines, scale, serving, storage }: Config,
   cluster: KubernetesCluster,
@@ -111,16 +117,18 @@ async function checkPermissions(
     approving: serving === "approve",
     gpus: machines.some(({ gpus }) => gpus > 0),
     scale: Object.keys(scale).length > 0,
+    volumes: Object.keys(scale).length > 0,
   };
   const needed = permissions.filter(({ only }) => only === undefined || used[only]);
   const [administrator, ...answers] = await Promise.all([everything, ...needed].map((one) => cluster.may(one, signal)));
   const lacking = needed.filter((_, index) => !answers[index]);
-  if (lacking.length > 0 && lacking.every(({ only }) => only === "gpus")) {
-    const seen = `faults that a DRA driver marks on GPUs are not seen without: ${lacking.map(describePermission).join(", ")}`;
-    return warning("permissions", seen, "kubectl apply -f deploy/kubernetes/rbac.yaml");
+  const files = [...new Set(lacking.map(manifestOf))].map((file) => `kubectl apply -f ${file}`).join("; ");
+  const byLoss = Map.groupBy(lacking, ({ only }) => only && losses[only]);
+  if (lacking.length > 0 && !byLoss.has(undefined)) {
+    const seen = [...byLoss].map(([loss, some]) => `${loss} without: ${some.map(describePermission).join(", ")}`);
+    return warning("permissions", seen.join("; "), files);
   }
   if (lacking.length > 0) {
-    const files = [...new Set(lacking.map(manifestOf))].map((file) => `kubectl apply -f ${file}`).join("; ");
     return failure(
       "permissions",
       `not granted: ${lacking.map(describePermission).join(", ")}`,

@@ -9,6 +9,9 @@ rules:
   # Which pods wait for a Node, which Nodes are empty, and where volumes can be mounted.
   - { apiGroups: [""], resources: [pods], verbs: [get, watch] }
   - { apiGroups: [""], resources: [persistentvolumes], verbs: [watch] }
+  # Where a volume that is not bound yet can be made. Without these, a wrong machine may wake first.
+  - { apiGroups: [""], resources: [persistentvolumeclaims], verbs: [list, watch] }
+  - { apiGroups: [storage.k8s.io], resources: [storageclasses, csidrivers, csistoragecapacities], verbs: [list, watch] }
   # GPUs and other devices. Needed even in a cluster without dynamic resource allocation.
   - { apiGroups: [resource.k8s.io], resources: [deviceclasses, resourceclaims, resourceslices], verbs: [list, watch] }
 ---

@@ -1,5 +1,5 @@
 import { keepsGpuPodsOffForUs, noGpuPods } from "#adapters/cluster/port.ts";
-import type { SavedNode, Template } from "#adapters/scheduling/port.ts";
+import type { Amounts, SavedNode, Template } from "#adapters/scheduling/port.ts";
 import { createRecords, type EventStore, encodeToken, isSameJson, stableId } from "#events";
 
 // All times in these records are milliseconds since the epoch.
@@ -87,13 +87,27 @@ export type Demand = {
     readonly before?: number;
   };
   /** The scheduler refuses its pods on awake machines that have room for them, so a sleeper is tried. */
-  readonly refused?: true;
+  readonly refused?: true | undefined;
   /** Its wakes that have failed in a row. */
   readonly failed?: readonly { readonly machine: string; readonly run: string }[] | undefined;
+  /** The kinds of machine that were woken for it and got none of its pods. */
+  readonly tried?: readonly Tried[] | undefined;
+  /** It has no pods, and is kept only for `tried`. */
+  readonly dormant?: true | undefined;
   /** Set while it wakes nothing. `shapes` are those of its pods when the wake of `machine` did not help them. */
   readonly stopped?:
     | { readonly at: number; readonly why: string; readonly shapes?: readonly string[]; readonly machine?: string }
     | undefined;
+};
+
+/** A wake that did not help the pods with these `shapes`. */
+export type Tried = {
+  readonly machine: string;
+  readonly at: number;
+  readonly why: string;
+  readonly shapes: readonly string[];
+  /** What the pods could see of the machine: a digest, and its room. Absent if the reason holds for this machine alone. */
+  readonly kind?: { readonly digest: string; readonly amounts: Amounts };
 };
 
 /** The requests that have not expired, each with its cause. */
@@ -172,10 +186,11 @@ const lasting = (template: Template) => ({
 
 /** Whether two Nodes have the same room, within 2 %. The kernel reserves a little more or less memory at each boot. */
 export const isSameSize = ({ room: a }: Template, { room: b }: Template): boolean =>
-  a.devices.length === b.devices.length &&
-  Object.keys({ ...a.amounts, ...b.amounts }).every(
-    (name) => Math.abs((a.amounts[name] ?? 0) - (b.amounts[name] ?? 0)) <= 0.02 * (a.amounts[name] ?? 0),
-  );
+  a.devices.length === b.devices.length && isAboutAsMuch(a.amounts, b.amounts);
+
+/** Whether all amounts are the same, within 2 %. */
+export const isAboutAsMuch = (a: Amounts, b: Amounts): boolean =>
+  Object.keys({ ...a, ...b }).every((name) => Math.abs((a[name] ?? 0) - (b[name] ?? 0)) <= 0.02 * (a[name] ?? 0));
 
 /** Whether two templates of one machine differ by no more than a boot changes. */
 export const isAlike = (a: Template, b: Template): boolean =>

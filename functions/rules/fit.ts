@@ -1,4 +1,4 @@
-import type { Device, DeviceRequest, Room, Scheduling, Shape, Taint, Template, Term } from "#adapters/scheduling/port.ts";
+import type { Device, DeviceRequest, Room, Scheduling, Shape, Taint, Template, Term, Toleration } from "#adapters/scheduling/port.ts";
 
 /** Why a pod does not fit into `room` on a Node, such as "it has 2 nvidia.com/gpu, and the pod needs 4". `undefined` if it fits. */
 export function whyNot(shape: Shape, template: Template, room: Room, selects: Scheduling["selects"]): string | undefined {
@@ -22,7 +22,11 @@ export function whyNot(shape: Shape, template: Template, room: Room, selects: Sc
 }
 
 /** Whether the labels and taints of a Node allow a pod. */
-export const allows = (shape: Shape, template: Template): boolean => !unmet(shape, template) && !untolerated(shape, template);
+export const allows = (shape: Pick<Shape, "selectors" | "tolerations">, template: Template): boolean =>
+  !unmet(shape, template) && !untolerated(shape, template);
+
+/** The devices of a room. A `Choice` has positions in this list. */
+export const devicesIn = ({ devices, tainted }: Room): readonly Device[] => (tainted ? [...devices, ...tainted] : devices);
 
 /** An amount as a whole number, so that sums are exact. Cores become thousandths. */
 export const whole = (name: string, amount: number): number => Math.max(0, Math.round(name === "cpu" ? amount * 1000 : amount));
@@ -42,9 +46,11 @@ export function choicesOn(template: Template, room: Room, selects: Scheduling["s
     answers[at] ??= selects(selector, device);
     return answers[at];
   };
-  const choice = ({ selectors, count }: DeviceRequest): Choice => {
+  const devices = devicesIn(room);
+  const choice = ({ selectors, count, tolerations = [] }: DeviceRequest): Choice => {
     const among: number[] = [];
-    room.devices.forEach((device, at) => {
+    devices.forEach((device, at) => {
+      if (device.taints?.some((taint) => !tolerates(tolerations, taint))) return;
       if (selectors.every((one) => selected(one, device, at))) among.push(at);
     });
     if (count !== "all") return { among, count };
@@ -90,41 +96,55 @@ export function allocate(lists: readonly (readonly Choice[])[], taken: readonly 
 
 const selectsNothing = "the pod's node affinity is empty, so it selects no Node";
 
-const unmet = (shape: Shape, template: Template) =>
-  shape.selectors.find((terms) => !terms.some((term) => term.length > 0 && term.every((one) => meets(template, one))));
+const unmet = ({ selectors }: Pick<Shape, "selectors">, template: Template) =>
+  selectors.find((terms) => !terms.some((term) => term.length > 0 && term.every((one) => meets(labelOf(template, one.key), one))));
 
-const labelOf = ({ node, labels }: Template, key: string) =>
-  key === "metadata.name" ? node : Object.hasOwn(labels, key) ? labels[key] : undefined;
+/** The key that stands for the name of a Node. */
+export const nodeName = "metadata.name";
+
+/** The value of a Node's label. */
+export const labelOf = ({ node, labels }: Template, key: string): string | undefined =>
+  key === nodeName ? node : Object.hasOwn(labels, key) ? labels[key] : undefined;
+
+const sets = new WeakMap<readonly string[], ReadonlySet<string>>();
+
+/** A list may name thousands of Nodes, and each Node is looked up in it. */
+function isAmong(value: string, values: readonly string[]): boolean {
+  if (values.length < 16) return values.includes(value);
+  if (!sets.has(values)) sets.set(values, new Set(values));
+  return sets.get(values)?.has(value) === true;
+}
 
 const integer = (text = "") => (/^[+-]?\d+$/.test(text) ? Number(text) : Number.NaN);
 
-function meets(template: Template, { key, operator, values }: Term[number]): boolean {
-  const value = labelOf(template, key);
+/** Whether the value of a label meets a requirement. */
+export function meets(value: string | undefined, { operator, values }: Term[number]): boolean {
   if (value === undefined) return operator === "NotIn" || operator === "DoesNotExist";
-  if (operator === "In") return values.includes(value);
-  if (operator === "NotIn") return !values.includes(value);
+  if (operator === "In") return isAmong(value, values);
+  if (operator === "NotIn") return !isAmong(value, values);
   if (operator === "Gt") return integer(value) > integer(values[0]);
   if (operator === "Lt") return integer(value) < integer(values[0]);
   return operator === "Exists";
 }
 
 function whyUnmet(term: Term, template: Template): string {
-  const failed = term.find((one) => !meets(template, one));
+  const failed = term.find((one) => !meets(labelOf(template, one.key), one));
   if (!failed) return selectsNothing;
   const { key, operator, values } = failed;
   const value = labelOf(template, key);
   const has = value === undefined ? `no label ${key}` : `${key}=${value}`;
-  return `it has ${has}, and the pod needs ${key} ${operator}${values.length > 0 ? ` (${values.join(", ")})` : ""}`;
+  const some = values.length > 10 ? [...values.slice(0, 10), "…"] : values;
+  return `it has ${has}, and the pod needs ${key} ${operator}${values.length > 0 ? ` (${some.join(", ")})` : ""}`;
 }
 
-const tolerates = ({ tolerations }: Shape, taint: Taint) =>
+const tolerates = (tolerations: readonly Toleration[], taint: Taint) =>
   tolerations.some(
     ({ key, value = taint.value, effect }) =>
       (key === "" || key === taint.key) && value === taint.value && (effect === "" || effect === taint.effect),
   );
 
-const untolerated = (shape: Shape, { taints }: Template) =>
-  taints.find((taint) => taint.effect !== "PreferNoSchedule" && !tolerates(shape, taint));
+const untolerated = ({ tolerations }: Pick<Shape, "tolerations">, { taints }: Template) =>
+  taints.find((taint) => taint.effect !== "PreferNoSchedule" && !tolerates(tolerations, taint));
 
 function shown(name: string, amount: number): string {
   const bytes = /^(memory$|ephemeral-storage$|hugepages-)/.test(name);

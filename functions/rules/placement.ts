@@ -1,7 +1,9 @@
 import type { Load, Pod, Room, Scheduling, Template } from "#adapters/scheduling/port.ts";
 import { listed } from "#events";
+import { type Candidate, fill, type Offer, steerFounders } from "./filling.ts";
 import { whyNot } from "./fit.ts";
-import { byText, type Counts, classify, constrainedFirst, type Group, type Kind, type Packed, pack, subtract } from "./packing.ts";
+import { createNeighbours } from "./neighbours.ts";
+import { byText, classify, constrainedFirst, type Group, type Kind, type Packed, pack, subtract } from "./packing.ts";
 
 /** A machine that takes pods without being woken. */
 export interface Host {
@@ -30,6 +32,8 @@ export interface Placing {
   coming: readonly Host[];
   sleepers: readonly Sleeper[];
   selects: Scheduling["selects"];
+  /** All Nodes, for the pods that depend on where other pods run. By default, those of `serving` and `coming`. */
+  nodes?: Load["nodes"];
   /** Asked once for a sleeper when it would be chosen. A string vetoes it. `undefined` means that it now counts as woken. */
   admit?: (machine: string) => string | undefined;
 }
@@ -38,6 +42,8 @@ export interface Placing {
 export interface Placement {
   /** The machine of each pod that has one. */
   on: ReadonlyMap<string, string>;
+  /** The pods that a serving machine takes at once. Others may follow there when pods run on the machines that come. */
+  atOnce: ReadonlySet<string>;
   wakes: readonly { machine: string; workloads: readonly string[]; pods: number; why: string }[];
   vetoed: ReadonlyMap<string, string>;
 }
@@ -46,9 +52,7 @@ export interface Placement {
 export const byCost = (a: Sleeper, b: Sleeper): number =>
   (a.watts ?? Number.MAX_VALUE) - (b.watts ?? Number.MAX_VALUE) || a.bootMs - b.bootMs || a.wakes - b.wakes || byText(a.machine, b.machine);
 
-type Candidate = { readonly machine: string; readonly kind: Kind };
 type Asleep = Candidate & { readonly sleeper: Sleeper };
-type Offer<One> = { readonly one: One; readonly packed: Packed };
 
 /** Machines whose used shares differ by less than this factor waste the same. */
 const alike = 0.98;
@@ -76,14 +80,17 @@ function bestSleeper(offers: readonly Offer<Asleep>[]): Offer<Asleep> {
 export function place(placing: Placing): Placement {
   const on = new Map<string, string>();
   const vetoed = new Map<string, string>();
-  if (placing.pods.length === 0) return { on, wakes: [], vetoed };
-  const { groups, order, serving, coming, sleepers } = prepare(placing);
+  if (placing.pods.length === 0) return { on, atOnce: new Set(), wakes: [], vetoed };
+  const { groups, neighbours, order, serving, coming, sleepers } = prepare(placing);
+  steerFounders(groups, [...serving, ...coming, ...sleepers], neighbours);
   const left = groups.map(({ pods }) => pods.length);
-  const served = serving.map((one) => {
-    const packed = pack(one.kind, left);
+  const first = serving.map((one) => {
+    const packed = pack(one.kind, left, undefined, neighbours.seatOn(one.template));
     subtract(left, packed);
     return { one, packed };
   });
+  const served = fill({ order, neighbours, machines: [], best: bestComing }, { left, open: first });
+  const afterServing = neighbours.mark();
 
   const asked = new Set<string>();
   const admits = ({ machine }: Candidate) => {
@@ -92,14 +99,19 @@ export function place(placing: Placing): Placement {
     if (veto !== undefined) vetoed.set(machine, veto);
     return !vetoed.has(machine);
   };
-  const asComing = (woken: readonly Asleep[]) => ({ woken, ...spread(order, left, [...coming, ...woken], bestComing) });
+  const asComing = (woken: readonly Asleep[]) => {
+    const machines = [...coming, ...woken];
+    neighbours.undo(afterServing);
+    for (const { template } of machines) neighbours.join(template);
+    return { woken, ...fill({ order, neighbours, machines, best: bestComing }, served) };
+  };
   /** Adds sleepers until the next plan, which sees them as coming, would add none. Then removes those that are needless. */
-  const complete = (first: readonly Asleep[], accepts?: typeof admits) => {
-    let plan = asComing(first);
+  const complete = (begun: readonly Asleep[], accepts?: typeof admits) => {
+    let plan = asComing(begun);
     for (;;) {
       const woken = new Set(plan.woken);
       const others = sleepers.filter((one) => !woken.has(one));
-      const { chosen } = spread(order, plan.left, others, bestSleeper, accepts);
+      const { chosen } = fill({ order, neighbours, machines: others, best: bestSleeper, accepts }, plan);
       if (chosen.length === 0) break;
       plan = asComing([...woken, ...chosen.map(({ one }) => one)]);
     }
@@ -111,81 +123,58 @@ export function place(placing: Placing): Placement {
       if (without.left.every((count, at) => count === 0 || (count <= (plan.left[at] ?? 0) && !fitsOn(one.kind, at)))) plan = without;
     }
     const busy = new Set(plan.chosen.map(({ one }) => one));
-    return { chosen: plan.chosen, woken: plan.woken.filter((one) => busy.has(one)) };
+    return { open: plan.open, woken: plan.woken.filter((one) => busy.has(one)) };
   };
   // The first plan ignores the limits, so that a machine which turns out to be needless does not count against them.
   const wished = complete([]);
   const refused = wished.woken.findIndex((one) => !admits(one));
-  const { chosen, woken } = refused < 0 ? wished : complete(wished.woken.slice(0, refused), admits);
+  const { open, woken } = refused < 0 ? wished : complete(wished.woken.slice(0, refused), admits);
 
   const waiting = groups.map(({ pods }) => pods.toReversed());
   const wakes = new Map<Candidate, Placement["wakes"][number]>();
   const asleep = new Map<Candidate, Sleeper>(woken.map((one) => [one, one.sleeper]));
-  for (const { one, packed } of [...served, ...chosen]) {
-    const pods = packed.takes.flatMap(({ group, count }) => waiting[group.at]?.splice(-count) ?? []);
-    for (const { name } of pods) on.set(name, one.machine);
+  const assign = ({ machine }: Candidate, takes: Packed["takes"]) => {
+    const pods = takes.flatMap(({ group, count }) => waiting[group.at]?.splice(-count) ?? []);
+    for (const { name } of pods) on.set(name, machine);
+    return pods;
+  };
+  for (const { one, packed } of served.open) assign(one, packed.takes);
+  const atOnce = new Set(on.keys());
+  for (const [at, { one, packed }] of open.entries()) {
+    const pods = assign(one, packed.takes.slice(served.open[at]?.packed.takes.length));
     const sleeper = asleep.get(one);
     if (!sleeper) continue;
     const workloads = [...new Set(pods.map(({ workload }) => workload))].sort();
     wakes.set(one, { machine: one.machine, workloads, pods: pods.length, why: whyThis(sleeper, one.kind, packed) });
   }
-  return { on, wakes: woken.flatMap((one) => wakes.get(one) ?? []), vetoed };
+  return { on, atOnce, wakes: woken.flatMap((one) => wakes.get(one) ?? []), vetoed };
 }
 
 function prepare(placing: Placing) {
-  const { groups, kindOf } = classify(placing.pods, placing.selects);
-  const candidate = ({ machine, template, free, pods }: Host): Candidate => ({ machine, kind: kindOf(template, free, pods) });
+  const neighbours = createNeighbours(placing);
+  const { groups, kindOf } = classify(placing.pods, placing.selects, neighbours.tiesOf);
+  const candidate = ({ machine, template, free, pods }: Host): Candidate => ({ machine, template, kind: kindOf(template, free, pods) });
   const serving = placing.serving.map(candidate).sort((a, b) => a.kind.devices - b.kind.devices || byText(a.machine, b.machine));
   const coming = placing.coming.map(candidate);
   const sleepers = placing.sleepers
     .toSorted(byCost)
-    .map((sleeper): Asleep => ({ machine: sleeper.machine, kind: kindOf(sleeper.template, sleeper.template.room), sleeper }));
+    .map(
+      (sleeper): Asleep => ({
+        machine: sleeper.machine,
+        template: sleeper.template,
+        kind: kindOf(sleeper.template, sleeper.template.room),
+        sleeper,
+      }),
+    );
   const order = groups.toSorted(constrainedFirst([...coming, ...sleepers].map(({ kind }) => kind)));
   const rank = groups.map(() => 0);
   for (const [position, { at }] of order.entries()) rank[at] = position;
   for (const { fits } of new Set([...serving, ...coming, ...sleepers].map(({ kind }) => kind)))
     fits.sort((a, b) => (rank[a.group.at] ?? 0) - (rank[b.group.at] ?? 0));
-  return { groups, order, serving, coming, sleepers };
+  return { groups, neighbours, order, serving, coming, sleepers };
 }
 
 const fitsOn = (kind: Kind, at: number) => kind.fits.some(({ group }) => group.at === at);
-
-/** Fills the best machine for the first pod that is left, again and again. Machines of one kind are taken in their order. */
-function spread<One extends Candidate>(
-  order: readonly Group[],
-  counts: Readonly<Counts>,
-  machines: readonly One[],
-  best: (offers: readonly Offer<One>[]) => Offer<One>,
-  accepts: (one: One) => boolean = () => true,
-): { chosen: Offer<One>[]; left: Counts } {
-  const left = [...counts];
-  const chosen: Offer<One>[] = [];
-  const unused = Map.groupBy(machines.toReversed(), ({ kind }) => kind);
-  const kinds = left.map((): { same: One[]; packed?: Packed }[] => []);
-  for (const [{ fits }, same] of unused) {
-    const entry = { same };
-    for (const { group } of fits) kinds[group.at]?.push(entry);
-  }
-  const stillLeft = ({ group, count }: Packed["takes"][number]) => count <= (left[group.at] ?? 0);
-  for (const { at } of order) {
-    while (left[at]) {
-      const offers: Offer<One>[] = [];
-      for (const entry of kinds[at] ?? []) {
-        const one = entry.same.at(-1);
-        if (!one) continue;
-        if (!entry.packed?.takes.every(stillLeft)) entry.packed = pack(one.kind, left);
-        offers.push({ one, packed: entry.packed });
-      }
-      if (offers.length === 0) break;
-      const offer = best(offers);
-      unused.get(offer.one.kind)?.pop();
-      if (!accepts(offer.one)) continue;
-      subtract(left, offer.packed);
-      chosen.push(offer);
-    }
-  }
-  return { chosen, left };
-}
 
 /** Earlier machines were filled while its pods still waited, and the last ones have the most room. So only those are tried. */
 function othersHaveRoom(machine: Candidate, chosen: readonly Offer<Candidate>[], groups: readonly Group[]): boolean {
@@ -251,7 +240,7 @@ const longestShape = 10_000;
 
 /**
  * Whether the pods of the Node `own` fit on the other Nodes that take pods. A yes can be wrong, because `Cluster.load` leaves out volumes
- * and DRA devices, and because affinity to other workloads is ignored. A no can be wrong, because a better packing might fit.
+ * and DRA devices. A no can be wrong, because a better packing might fit.
  */
 export function spareCapacity({ nodes }: Load, own: string): { fits: boolean; why: string } {
   const moving = nodes.get(own)?.pods ?? [];
@@ -260,7 +249,7 @@ export function spareCapacity({ nodes }: Load, own: string): { fits: boolean; wh
   }
   const serving = [...nodes].flatMap(([name, node]) => (name !== own && node.ready && !node.cordoned ? { machine: name, ...node } : []));
   const pods = moving.filter(({ shape }) => JSON.stringify(shape).length <= longestShape);
-  const { on } = place({ pods, serving, coming: [], sleepers: [], selects: () => false });
+  const { on } = place({ pods, serving, coming: [], sleepers: [], nodes, selects: () => false });
   const left = moving.map(({ name }) => name).filter((name) => !on.has(name));
   if (left.length > 0) return { fits: false, why: `no other node has room for ${listed(left)}` };
   return { fits: true, why: `${moving.length} pods fit on ${serving.length} other nodes` };

@@ -89,7 +89,14 @@ export function createPlanner(sources: PlannerSources, records: ScaleRecords): P
       const request = cause !== undefined && asked ? requestOf(seen, cause, "plan", asked) : undefined;
       if (cause !== undefined) {
         if (!request && !demands.has(cause)) throw noCause(cause);
-        demands.set(cause, { cause, since: seen.now, ...demands.get(cause), ...(request && { request }), stopped: undefined });
+        demands.set(cause, {
+          cause,
+          since: seen.now,
+          ...demands.get(cause),
+          ...(request && { request }),
+          stopped: undefined,
+          tried: undefined,
+        });
       }
       const fleet = { ...seen, demands };
       const { vetoed, wakes } = planWakes(fleet, seen.load, ports, cause);
@@ -118,7 +125,7 @@ export function createPlanner(sources: PlannerSources, records: ScaleRecords): P
 
     retry: (cause) =>
       records.changeDemand(cause, (demand) => {
-        if (demand) return { ...demand, failed: undefined, stopped: undefined };
+        if (demand) return { ...demand, failed: undefined, stopped: undefined, tried: undefined };
         throw noCause(cause);
       }),
 

@@ -6,6 +6,7 @@ import type { ScalingSources } from "../fleet/read-fleet.ts";
 import { airingCause, isAlike, minimumCause, openRequests } from "../fleet/records.ts";
 import { byCost, type Host, type Placement, type Placing, place, type Sleeper } from "../rules/placement.ts";
 import { createWattsBudget, peakWatts } from "../rules/watts.ts";
+import { keepingOff, withoutTried } from "./tried.ts";
 
 export type Wake = { readonly machine: string; readonly causes: readonly string[]; readonly why: string };
 
@@ -14,7 +15,9 @@ export interface Plan {
   readonly wakes: readonly Wake[];
   /** The pending pods for which a Node that serves has room, with that Node. */
   readonly onServing: ReadonlyMap<string, string>;
-  /** How the other pending pods were placed. */
+  /** Those that such a Node takes only when other pods run, because of their affinity or their topology spread. */
+  readonly afterOthers: ReadonlyMap<string, string>;
+  /** How the pending pods were placed. `placement.on` has only the other ones. */
   readonly placing: Placing;
   readonly placement: Placement;
   /** The sleepers that would break a limit of watts. */
@@ -63,7 +66,8 @@ function createChoice(fleet: Fleet, policy: Planning["policy"], only: string | u
   const { demands, now } = fleet;
   const members = [...fleet.members.values()];
   const held = heldCauses(fleet);
-  const counts = (cause: string) => demands.has(cause) && !held.has(cause) && (only === undefined || cause === only);
+  const counts = (cause: string) =>
+    demands.has(cause) && !demands.get(cause)?.dormant && !held.has(cause) && (only === undefined || cause === only);
   const chosen = new Map<string, Wake>();
   const isFree = (member: Member) =>
     (member.state === "asleep" || member.state === "leaving") && !chosen.has(member.name) && whyNotWoken(member, now) === undefined;
@@ -96,28 +100,43 @@ function chooseUnableToSleep({ members, wake }: Choice, { now }: Fleet): void {
 
 /** Places pending pods on machines that serve, then on those that are coming, then on sleepers. */
 function chooseForPods({ admit, chosen, counts, isFree, members, wake }: Choice, fleet: Fleet, load: Load, selects: Placing["selects"]) {
-  const pods = load.pending.filter(({ workload }) => counts(workload));
   const isOurs = (member: Member) => member.scale?.by === "lightsout" && isFree(member);
   const isComing = (member: Member) =>
     member.state === "serving"
       ? member.planned !== undefined
       : isAwake(member) || chosen.has(member.name) || (member.state === "leaving" && isOurs(member));
   const coming = members.filter(isComing).flatMap((member) => asPromised(member) ?? asHost(member));
-  const onServing = new Map(placeOnServing(pods, load, new Set(coming.map(({ template }) => template.node)), selects));
-  // If the scheduler does not use that room for a workload, a sleeper is tried for one of its pods.
-  const refused = pods.filter(({ workload }) => fleet.demands.get(workload)?.refused);
-  for (const same of Map.groupBy(refused, ({ shape, workload }) => `${workload} ${shape.id}`).values()) {
-    if (same[0] && same.every(({ name }) => onServing.has(name))) onServing.delete(same[0].name);
-  }
   const sleepers = members.filter((member) => member.state === "asleep" && isOurs(member)).flatMap(asSleeper);
-  const placing = { pods: pods.filter(({ name }) => !onServing.has(name)), serving: [], coming, sleepers, selects, admit };
-  const placement = place(placing);
-  for (const { machine, why, workloads } of placement.wakes) chosen.set(machine, { machine, causes: workloads, why });
-  for (const [machine = "", placed] of Map.groupBy(placing.pods, ({ name }) => placement.on.get(name))) {
+  const waiting = load.pending.filter(({ workload }) => counts(workload));
+  const serving = waiting.length === 0 ? [] : servingIn(load, new Set(coming.map(({ template }) => template.node)));
+  const around = { serving, coming, sleepers, nodes: load.nodes, selects };
+  const placing = { ...around, pods: withoutRefused(withoutTried(waiting, fleet), fleet, around), admit };
+  const all = place(placing);
+  const nodes = new Map(serving.map(({ machine, template }) => [machine, template.node]));
+  const [onServing, afterOthers, on] = [new Map<string, string>(), new Map<string, string>(), new Map<string, string>()];
+  for (const [pod, host] of all.on)
+    (all.atOnce.has(pod) ? onServing : nodes.has(host) ? afterOthers : on).set(pod, nodes.get(host) ?? host);
+  for (const { machine, why, workloads } of all.wakes) chosen.set(machine, { machine, causes: workloads, why });
+  for (const [machine = "", placed] of Map.groupBy(placing.pods, ({ name }) => on.get(name))) {
     wake(fleet.members.get(machine), [...new Set(placed.map(({ workload }) => workload))], "it has not fallen asleep yet");
   }
-  return { onServing, placing, placement };
+  return { onServing, afterOthers, placing, placement: { ...all, on } };
 }
+
+/** If the scheduler does not use the room that serving Nodes have for a workload, one of its pods is kept from them. */
+function withoutRefused(pods: readonly Pod[], { demands }: Fleet, around: Omit<Placing, "pods">): readonly Pod[] {
+  const refused = pods.filter(({ workload }) => demands.get(workload)?.refused);
+  if (refused.length === 0) return pods;
+  const { on } = place({ ...around, pods, coming: [], sleepers: [] });
+  const keepOff = keepingOff(around.serving.map(({ template }) => template.node));
+  const groups = Map.groupBy(refused, ({ shape, workload }) => `${workload} ${shape.id}`).values();
+  const first = new Set(groups.flatMap((same) => (same.every(({ name }) => on.has(name)) ? same.slice(0, 1) : [])));
+  return pods.map((pod) => (first.has(pod) ? keepOff(pod) : pod));
+}
+
+/** The Nodes that take pods now. Their names as hosts differ from those of all machines. */
+const servingIn = ({ nodes }: Load, except: ReadonlySet<string>): Host[] =>
+  [...nodes].flatMap(([name, node]) => (takesPods(node) && !except.has(name) ? { machine: `node/${name}`, ...node } : []));
 
 function chooseForPools({ chosen, counts, isFree, requests, wake }: Choice, { now, pools }: Fleet): void {
   for (const { members, name, scale } of pools.values()) {
@@ -169,8 +188,8 @@ export function placeOnServing(
   selects: Placing["selects"],
 ): Placement["on"] {
   if (pods.length === 0) return new Map();
-  const serving = [...load.nodes].flatMap(([name, node]) => (takesPods(node) && !except.has(name) ? { machine: name, ...node } : []));
-  return place({ pods, serving, coming: [], sleepers: [], selects }).on;
+  const { on } = place({ pods, serving: servingIn(load, except), coming: [], sleepers: [], nodes: load.nodes, selects });
+  return new Map(on.entries().map(([pod, host]) => [pod, host.slice("node/".length)]));
 }
 
 /** When a sleeper is woken so that its certificates are renewed. */

@@ -3,7 +3,9 @@ import type { Load, PendingPod } from "#adapters/scheduling/port.ts";
 import { humanDuration, listed, type RunSummary } from "#events";
 import { type Fleet, isAwake, type Member, otherScaler, waitsForPerson, whyNotWoken } from "../fleet/fleet.ts";
 import { whyNot } from "../rules/fit.ts";
+import { whyNotBeside } from "../rules/neighbours.ts";
 import { whyNotOthers } from "../rules/placement.ts";
+import { triedLike } from "./tried.ts";
 import { asSleeper, heldCauses, type Plan } from "./up.ts";
 
 type Other = { readonly machine: string; readonly why: string; readonly is?: "blocked" | "full" };
@@ -14,26 +16,39 @@ type Other = { readonly machine: string; readonly why: string; readonly is?: "bl
  * @param plan what `planWakes` returns for this fleet
  */
 export function whyPod(pod: PendingPod, fleet: Fleet, load: Load, plan: Plan): WhyPod {
+  const said = explain(pod, fleet, load, plan);
+  const { tried = [], refused, stopped } = fleet.demands.get(pod.workload) ?? {};
+  // Which devices are parts of one card shows only in the slices, so this is said when a guess has been wrong.
+  const parts = pod.shape.devices.length > 0 && (refused ?? tried.length > 0) ? ["devices that share counters"] : [];
+  const unmodelled = [...(pod.unmodelled ?? []), ...parts];
+  const notes = [
+    ...(stopped ? [] : tried.map(({ why }) => why)),
+    ...(unmodelled.length > 0 ? [`Lightsout does not evaluate ${unmodelled.join("; nor ")}`] : []),
+  ];
+  // The command at the end of an answer stays there.
+  const next = said.reason === "stopped" ? `. Next: lightsout ${stopped ? `scale retry ${pod.workload}` : "questions"}` : "";
+  return { ...said, answer: [said.answer, ...notes].join(". ") + next };
+}
+
+function explain(pod: PendingPod, fleet: Fleet, load: Load, plan: Plan): WhyPod {
   const { delayMs, name, workload } = pod;
   const says = (reason: WhyPod["reason"], answer: string, more?: Partial<WhyPod>) => ({ pod: name, reason, answer, others: [], ...more });
   const demand = fleet.demands.get(workload);
-  if (!demand || !load.pending.some((one) => one.name === name)) {
+  if (!demand || demand.dormant || !load.pending.some((one) => one.name === name)) {
     const wait = delayMs ? `its annotation pod-scale-up-delay asks for ${humanDuration(delayMs)}` : "more pods of its workload may follow";
     return says("settling", `It has not been pending long enough to wake a machine: ${wait}`);
   }
   const held = heldCauses(fleet).get(workload);
-  if (held !== undefined) {
-    const next = demand.stopped ? `scale retry ${workload}` : "questions";
-    return says("stopped", `No more machines are woken for ${workload}: ${held}. Next: lightsout ${next}`);
-  }
-  const node = plan.onServing.get(name);
-  const hasRoom = (where: string) => `${where} is awake and has room for it, so it waits for the scheduler`;
+  if (held !== undefined) return says("stopped", `No more machines are woken for ${workload}: ${held}`);
+  const node = plan.onServing.get(name) ?? plan.afterOthers.get(name);
+  const awaited = plan.afterOthers.has(name) ? "the pods that its affinity or its topology spread depends on" : "the scheduler";
+  const hasRoom = (where: string) => `${where} is awake and has room for it, so it waits for ${awaited}`;
   if (node !== undefined) {
     return says("has-room", hasRoom(node), { machine: fleet.members.values().find(({ machine }) => machine.node === node)?.name });
   }
 
   const target = fleet.members.get(plan.placement.on.get(name) ?? "");
-  const all = othersOf(pod, fleet, plan, target);
+  const all = othersOf(pod, fleet, load, plan, target);
   const others = grouped(all);
   if (target) {
     const { bootMs, name: machine, planned, run, state } = target;
@@ -65,7 +80,9 @@ export const whyAway = ({ node, restricted, run }: Member): string =>
   (run && `${run.function} ${progressOf(run)}`) ??
   (node ? `its Node is ${node.ready ? "cordoned" : "not Ready"}` : "it has no Node");
 
-function othersOf(pod: PendingPod, { members, now }: Fleet, { placement, placing, vetoed }: Plan, target: Member | undefined): Other[] {
+function othersOf(pod: PendingPod, fleet: Fleet, load: Load, { placement, placing, vetoed }: Plan, target: Member | undefined): Other[] {
+  const { demands, members, now } = fleet;
+  const beside = whyNotBeside([pod], load);
   // A machine that already wakes for this pod is compared as the sleeper that it was.
   const woken = target?.planned?.causes.includes(pod.workload) && target.state !== "asleep" ? asSleeper(target) : [];
   const compared = whyNotOthers(pod, { ...placing, sleepers: [...placing.sleepers, ...woken] }, placement);
@@ -75,8 +92,10 @@ function othersOf(pod: PendingPod, { members, now }: Fleet, { placement, placing
     const serving = state === "serving" ? node : undefined;
     const template = serving?.template ?? learned.template ?? node?.template;
     if (!template) return { why: "has never been seen to serve, so what it offers is unknown" };
-    const misfit = whyNot(pod.shape, template, template.room, placing.selects);
+    const misfit = whyNot(pod.shape, template, template.room, placing.selects) ?? beside(pod, template);
     if (misfit !== undefined) return { why: `does not fit: ${misfit}` };
+    const tried = triedLike(member, pod, demands.get(pod.workload));
+    if (tried) return { is: "full", why: tried.machine === name ? "did not help it" : `is like ${tried.machine}, which did not help it` };
     if (serving) {
       const hasRoom = whyNot(pod.shape, template, serving.free, placing.selects) === undefined;
       return { is: "full", why: `is awake, but ${hasRoom ? "the scheduler does not put the pod there" : "other pods use its room"}` };

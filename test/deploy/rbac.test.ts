@@ -110,7 +110,7 @@ test("the account has exactly the permissions that Lightsout uses in a cluster",
   await cluster.report("w1", { reason: "Tested", message: "it", type: "Normal" });
   const { scheduling } = cluster;
   await scheduling.watch(() => undefined);
-  await expect.poll(api.watching, { timeout: 30_000 }).toBe(8);
+  await expect.poll(api.watching, { timeout: 30_000 }).toBe(12);
   await scheduling.pod("default/web");
   const saved = (await scheduling.saveNode("w1")) ?? expect.unreachable();
   await scheduling.deleteNode("w1", saved);

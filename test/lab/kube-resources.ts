@@ -17,6 +17,7 @@ export const resources: Readonly<Record<string, Resource>> = {
   pods: core("Pod"),
   events: core("Event"),
   persistentvolumes: core("PersistentVolume", false),
+  persistentvolumeclaims: core("PersistentVolumeClaim"),
   namespaces: core("Namespace", false),
   configmaps: core("ConfigMap"),
   secrets: core("Secret"),
@@ -35,6 +36,9 @@ export const resources: Readonly<Record<string, Resource>> = {
   deviceclasses: of("resource.k8s.io", "DeviceClass", false),
   resourceclaims: of("resource.k8s.io", "ResourceClaim"),
   resourceslices: of("resource.k8s.io", "ResourceSlice", false),
+  storageclasses: of("storage.k8s.io", "StorageClass", false),
+  csidrivers: of("storage.k8s.io", "CSIDriver", false),
+  csistoragecapacities: of("storage.k8s.io", "CSIStorageCapacity"),
   volumeattachments: of("storage.k8s.io", "VolumeAttachment", false),
 };
 

@@ -13,12 +13,12 @@ export interface Permission {
   /** Only for the object with this name. */
   readonly name?: string;
   /** The optional feature that needs this permission. Lightsout can run without it. */
-  readonly only?: "ceph" | "longhorn" | "approving" | "scale" | "gpus";
+  readonly only?: "ceph" | "longhorn" | "approving" | "scale" | "volumes" | "gpus";
 }
 
 /** The file in this repository that grants the permission. */
 export const manifestOf = ({ only }: Permission): string =>
-  `deploy/kubernetes/${only === "approving" ? "rbac-approve" : only === "scale" ? "rbac-scale" : "rbac"}.yaml`;
+  `deploy/kubernetes/${only === "approving" ? "rbac-approve" : only === "scale" || only === "volumes" ? "rbac-scale" : "rbac"}.yaml`;
 
 const all = (
   group: string,
@@ -46,6 +46,8 @@ export const permissions: readonly Permission[] = [
   ...all("", ["pods"], ["get", "watch"], { only: "scale" }),
   ...all("", ["persistentvolumes"], ["watch"], { only: "scale" }),
   ...all("resource.k8s.io", ["deviceclasses", "resourceclaims", "resourceslices"], ["list", "watch"], { only: "scale" }),
+  ...all("", ["persistentvolumeclaims"], ["list", "watch"], { only: "volumes" }),
+  ...all("storage.k8s.io", ["storageclasses", "csidrivers", "csistoragecapacities"], ["list", "watch"], { only: "volumes" }),
 ];
 
 /** Full access, as an administrator has. */

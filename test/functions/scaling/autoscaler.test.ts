@@ -155,7 +155,7 @@ test("a limit of watts lowers the largest size", async () => {
   const { add, group, site } = await start({ machines: alike(3).map((one) => ({ ...one, watts: 1000 })), asleep: true });
   Object.assign(site.world.policy, { watts: { limit: 2500 } });
   await add(2);
-  await expect(add(1)).rejects.toThrow("watts");
+  await expect(add(1)).rejects.toThrow("a power cap");
   expect((await group()).max).toBe(2);
 });
 

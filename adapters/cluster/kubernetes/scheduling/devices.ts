@@ -1,12 +1,22 @@
 import type { Device, DeviceRequest, Term } from "../../../scheduling/port.ts";
 import { entries, field, items, textAt } from "../json.ts";
-import { termsOf } from "./shape.ts";
+import { anywhere, onNode, termsOf, tolerationsOf } from "./terms.ts";
 
 /** What is kept of a DeviceClass. `resource` is the extended resource that its devices serve, or empty. */
 export type DeviceClass = { readonly selectors: readonly string[]; readonly resource: string };
 
 /** What is kept of a ResourceSlice. `pool` is `driver/pool`. */
-export type Slice = { readonly node: string; readonly pool: string; readonly generation: number; readonly devices: readonly Device[] };
+export interface Slice {
+  /** Empty if it belongs to no single Node. Then `reach` has, for each device, the terms of which a Node must meet one. */
+  readonly node: string;
+  readonly reach?: readonly (readonly Term[])[];
+  readonly pool: string;
+  readonly generation: number;
+  readonly devices: readonly Device[];
+}
+
+/** A device that belongs to no single Node, such as one on a fabric. */
+export type Reachable = { readonly device: Device; readonly nodes: readonly Term[]; readonly isFree: boolean };
 
 /** What is kept of a ResourceClaim. */
 export interface Claim {
@@ -18,6 +28,8 @@ export interface Claim {
   readonly selectors: readonly (readonly Term[])[];
   /** More than one pod uses it. */
   readonly shared: boolean;
+  /** As `PendingPod.unmodelled`. */
+  readonly unmodelled: readonly string[];
 }
 
 const selectorsOf = (owner: unknown) => items(field(owner, "selectors")).map((one) => textAt(one, "cel", "expression"));
@@ -29,20 +41,33 @@ export const classFacts = (object: unknown): DeviceClass => ({
   resource: textAt(object, "spec", "extendedResourceName"),
 });
 
-/** Converts a ResourceSlice from the API, without its tainted devices. `undefined` if it does not belong to one Node. */
-export function sliceFacts(object: unknown): Slice | undefined {
+/** Converts a ResourceSlice from the API. */
+export function sliceFacts(object: unknown): Slice {
   const spec = field(object, "spec");
-  const [node, driver] = [textAt(spec, "nodeName"), textAt(spec, "driver")];
-  if (node === "") return undefined;
-  const devices = items(field(spec, "devices"))
-    .filter((one) => !items(field(one, "taints")).some((taint) => ["NoSchedule", "NoExecute"].includes(textAt(taint, "effect"))))
-    .map((one) => ({
+  const [node, driver, all] = [textAt(spec, "nodeName"), textAt(spec, "driver"), items(field(spec, "devices"))];
+  const devices = all.map((one) => {
+    const taints = items(field(one, "taints"))
+      .map((taint) => ({ key: textAt(taint, "key"), value: textAt(taint, "value"), effect: textAt(taint, "effect") }))
+      .filter(({ effect }) => effect === "NoSchedule" || effect === "NoExecute");
+    return {
       driver,
       name: textAt(one, "name"),
       attributes: values(field(one, "attributes")),
       capacity: values(field(one, "capacity")),
-    }));
-  return { node, pool: `${driver}/${textAt(spec, "pool", "name")}`, generation: whole(field(spec, "pool", "generation")) ?? 0, devices };
+      ...(taints.length > 0 && { taints }),
+    };
+  });
+  const reachOf = (one: unknown) =>
+    textAt(one, "nodeName")
+      ? [onNode(textAt(one, "nodeName"))]
+      : (termsOf(field(one, "nodeSelector") ?? field(spec, "nodeSelector"))[0] ?? [anywhere]);
+  return {
+    node,
+    pool: `${driver}/${textAt(spec, "pool", "name")}`,
+    generation: whole(field(spec, "pool", "generation")) ?? 0,
+    devices,
+    ...(node === "" && { reach: all.map(reachOf) }),
+  };
 }
 
 /** Copies attributes or capacities, without anything that is nested deeper than their values. */
@@ -58,11 +83,17 @@ export function claimFacts(object: unknown): Claim {
     deviceClass: textAt(one, "deviceClassName"),
     selectors: selectorsOf(one),
     count: field(one, "allocationMode") === "All" ? "all" : whole(field(one, "count")) || 1,
+    ...(tolerationsOf(one).length > 0 && { tolerations: tolerationsOf(one) }),
   });
+  const lists = items(field(object, "spec", "devices", "requests")).map((one) =>
+    items(field(one, "firstAvailable") ?? [field(one, "exactly")]),
+  );
   return {
-    requests: items(field(object, "spec", "devices", "requests")).map((one) =>
-      items(field(one, "firstAvailable") ?? [field(one, "exactly")]).map(request),
-    ),
+    requests: lists.map((list) => list.map(request)),
+    unmodelled: [
+      ...(items(field(object, "spec", "devices", "constraints")).length > 0 ? ["the constraints of its ResourceClaim"] : []),
+      ...(lists.flat().some((one) => field(one, "capacity")) ? ["the share of a device that its ResourceClaim asks for"] : []),
+    ],
     devices: items(field(allocation, "devices", "results"))
       .filter((one) => field(one, "adminAccess") !== true)
       .map((one) => ["driver", "pool", "device"].map((key) => textAt(one, key)).join("/")),

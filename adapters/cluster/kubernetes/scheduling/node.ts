@@ -1,5 +1,5 @@
-import { isSameJson } from "#events";
-import type { Amounts, BoundPod, Device, NodeLoad, Taint, Template } from "../../../scheduling/port.ts";
+import { canonical, isSameJson } from "#events";
+import type { Amounts, BoundPod, Device, Neighbour, NodeLoad, Room, Taint, Template } from "../../../scheduling/port.ts";
 import { field, items, strings, textAt } from "../json.ts";
 import { amounts } from "../requests.ts";
 import { isReady, isUnschedulable } from "../view.ts";
@@ -64,19 +64,36 @@ interface OnNode {
 
 /** Computes the load of a Node. Returns `before`, or uses its template, if that has not changed. */
 export function nodeLoad({ offer, ...state }: NodeFacts, here: OnNode, classes: readonly DeviceClass[], before?: NodeLoad): NodeLoad {
-  const { daemons, devices, freeDevices, pods } = here;
+  const { daemons, pods } = here;
+  const [all, unused] = [byTaint(here.devices), byTaint(here.freeDevices)];
+  const { devices } = all;
   const count = (some: readonly Device[], { selectors }: DeviceClass) =>
     some.filter((device) => selectors.every((one) => selects(one, device))).length;
   // Devices serve an extended resource only on a Node where no device plugin does.
   const serving = classes.filter((one) => one.resource !== "" && !offer.allocatable[one.resource] && count(devices, one) > 0);
   const extended = (some: readonly Device[]) => Object.fromEntries(serving.map((one) => [one.resource, count(some, one)]));
   const allocatable = { ...offer.allocatable, ...extended(devices) };
-  const made = { ...offer, allocatable, room: { amounts: beside(allocatable, daemons), devices } };
+  const made = { ...offer, allocatable, room: { amounts: beside(allocatable, daemons), ...all }, ...asNeighbours(daemons) };
   const template = before && isSameJson(before.template, made) ? before.template : made;
-  const free = { amounts: { ...beside(template.room.amounts, pods), ...extended(freeDevices) }, devices: freeDevices };
+  const free = { amounts: { ...beside(template.room.amounts, pods), ...extended(unused.devices) }, ...unused };
   const load = { ...state, template, free, pods };
   const same = before?.template === template && before.pods.length === pods.length && pods.every((pod, at) => pod === before.pods[at]);
   return same && isSameJson({ ...before, template: 0, pods: 0 }, { ...load, template: 0, pods: 0 }) ? before : load;
+}
+
+function byTaint(all: readonly Device[]): Omit<Room, "amounts"> {
+  const tainted = all.filter(({ taints }) => taints);
+  return { devices: all.filter(({ taints }) => !taints), ...(tainted.length > 0 && { tainted }) };
+}
+
+/** Leaves out the names of the pods and the labels of their revision, so that a rollout does not change the template. */
+function asNeighbours(daemons: readonly BoundPod[]): Pick<Template, "daemons"> {
+  const all = daemons.map(({ labels = {}, name, shape: { apart, ports } }): [string, Neighbour] => {
+    const { "controller-revision-hash": _, "pod-template-generation": __, ...lasting } = labels;
+    const one = { namespace: name.split("/")[0] ?? "", labels: lasting, ...(ports && { ports }), ...(apart && { apart }) };
+    return [canonical(one), one];
+  });
+  return all.length === 0 ? {} : { daemons: all.sort(([a], [b]) => (a < b ? -1 : 1)).map(([, one]) => one) };
 }
 
 /** Subtracts the pods' requests from `room`. Rounds to thousandths, like the scheduler, so that the order of the pods does not matter. */

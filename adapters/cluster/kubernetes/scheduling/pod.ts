@@ -1,10 +1,11 @@
 import { isDuration, milliseconds } from "#events";
-import type { BoundPod, PendingPod, Shape } from "../../../scheduling/port.ts";
+import type { BoundPod, PendingPod } from "../../../scheduling/port.ts";
 import { field, items, textAt } from "../json.ts";
 import { hasLocalData } from "../pod-data.ts";
-import { claims, isLocal, type PodRead, podRead } from "../pods.ts";
-import type { Claim, DeviceClass } from "./devices.ts";
-import { shapeOf, sharedShape, termsOf } from "./shape.ts";
+import { claims, type PodRead, podRead } from "../pods.ts";
+import { labelsOf, selectsNamespaces } from "./affinity.ts";
+import { shapeOf, sharedShape } from "./shape.ts";
+import { onNode } from "./terms.ts";
 
 /** What is kept of a pod. */
 export interface PodFacts {
@@ -14,18 +15,10 @@ export interface PodFacts {
   readonly node: string;
   /** It is a mirror pod, or belongs to a DaemonSet or otherwise to its machine. */
   readonly daemon: boolean;
+  /** It names its Node itself, so no scheduler has seen it, and no kubelet has yet. */
+  readonly direct?: true;
   /** The other objects that its demands depend on, as `namespace/name`. A claim is `own` if it was made for this pod. */
   readonly uses?: { readonly volumes: readonly string[]; readonly claims: readonly { readonly name: string; readonly own: boolean }[] };
-}
-
-/** What is kept of a PersistentVolume. `claim` is `namespace/name`. */
-export type Volume = { readonly claim: string; readonly selectors: Shape["selectors"]; readonly local: boolean };
-
-/** Finds the objects that pods refer to. */
-export interface Related {
-  volumes(claim: string): readonly Volume[];
-  claim(name: string): Claim | undefined;
-  deviceClass(name: string): DeviceClass | undefined;
 }
 
 /** Pods with a lower priority neither wake a machine nor keep one awake. The default of cluster-autoscaler. */
@@ -50,13 +43,37 @@ export function podFacts(object: unknown): PodFacts | string {
   const shape = daemon ? sharedShape({ ...shapeOf(object), selectors: [] }) : shapeOf(object);
   const { name, namespace } = read;
   const uses = { volumes: claims(object).map((claim) => `${namespace}/${claim}`), claims: resourceClaims(object, namespace) };
-  const pod = { name: `${namespace}/${name}`, workload: `${namespace}/${ownerOf(object, read)}`, shape };
+  const pod = { name: `${namespace}/${name}`, workload: `${namespace}/${ownerOf(object, read)}`, shape, labels: labelsOf(object) };
+  const isUnseen = field(object, "status", "phase") === "Pending" && items(field(object, "status", "conditions")).length === 0;
   return {
-    pod: { ...pod, ...(unmovable && { unmovable }), ...(delayMs !== undefined && { delayMs }) },
+    pod: { ...pod, ...(unmovable && { unmovable }), ...(delayMs !== undefined && { delayMs }), ...(!node && beyondShape(object)) },
+    ...(node !== "" && isUnseen && !daemon && !read.deleting && { direct: true }),
     node,
     daemon,
     ...(uses.volumes.length + uses.claims.length + shape.devices.length > 0 && { uses }),
   };
+}
+
+/** A pod that names its Node, as one that waits for it. Of the taints, a kubelet minds only those that evict. */
+export function asWaiting({ node, pod: { unmovable: _, ...pod } }: PodFacts): PendingPod {
+  const { selectors, tolerations } = pod.shape;
+  const pinned = { selectors: [[onNode(node)], ...selectors], tolerations: [...tolerations, { key: "", effect: "NoSchedule" }] };
+  return { ...pod, shape: sharedShape({ requests: pod.shape.requests, devices: [], ...pinned }) };
+}
+
+/** The annotations and labels by which Volcano, KAI and the coscheduling plugin find the members of a gang. */
+const gangMarks = ["scheduling.k8s.io/group-name", "pod-group-name", "scheduling.x-k8s.io/pod-group"];
+
+function beyondShape(pod: unknown): Pick<PendingPod, "gang" | "unmodelled"> {
+  const has = (key: string) => ["annotations", "labels"].some((part) => field(pod, "metadata", part, key) !== undefined);
+  const scheduler = textAt(pod, "spec", "schedulerName");
+  const isOther = scheduler !== "" && scheduler !== "default-scheduler";
+  const unmodelled = [
+    ...(has("gpu-fraction") || has("gpu-memory") ? ["its fraction of a GPU"] : []),
+    ...(isOther ? [`the queues, quotas and gang sizes of the scheduler ${scheduler}`] : []),
+    ...(selectsNamespaces(pod) ? ["the labels of namespaces that its affinity selects"] : []),
+  ];
+  return { ...((isOther || gangMarks.some(has)) && { gang: true }), ...(unmodelled.length > 0 && { unmodelled }) };
 }
 
 function whyNotWaiting(pod: unknown, { daemonSet, deleting, ofMachine }: PodRead): string | undefined {
@@ -68,11 +85,12 @@ function whyNotWaiting(pod: unknown, { daemonSet, deleting, ofMachine }: PodRead
   const nominated = textAt(pod, "status", "nominatedNodeName");
   if (nominated) return `the scheduler makes room for it on ${nominated}`;
   const scheduled = items(field(pod, "status", "conditions")).find((one) => field(one, "type") === "PodScheduled");
-  const waits = field(scheduled, "status") === "False" && field(scheduled, "reason") === "Unschedulable";
+  // Volcano calls those members of a waiting gang "Schedulable" that would fit. They need their room too.
+  const waits = field(scheduled, "status") === "False" && ["Unschedulable", "Schedulable"].includes(textAt(scheduled, "reason"));
   return waits ? undefined : "the scheduler has not found it unschedulable";
 }
 
-const localStorage = "it has local storage";
+export const localStorage = "it has local storage";
 
 function whyUnmovable(pod: unknown, { irreplaceable, owner }: PodRead): string | undefined {
   if (irreplaceable)
@@ -112,37 +130,4 @@ function resourceClaims(pod: unknown, namespace: string) {
     const name = named || (made.get(field(one, "name")) ?? `(from the template ${textAt(one, "resourceClaimTemplateName")})`);
     return name ? [{ name: `${namespace}/${name}`, own: !named }] : [];
   });
-}
-
-/** Converts a PersistentVolume from the API. `undefined` if it ties no pod to a Node. */
-export function volumeFacts(object: unknown): Volume | undefined {
-  const claim = field(object, "spec", "claimRef");
-  // A released volume still names its old claim, and a new claim may have the same name.
-  if (!claim || ["Released", "Failed"].includes(textAt(object, "status", "phase"))) return undefined;
-  const [selectors, local] = [termsOf(field(object, "spec", "nodeAffinity", "required")), isLocal(object)];
-  return local || selectors.length > 0 ? { claim: `${textAt(claim, "namespace")}/${textAt(claim, "name")}`, selectors, local } : undefined;
-}
-
-/** Adds the demands of a pod's volumes and ResourceClaims. Returns the reason if no Node could take the pod. */
-export function completePod({ node, pod, uses }: PodFacts, related: Related): PodFacts["pod"] | string {
-  if (!uses) return pod;
-  const volumes = uses.volumes.flatMap(related.volumes);
-  const selectors = [pod.shape.selectors, ...volumes.map((volume) => volume.selectors)];
-  const wanted = [pod.shape.devices];
-  for (const { name, own } of uses.claims) {
-    const claim = related.claim(name);
-    if (!claim) return `its ResourceClaim ${name} does not exist`;
-    // A claim that other pods use keeps its devices, so this pod must run where they are.
-    if (!own && claim.devices.length > 0 && (node === "" || claim.shared)) selectors.push(claim.selectors);
-    else wanted.push(claim.requests);
-  }
-  const unknown = wanted.flat(2).find(({ deviceClass }) => !related.deviceClass(deviceClass));
-  if (unknown) return `its DeviceClass ${unknown.deviceClass} does not exist`;
-  const devices = wanted
-    .flat()
-    .map((choices) =>
-      choices.map((one) => ({ ...one, selectors: [...(related.deviceClass(one.deviceClass)?.selectors ?? []), ...one.selectors] })),
-    );
-  const shape = sharedShape({ ...pod.shape, selectors: selectors.flat(), devices });
-  return { ...(node !== "" && volumes.some(({ local }) => local) && { unmovable: localStorage }), ...pod, shape };
 }

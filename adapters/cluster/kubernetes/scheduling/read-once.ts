@@ -1,9 +1,10 @@
 import type { Load, PendingPod } from "../../../scheduling/port.ts";
 import type { KubeClient } from "../client.ts";
 import { refusal } from "../failures.ts";
-import { createLoadIndex, isAbsent } from "./load.ts";
+import { completePod } from "./complete.ts";
+import { createLoadIndex, isAbsent, isWithheld } from "./load.ts";
 import { taintsOf } from "./node.ts";
-import { completePod, podFacts } from "./pod.ts";
+import { podFacts } from "./pod.ts";
 import type { Row, Table } from "./table.ts";
 
 /** Implements `Scheduling.pod`. It also reads what the pod refers to, so it needs no watch. */
@@ -19,15 +20,19 @@ export async function readPod(client: KubeClient, name: string, signal?: AbortSi
   if (typeof facts === "string") return facts;
   if (facts.node) return `it is bound to the Node ${facts.node}`;
 
-  const fill = async ({ convert, path, replace }: Table<unknown>) => {
+  const fill = async (table: Table<unknown>, path = table.path) => {
+    const { convert, replace } = table;
     try {
       replace((await client.list({ path, convert, ...about })).items as Row<unknown>[]);
     } catch (error) {
-      if (!isAbsent(path, error)) throw error;
+      if (!isAbsent(path, error) && !isWithheld(table, error)) throw error;
     }
   };
   const { related, tables } = createLoadIndex();
-  if (facts.uses) await Promise.all([tables.volumes, tables.claims, tables.classes].map(fill));
+  const inNamespace = (table: Table<unknown>) => fill(table, table.path.replace("/api/v1/", `/api/v1/namespaces/${namespace}/`));
+  const { capacities, claims, classes, drivers, pods, slices, storageClasses, volumeClaims, volumes } = tables;
+  const everywhere = [volumes, claims, classes, slices, storageClasses, capacities, drivers];
+  if (facts.uses) await Promise.all([...everywhere.map((table) => fill(table)), ...[pods, volumeClaims].map(inNamespace)]);
   return completePod(facts, related);
 }
 

@@ -8,6 +8,12 @@ export type Row<T> = readonly [name: string, kept: T | undefined];
 export interface Table<T> {
   readonly path: string;
   readonly rows: ReadonlyMap<string, T>;
+  /** Scaling works without it. Roles of earlier releases do not grant it. */
+  readonly optional: boolean;
+  /** False until the first `replace`, and after `forget`. */
+  isRead(): boolean;
+  /** Removes all objects, because they cannot be read. */
+  forget(): void;
   /** Returns the value that the table has, if the object has not changed. */
   convert(object: unknown): Row<T>;
   /** Adds, replaces or removes one object. */
@@ -21,6 +27,9 @@ export interface Table<T> {
 /** Creates an empty table. */
 export function createTable<T>(options: {
   path: string;
+  optional?: true;
+  /** Called when `isRead` changes. */
+  toggled?(): void;
   /** Returns `undefined` for an object that does not matter. */
   keep(object: unknown): T | undefined;
   /** The keys under which `find` returns an object. */
@@ -28,7 +37,7 @@ export function createTable<T>(options: {
   /** Called with the old and with the new value of an object that has changed. */
   touched(kept: T, name: string): void;
 }): Table<T> {
-  const { keep, keys = () => [], path, touched } = options;
+  const { keep, keys = () => [], optional = false, path, toggled, touched } = options;
   const rows = new Map<string, T>();
   const index = new Map<string, Set<T>>();
   const set = ([name, kept]: Row<T>) => {
@@ -44,8 +53,19 @@ export function createTable<T>(options: {
     for (const key of keys(kept)) index.set(key, (index.get(key) ?? new Set<T>()).add(kept));
     touched(kept, name);
   };
+  let isRead = false;
+  const replace = (all: readonly Row<T>[], read: boolean) => {
+    const names = new Set(all.map(([name]) => name));
+    for (const name of rows.keys()) if (!names.has(name)) set([name, undefined]);
+    for (const row of all) set(row);
+    if (isRead !== read) toggled?.();
+    isRead = read;
+  };
   return {
     path,
+    optional,
+    isRead: () => isRead,
+    forget: () => replace([], false),
     rows,
     set,
     convert(object) {
@@ -55,11 +75,7 @@ export function createTable<T>(options: {
       // Comparing here, page by page, keeps `replace` from blocking the process.
       return [key, before !== undefined && isSameJson(before, kept) ? before : kept];
     },
-    replace(all) {
-      const names = new Set(all.map(([name]) => name));
-      for (const name of rows.keys()) if (!names.has(name)) set([name, undefined]);
-      for (const row of all) set(row);
-    },
+    replace: (all) => replace(all, true),
     find: (key) => [...(index.get(key) ?? [])],
   };
 }

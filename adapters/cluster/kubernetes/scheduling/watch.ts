@@ -3,7 +3,7 @@ import type { Load } from "../../../scheduling/port.ts";
 import type { KubeClient } from "../client.ts";
 import { refusal } from "../failures.ts";
 import { type FollowEvents, follow } from "../watch.ts";
-import { createLoadIndex, isAbsent } from "./load.ts";
+import { createLoadIndex, isAbsent, isWithheld } from "./load.ts";
 import type { Row, Table } from "./table.ts";
 
 /** The times are those of `follow`. */
@@ -25,7 +25,7 @@ const debounceMs = 10;
 /** The API serves the pages of one list for five minutes. */
 const listMs = 300_000;
 
-/** Follows all collections of a `LoadIndex`. The load is unknown while one of them cannot be read. */
+/** Follows all collections of a `LoadIndex`. The load is unknown while one of them cannot be read, unless it is only withheld. */
 export function watchLoad(client: KubeClient, options: WatchOptions, onChange: () => void): LoadWatch {
   const { clock, onProblem } = options;
   const index = createLoadIndex();
@@ -74,6 +74,11 @@ export function watchLoad(client: KubeClient, options: WatchOptions, onChange: (
       gone: (object) => set([table.convert(object)[0], undefined]),
       failed(error) {
         if (isAbsent(table.path, error)) return all([]);
+        if (isWithheld(table, error)) {
+          table.forget();
+          unread.delete(table);
+          return void reportSoon();
+        }
         const { status = 0, message = "" } = refusal(error) ?? {};
         if (status !== logged) onProblem(status === 403 ? forbidden(message) : error);
         logged = status;

@@ -24,7 +24,11 @@ const allocated = {
   status: { allocation: { nodeSelector, devices: { results: [{ driver, pool: "w1", device: "a" }] } } },
 };
 const avoids = (app: string) => ({
-  affinity: { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [{ labelSelector: { matchLabels: { app } } }] } },
+  affinity: {
+    podAntiAffinity: {
+      requiredDuringSchedulingIgnoredDuringExecution: [{ labelSelector: { matchLabels: { app } }, topologyKey: "kubernetes.io/hostname" }],
+    },
+  },
 });
 
 /** An index with the Node w1. `put` returns the load after the change. */

@@ -113,7 +113,7 @@ test("works without dynamic resource allocation, and knows nothing while the API
   let down = false;
   api.intercept(({ path }) => (down || path.includes("resource.k8s.io") ? { code: down ? 503 : 404, body: {} } : undefined));
   const stop = await scheduling.watch(() => undefined);
-  await soon(() => [scheduling.seen()?.nodes.size, api.watching()]).toEqual([1, 3]);
+  await soon(() => [scheduling.seen()?.nodes.size, api.watching()]).toEqual([1, 7]);
   expect(problems).toEqual([]);
   down = true;
   api.breakWatches("gone");

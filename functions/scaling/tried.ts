@@ -1,0 +1,159 @@
+import type { Load, PendingPod, Pod, Room, Scheduling, Shape, Template } from "#adapters/scheduling/port.ts";
+import { canonical, stableId } from "#events";
+import { type Fleet, type Member, takesPods } from "../fleet/fleet.ts";
+import { type Demand, isAboutAsMuch, type Tried } from "../fleet/records.ts";
+import { nodeName, whyNot } from "../rules/fit.ts";
+import { whyNotBeside } from "../rules/neighbours.ts";
+
+/** A person is told when so many kinds of machine have not helped a workload. */
+const maxTried = 3;
+
+const idOf = ({ shape }: Pod): string => shape.basis ?? shape.id;
+const digests = new WeakMap<Template, string>();
+const isSerial = (key: string): boolean => /uuid|serial|timestamp$/i.test(key);
+
+/** What a pod can see of a machine apart from its size, without what only names it. */
+function digestOf(template: Template): string {
+  const { labels, node, room, taints } = template;
+  const names = (value: string) => value === node || value === labels["kubernetes.io/hostname"];
+  const general = (record: unknown) => Object.fromEntries(Object.entries(record ?? {}).filter(([key]) => !isSerial(key)));
+  if (!digests.has(template)) {
+    const devices = room.devices.map(({ attributes, capacity, driver }) => canonical([driver, general(attributes), capacity])).sort();
+    const shared = Object.entries(labels).map(([key, value]) => [key, names(value) ? "" : value]);
+    digests.set(template, stableId(canonical([general(Object.fromEntries(shared)), taints, devices])));
+  }
+  return digests.get(template) ?? "";
+}
+
+/** The wake that has shown that a machine does not help a pod: its own, or that of a machine which the pod cannot tell from it. */
+export const triedLike = ({ learned: { template }, name }: Member, pod: Pod, demand: Demand | undefined): Tried | undefined =>
+  demand?.tried?.find(
+    ({ kind, machine, shapes }) =>
+      shapes.includes(idOf(pod)) &&
+      (machine === name || (template && kind?.digest === digestOf(template) && isAboutAsMuch(kind.amounts, template.room.amounts))),
+  );
+
+/** Returns a function that changes a pod so that it fits on none of these Nodes. */
+export function keepingOff(values: readonly string[]): (pod: Pod) => Pod {
+  const [others, id] = [[[{ key: nodeName, operator: "NotIn", values }]], stableId(values.join())];
+  const shapes = new Map<Shape, Shape>();
+  return (pod) => {
+    const { shape } = pod;
+    if (!shapes.has(shape)) shapes.set(shape, { ...shape, id: `${shape.id} ${id}`, selectors: [...shape.selectors, others] });
+    return { ...pod, shape: shapes.get(shape) ?? shape };
+  };
+}
+
+/** The pods, kept from the machines that have not helped them. */
+export function withoutTried(pods: readonly Pod[], { demands, members }: Fleet): Pod[] {
+  const known = new Map<string, (pod: Pod) => Pod>();
+  return pods.map((pod) => {
+    const demand = demands.get(pod.workload);
+    if (!demand?.tried) return pod;
+    const key = `${pod.workload} ${idOf(pod)}`;
+    if (!known.has(key)) {
+      const useless = members.values().filter((member) => triedLike(member, pod, demand));
+      known.set(key, keepingOff([...useless.map(({ machine }) => machine.node)]));
+    }
+    return known.get(key)?.(pod) ?? pod;
+  });
+}
+
+/** Stops a cause because of the wakes that it remembers. */
+function stop(demand: Demand, at: number, more: string): Demand {
+  const { tried = [] } = demand;
+  const why = [...tried.map((one) => one.why), more].join("; ");
+  return {
+    ...demand,
+    stopped: { at, why, shapes: [...new Set(tried.flatMap(({ shapes }) => shapes))], machine: tried.at(-1)?.machine ?? "" },
+  };
+}
+
+/** Remembers a wake that did not help. Machines of one kind that woke together are one attempt. */
+export function withTried(demand: Demand, next: Tried): Demand {
+  const { kind, machine, shapes } = next;
+  const isSame = (one: Tried) =>
+    one.machine === machine || (kind && one.kind?.digest === kind.digest && isAboutAsMuch(one.kind.amounts, kind.amounts));
+  const earlier = demand.tried?.filter((one) => !isSame(one) && one.shapes.some((id) => shapes.includes(id))) ?? [];
+  const remembered = { ...demand, tried: [...earlier, next].slice(-maxTried) };
+  return remembered.tried.length < maxTried ? remembered : stop(remembered, next.at, `no more than ${maxTried} kinds of machine are tried`);
+}
+
+/** Judges wakes and causes by one picture of the cluster. */
+export interface Judge {
+  /** What to remember if a wake did not help its cause. `undefined` if it did, or if other pods have taken the room. */
+  wakeOf(cause: string, machine: string): Tried | undefined;
+  /** Stops a cause for which no kind of machine is left, or lets a stopped one go on. Returns the same object if neither is due. */
+  demand(demand: Demand): Demand;
+}
+
+/** @param pending the pending pods by their cause */
+export function createJudge(
+  { members, now, wakes }: Fleet,
+  load: Load,
+  pending: ReadonlyMap<string, readonly PendingPod[]>,
+  selects: Scheduling["selects"],
+): Judge {
+  let beside: ReturnType<typeof whyNotBeside> | undefined;
+  const whyNotThere = (pod: Pod, template: Template, room: Room = template.room) => {
+    beside ??= whyNotBeside(load.pending, load);
+    return whyNot(pod.shape, template, room, selects) ?? beside(pod, template);
+  };
+  const anyFits = (pods: readonly Pod[], template: Template, room?: Room) => pods.some((pod) => !whyNotThere(pod, template, room));
+  const distinct = new Map<string, PendingPod[]>();
+  /** One pod of each shape. */
+  const podsOf = (cause: string): PendingPod[] => {
+    if (!distinct.has(cause)) distinct.set(cause, [...new Map(pending.get(cause)?.map((pod) => [pod.shape.id, pod])).values()]);
+    return distinct.get(cause) ?? [];
+  };
+  const runs = (machine: string, cause: string) => members.get(machine)?.node?.pods.some(({ workload }) => workload === cause) ?? false;
+  const unjudged = new Set(Object.values(wakes).flatMap(({ causes }) => causes));
+
+  const isUntried = (member: Member, demand: Demand): boolean => {
+    const { learned, scale, state } = member;
+    if (scale?.by !== "lightsout" || state === "serving" || state === "away" || !learned.template) return false;
+    const open = podsOf(demand.cause).filter((pod) => !triedLike(member, pod, demand));
+    return anyFits(open, learned.template);
+  };
+  /** Whether a pod has come to a woken machine after all, the pods have changed, or they fit a template that has changed. */
+  const isOutdated = (cause: string, { at, machine = "", shapes = [] }: NonNullable<Demand["stopped"]>): boolean => {
+    const pods = podsOf(cause);
+    if (runs(machine, cause) || pods.some((pod) => !shapes.includes(idOf(pod)))) return true;
+    const fitsAnew = ({ learned: { template, templateAt = 0 } }: Member) => template && templateAt > at && anyFits(pods, template);
+    return pods.length > 0 && members.values().some(fitsAnew);
+  };
+
+  return {
+    wakeOf(cause, machine) {
+      const [pods, member] = [podsOf(cause), members.get(machine)];
+      if (!pods[0] || !takesPods(member?.node) || runs(machine, cause)) return undefined;
+      const { free, template } = member.node;
+      const before = member.learned.template ?? template;
+      const tried = (why: string) => ({ machine, at: now, why: `${machine} was woken for it${why}`, shapes: [...new Set(pods.map(idOf))] });
+      const kind = { digest: digestOf(before), amounts: before.room.amounts };
+      if (anyFits(pods, template, free)) return { ...tried(" and has room, but the scheduler put none of its pods there"), kind };
+      if (anyFits(pods, template)) return undefined;
+      const misfit = whyNotThere(pods[0], template);
+      if (anyFits(pods, before)) return { ...tried(`, but has changed: ${misfit}`), kind };
+      // How much storage a machine has left shows only while it is awake.
+      return pods.every(({ shape }) => shape.basis && whyNot(shape, template, template.room, selects))
+        ? tried(`, but ${misfit}`)
+        : undefined;
+    },
+    demand(demand) {
+      const { cause, failed = [], stopped, tried } = demand;
+      const afresh = { ...demand, failed: undefined, stopped: undefined, tried: undefined };
+      if (stopped && !stopped.shapes) {
+        return failed.some(({ machine }) => members.get(machine)?.state === "serving") ? { ...afresh, tried } : demand;
+      }
+      if ((stopped && isOutdated(cause, stopped)) || tried?.some(({ machine }) => runs(machine, cause))) return afresh;
+      const pods = podsOf(cause);
+      if (!tried || tried.length >= maxTried || pods.length === 0 || demand.dormant) return demand;
+      if (!pods.some((pod) => tried.some(({ shapes }) => shapes.includes(idOf(pod))))) return afresh;
+      const isAnyLeft = members.values().some((member) => isUntried(member, demand));
+      if (stopped) return isAnyLeft ? { ...demand, stopped: undefined } : demand;
+      const isAllTried = pods.every((pod) => tried.some(({ shapes }) => shapes.includes(idOf(pod))));
+      return isAnyLeft || !isAllTried || unjudged.has(cause) ? demand : stop(demand, now, "no other kind of sleeper fits");
+    },
+  };
+}
