@@ -58,7 +58,7 @@ describe("somebody is woken", () => {
     const { pass, phones, raise, world } = await startPeople({ yaml });
     await raise("dust", { machines: ["cp-1"], severity: "news" });
     world.machine("cp-1").hang();
-    await pass(5.5);
+    await pass(4.5);
     expect(phones.of("sam")).toMatchObject([{ severity: "urgent" }]);
   });
 

@@ -140,7 +140,7 @@ describe("who is told, and when", () => {
   test("a lost control plane rings although its recovery has not asked anything", async () => {
     const { pass, phones, world } = await startPeople({ yaml });
     world.machine("cp-1").hang();
-    await pass(5.5);
+    await pass(4.5);
     expect(phones.of("sam")).toMatchObject([{ severity: "urgent", text: "The control plane cp-1 is lost, and its recovery has begun" }]);
   });
 
