@@ -1,6 +1,7 @@
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { parseAllDocuments } from "yaml";
+import { parse, parseAllDocuments } from "yaml";
 import { field } from "#adapters/cluster/kubernetes/json.ts";
 import { createKubernetesCluster, type KubernetesCluster, permissions } from "#adapters/cluster/kubernetes/mod.ts";
 import { noGpuPods } from "#adapters/cluster/port.ts";
@@ -8,6 +9,8 @@ import { systemClock } from "#events";
 import { createHost } from "#test/lab/host.ts";
 import { deviceClass, gpu, judged, resourceClaim } from "#test/lab/kube-devices.ts";
 import { hasKubernetes, type Kubernetes, startKubernetes } from "./kubernetes.ts";
+import { play } from "./planner.ts";
+import { type Case, cases, randomCase } from "./planner-cases.ts";
 
 const soon = <T>(read: () => T) => expect.poll(read, { timeout: 50_000, interval: 100 });
 const metadata = (name: string) => ({ name, namespace: "default" });
@@ -19,6 +22,21 @@ const pod = (name: string, spec: object) => ({
   spec: { containers: containers("1"), ...spec },
 });
 
+const { PLANNER_ALL: isAll, PLANNER_CASES: folder, PLANNER_SEED: firstSeed = "1", PLANNER_SEEDS: seeds = "2" } = process.env;
+const gates = isAll ? ["DRAPartitionableDevices", "DRAConsumableCapacity", "DRADeviceTaints", "DRAExtendedResource"] : [];
+
+/** The cases for the planner: a few, or with `PLANNER_ALL` all of ours and all in the folder `PLANNER_CASES`. */
+function plannerCases(): (readonly [string, Case])[] {
+  const few = /^(a spread over zones|a DaemonSet holds|anti-self-zone|dra-shared-claim)/;
+  const files = (folder ? readdirSync(folder) : []).filter((name) => name.endsWith(".yaml") && (isAll || few.test(name)));
+  const read = (name: string) => parse(readFileSync(join(folder ?? "", name), "utf8"), { maxAliasCount: -1 }) as Case;
+  return [
+    ...Object.entries(cases).filter(([name]) => isAll || few.test(name)),
+    ...files.map((name) => [name, read(name)] as const).filter(([, it]) => it.asleep && it.right),
+    ...Array.from({ length: Number(seeds) }, (_, at) => Number(firstSeed) + at).map((seed) => [`seed ${seed}`, randomCase(seed)] as const),
+  ];
+}
+
 describe.skipIf(!hasKubernetes)("a real Kubernetes control plane", () => {
   const sleeper = createHost({ name: "w2", clock: systemClock, bootMs: 10, offMs: 10, gpus: 4 });
   const problems: unknown[] = [];
@@ -29,7 +47,7 @@ describe.skipIf(!hasKubernetes)("a real Kubernetes control plane", () => {
 
   beforeAll(async () => {
     const devices = judged.map((_, at) => gpu(`gpu-${at}`));
-    kube = await startKubernetes([{ host: createHost({ name: "w1", clock: systemClock }), devices }, { host: sleeper }]);
+    kube = await startKubernetes([{ host: createHost({ name: "w1", clock: systemClock }), devices }, { host: sleeper }], { gates });
     cluster = createKubernetesCluster({
       kubeconfig: { text: kube.accountKubeconfig },
       site: "lab",
@@ -193,5 +211,21 @@ describe.skipIf(!hasKubernetes)("a real Kubernetes control plane", () => {
     expect(await marks()).toEqual([manager === "kubectl", true]);
     await cluster.scheduling.undoAutoscaler("w1", "cordon and taint");
     expect(await marks()).toEqual([manager === "kubectl", false]);
+  });
+
+  // This one comes last, because it empties the cluster.
+  test("the planner wakes the machines that the scheduler uses", { timeout: 3_600_000 }, async () => {
+    await kube.onlySchedule();
+    await soon(cluster.scheduling.seen).toBeDefined();
+    const played = [];
+    for (const [name, it] of plannerCases()) {
+      const { story, verdict } = await play(it, kube.call, cluster.scheduling);
+      played.push({ name, verdict, story });
+      if (verdict !== "agree") console.warn(`${name}: ${verdict}: ${story}`);
+    }
+    const agreed = played.filter(({ verdict }) => verdict === "agree");
+    console.warn(`${agreed.length} of ${played.length} first plans agree`);
+    expect(played.filter(({ name, verdict }) => verdict === "none" || (name in cases && verdict !== "agree"))).toEqual([]);
+    expect(agreed.length).toBeGreaterThanOrEqual(0.9 * played.length);
   });
 });

@@ -37,6 +37,8 @@ export interface Kubernetes {
   callAs(node: string): Call;
   /** Kills the API server, and returns a function that starts it again. */
   killApi(): Promise<() => Promise<void>>;
+  /** Ends the kubelets, and all controllers but those of claims. Nodes and pods then stay as a test writes them. */
+  onlySchedule(): Promise<void>;
   /** As an administrator. */
   readonly call: Call;
   /** Applies objects as an administrator. */
@@ -48,12 +50,13 @@ export interface Kubernetes {
  * Starts etcd, kube-apiserver, kube-scheduler and kube-controller-manager, and a stand-in kubelet for each machine.
  * @param options.roles files of `deploy/kubernetes`
  * @param options.lostAfter from a Node's last lease until it turns Unknown
+ * @param options.gates further feature gates, such as `DRADeviceTaints`
  */
 export async function startKubernetes(
   machines: readonly StandIn[],
-  options: { roles?: readonly string[]; lostAfter?: string } = {},
+  options: { roles?: readonly string[]; lostAfter?: string; gates?: readonly string[] } = {},
 ): Promise<Kubernetes> {
-  const { lostAfter = "50s", roles = ["rbac.yaml", "rbac-scale.yaml"] } = options;
+  const { gates = [], lostAfter = "50s", roles = ["rbac.yaml", "rbac-scale.yaml"] } = options;
   const folder = memoryFolder("lightsout-kubernetes-");
   const closers: (() => unknown)[] = [() => rmSync(folder, { recursive: true, force: true })];
   const close = async () => {
@@ -111,6 +114,8 @@ export async function startKubernetes(
     });
     const keyFile = file("key.pem", key);
     const kubelets = machines.map(({ host: { name } }) => `${secret}${name},system:node:${name},${name},system:nodes`);
+    // The first is on by default from Kubernetes 1.36.
+    const features = { "feature-gates": ["MutatingAdmissionPolicy", ...gates].map((gate) => `${gate}=true`).join() };
     const apiFlags = {
       "etcd-servers": store,
       "bind-address": "127.0.0.1",
@@ -126,18 +131,31 @@ export async function startKubernetes(
       "authorization-mode": "Node,RBAC",
       "enable-admission-plugins": "NodeRestriction",
       "endpoint-reconciler-type": "none",
-      // On by default from Kubernetes 1.36.
-      "feature-gates": "MutatingAdmissionPolicy=true",
-      "runtime-config": "admissionregistration.k8s.io/v1beta1=true",
+      ...features,
+      "runtime-config": "admissionregistration.k8s.io/v1beta1=true,resource.k8s.io/v1alpha3=true",
     };
     let kill = start(apiserver ?? "", apiFlags);
     const { apply, call } = login(secret);
     const answers = () => until(() => call("GET", "/api/v1/namespaces/kube-node-lease"));
     await answers();
-    const common = { kubeconfig: file("kubeconfig", configFor(secret)), "secure-port": 0, "leader-elect": false, "kube-api-qps": 200 };
+    const common = {
+      ...features,
+      kubeconfig: file("kubeconfig", configFor(secret)),
+      "secure-port": 0,
+      "leader-elect": false,
+      "kube-api-qps": 200,
+    };
     const programs = dirname(apiserver ?? "");
-    start(join(programs, "kube-scheduler"), common);
-    start(join(programs, "kube-controller-manager"), {
+    const scheduler = {
+      apiVersion: "kubescheduler.config.k8s.io/v1",
+      kind: "KubeSchedulerConfiguration",
+      clientConnection: { kubeconfig: common.kubeconfig, qps: 200, burst: 400 },
+      leaderElection: { leaderElect: false },
+      podMaxBackoffSeconds: 1,
+      profiles: [{ schedulerName: "default-scheduler" }, { schedulerName: "second-scheduler" }],
+    };
+    start(join(programs, "kube-scheduler"), { ...features, "secure-port": 0, config: file("scheduler.json", JSON.stringify(scheduler)) });
+    const killControllers = start(join(programs, "kube-controller-manager"), {
       ...common,
       // A Node without a status turns Unknown after a second instead of a minute.
       "node-startup-grace-period": "1s",
@@ -154,7 +172,9 @@ export async function startKubernetes(
     for (const name of roles) await apply(readFileSync(new URL(`../../deploy/kubernetes/${name}`, import.meta.url), "utf8"));
     const token = await call("POST", "/api/v1/namespaces/kube-system/serviceaccounts/lightsout/token", { spec: {} });
     const callAs = (node: string) => login(`${secret}${node}`).call;
-    for (const machine of machines) closers.push(startKubelet(callAs(machine.host.name), machine));
+    const running = machines.map((machine) => startKubelet(callAs(machine.host.name), machine));
+    const stopKubelets = () => Promise.all(running.splice(0).map((stop) => stop()));
+    closers.push(stopKubelets);
     return {
       accountKubeconfig: configFor(textAt(token, "status", "token")),
       adminKubeconfig: common.kubeconfig,
@@ -166,6 +186,15 @@ export async function startKubernetes(
           kill = start(apiserver ?? "", apiFlags);
           await answers();
         };
+      },
+      async onlySchedule() {
+        await Promise.all([stopKubelets(), killControllers()]);
+        start(join(programs, "kube-controller-manager"), {
+          ...common,
+          controllers: "persistentvolume-binder-controller,resourceclaim-controller,ephemeral-volume-controller",
+          "pvclaimbinder-sync-period": "1s",
+          "flex-volume-plugin-dir": join(folder, "plugins"),
+        });
       },
       apply: (...objects) => apply(objects.map((one) => JSON.stringify(one)).join("\n---\n")),
       close,
