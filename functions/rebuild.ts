@@ -40,7 +40,7 @@ export default defineFunction(
     const { machine } = event.data;
     await step.read("its configuration is right", () => requireValidConfig(machine, ports));
     const found = await agreeToWipe(machine, step, ports);
-    const profile = await prepareBoot(machine, true, step, ports);
+    const profile = await prepareBoot(machine, true, step, ports, found.system);
     await requireDispensable(machine, found, step, ports);
     const isControlPlane = ports.inventory.machine(machine).role === "control-plane";
     const snapshot = isControlPlane ? await takeSnapshot(step, ports) : undefined;

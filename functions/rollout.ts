@@ -1,5 +1,6 @@
 import { listed, rolloutRequested } from "#events";
 import { defineFunction } from "./define.ts";
+import { runningAnywhere } from "./fragments/moved.ts";
 import { rollOut } from "./fragments/rollout.ts";
 import { type Finding, namedOnly, paceText, planRollout } from "./fragments/rollout-plan.ts";
 import type { RolloutPorts } from "./fragments/rollout-room.ts";
@@ -45,7 +46,7 @@ export default defineFunction(
         now,
         dataFor: ({ machine, schematic, to }, isCanary) => ({ machine, version: to, schematic, cold: isCanary, reason: "rollout", now }),
         hasTested: ({ reason }) => reason !== notStartedCold,
-        keeps: async ({ machine, to }, signal) => (await ports.talos.of(machine).version(signal)).tag === to,
+        keeps: async ({ machine, to }, signal) => (await runningAnywhere(machine, ports, signal)).version === to,
       },
       step,
       ports,

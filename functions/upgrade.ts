@@ -4,9 +4,11 @@ import { clearNextStart } from "./fragments/boot.ts";
 import { checkBeforeChange, checkWhenDrained, returnChecked } from "./fragments/checks.ts";
 import { forfeitLeadership } from "./fragments/etcd.ts";
 import { finishUpgrade } from "./fragments/finish-upgrade.ts";
+import { movedText } from "./fragments/moved.ts";
 import { startNewSystem } from "./fragments/new-system.ts";
 import { cordonAndDrain, uncordon, untaint } from "./fragments/service.ts";
 import { noteSleep, systemBeforeSleep } from "./fragments/sleeper.ts";
+import { renewSnapshot, requireConsent, snapshotIfIndispensable } from "./fragments/small-cluster.ts";
 import { agreeToChanges, planUpgrade } from "./fragments/system-question.ts";
 import { runningNow } from "./fragments/talos.ts";
 import { isNeedless, requireServing, requireUpgradable, requireUpgraded, waitForOutcome } from "./fragments/upgrade.ts";
@@ -71,7 +73,11 @@ export default defineFunction(
     const plan = (signal: AbortSignal) => planUpgrade(machine, { version }, ports, signal);
     const found = await step.read("what the upgrade changes", plan, { planned: asleep ?? undefined });
     if (isNeedless(before, found)) return already();
-    const check = (one: SystemPlan, signal: AbortSignal) => requireUpgradable(machine, before, { ...request, ...one }, ports, signal);
+    const check = async (one: SystemPlan, signal: AbortSignal) => {
+      const may = await requireUpgradable(machine, before, { ...request, ...one }, ports, signal);
+      await requireConsent({ machine, version, confirm }, ports);
+      return may;
+    };
     await step.read("see that it may go there", (signal) => check(found, signal), { planned: saved ? "it may" : undefined });
     const read = async (signal: AbortSignal) => {
       if (step.self.isPlan) return found;
@@ -83,8 +89,10 @@ export default defineFunction(
     const proof = await checkBeforeChange(machine, step, ports);
     const pull = (signal: AbortSignal) => ports.talos.of(machine).pullImage(target.image, signal);
     const image = await step.run("pull the installer", pull, { timeout: "16m", planned: target.image });
+    const snapshot = await snapshotIfIndispensable(machine, step, ports);
 
     await cordonAndDrain(machine, step, ports);
+    await renewSnapshot(snapshot, step, ports);
     await checkWhenDrained(proof, step, ports);
     await clearNextStart(machine, step, ports);
     await forfeitLeadership(machine, step, ports);
@@ -101,7 +109,7 @@ export default defineFunction(
     await requireUpgraded(machine, outcome, target, step);
     const proven = () => ({ profile: ports.configs.declared(machine).profile, version: target.version, schematic: target.schematic });
     if (ports.policy.scale.size > 0) await step.run("sleepers may wake with this system", () => ports.capacity.noteProven(proven()));
-    step.endsAs(undefined, change(before.version, target.version));
+    step.endsAs(undefined, `${change(before.version, target.version)}${movedText(machine, outcome.movedTo, ports)}`);
     return cold && started.restart !== "ours" ? notStartedCold : undefined;
   },
 );

@@ -7,9 +7,17 @@ export interface Netboot {
    * Returns the kernel, initramfs and arguments of the machine's declared schematic and version. Caches every file, so that booting needs
    * no other server. Throws `LO_ASSET` or `LO_BOOT_PROFILE`.
    */
-  prepare(machine: string, options: { readonly wipe: boolean }, signal?: AbortSignal): Promise<BootProfile>;
+  prepare(machine: string, options: BootOptions, signal?: AbortSignal): Promise<BootProfile>;
   /** How the machine is made to boot from the network, as declared in its configuration. */
   way(machine: string): BootWay;
+}
+
+/** All but `wipe` replace what is declared, for a machine that keeps what it runs. */
+export interface BootOptions {
+  readonly wipe: boolean;
+  readonly schematic?: string;
+  readonly arch?: string;
+  readonly secureBoot?: boolean;
 }
 
 /**

@@ -1,3 +1,4 @@
+import { RefusedError } from "#events";
 import type { Assets } from "./assets.ts";
 import type { Arms, Netboot } from "./port.ts";
 import { createProfile } from "./profile.ts";
@@ -8,6 +9,7 @@ export interface BootDeclaration {
   /** With `v`: `v1.13.9`. */
   readonly version: string;
   readonly arch: "amd64" | "arm64";
+  readonly secureBoot?: boolean;
 }
 
 /**
@@ -26,10 +28,15 @@ export function createPreparation(options: {
   const { arms, assets, by, declared, url } = options;
   return {
     arms,
-    async prepare(machine, { wipe }, signal) {
-      const declaration = declared(machine);
-      if (by(machine) === "media") await assets.ensure(imageOf(declaration), signal);
-      return await createProfile(assets, { ...declaration, wipe }, signal);
+    async prepare(machine, { wipe, ...kept }, signal) {
+      const [declaration, way] = [declared(machine), by(machine)];
+      const { schematic = declaration.schematic, secureBoot } = kept;
+      const arch = kept.arch === "arm64" || kept.arch === "amd64" ? kept.arch : declaration.arch;
+      // The address that the BMC is given follows from the declaration alone.
+      if (arch !== declaration.arch && (way === "media" || way === "http")) throw undeclared(machine, `is ${arch}`, `arch: ${arch}`);
+      if (secureBoot && !declaration.secureBoot && way === "media") throw undeclared(machine, "uses Secure Boot", "secureBoot: true");
+      if (way === "media") await assets.ensure(imageOf(declaration), signal);
+      return await createProfile(assets, { version: declaration.version, schematic, arch, wipe }, signal);
     },
     way(machine) {
       const way = by(machine);
@@ -42,7 +49,13 @@ export function createPreparation(options: {
 }
 
 /** The image that a machine boots as virtual media. */
-export const imageOf = ({ arch, schematic, version }: BootDeclaration) => `${schematic}/${version}/metal-${arch}.iso`;
+export const imageOf = ({ arch, schematic, secureBoot, version }: BootDeclaration) =>
+  `${schematic}/${version}/metal-${arch}${secureBoot ? "-secureboot" : ""}.iso`;
+
+const undeclared = (machine: string, fact: string, key: string) =>
+  new RefusedError(`${machine} ${fact}, and could not start what its BMC would be given`, {
+    hint: `Write talos.${key} for it in lightsout.yaml. Nothing was done`,
+  });
 
 /** The same file names as in the generated dnsmasq configuration. */
 const programOf = ({ arch }: BootDeclaration) => (arch === "arm64" ? "snponly-arm64.efi" : "snponly.efi");

@@ -5,6 +5,7 @@ import type { ArmRow, OperatorApi } from "#adapters/operator/port.ts";
 import { LightsoutError } from "#events";
 import type { Ports } from "#functions/define.ts";
 import { refusedBoot } from "#functions/operator/why.ts";
+import { keptTarget } from "#functions/probes/system.ts";
 import type { Config } from "../schema/schema.ts";
 import type { RefusedConfig } from "./attention.ts";
 
@@ -39,7 +40,10 @@ export function createDeclared(options: {
       },
       refused: () => refused()?.why,
       unaccepted: () => refused()?.accept,
-      diff: async (machine) => await configs.diff(known(machine), await talos.of(machine).configuration(AbortSignal.timeout(20_000))),
+      async diff(machine) {
+        const signal = AbortSignal.timeout(20_000);
+        return await configs.diff(known(machine), await talos.of(machine).configuration(signal), await keptTarget(machine, ports, signal));
+      },
     },
     netboot: {
       arms: async () => ((await arms?.all()) ?? []).map(row),

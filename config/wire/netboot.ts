@@ -63,6 +63,7 @@ export function openNetboot(
   const declared = (machine: string): BootDeclaration => ({
     ...configs.declared(machine),
     arch: talos.get(machine)?.arch ?? "amd64",
+    secureBoot: talos.get(machine)?.secureBoot ?? false,
   });
   const by = (machine: string) => talos.get(machine)?.netboot ?? "pxe";
   const port = createPreparation({ arms, assets, url: reached, declared, by });

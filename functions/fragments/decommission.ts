@@ -10,9 +10,10 @@ import { forfeitLeadership, leaveEtcd, removeDeadMember, requireNoMember } from 
 import { requireValidConfig } from "./install.ts";
 import { halfInstalled } from "./netboot.ts";
 import { forceOff, stayOff } from "./power.ts";
+import { requireKept } from "./rebuilt-system.ts";
 import { cordonAndDrain, drain, orBackInService, takeOutOfService } from "./service.ts";
 import { readSilentDisks } from "./silent-disks.ts";
-import { type Taken, takeSnapshot } from "./snapshot.ts";
+import { isOld, type Taken, takeSnapshot } from "./snapshot.ts";
 import { onlyIf, prefixed } from "./steps.ts";
 import { agreeAgain, type Found, lookBeforeWiping, reports } from "./wipe-question.ts";
 
@@ -67,7 +68,7 @@ export async function decommission(
   step: Step,
   ports: Wiping,
 ): Promise<Checked> {
-  const { disks } = found;
+  const { disks, system } = found;
   let isDrained = found.serves;
   let drains = found.serves ? 1 : 0;
   const drainIfItServes = async ({ serves }: Found) => {
@@ -83,6 +84,7 @@ export async function decommission(
   const mayTakeDown = async (signal: AbortSignal) => {
     const read = await requireAgreed(machine, disks, ports, signal);
     await requireValidConfig(machine, ports);
+    if (again.answers) await requireKept(machine, system, ports, signal);
     requireNoNewRisk(machine, again, await requireAccepted(machine, read, ports, signal));
     const node = await ports.cluster.node(machine, signal);
     if (!reports(node) || (isDrained && node?.unschedulable && !(await hasNewPods(signal)))) return;
@@ -99,7 +101,7 @@ export async function decommission(
   });
   await drainIfItServes(again);
   if (disks.unread !== undefined && again.disks.unread !== undefined) {
-    await readSilentDisks(machine, { agreed: disks, mayCut: mayTakeDown, profile }, step, ports);
+    await readSilentDisks(machine, { agreed: disks, mayCut: mayTakeDown, profile, system }, step, ports);
     // Now that it runs, it registers a Node and joins etcd if it can. It must not be switched off in the middle of that.
     const joinsEtcd = again.member === null && ports.inventory.machine(machine).role === "control-plane";
     if (joinsEtcd || !isCordoned) await step.sleep("give it the time to join", "2m");
@@ -146,9 +148,6 @@ export async function decommission(
   return again;
 }
 
-/** A snapshot that is older than this is taken again before a member leaves etcd. */
-const oldMs = 3_600_000;
-
 /** Takes a member out of etcd. Guards may hold the act back until the snapshot is old. Then another one is taken first. */
 async function leaveWithFreshSnapshot(snapshot: Taken | undefined, name: string, leave: Act, step: Step, ports: Wiping): Promise<void> {
   let at = snapshot?.at;
@@ -158,8 +157,7 @@ async function leaveWithFreshSnapshot(snapshot: Taken | undefined, name: string,
     const { seen } = await step.act(`${name}${again}`, {
       ...leave,
       async before(signal) {
-        // Snapshots of earlier versions do not say when they were taken.
-        if (at !== undefined && ports.history.now() - Date.parse(at) > oldMs) return { is: "done", seen: old };
+        if (isOld(at, ports)) return { is: "done", seen: old };
         return (leave.before ?? leave.observe)(signal);
       },
     });

@@ -17,6 +17,8 @@ export type DiskPlan = {
   /** The approval fixes the versions that a run installs. A version that is declared later applies to the next run. */
   readonly version?: string;
   readonly schematic?: string;
+  /** The installer of a rebuild, which keeps what the machine runs. */
+  readonly image?: string;
   readonly kubernetes?: string;
   /** Set if the machine is declared disposable, which replaces a person's approval. */
   readonly disposable?: boolean;
@@ -60,7 +62,10 @@ export async function planDisks(
   const reader: Pick<TalosMaintenance, "system" | "disks"> = is === "ours" ? talos : talos.maintenance;
   try {
     mustBe(ports.inventory.machine(machine), await reader.system(signal));
-    return { ...meant, ...judgeDisks(machine, declared, await reader.disks(signal)) };
+    const disks = await reader.disks(signal);
+    const judged = judgeDisks(machine, declared, disks);
+    if (role === "control-plane") requireEtcdOn(machine, declared, disks);
+    return { ...meant, ...judged };
   } catch (error) {
     if (error instanceof RefusedError) throw error;
     return { ...meant, wiped: nameOf(declared), unread: explain(error) };
@@ -68,7 +73,8 @@ export async function planDisks(
 }
 
 /** The versions and the schematic of a plan. Plans of earlier versions have none. */
-export const targetOf = ({ kubernetes, schematic, version }: Target = {}): Target => ({
+export const targetOf = ({ image, kubernetes, schematic, version }: Target = {}): Target => ({
+  ...(image !== undefined && { image }),
   ...(kubernetes !== undefined && { kubernetes }),
   ...(schematic !== undefined && { schematic }),
   ...(version !== undefined && { version }),
@@ -154,6 +160,24 @@ function judgeDisks(machine: string, declared: DiskName, disks: readonly TalosDi
     );
   }
   return { wiped: lineOf(disk), kept: disks.filter((one) => one !== disk).map(lineOf) };
+}
+
+/**
+ * Refuses if the data of etcd lies on a disk that is not wiped. It is in the partition ETCD (from Talos 1.14), or else in EPHEMERAL, and
+ * Talos would find it there again.
+ */
+function requireEtcdOn(machine: string, declared: DiskName, disks: readonly TalosDisk[]): void {
+  const withLabel = (name: string) => disks.filter(({ signatures }) => signatures.some(({ label }) => label === name));
+  const name = withLabel("ETCD").length > 0 ? "ETCD" : "EPHEMERAL";
+  const other = withLabel(name).find((disk) => !isDisk(disk, declared));
+  if (!other) return;
+  const volume = other.signatures.find(({ label }) => label === name)?.volume;
+  const reset = `talosctl -n ${machine} reset --reboot --system-labels-to-wipe=STATE,EPHEMERAL${name === "ETCD" ? ",ETCD" : ""}`;
+  throw refused(
+    machine,
+    `its old etcd data would survive on ${lineOf(other)}, which is not wiped`,
+    `Wipe it first, and request this again: ${reset}. In maintenance: talosctl -n ${machine} wipe disk --insecure ${volume} --drop-partition`,
+  );
 }
 
 /** Throws unless the machine that answers has proven to be this one: its uuid or its serial must match, and neither may contradict. */

@@ -3,6 +3,8 @@ import type { Declared } from "#adapters/machineconfig/port.ts";
 import { DeviceError, explain, LightsoutError, listed as named, UnsupportedError } from "#events";
 import type { Ports } from "../define.ts";
 import type { Drift } from "../fleet/history.ts";
+import { keptTarget } from "../probes/system.ts";
+import { planSystem } from "../rules/system-target.ts";
 
 type Comparing = Pick<Ports, "inventory" | "cluster" | "talos" | "configs" | "power" | "netboot" | "history">;
 type Aspect = Drift["of"];
@@ -82,13 +84,16 @@ function looks(machine: string, ports: Comparing, signal: AbortSignal): Record<A
   };
   return {
     version: async () => differing(declared.version, (await (await talos()).version(signal)).tag),
-    schematic: async () => differing(declared.schematic, (await (await talos()).schematic(signal)) ?? "none"),
+    schematic: async () => inSchematic(declared, (await (await talos()).schematic(signal)) ?? null),
     extensions: async () =>
       missing(
         declared,
         (await (await talos()).extensions(signal)).map(({ name }) => name),
       ),
-    configuration: async () => inConfiguration(await ports.configs.diff(machine, await (await talos()).configuration(signal))),
+    configuration: async () =>
+      inConfiguration(
+        await ports.configs.diff(machine, await (await talos()).configuration(signal), await keptTarget(machine, ports, signal)),
+      ),
     labels: async () => inLabels(declared, await node()),
     taints: async () => inTaints(declared, await node()),
     "boot-order": () => inBootOrder(machine, ports, signal),
@@ -97,6 +102,12 @@ function looks(machine: string, ports: Comparing, signal: AbortSignal): Record<A
 }
 
 const differing = (declared: string, running: string): Difference | undefined => (declared === running ? undefined : { declared, running });
+
+/** A machine without a declared schematic or installer may run any. */
+function inSchematic(declared: Declared, schematic: string | null): Difference | undefined {
+  const { refusal, target } = planSystem({ schematic }, declared);
+  return refusal ? undefined : differing(target.schematic ?? "none", schematic ?? "none");
+}
 
 /**
  * Talos names extensions without the `siderolabs/` prefix that the Image Factory uses. Additional extensions are not reported here: they

@@ -1,5 +1,16 @@
 import type { BootProfile } from "#adapters/netboot/port.ts";
-import { type Act, DeviceError, explain, type Json, type Observation, RefusedError, type Step, TerminalError } from "#events";
+import {
+  type Act,
+  DeviceError,
+  explain,
+  factoryInstallerIn,
+  type Json,
+  type Observation,
+  present,
+  RefusedError,
+  type Step,
+  TerminalError,
+} from "#events";
 import type { Ports } from "../define.ts";
 import { bootTimeout } from "../probes/lost.ts";
 import { endArm, whileArmed } from "./arm.ts";
@@ -8,6 +19,7 @@ import { type DiskPlan, isDisk, mustBe, requireAgreed, targetOf } from "./disks.
 import { type Checked, requireAccepted, requireNoNewRisk } from "./dry-run.ts";
 import { requireNoMember } from "./etcd.ts";
 import { bootFromNetwork, startFromNetwork } from "./netboot.ts";
+import type { RebuiltSystem } from "./rebuilt-system.ts";
 import { asRefusal, onlyIf } from "./steps.ts";
 
 export type Installing = Pick<Ports, "inventory" | "power" | "talos" | "configs" | "netboot">;
@@ -41,6 +53,7 @@ export async function prepareBoot(
   wipe: boolean,
   step: Step,
   ports: Pick<Ports, "inventory" | "netboot" | "power">,
+  system?: RebuiltSystem,
 ): Promise<BootProfile> {
   const { by } = ports.netboot.way(machine);
   const { address, macs } = ports.inventory.machine(machine);
@@ -54,7 +67,8 @@ export async function prepareBoot(
   }
   const sent = by !== "first";
   if (sent) await step.read("its BMC can send it to the network", (signal) => requireBootOnce(machine, ports, signal));
-  return step.run("cache what it boots", async (signal) => plain(await ports.netboot.prepare(machine, { wipe }, signal)), {
+  const kept = present({ schematic: system?.target.schematic ?? undefined, arch: system?.arch, secureBoot: system?.target.secureBoot });
+  return step.run("cache what it boots", async (signal) => plain(await ports.netboot.prepare(machine, { wipe, ...kept }, signal)), {
     timeout: "20m",
     planned: { kernel: "", initramfs: "", args: [], wipe },
   });
@@ -220,19 +234,22 @@ async function runsAsDeclared(machine: string, agreed: DiskPlan, step: Step, por
   });
 }
 
-type Running = { readonly version: string; readonly schematic: string; readonly bootId: string };
+type Running = { readonly version: string; readonly schematic: string | null; readonly bootId: string };
 
 /** What the machine runs, if it has booted from its declared disk with the version and the schematic that were to be installed. */
 async function asDeclared(machine: string, agreed: DiskPlan, ports: Installing, signal: AbortSignal): Promise<Running | undefined> {
   const talos = ports.talos.of(machine);
-  const { version, schematic, disk } = { ...ports.configs.declared(machine), ...targetOf(agreed) };
+  const { disk, image, installer, schematic, version } = { ...ports.configs.declared(machine), ...targetOf(agreed) };
   const { stage } = await talos.status(signal);
   if (stage !== "running" && stage !== "booting") return undefined;
   const installed = (await talos.disks(signal)).find(({ system }) => system);
   const there = disk && installed && isDisk(installed, disk);
   const { tag } = await talos.version(signal);
-  if (!there || tag !== version || (await talos.schematic(signal)) !== schematic) return undefined;
-  return { version, schematic, bootId: await talos.bootId(signal) };
+  const runs = (await talos.schematic(signal)) ?? null;
+  // The name of a site's own installer does not say what is in it.
+  const isOwn = !factoryInstallerIn(image ?? installer);
+  if (!there || tag !== version || (runs !== schematic && !isOwn)) return undefined;
+  return { version, schematic: runs, bootId: await talos.bootId(signal) };
 }
 
 async function describeRunning(machine: string, ports: Installing, signal: AbortSignal): Promise<string> {

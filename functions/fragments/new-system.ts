@@ -1,3 +1,4 @@
+import { readBuild } from "#adapters/os/port.ts";
 import { RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { answerOrReason } from "../probes/lost.ts";
@@ -44,7 +45,7 @@ async function unlessChanged(machine: string, system: NewSystem, again: string, 
     throw new RefusedError(`${machine} got another version while this run waited: ${obstacle}`, { hint: "Nothing was installed" });
   }
   const mode = cold ? "power-cycle" : "default";
-  const asAgreed = (signal: AbortSignal) => requireNoOtherChange(machine, system, ports, signal);
+  const asAgreed = async (signal: AbortSignal) => requireNoOtherChange(machine, await readBuild(ports.talos.of(machine), signal), system);
   const install = onlyIf(asAgreed, installSystem(machine, image, from, mode, ports));
   const { seen } = await actWhenDrained(`install beside what runs${again}`, install, step, ports, { attempts: 1 });
   if (seen === changedMeanwhile.seen) return undefined;

@@ -3,9 +3,9 @@ import type { Ended } from "../fleet/child-runs.ts";
 import { isServing, nodeWithGpus } from "../gpus/offered.ts";
 import { limitOf, type Planned, type RolloutPlan, rolloutResult, rolloutSteps, type Subject } from "../rules/rollout-plan.ts";
 import { dispatch, quietPause, untilItsTurn, untilQuietHoursEnd } from "./dispatch.ts";
+import { runningAnywhere } from "./moved.ts";
 import { type RolloutPorts, roomFor, type Standing } from "./rollout-room.ts";
 import { scales } from "./sleeper.ts";
-import { runningNow } from "./talos.ts";
 
 /** What tells one kind of rollout from another. */
 export interface Rollout {
@@ -177,7 +177,7 @@ async function untilEndOrRoom(upcoming: readonly Planned[], progress: Progress, 
 async function soaked(canary: Planned, { keeps }: Rollout, step: Step, ports: RolloutPorts): Promise<boolean> {
   const { machine, to } = canary;
   const healthy = async (signal: AbortSignal, boot?: string) => {
-    const [now, node] = await Promise.all([runningNow(machine, ports, signal), nodeWithGpus(machine, ports, signal)]);
+    const [now, node] = await Promise.all([runningAnywhere(machine, ports, signal), nodeWithGpus(machine, ports, signal)]);
     const runs = now.stage === "running" && now.ready && !now.pending && (boot ?? now.bootId) === now.bootId;
     return runs && isServing(machine, node, ports) && (await keeps(canary, signal)) ? { boot: now.bootId } : undefined;
   };

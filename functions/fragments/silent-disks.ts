@@ -7,29 +7,38 @@ import { type DiskPlan, requireAgreed } from "./disks.ts";
 import { startFromNetwork } from "./netboot.ts";
 import { mustBeOff } from "./off.ts";
 import { forceOff, powerOn } from "./power.ts";
+import { type RebuiltSystem, requireKept } from "./rebuilt-system.ts";
 import { type Condition, onlyIf, untilItAnswers } from "./steps.ts";
 
 type Reading = Pick<Ports, "inventory" | "power" | "os" | "talos" | "configs" | "netboot">;
+
+interface Silent {
+  readonly agreed: DiskPlan;
+  readonly system?: RebuiltSystem | undefined;
+  /** Holds while the machine's power may be cut. */
+  readonly mayCut: Condition;
+  readonly profile: BootProfile;
+}
 
 /**
  * Reads the disks of a machine whose Talos does not answer, and refuses the wipe if they are not as agreed or cannot be read. A wipe over
  * the network names no disk: Talos wipes the one on which it finds itself. The machine is restarted from its disk first, because it may
  * only hang, and then from the network, without a wipe.
- *
- * @param mayCut holds while the machine's power may be cut
  */
 export async function readSilentDisks(
   machine: string,
-  { agreed, mayCut, profile }: { readonly agreed: DiskPlan; readonly mayCut: Condition; readonly profile: BootProfile },
+  { agreed, mayCut, profile, system }: Silent,
   step: Step,
   ports: Reading,
 ): Promise<void> {
-  const isRead = async (name: string): Promise<boolean> => {
+  const isRead = async (name: string, kept?: RebuiltSystem): Promise<boolean> => {
     const read = async (signal: AbortSignal) => {
       // With a configuration on its disk, Talos answers at its usual address. Without one, it tells the boot server where it waits.
       const at = (await armOf(machine, step, ports))?.talos;
       try {
-        return (await requireAgreed(machine, agreed, ports, signal, at)).unread === undefined;
+        const { unread } = await requireAgreed(machine, agreed, ports, signal, at);
+        if (unread === undefined) await requireKept(machine, kept, ports, signal);
+        return unread === undefined;
       } catch (error) {
         if (error instanceof RefusedError) return { refused: error.message, hint: error.hint ?? "" };
         throw error;
@@ -49,7 +58,7 @@ export async function readSilentDisks(
   await step.read("see that it is really off", (signal) => mustBeOff(machine, ports, signal), { attempts: untilItAnswers, assumed: true });
   await step.act("switch it on, to read its disks", powerOn(machine, ports));
   // An image wipes nothing. The disks are read when it has started.
-  if ((await isRead("its disks can be read")) || ports.netboot.way(machine).by === "media") return;
+  if ((await isRead("its disks can be read", system)) || ports.netboot.way(machine).by === "media") return;
 
   const purpose = ", to read its disks over the network";
   await switchOff(" over the network");

@@ -1,6 +1,7 @@
 import { messageOf, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import { controlPlanesOf } from "../probes/etcd-picture.ts";
+import { snapshotStep } from "../rules/journals.ts";
 
 type Copying = Pick<Ports, "inventory" | "talos" | "snapshots" | "history">;
 
@@ -16,6 +17,10 @@ export interface Taken {
   readonly at?: string;
 }
 
+/** Whether a snapshot is too old to go on with. Snapshots of earlier versions do not say when they were taken. */
+export const isOld = (at: string | undefined, { history }: Pick<Ports, "history">): boolean =>
+  at !== undefined && history.now() - Date.parse(at) > 3_600_000;
+
 /**
  * Copies etcd from a healthy member to the snapshot storage. Returns once the stored copy has been verified.
  *
@@ -23,7 +28,7 @@ export interface Taken {
  */
 export async function takeSnapshot(step: Step, ports: Copying, again = ""): Promise<Taken> {
   const from = await step.read(`choose the etcd member to copy${again}`, (signal) => healthiest(ports, signal));
-  return step.run(`take a snapshot of etcd and verify it${again}`, (signal) => copy(from, ports, signal), {
+  return step.run(`${snapshotStep}${again}`, (signal) => copy(from, ports, signal), {
     timeout: "30m",
     planned: { name: "", from, bytes: 0, sha256: "", where: "", at: "" },
   });

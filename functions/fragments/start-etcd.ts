@@ -53,6 +53,6 @@ export function startEtcd(machine: string, recover: boolean, ports: Starting): A
     settle: "15m",
     every: "5s",
     patient: true,
-    undo: `talosctl -n ${machine} reset --graceful=false --reboot --system-labels-to-wipe=EPHEMERAL`,
+    undo: `talosctl -n ${machine} reset --graceful=false --reboot --system-labels-to-wipe=EPHEMERAL,ETCD # before Talos 1.14 without ETCD`,
   };
 }

@@ -7,7 +7,7 @@ import { planSystem, type SystemPlan } from "../rules/system-target.ts";
 import { agreedTo } from "./agreed.ts";
 
 /** What a machine runs: read now, or for a sleeper what was last seen of it. */
-export async function buildOf(
+async function buildOf(
   machine: string,
   saved: Pick<Build, "schematic"> | null | undefined,
   { history, talos }: Pick<Ports, "history" | "talos">,
@@ -31,11 +31,6 @@ export async function planUpgrade(
 
 /** All of a plan that needs a yes. */
 export const toAgreeTo = ({ changes, unknown }: SystemPlan): string[] => [...changes, ...unknown];
-
-/** Throws the refusal of a plan, if it has one. */
-export function requireAllowed(what: string, { refusal }: SystemPlan): void {
-  if (refusal) throw new RefusedError(`${what}: ${refusal.why}`, { hint: refusal.hint });
-}
 
 /** What the machines of a rollout lose or gain besides the version, for its question. */
 export const changesText = ({ changes = [] }: RolloutPlan): string =>
@@ -74,16 +69,15 @@ export async function agreeToChanges(
   return await agreedTo({ steps: { read: "what the upgrade changes", ask: "change its system" }, read, ask, covers }, step, found);
 }
 
-/** Refuses if the machine would lose more by the target than was agreed to, because somebody has changed it since. */
-export async function requireNoOtherChange(
+/** Refuses if the machine would lose more by the target than was agreed to. */
+export function requireNoOtherChange(
   machine: string,
+  running: Build,
   { changes, target }: { readonly target: SystemTarget; readonly changes: readonly string[] },
-  { talos }: Pick<Ports, "talos">,
-  signal: AbortSignal,
-): Promise<void> {
-  const news = beyond(changes, changesOf(await readBuild(talos.of(machine), signal), target));
+): void {
+  const news = beyond(changes, changesOf(running, target));
   if (news.length === 0) return;
-  throw new RefusedError(`${machine} has changed while this run waited, and nobody has agreed that ${news.join("; ")}`, {
+  throw new RefusedError(`${machine} does not run what this run has planned for, and nobody has agreed that ${news.join("; ")}`, {
     hint: "Nothing was installed. Request it again",
   });
 }

@@ -1,6 +1,7 @@
 import type { RebootMode, TalosReceipt } from "#adapters/os/port.ts";
 import { type Act, DeviceError, type Observation, type Permit } from "#events";
 import type { Ports } from "../define.ts";
+import { controlPlanesOf, isIndispensable } from "../probes/etcd-picture.ts";
 import { takenOver } from "../rules/journals.ts";
 import { restartsByItself } from "../rules/upgrade-path.ts";
 import { gracefulOff } from "./power.ts";
@@ -104,7 +105,13 @@ export function reboot(machine: string, boot: string, mode: RebootMode, ports: A
  * Installs a system into the inactive slot and makes it the next one to boot. Below Talos 1.13 the machine restarts by itself. A system
  * that somebody else has installed there is replaced, because nobody can tell its version.
  */
-export const installSystem = (machine: string, image: string, found: Running, mode: "default" | "power-cycle", ports: Asking): Act => ({
+export const installSystem = (
+  machine: string,
+  image: string,
+  found: Running,
+  mode: "default" | "power-cycle",
+  ports: Asking & Pick<Ports, "inventory">,
+): Act => ({
   machine,
   verb: "upgrade",
   async before(signal) {
@@ -117,7 +124,10 @@ export const installSystem = (machine: string, image: string, found: Running, mo
     return left.is === "done" || !(await ports.talos.of(machine).upgradePending(signal)) ? left : installed;
   },
   perform: async (permit) => {
-    const receipt = await ports.talos.of(machine).upgrade(permit, image, restartsByItself(found.version) ? { reboot: mode } : {});
+    // Talos refuses one of two etcd members. The guard `quorum` has checked the other, and a person has confirmed.
+    const isOfTwo = isIndispensable(machine, ports) && controlPlanesOf(ports).length === 2;
+    const legacy = { reboot: mode, ...(isOfTwo && { force: true }) };
+    const receipt = await ports.talos.of(machine).upgrade(permit, image, restartsByItself(found.version) ? legacy : {});
     return receipt.api === "legacy" ? begun(machine, receipt, ports, permit) : receipt.answer;
   },
   // On a slow disk the installer unpacks for minutes.

@@ -4,9 +4,10 @@ import type { Sleep } from "../fleet/records.ts";
 import type { SystemTarget } from "../rules/system-changes.ts";
 import type { SystemPlan } from "../rules/system-target.ts";
 import { gpuObstacle, upgradeObstacle } from "../rules/upgrade-path.ts";
+import { runningAnywhere } from "./moved.ts";
 import { nodeIfReachable } from "./restarted.ts";
 import { untilItServes } from "./service.ts";
-import { type Running, runningNow } from "./talos.ts";
+import type { Running } from "./talos.ts";
 
 type Upgrading = Pick<Ports, "inventory" | "cluster" | "talos" | "configs" | "history" | "policy" | "power" | "storage">;
 
@@ -102,6 +103,8 @@ export type Outcome = {
   readonly is: "upgraded" | "rolled-back" | "interrupted" | "wrong-image" | "never-restarted" | "moved" | "lost";
   readonly seen: string;
   readonly bootId: string | null;
+  /** The address at which it was found, if that is not the declared one. */
+  readonly movedTo?: string;
 };
 
 /** Waits until the machine runs in a new boot, and returns what it runs there. */
@@ -113,22 +116,23 @@ export async function waitForOutcome(machine: string, started: Started, target: 
     planned: { ...before, version: target.version, schematic: target.schematic, bootId: "plan" },
   });
   if (!came) return await step.read("why it does not", (signal) => whyNot(machine, before, ports, signal));
-  const { version, schematic, bootId } = came;
+  const { version, schematic, bootId, movedTo } = came;
   const seen = `${version}, schematic ${schematic?.slice(0, 12) ?? "none"}`;
   // A site's own installer may be made from a Factory's, and then has its schematic.
-  if (version === target.version) return { is: schematic === (target.schematic ?? schematic) ? "upgraded" : "wrong-image", seen, bootId };
-  if (version !== before.version) return { is: "wrong-image", seen, bootId };
+  if (version === target.version && schematic === (target.schematic ?? schematic))
+    return { is: "upgraded", seen, bootId, ...(movedTo !== undefined && { movedTo }) };
+  if (version === target.version || version !== before.version) return { is: "wrong-image", seen, bootId };
   return { is: restart === "early" ? "interrupted" : "rolled-back", seen, bootId };
 }
 
-async function settledIn(machine: string, before: Running, ports: Upgrading, signal: AbortSignal): Promise<Running | undefined> {
-  const now = await runningNow(machine, ports, signal);
+async function settledIn(machine: string, before: Running, ports: Upgrading, signal: AbortSignal) {
+  const now = await runningAnywhere(machine, ports, signal);
   return now.bootId !== before.bootId && now.stage === "running" && now.ready && !now.pending ? now : undefined;
 }
 
 async function whyNot(machine: string, before: Running, ports: Upgrading, signal: AbortSignal): Promise<Outcome> {
   try {
-    const { bootId, stage, version } = await runningNow(machine, ports, signal);
+    const { bootId, stage, version } = await runningAnywhere(machine, ports, signal);
     const seen = `${version}, ${stage}`;
     return {
       is: bootId === before.bootId ? "never-restarted" : "lost",

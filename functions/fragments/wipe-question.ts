@@ -1,15 +1,17 @@
 import type { NodeView, PodView } from "#adapters/cluster/port.ts";
 import type { KubernetesComponent } from "#adapters/machineconfig/port.ts";
-import { isOlder, type Json, RefusedError, type Step, talosVersionIn } from "#events";
+import { isOlder, type Json, present, RefusedError, type Step, talosVersionIn } from "#events";
 import type { Ports } from "../define.ts";
+import { beyond } from "../rules/system-changes.ts";
 import { wakesOnly } from "../rules/ways.ts";
 import { agreedTo, type Question } from "./agreed.ts";
 import { type DiskPlan, isAsShown, planDisks, requireAgreed } from "./disks.ts";
 import { type Checked, hasNoNewRisk, requireAccepted } from "./dry-run.ts";
 import { findMember, type OwnMember } from "./etcd.ts";
+import { planRebuild, type RebuiltSystem, systemSentences } from "./rebuilt-system.ts";
 import { savedSleepOf } from "./sleeper.ts";
 
-type Looking = Pick<Ports, "inventory" | "power" | "cluster" | "talos" | "configs" | "restrictions" | "policy" | "capacity">;
+type Looking = Pick<Ports, "inventory" | "power" | "cluster" | "talos" | "configs" | "restrictions" | "policy" | "capacity" | "history">;
 
 /** What was found on a machine that is to be wiped. */
 export type Found = Checked & {
@@ -18,6 +20,8 @@ export type Found = Checked & {
   /** Its Talos answers as a member of our cluster. */
   readonly answers: boolean;
   readonly disks: DiskPlan;
+  /** Absent once a person has agreed: from then on the system is fixed. */
+  readonly system?: RebuiltSystem;
   /** Its pods, without DaemonSet and mirror pods. Pods that cannot be replaced elsewhere say why. */
   readonly pods: readonly string[];
   readonly member: OwnMember;
@@ -49,6 +53,7 @@ const questionOf = (machine: string, step: Step, ports: Looking, agreed?: DiskPl
     (now.member === null || now.member.id === shown.member?.id) &&
     (shown.oldEtcd === true || !now.oldEtcd) &&
     hasNoNewRisk(shown, now) &&
+    beyond(shown.system?.changes ?? [], now.system?.changes ?? []).length === 0 &&
     (now.newer === undefined || now.newer === shown.newer),
 });
 
@@ -61,7 +66,9 @@ export async function lookBeforeWiping(machine: string, ports: Looking, signal: 
     throw new RefusedError(`${machine} cannot be rebuilt: that needs a BMC which can cut its power`, { hint: "Reinstall it by hand" });
   // If the BMC does not answer, the machine could be taken down but not brought back.
   await ports.power.of(machine, ports.inventory.machine(machine).mains && "bmc-only").state(signal);
-  const disks = await (agreed ? requireAgreed(machine, agreed, ports, signal) : planDisks(machine, ports, signal));
+  const declared = await (agreed ? requireAgreed(machine, agreed, ports, signal) : planDisks(machine, ports, signal));
+  const system = agreed ? undefined : await planRebuild(machine, ports, signal);
+  const disks = { ...declared, ...present({ image: system?.target.image, schematic: system?.target.schematic ?? undefined }) };
   const node = await ports.cluster.node(machine, signal);
   const saved = await savedSleepOf(machine, ports);
   if (saved && !agreed) await requireNoOlderKubernetes(machine, [{ component: "kubelet", version: saved.kubelet }], ports);
@@ -72,6 +79,7 @@ export async function lookBeforeWiping(machine: string, ports: Looking, signal: 
     serves: reports(node),
     answers: (await ports.talos.of(machine).presence(signal)).is === "ours",
     disks,
+    ...(system && { system }),
     pods: pods
       .filter((pod) => !pod.daemonSet && !pod.mirror)
       .toSorted(byLoss)
@@ -109,16 +117,17 @@ const podsNamed = 8;
 
 /**
  * Asks a person to agree to exactly this wipe. For a machine that is declared disposable nobody is asked, unless the site demands a second
- * person, the machine would get an older Talos, it has old etcd data, or no machine could check its configuration.
+ * person, the machine would get an older Talos or another system, it has old etcd data, or no machine could check its configuration.
  */
 async function askToWipe(machine: string, found: Found, name: string, step: Step, ports: Looking): Promise<void> {
   const { disposable, role } = ports.inventory.machine(machine);
-  const { disks, member, newer, objection, oldEtcd, pods, unchecked } = found;
+  const { disks, member, newer, objection, oldEtcd, pods, system, unchecked } = found;
   const more = pods.length > podsNamed ? ` and ${pods.length - podsNamed} more` : "";
   const sentences = [
     `Wipe ${machine} (${role}) and install Talos ${disks.version} on ${disks.wiped}?`,
     newer !== undefined && `This version is older than ${newer}, which it runs now.`,
     disks.unread !== undefined && `Its disks could not be read: ${disks.unread}.`,
+    ...(system ? systemSentences(system) : []),
     unchecked !== undefined && `No machine with Talos ${unchecked} could check its new configuration.`,
     objection !== undefined && `${objection}.`,
     oldEtcd && "It runs with its old etcd data while its disks are read. Say no if it was the only member of that etcd: docs/restore.md.",
@@ -126,7 +135,8 @@ async function askToWipe(machine: string, found: Found, name: string, step: Step
     pods.length > 0 && `Pods on it: ${pods.slice(0, podsNamed).join(", ")}${more}.`,
   ];
   const ask = sentences.filter(Boolean).join(" ");
-  const plan = { machine, role, version: disks.version, disks, pods, ...(member && { member }) };
-  const needed = !disposable || newer !== undefined || oldEtcd === true || unchecked !== undefined;
+  const changes = system?.changes ?? [];
+  const plan = { machine, role, version: disks.version, disks, pods, ...(member && { member }), ...(changes.length > 0 && { changes }) };
+  const needed = !disposable || changes.length > 0 || newer !== undefined || oldEtcd === true || unchecked !== undefined;
   await step.approve(name, { ask, plan, within: "24h", kinds: ["wipes"], needed });
 }

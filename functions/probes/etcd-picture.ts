@@ -42,3 +42,7 @@ function answer<Value>(asked: PromiseSettledResult<Value>): Value | undefined {
   if (asked.reason instanceof LightsoutError || (asked.reason as Error).name === "TimeoutError") return undefined;
   throw asked.reason;
 }
+
+/** Whether etcd, and with it the cluster's API, is away while this machine restarts. */
+export const isIndispensable = (machine: string, ports: Pick<Ports, "inventory">): boolean =>
+  ports.inventory.machine(machine).role === "control-plane" && controlPlanesOf(ports).length <= 2;

@@ -60,8 +60,13 @@ export interface QuorumAnswer {
  * is not safe.
  * @param self the machine's etcd member name
  * @param consent a person has confirmed that the only control plane of this cluster may go down
+ * @param ofTwo the same for one of only two
  */
-export function judgeQuorum({ members, alarms, statuses }: EtcdPicture, self: string, { consent = false } = {}): QuorumAnswer {
+export function judgeQuorum(
+  { members, alarms, statuses }: EtcdPicture,
+  self: string,
+  { consent = false, ofTwo = false } = {},
+): QuorumAnswer {
   const no = (why: string): QuorumAnswer => ({ safe: false, why, leads: false });
   if (!members || members.length === 0) return no("no control plane reports the etcd members");
   if (!alarms) return no("no control plane reports whether etcd has alarms");
@@ -96,6 +101,8 @@ export function judgeQuorum({ members, alarms, statuses }: EtcdPicture, self: st
       ? { safe: true, why: "it is the only etcd member, and a person has confirmed its name", leads: false }
       : no(`${self} is the only etcd member: without it there is no cluster`);
   }
+  if (ofTwo && voters.length === 2 && others.length === 1)
+    return { safe: true, why: "it is one of two etcd members, the other is healthy, and a person has confirmed its name", leads: false };
   if (others.length * 2 <= voters.length)
     return no(`without ${self}, ${others.length} of ${voters.length} etcd voters are left, which is not a majority`);
   const why = `without ${self}, ${others.length} of ${voters.length} etcd voters are left, all healthy`;

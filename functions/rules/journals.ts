@@ -90,3 +90,6 @@ export const targetIn = (entries: readonly Entry[]): string | null =>
 /** The nodes that a recovery has seen serve before it cut the power. */
 export const witnessesIn = (entries: readonly Entry[]): ReadonlySet<unknown> =>
   new Set(entries.flatMap((entry) => (entry.is === "done" && entry.step === "note which other nodes serve" ? [entry.result].flat() : [])));
+
+/** The step that takes a snapshot of etcd. */
+export const snapshotStep = "take a snapshot of etcd and verify it";

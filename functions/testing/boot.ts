@@ -150,7 +150,7 @@ export function install(machine: FakeMachine, configuration: string, around: Sur
 export function wipeSystem(machine: FakeMachine, around: Surroundings): void {
   const { system, did } = machine;
   did.wipe += 1;
-  around.etcd.wiped(machine.name);
+  if (!system.disks.some((disk) => !disk.system && disk.volumes?.includes("ETCD"))) around.etcd.wiped(machine.name);
   for (const disk of system.disks.filter((one) => one.system)) {
     overwrite(machine, disk, around, { what: "wiped" });
     disk.system = false;

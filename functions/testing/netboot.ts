@@ -94,12 +94,12 @@ export function createFakeNetboot(timeline: Timeline, configs: FakeConfigs): Fak
         return note(now, "disarmed", why, { state: "disarmed" });
       },
     },
-    async prepare(machine, { wipe }) {
+    async prepare(machine, { arch = "amd64", wipe, ...kept }) {
       const missing = netboot.missing.get(machine);
       if (missing !== undefined) throw new LightsoutError("LO_ASSET", `${machine}: ${missing}`);
-      const { schematic, version } = configs.declared(machine);
+      const { schematic, version } = { ...configs.declared(machine), ...kept };
       const at = `${schematic}/${version}`;
-      return { kernel: `${at}/kernel-amd64`, initramfs: `${at}/initramfs-amd64.xz`, args: ["talos.platform=metal"], wipe };
+      return { kernel: `${at}/kernel-${arch}`, initramfs: `${at}/initramfs-${arch}.xz`, args: ["talos.platform=metal"], wipe };
     },
     way: (machine) => netboot.ways.get(machine) ?? { by: "pxe" },
     ask(machine) {

@@ -24,6 +24,8 @@ export interface FakeDisk {
   readonly size: number;
   /** Foreign signatures on it, such as `bluestore`. */
   found: string[];
+  /** The labels of system volumes that have a partition of their own on it, such as `ETCD`. */
+  volumes?: string[];
   /** Talos is installed on it. */
   system: boolean;
 }

@@ -193,7 +193,8 @@ export function createFakeTalos(context: TalosContext): Talos {
   };
 
   function forget(labels: readonly string[]): void {
-    if (labels.includes("EPHEMERAL")) around.etcd.wiped(name);
+    const hasOwn = system.disks.some(({ volumes }) => volumes?.includes("ETCD"));
+    if (labels.includes(hasOwn ? "ETCD" : "EPHEMERAL")) around.etcd.wiped(name);
     if (!labels.includes("STATE")) return;
     did.wipe += 1;
     system.configuration = undefined;
@@ -215,7 +216,7 @@ const nextLine = ({ followers }: FakeSystem, signal: AbortSignal | undefined) =>
     signal?.addEventListener("abort", wake);
   });
 
-const shown = ({ device, serial, wwid, size, found, system }: FakeDisk): TalosDisk => {
+const shown = ({ device, serial, wwid, size, found, system, volumes = [] }: FakeDisk): TalosDisk => {
   const volume = device.replace("/dev/", "");
   return {
     device,
@@ -226,6 +227,7 @@ const shown = ({ device, serial, wwid, size, found, system }: FakeDisk): TalosDi
     system,
     signatures: [
       ...(system ? [{ volume, found: "gpt", foreign: false }] : []),
+      ...volumes.map((label, index) => ({ volume: `${volume}${index + 1}`, found: "xfs", label, foreign: false })),
       ...found.map((one) => ({ volume, found: one, foreign: true })),
     ],
   };

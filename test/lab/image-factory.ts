@@ -16,6 +16,7 @@ const files: Readonly<Record<string, BootAssetKind>> = {
   "kernel-amd64": "kernel",
   "initramfs-amd64.xz": "initramfs",
   "metal-amd64.iso": "image",
+  "metal-amd64-secureboot.iso": "image",
 };
 
 /** What the Factory emits for metal (shared by all schematics of the lab: none of them adds arguments). */

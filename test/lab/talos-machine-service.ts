@@ -33,7 +33,7 @@ export function machineService(scene: LabScene): Partial<ServiceImpl<typeof Mach
       messages: [
         {
           version: { tag: os.running().version, arch: "amd64" },
-          platform: { name: "metal", mode: "metal" },
+          platform: { name: os.running().platform ?? "metal", mode: "metal" },
           ...(os.config === undefined ? {} : { features: { rbac: true } }),
         },
       ],

@@ -40,7 +40,7 @@ export function labResources(scene: {
 }): LabResource[] {
   const { os, minor, role, address } = scene;
   const { disks, slots, system } = os.storage;
-  const { version, schematic } = os.running();
+  const { factory = "factory.talos.dev", schematic, secureBoot = false, version } = os.running();
   const { identity, name, gpus } = os.host;
   const runtime = (type: string, id: string, spec: LabResource["spec"]) => ({ namespace: "runtime", type: `${type}.talos.dev`, id, spec });
   const hardware = (type: string, id: string, spec: LabResource["spec"]) => ({
@@ -55,7 +55,7 @@ export function labResources(scene: {
   const extension = (id: string, named: string, tag: string) =>
     runtime("ExtensionStatuses.runtime", id, {
       image: id,
-      metadata: { name: named, version: tag, author: "Image Factory (https://factory.talos.dev)" },
+      metadata: { name: named, version: tag, author: `Image Factory (https://${factory})` },
     });
   return [
     runtime("MachineStatuses.runtime", "machine", { stage: os.stage(), status: { ready: os.ready(), unmetConditions: os.unmet() } }),
@@ -63,6 +63,7 @@ export function labResources(scene: {
     ...scene.extensions.map((one, index) => extension(String(index), one.name, one.version)),
     ...(schematic ? [extension(String(scene.extensions.length), "schematic", schematic)] : []),
     ...(schematic && minor >= 14 ? [runtime("ImageFactorySchematics.runtime", "image-factory-schematic", { schematicId: schematic })] : []),
+    runtime("SecurityStates", "securitystate", { secureBoot }),
     runtime("BootIDs.runtime", "boot-id", { bootID: os.host.bootId() }),
     { namespace: "network", type: "HostnameStatuses.net.talos.dev", id: "hostname", spec: { hostname, domainname: "" } },
     ...[

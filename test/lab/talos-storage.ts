@@ -5,6 +5,12 @@ export interface TalosSlot {
   readonly version: string;
   /** `undefined`: not made by an Image Factory. */
   readonly schematic: string | undefined;
+  /** It is signed, and the firmware checks that. */
+  readonly secureBoot?: boolean;
+  /** @default "metal" */
+  readonly platform?: string;
+  /** The Image Factory that built it. @default "factory.talos.dev" */
+  readonly factory?: string;
 }
 
 export interface LabDisk {

@@ -7,7 +7,7 @@ import { getResource, listResources } from "./resources.ts";
 import { amount, flag, type Spec, text } from "./spec.ts";
 
 /** Labels of the partitions that Talos itself creates, and of the volumes that a configuration requests from Talos (`u-`, `r-`, `s-`). */
-const ownLabels = /^(EFI|BIOS|BOOT|META|STATE|EPHEMERAL|IMAGECACHE|[urs]-.+)$/;
+const ownLabels = /^(EFI|BIOS|BOOT|META|STATE|EPHEMERAL|IMAGECACHE|ETCD|CRI|KUBELET|LOG|[urs]-.+)$/;
 
 /** A partition table alone holds no data. Everything else that Talos recognizes does. */
 const tables = ["gpt", "mbr", "dos"];

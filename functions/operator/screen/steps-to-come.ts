@@ -15,7 +15,8 @@ import {
 } from "#events";
 import type { Ports } from "../../define.ts";
 import type { Member } from "../../fleet/fleet.ts";
-import { cutQuestion, isOfWake, sawReady, takesPods } from "../../rules/journals.ts";
+import { isIndispensable } from "../../probes/etcd-picture.ts";
+import { cutQuestion, isOfWake, sawReady, snapshotStep, takesPods } from "../../rules/journals.ts";
 import { allowedLevels, type RestartLevel, restartLevels } from "../../rules/ladder.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../../rules/mains.ts";
 import { wakesOnly } from "../../rules/ways.ts";
@@ -57,7 +58,7 @@ const wakeFirst = ["drill", "upgrade", "component-upgrade"];
 /** What is needed to tell what a run will do. */
 export interface PlanSources {
   readonly runtime: Pick<RuntimeContext, "specs">;
-  readonly ports: Pick<Ports, "cluster" | "netboot" | "talos">;
+  readonly ports: Pick<Ports, "cluster" | "inventory" | "netboot" | "talos">;
   readonly isBuiltin: (spec: FunctionSpec) => boolean;
 }
 
@@ -109,7 +110,20 @@ export function stepsToCome(name: string, journal: readonly Entry[], member: Mem
   if (spec.acts.length === 0) return journal.some(({ is }) => is === "decided") ? [] : [...(ofFleet[name] ?? [])];
   const cordons = spec.acts.includes("cordon");
   if (sources.ports.cluster.absent || !(cordons || bringIn.includes(name))) return [...wake, ...actsOf(run)];
-  return [...wake, ...(cordons ? outOfService(run) : []), ...actsOf(run, (verb) => verb !== "approve-serving"), ...lastSteps(run)];
+  return [
+    ...wake,
+    ...snapshotOf(run, sources),
+    ...(cordons ? outOfService(run) : []),
+    ...actsOf(run, (verb) => verb !== "approve-serving"),
+    ...lastSteps(run),
+  ];
+}
+
+/** An upgrade copies etcd first if the cluster is away without the machine. */
+function snapshotOf({ journal, member, spec }: Run, { ports }: PlanSources): StepToCome[] {
+  const isTaken = journal.some((entry) => entry.is === "done" && entry.step === snapshotStep);
+  const isDue = spec.id === "upgrade" && !isTaken && member !== undefined && isIndispensable(member.name, ports);
+  return isDue ? [look("Take a snapshot of etcd, and verify it")] : [];
 }
 
 function bootsFromImage(machine: string, { netboot }: PlanSources["ports"]): boolean {

@@ -1,0 +1,36 @@
+import { LightsoutError, RefusedError, type Step } from "#events";
+import type { Ports } from "../define.ts";
+import { controlPlanesOf, isIndispensable } from "../probes/etcd-picture.ts";
+import { isOld, type Taken, takeSnapshot } from "./snapshot.ts";
+
+type Copying = Pick<Ports, "inventory" | "talos" | "snapshots" | "history">;
+
+/** Refuses to upgrade one of at most two control planes, unless a person has confirmed its name and a snapshot of etcd can be stored. */
+export async function requireConsent(
+  { confirm, machine, version }: { readonly machine: string; readonly version: string; readonly confirm?: string | undefined },
+  ports: Pick<Ports, "inventory" | "snapshots">,
+): Promise<void> {
+  if (!isIndispensable(machine, ports)) return;
+  const which = controlPlanesOf(ports).length === 1 ? "the only control plane" : "one of only two control planes";
+  const command = `lightsout upgrade ${machine} --to ${version} --confirm ${machine}`;
+  if (confirm !== machine) {
+    throw new RefusedError(`${machine} is ${which}: etcd and the cluster's API are away while it restarts`, {
+      hint: `To take a snapshot of etcd and upgrade it all the same: ${command}`,
+    });
+  }
+  await ports.snapshots.list().catch((error: unknown) => {
+    if (!(error instanceof LightsoutError && error.code === "LO_NOT_CONFIGURED")) throw error;
+    throw new RefusedError(`${machine} is ${which}, and is upgraded only after a snapshot of etcd. ${error.message}`, {
+      hint: `${error.hint}. Then: ${command}`,
+    });
+  });
+}
+
+/** Takes a snapshot before the drain, so that one that fails costs the cluster no pods. */
+export const snapshotIfIndispensable = async (machine: string, step: Step, ports: Copying): Promise<Taken | undefined> =>
+  isIndispensable(machine, ports) ? await takeSnapshot(step, ports) : undefined;
+
+/** Takes another snapshot if the drain has waited long for guards or people. */
+export async function renewSnapshot(taken: Taken | undefined, step: Step, ports: Copying): Promise<void> {
+  if (taken && (await step.read("see whether the snapshot is old", () => isOld(taken.at, ports)))) await takeSnapshot(step, ports, " (2)");
+}
