@@ -10,7 +10,7 @@ interface Problem {
 }
 
 /** Kinds of entries that follow when a person says to leave a machine alone. They tell that person nothing new. */
-const consequences = ["off", "cut", "lost", "hold", "freeze", "behind", "control-plane"];
+const consequences = ["off", "cut", "lost", "down", "hold", "freeze", "behind", "control-plane"];
 /** A problem that returns after so long is a new one. */
 const forgetAfterMs = 15 * 60_000;
 const maxKnown = 4000;
@@ -53,7 +53,7 @@ function problemsOf({ id, kind, machines, question, severity }: Item): Problem[]
     return machines.map((machine) => {
       const follows = [many];
       if (consequences.includes(kind)) follows.push(leftAlone(machine));
-      if (kind === "control-plane") follows.push(approvedFor(machine));
+      if (kind === "control-plane" || kind === "down") follows.push(approvedFor(machine));
       return { name: `${prefix}${kind} ${machine}`, isUrgent, follows };
     });
   };

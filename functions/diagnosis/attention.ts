@@ -38,7 +38,7 @@ const kindOf = ({ id }: NewEntry): string => id.split("/", 1)[0] ?? "";
 const nameOf = ({ facts }: Diagnosed): string => facts.machine.name;
 const isPlain = ({ diagnosis }: Diagnosed): boolean => plain.includes(diagnosis.code);
 const isForRepair = ({ diagnosis: { remedy } }: Diagnosed): boolean => remedy !== undefined && remedy.level !== "hands";
-const idOf = ({ diagnosis: { code, subject } }: Diagnosed): string => `sick/${code}${subject === undefined ? "" : `/${subject}`}`;
+const idOf = (one: Diagnosed): string => [isPlain(one) ? "down" : "sick", one.diagnosis.code, one.diagnosis.subject ?? []].flat().join("/");
 const isOverdue = ({ health, now }: MachineFacts): boolean => now - (health?.trouble?.downSince ?? now) >= overdueMs;
 
 /**

@@ -39,6 +39,7 @@ const matrix: readonly {
   { route: "GET /v1/capacity", path: "/v1/capacity", least: "viewer" },
   { route: "GET /v1/pods/:namespace/:pod/why", path: "/v1/pods/ml/train/why", least: "viewer" },
   { route: "GET /v1/machines/:name/why", path: "/v1/machines/r740-01/why", least: "viewer" },
+  { route: "POST /v1/machines/:name/repair", path: "/v1/machines/r740-01/repair", body: {}, least: "operator", status: 202 },
   { route: "POST /v1/machines/:name/power", path: "/v1/machines/r740-01/power", body: { action: "on" }, least: "operator", status: 202 },
   { route: "GET /v1/machines/:name/log", path: "/v1/machines/r740-01/log", least: "viewer" },
   { route: "POST /v1/machines/:name/console", path: "/v1/machines/r740-01/console", body: {}, least: "operator" },

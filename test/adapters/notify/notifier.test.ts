@@ -20,12 +20,12 @@ describe("one message for one matter", () => {
     expect(await store.kv.list("messages")).toEqual([]);
   });
 
-  test("after a refusal the message says that the machine is still lost, and nobody is woken again", async () => {
+  test("after a refusal the message says that the machine is still down, and nobody is woken again", async () => {
     const { lose, pass, phones } = await startPeople();
     await phones.press("sam", await lose(), "Refuse");
     await pass(40);
     expect(phones.all).toHaveLength(1);
-    expect(textOf(phones.of("sam")[0])).toMatch(/has ended: denied.*\nworker-1 is lost.\nsam refused/);
+    expect(textOf(phones.of("sam")[0])).toMatch(/^worker-1 is down[\s\S]*lightsout recover worker-1[\s\S]*\nsam refused/);
   });
 
   test("a recovery that fails after its approval rings again", async () => {
