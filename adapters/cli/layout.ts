@@ -43,7 +43,7 @@ export const firstOf = <Item>(
     : [...show(items.slice(0, most)), paint("dim", `${items.length - most} more lines: ${option} shows them`)];
 
 /** A command within prose, up to the punctuation that ends it. */
-const command = /((?<![\w/.-])(?:npx lightsout|lightsout|kubectl|talosctl)(?: (?:"[^"]*"|'[^']*'|\S*[^\s;,.:)`]))+)/;
+const command = /((?<![\w/.-])(?:lightsout|kubectl|talosctl)(?: (?:"[^"]*"|'[^']*'|\S*[^\s;,.:)`]))+)/;
 
 const plainly = (text: string, { now }: Page): string =>
   text

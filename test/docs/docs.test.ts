@@ -103,12 +103,8 @@ test("every npm script that the pages name exists", () => {
   }
 });
 
-test("pages use npx lightsout only in the checkout, because elsewhere npx would download another program with that name", () => {
-  expect(pages.filter((page) => read(page).includes("npx lightsout "))).toEqual([
-    "README.md",
-    "docs/contributing/adding-a-quirk.md",
-    "docs/tutorial.md",
-  ]);
+test("no page runs lightsout through npx, which may download another program with that name", () => {
+  expect(pages.filter((page) => /npx lightsout \w/.test(read(page)))).toEqual([]);
 });
 
 test("the compose file never pulls its image, because that name in a registry is not ours", () => {
@@ -146,7 +142,7 @@ function commands(): string[] {
     [
       ...read(page)
         .replace(/<!-- generated: [\s\S]*?<!-- end -->/g, "")
-        .matchAll(/(?:^|`)(?:npx )?lightsout ([^`\n]+)/gm),
+        .matchAll(/(?:^|`)lightsout ([^`\n]+)/gm),
     ].map(([, args = ""]) => args.trim()),
   );
   const named = found.map((args) =>

@@ -12,7 +12,7 @@ import { comparison, type Shown, transcript, words } from "./transcript.ts";
 const { scripts } = JSON.parse(read("package.json")) as { scripts: Record<string, string> };
 
 /** A command that only reads is repeated until its output matches the page. */
-const looks = /^(?:npx )?lightsout (machines|runs|show|why|questions|shadow)\b/;
+const looks = /^lightsout (machines|runs|show|why|questions|shadow)\b/;
 /** This limit only ends a test that would wait for ever. */
 const patienceMs = 240_000;
 
@@ -60,7 +60,7 @@ export async function typePage(
       for (const one of parts)
         if ("command" in one && one.command.startsWith("npm run "))
           early.set(one, startScript(test, one.command, mkdtempSync(join(folder, "script-"))));
-    } else if (/^(npx )?lightsout /.test(part.command)) {
+    } else if (part.command.startsWith("lightsout ")) {
       await shows(part, looks.test(part.command), () => lightsout(url, real(part.command)));
     } else {
       const [program = "", ...args] = words(part.command);
@@ -90,7 +90,7 @@ async function lightsout(url: string, command: string): Promise<string> {
   const never = () => Promise.reject(new Error("this page starts nothing with the command line"));
   const others = { serve: never, demo: never, doctor: never, init: never, schema: never };
   const cli = createCli({ out: say, err: say, env: { LIGHTSOUT_URL: url }, terminal: undefined, ...others });
-  const code = await cli.run(words(command.replace(/^npx /, "")).slice(1));
+  const code = await cli.run(words(command).slice(1));
   // 2 is a usage error, 3 no answer, 4 not authorised. No documented command may end with one of these.
   expect([0, 1, 5], `${command}\n${said.join("\n")}`).toContain(code);
   return said.join("\n");
