@@ -37,6 +37,8 @@ export interface CapacityRow {
   readonly why?: string | undefined;
   /** What it waits for, or what keeps it as it is. */
   readonly next?: string | undefined;
+  /** When a machine that wakes should serve, by its boot time. */
+  readonly readyAt?: string | undefined;
   readonly sleepsAt?: string | undefined;
   readonly airsAt?: string | undefined;
   readonly watts?: number | undefined;
@@ -80,6 +82,8 @@ export interface WhyPod {
   /** Where the pod is expected to run, and why that machine was chosen. */
   readonly machine?: string | undefined;
   readonly why?: string | undefined;
+  /** When that machine should serve, by its boot time. Absent while a guard or a person holds its wake back. */
+  readonly readyAt?: string | undefined;
   /** The other machines of the pools that scale, grouped by why the pod does not go there. */
   readonly others: readonly { readonly machines: readonly string[]; readonly why: string }[];
 }

@@ -8,6 +8,11 @@ export interface Scheduling {
   seen(): Load | undefined;
   /** Reads one pod, `namespace/name`, from the API. Returns a sentence if it does not wait for a Node, and `undefined` if it does not exist. */
   pod(name: string, signal?: AbortSignal): Promise<PendingPod | string | undefined>;
+  /**
+   * Writes an Event on a pod, `namespace/name`, unless the pod is gone or has the Event with this `id` already. Returns false if the
+   * account may not write it.
+   */
+  tellPod?(name: string, event: { id: string; reason: string; message: string }, signal?: AbortSignal): Promise<boolean>;
   /** Whether a device matches a CEL selector. A selector that cannot be evaluated matches no device. */
   selects(selector: string, device: Device): boolean;
   /** Reads what must outlive the machine's Node object: labels, annotations, taints and provider id. `undefined` if there is no Node. */

@@ -104,6 +104,7 @@ async function checkGpuPolicy(cluster: KubernetesCluster, withinMs: number): Pro
 const losses: Partial<Record<NonNullable<Permission["only"]>, string>> = {
   gpus: "faults that a DRA driver marks on GPUs are not seen",
   volumes: "volumes that are not bound yet are not seen, so a pod may wake a machine that cannot have its volume,",
+  podEvents: "no Event tells a pending pod which machine wakes for it, and by when,",
 };
 
 async function checkPermissions(
@@ -118,6 +119,7 @@ async function checkPermissions(
     gpus: machines.some(({ gpus }) => gpus > 0),
     scale: Object.keys(scale).length > 0,
     volumes: Object.keys(scale).length > 0,
+    podEvents: Object.keys(scale).length > 0,
   };
   const needed = permissions.filter(({ only }) => only === undefined || used[only]);
   const [administrator, ...answers] = await Promise.all([everything, ...needed].map((one) => cluster.may(one, signal)));

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { choice, duration, flag, section, whole } from "#adapters/values.ts";
 import { type Duration, milliseconds } from "#events";
+import { defaultWakesPerDay } from "#functions/rules/policy.ts";
 import { cron } from "./schedule.ts";
 
 const count = whole(0, 100_000);
@@ -25,6 +26,9 @@ export const scale = section({
   airing: between("1d", "300d")
     .prefault("30d")
     .describe("A machine that has slept this long is woken for an hour, to renew its certificates."),
+  wakesPerDay: whole(1, 144)
+    .prefault(String(defaultWakesPerDay))
+    .describe("A machine that one workload wakes this often in a day, or all causes twice as often, stays awake for a day."),
   schedule: z
     .array(
       section({

@@ -6,6 +6,8 @@ metadata:
 rules:
   # The Node of a sleeping machine is deleted, and created again before the machine wakes.
   - { apiGroups: [""], resources: [nodes], verbs: [create, delete] }
+  # An Event tells a pending pod which machine wakes for it. Scaling works without this.
+  - { apiGroups: [""], resources: [events], verbs: [create] }
   # Which pods wait for a Node, which Nodes are empty, and where volumes can be mounted.
   - { apiGroups: [""], resources: [pods], verbs: [get, watch] }
   - { apiGroups: [""], resources: [persistentvolumes], verbs: [watch] }

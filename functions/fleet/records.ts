@@ -1,6 +1,7 @@
 import { keepsGpuPodsOffForUs, noGpuPods } from "#adapters/cluster/port.ts";
 import type { Amounts, SavedNode, Template } from "#adapters/scheduling/port.ts";
 import { createRecords, type EventStore, encodeToken, isSameJson, stableId } from "#events";
+import { defaultWakesPerDay, type Scale } from "../rules/policy.ts";
 
 // All times in these records are milliseconds since the epoch.
 
@@ -219,16 +220,18 @@ export const savingOf = ({ idleWatts, sleep }: Learned, standbyWatts: number | u
     ? undefined
     : (Math.max(0, idleWatts - (standbyWatts ?? 0)) * Math.max(0, now - sleep.off.at)) / 3_600_000;
 
-const maxWakesPerDay = 6;
 export const dayMs = 86_400_000;
 
 /** Says that the machine was woken too often within a day. Each start wears disks and power supplies, so it stays awake for a day. */
-export function wornBy({ lately = [] }: Learned, now: number): string | undefined {
+export function wornBy({ lately = [] }: Learned, scale: Scale | undefined, now: number): string | undefined {
   const last = lately.at(-1);
   if (!last || now - last.at >= dayMs) return undefined;
-  const cause = last.causes.find((one) => lately.filter(({ causes }) => causes.includes(one)).length >= maxWakesPerDay);
-  if (cause) return `${cause} woke it ${maxWakesPerDay} times in a day`;
+  const most = scale?.wakesPerDay ?? defaultWakesPerDay;
+  const timesBy = (cause: string) => lately.filter(({ causes }) => causes.includes(cause)).length;
+  const inADay = (times: number) => `${times === 1 ? "once" : `${times} times`} in a day (scale.wakesPerDay is ${most})`;
+  const cause = last.causes.find((one) => timesBy(one) >= most);
+  if (cause) return `${cause} woke it ${inADay(timesBy(cause))}`;
   // Each bare pod, and each Job with a new name, is another cause.
   const { length } = lately.filter(({ causes }) => causes.length > 0);
-  return length >= 2 * maxWakesPerDay ? `it was woken ${length} times in a day` : undefined;
+  return length >= 2 * most ? `it was woken ${inADay(length)}` : undefined;
 }

@@ -5,6 +5,7 @@ import { type Fleet, isAwake, type Member, otherScaler, whyNotWoken } from "../f
 import { airingCause, type Demand, dayMs, minimumCause, savingOf } from "../fleet/records.ts";
 import { upsSeen } from "../fleet/supplies.ts";
 import { peakWatts } from "../rules/watts.ts";
+import { readyAt } from "../scaling/arrival.ts";
 import { airingAt, cheapestFirst, countsAsOn, heldCauses, planWakes } from "../scaling/up.ts";
 import { progressOf, whyAway, whyPod } from "../scaling/why-pod.ts";
 
@@ -57,7 +58,7 @@ export async function viewCapacity(
     })),
     machines: members.map((one) => ({
       ...{ name: one.name, pool: one.machine.pool, watts: drawOf(one) },
-      ...(load || one.state !== "away" ? stateOf(one, nextOfSleeper) : { state: "unknown" }),
+      ...(load || one.state !== "away" ? stateOf(one, now, nextOfSleeper) : { state: "unknown" }),
     })),
     causes: causesOf(fleet, (only ?? rack) === undefined ? undefined : pools.map(({ name }) => name)),
     watts: {
@@ -87,7 +88,7 @@ export const drawOf = ({ power, state, watts }: Member) => (state === "asleep" &
 /** A sleeper stops saving energy as soon as it is on. */
 const offUntil = ({ power }: Member, now: number) => (power?.state === "on" && power.since ? Date.parse(power.since) : now);
 
-function stateOf(member: Member, nextOfSleeper: (member: Member) => string | undefined): Omit<CapacityRow, "name" | "pool"> {
+function stateOf(member: Member, now: number, nextOfSleeper: (member: Member) => string | undefined): Omit<CapacityRow, "name" | "pool"> {
   const { entry, learned, observed, planned, run, state } = member;
   const wokenFor = (causes: readonly string[] = []) => (causes.length > 0 ? `for ${listed(causes)}` : undefined);
   if (state === "away" && entry.want === "off") return { state, since: entry.since, why: `${entry.by} wants it off (${entry.why})` };
@@ -102,8 +103,11 @@ function stateOf(member: Member, nextOfSleeper: (member: Member) => string | und
       airsAt: member.restricted ? undefined : timeOf(airingAt(member)),
     };
   }
-  if (state !== "serving")
-    return { state, since: run?.startedAt, why: wokenFor(planned?.causes), next: run && `${run.function} ${progressOf(run)}` };
+  if (state !== "serving") {
+    const next = run && `${run.function} ${progressOf(run)}`;
+    const ready = state === "waking" ? readyAt(member, now) : undefined;
+    return { state, since: run?.startedAt, why: wokenFor(planned?.causes), next, readyAt: timeOf(ready) };
+  }
   const { lately, sleepsAt, stays } = learned;
   const awake = { state, since: timeOf(lately?.at(-1)?.at), why: wokenFor(lately?.at(-1)?.causes) };
   if (sleepsAt === undefined) return { ...awake, next: stays && `stays: ${stays}` };

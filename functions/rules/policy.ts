@@ -47,12 +47,15 @@ export interface PoolUpgrade {
   readonly maxUnavailable?: MaxUnavailable | undefined;
 }
 
+export const defaultWakesPerDay = 6;
+
 /** How a pool scales. The keys are those of `scale:` in `lightsout.yaml`. */
 export interface Scale {
   /** How many machines must be awake at this time, by `min` and the schedule. */
   minAt(now: number): number;
   readonly idle: Duration;
   readonly airing: Duration;
+  readonly wakesPerDay?: number;
   readonly drain: boolean;
   readonly node: "delete" | "keep";
   /** Who decides when its machines wake and sleep. */

@@ -50,8 +50,8 @@ export function findInCapacity(fleet: Fleet, ports: Judging): Found[] {
       afterMs: bootMs + patienceMs,
     }),
   );
-  const worn = all.flatMap(({ learned, name, state }) => {
-    const why = state === "serving" ? wornBy(learned, now) : undefined;
+  const worn = all.flatMap(({ learned, name, scale, state }) => {
+    const why = state === "serving" ? wornBy(learned, scale, now) : undefined;
     return why === undefined ? [] : { machine: name, why };
   });
   const keptAwake = byPlace("worn", "rack", worn, placeOf).map(
@@ -59,7 +59,7 @@ export function findInCapacity(fleet: Fleet, ports: Judging): Found[] {
       ...found,
       severity: "news",
       what: `${who} kept awake for a day, because so many starts wear the hardware`,
-      why: `${machine}: ${why}. A longer scale.idle avoids this`,
+      why: `${machine}: ${why}. A longer scale.idle avoids this, and a higher scale.wakesPerDay allows it`,
       commands: ["lightsout capacity"],
     }),
   );

@@ -109,7 +109,7 @@ function whyItStays(member: Member, now: number, storage: StorageNodes, drills: 
     node?.staysAwake && "its Node is annotated scale-down-disabled",
     run && `${run.function} (run ${run.run}) works on it`,
     power?.silent && "its BMC does not answer, so nothing could wake it",
-    wornBy(learned, now),
+    wornBy(learned, scale, now),
     until && `${until.why}, until ${new Date(until.until).toISOString()}`,
   ];
   return reasons.find((reason) => typeof reason === "string");

@@ -17,6 +17,7 @@ import { backoffOf, createScaleRecords, isWorkloadCause, type Learned } from "..
 import { createDemandKeeper } from "./demands.ts";
 import { createIdleJudge, sleepsLeft } from "./down.ts";
 import { createLearner } from "./learner.ts";
+import { createPodTeller } from "./pod-events.ts";
 import { type Plan, planWakes } from "./up.ts";
 
 type Scaling = Pick<Ports, "capacity" | "inventory" | "policy" | "scheduling" | "storage">;
@@ -89,11 +90,13 @@ function createRound(runtime: RuntimeContext, ports: Scaling, quietMs: number) {
   const publish = createPublisher(runtime);
   const keepDemands = createDemandKeeper(records, clock, ports.scheduling);
   const judgeIdle = createIdleJudge(ports, clock, ports.capacity.needsDrills);
+  const tellPods = createPodTeller(runtime, ports.scheduling);
   const learn = createLearner(records, clock, ports);
 
   return async (fleet: Fleet, load: Load): Promise<number> => {
     const plan = planWakes(fleet, load, ports);
     if (plan.wakes.length > 0) await publish.scaleUp(plan.wakes);
+    tellPods(fleet, plan);
     const settlesInMs = await keepDemands(fleet, load, plan);
 
     const verdicts = judgeIdle(fleet, load);

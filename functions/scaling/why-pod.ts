@@ -5,6 +5,7 @@ import { type Fleet, isAwake, type Member, otherScaler, waitsForPerson, whyNotWo
 import { whyNot } from "../rules/fit.ts";
 import { whyNotBeside } from "../rules/neighbours.ts";
 import { whyNotOthers } from "../rules/placement.ts";
+import { arrivalText, readyAt } from "./arrival.ts";
 import { triedLike } from "./tried.ts";
 import { asSleeper, heldCauses, type Plan } from "./up.ts";
 
@@ -51,15 +52,17 @@ function explain(pod: PendingPod, fleet: Fleet, load: Load, plan: Plan): WhyPod 
   const all = othersOf(pod, fleet, load, plan, target);
   const others = grouped(all);
   if (target) {
-    const { bootMs, name: machine, planned, run, state } = target;
+    const { name: machine, planned, run, state } = target;
     const more = { machine, why: planned?.why ?? plan.wakes.find((wake) => wake.machine === machine)?.why, others };
     if (state === "serving") return says("has-room", hasRoom(machine), more);
     if (target.entry.shed && !run)
       return says("waking", `It waits for ${machine}, which comes back in its turn after a mains failure`, more);
-    if (!isAwake(target) || !run) return says("chosen", `${machine} is chosen for it, and its wake begins next`, more);
+    const at = readyAt(target, fleet.now);
+    const coming = { ...more, readyAt: at === undefined ? undefined : new Date(at).toISOString() };
+    const boot = arrivalText(target, fleet.now);
+    if (!isAwake(target) || !run) return says("chosen", `${machine} is chosen for it, and its wake begins next. ${boot}`, coming);
     const began = `${humanDuration(Math.max(0, fleet.now - Date.parse(run.startedAt)))} ago`;
-    const boot = `A boot takes about ${humanDuration(bootMs)}`;
-    return says("waking", `It waits for ${machine}, whose ${run.function} began ${began} and ${progressOf(run)}. ${boot}`, more);
+    return says("waking", `It waits for ${machine}, whose ${run.function} began ${began} and ${progressOf(run)}. ${boot}`, coming);
   }
   const blocked = all.find(({ is }) => is === "blocked");
   if (blocked) return says("blocked", `No machine may be woken for it: ${blocked.machine} ${blocked.why}`, { others });

@@ -112,6 +112,8 @@ test("the account has exactly the permissions that Lightsout uses in a cluster",
   await scheduling.watch(() => undefined);
   await expect.poll(api.watching, { timeout: 30_000 }).toBe(12);
   await scheduling.pod("default/web");
+  api.addPod({ name: "model", namespace: "ml", node: "w1", owner: "ReplicaSet" });
+  expect(await scheduling.tellPod?.("ml/model", { id: "r1", reason: "Tested", message: "it" })).toBe(true);
   const saved = (await scheduling.saveNode("w1")) ?? expect.unreachable();
   await scheduling.deleteNode("w1", saved);
   await scheduling.restoreNode("w1", saved);

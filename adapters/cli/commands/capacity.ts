@@ -28,7 +28,7 @@ export function capacityCommand(program: Command, shell: Shell): void {
         const query = Object.entries(group).map(([name, value]) => `${name}=${segment(String(value))}`);
         const read = () => shell.client.get<CapacityView>(`/v1/capacity?${query.join("&")}`);
         const most = all ? Number.POSITIVE_INFINITY : maxRows;
-        const ignored = ["now", "watts", "saved", "charge", "runtimeMs"];
+        const ignored = ["now", "readyAt", "watts", "saved", "charge", "runtimeMs"];
         return showList(shell, watch, { read, ignored, lines: (view) => linesOf(view, most, group) });
       }),
     );
@@ -72,17 +72,20 @@ function linesOf({ causes, halted, machines, now, pools, saved, ups, watts }: Ca
     ),
     ...section(
       ["MACHINE", "POOL", "STATE", "FOR", "DRAW", "WHY", "NEXT"],
-      (machines.length > most ? grouped(machines) : machines).map(({ airsAt, name, next, pool, since, sleepsAt, state, watts, why }) => [
-        ...[name, pools.length === 1 ? undefined : pool, state, since && between(since, now), wattsText(watts), why],
-        joined(
-          [
-            next,
-            sleepsAt && `sleeps in ${between(now, sleepsAt)}`,
-            airsAt && `periodic wake ${airsAt > now ? `on ${dayText(Date.parse(airsAt))}` : "is due"}`,
-          ],
-          "; ",
-        ),
-      ]),
+      (machines.length > most ? grouped(machines) : machines).map(
+        ({ airsAt, name, next, pool, readyAt, since, sleepsAt, state, watts, why }) => [
+          ...[name, pools.length === 1 ? undefined : pool, state, since && between(since, now), wattsText(watts), why],
+          joined(
+            [
+              next,
+              readyAt && (readyAt > now ? `ready in about ${between(now, readyAt)}` : `${between(readyAt, now)} late`),
+              sleepsAt && `sleeps in ${between(now, sleepsAt)}`,
+              airsAt && `periodic wake ${airsAt > now ? `on ${dayText(Date.parse(airsAt))}` : "is due"}`,
+            ],
+            "; ",
+          ),
+        ],
+      ),
     ),
     ...section(
       ["CAUSE", "STATE", "FOR", "ENDS IN", "DETAIL"],

@@ -13,12 +13,12 @@ export interface Permission {
   /** Only for the object with this name. */
   readonly name?: string;
   /** The optional feature that needs this permission. Lightsout can run without it. */
-  readonly only?: "ceph" | "longhorn" | "approving" | "scale" | "volumes" | "gpus";
+  readonly only?: "ceph" | "longhorn" | "approving" | "scale" | "volumes" | "podEvents" | "gpus";
 }
 
 /** The file in this repository that grants the permission. */
 export const manifestOf = ({ only }: Permission): string =>
-  `deploy/kubernetes/${only === "approving" ? "rbac-approve" : only === "scale" || only === "volumes" ? "rbac-scale" : "rbac"}.yaml`;
+  `deploy/kubernetes/${only === "approving" ? "rbac-approve" : only === "scale" || only === "volumes" || only === "podEvents" ? "rbac-scale" : "rbac"}.yaml`;
 
 const all = (
   group: string,
@@ -48,6 +48,7 @@ export const permissions: readonly Permission[] = [
   ...all("resource.k8s.io", ["deviceclasses", "resourceclaims", "resourceslices"], ["list", "watch"], { only: "scale" }),
   ...all("", ["persistentvolumeclaims"], ["list", "watch"], { only: "volumes" }),
   ...all("storage.k8s.io", ["storageclasses", "csidrivers", "csistoragecapacities"], ["list", "watch"], { only: "volumes" }),
+  ...all("", ["events"], ["create"], { only: "podEvents" }),
 ];
 
 /** Full access, as an administrator has. */

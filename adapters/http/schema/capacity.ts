@@ -26,6 +26,7 @@ export const capacityView = component<CapacityView>()(
         since: time,
         why: text,
         next: text.describe("what it waits for, or what keeps it as it is"),
+        readyAt: time.describe("when a machine that wakes should serve"),
         sleepsAt: time,
         airsAt: time.describe("when it is woken to renew its certificates"),
         watts: number,
@@ -79,6 +80,7 @@ export const whyPod = component<WhyPod>()(
       answer: z.string(),
       machine: text.describe("where the pod is expected to run"),
       why: text.describe("why that machine was chosen"),
+      readyAt: time.describe("when that machine should serve, by its boot time; the pod's own start comes after that"),
       others: rows({ machines: z.array(z.string()), why: z.string() }).describe("why not the other machines of the pools that scale"),
     })
     .describe("why a machine does or does not wake for a pod"),

@@ -29,6 +29,18 @@ test("only warns if an older rbac.yaml lacks the rights for GPUs", async () => {
   expect(one(await ask(), "cluster", "permissions")).toMatchObject({ result: "warning", seen: expect.stringContaining("DRA") });
 });
 
+test("says what a site gains that has an older rbac-scale.yaml", async () => {
+  const { ask, rack, write } = await examine();
+  const role = rack.kube.object("clusterroles", "lightsout-scale") as unknown as { rules: { resources: string[] }[] };
+  rack.kube.put("clusterroles", { ...role, rules: role.rules.filter(({ resources }) => !resources.includes("events")) } as never);
+  write({ more: { pools: { gpu: { scale: { min: 0 } } } }, moreOf: ({ name }) => (name === "gpu-01" ? { pool: "gpu" } : {}) });
+  expect(one(await ask(), "cluster", "permissions")).toMatchObject({
+    result: "warning",
+    seen: expect.stringContaining("which machine wakes for it, and by when, without: create events"),
+    todo: "kubectl apply -f deploy/kubernetes/rbac-scale.yaml",
+  });
+});
+
 test("warns if GPUs are repaired without the policy that lets other pods stay", async () => {
   const { ask, write } = await examine();
   write({ more: { defaults: { gpuFaults: "reboot" } } });

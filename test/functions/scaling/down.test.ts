@@ -109,15 +109,21 @@ test("with drain, a machine sleeps whose pods have room elsewhere, but not one w
   expect([site.on(), site.wakes(), workloads.pending()]).toEqual([["gpu-3"], 0, []]);
 });
 
-test("a machine that one cause has woken six times in a day stays awake, and says so", async () => {
-  const site = await startAsleep({ machines: alike(1) });
+test.each([
+  [{}, 6],
+  [{ wakesPerDay: 7 }, 7],
+])("with %j, a machine that one cause has woken %i times in a day stays awake, and says so", async (scale, most) => {
+  const site = await startAsleep({ machines: alike(1), scale });
   for (let times = 0; times < 8; times += 1) {
     site.world.workloads.set("cron", { replicas: 1 });
     await site.clock.sleep(3 * minutes);
     site.world.workloads.set("cron", { replicas: 0 });
     await site.clock.sleep(15 * minutes);
   }
-  expect([site.wakes(), await site.stays("gpu-1")]).toEqual([6, "default/Deployment/cron woke it 6 times in a day"]);
+  expect([site.wakes(), await site.stays("gpu-1")]).toEqual([
+    most,
+    `default/Deployment/cron woke it ${most} times in a day (scale.wakesPerDay is ${most})`,
+  ]);
   expect(await site.attention()).toEqual([expect.stringContaining("gpu-1 is kept awake for a day")]);
 });
 

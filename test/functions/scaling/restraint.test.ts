@@ -82,7 +82,7 @@ test("a machine that jobs with a new name each time have woken twelve times in a
     site.world.workloads.set(`job-${job}`, { replicas: 0 });
     await site.clock.sleep(12 * minutes);
   }
-  expect([site.wakes(), await site.stays(machine)]).toEqual([12, "it was woken 12 times in a day"]);
+  expect([site.wakes(), await site.stays(machine)]).toEqual([12, "it was woken 12 times in a day (scale.wakesPerDay is 6)"]);
 });
 
 test("a program that repeats its request for one more gets one", async () => {

@@ -1,5 +1,6 @@
 import type { Scheduling } from "../../../scheduling/port.ts";
 import type { NodeAccess } from "../nodes.ts";
+import { reportOnPod } from "../report.ts";
 import { selects } from "./selectors.ts";
 import type { LoadWatch, WatchOptions } from "./watch.ts";
 
@@ -40,6 +41,7 @@ export function createScheduling(access: NodeAccess, options: WatchOptions, stop
     seen: () => watch?.seen(),
     pod: async (name, signal) => (await import("./read-once.ts")).readPod(access.client, name, signal),
     selects,
+    tellPod: (...given) => reportOnPod(access, options.clock, ...given),
     setProviderId: async (...given) => (await import("./autoscaler.ts")).setProviderId(access, ...given),
     undoAutoscaler: async (...given) => (await import("./autoscaler.ts")).undoAutoscaler(access, ...given),
     saveNode: async (...given) => (await import("./saved-node.ts")).saveNode(access, ...given),

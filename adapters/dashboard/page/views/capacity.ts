@@ -9,7 +9,7 @@ import { type Line, lines } from "../parts/lines.ts";
 import { html, type Mark, problem, say, section, type View } from "../parts/marks.ts";
 import { orderButton } from "../parts/order.ts";
 import { toMachine } from "../route.ts";
-import { age, count, energy, figure, joined, some, span, watts, when } from "../words.ts";
+import { age, count, energy, figure, joined, readable, some, span, watts, when } from "../words.ts";
 import { power } from "./now.ts";
 
 /** Pending pods, which machines wake and why, which sleep next, and what that saves. */
@@ -59,8 +59,11 @@ function sentence({ capacity: { halted, machines, pools, ups }, frozen, pending 
   const asleep = pools.reduce((sum, pool) => sum + pool.asleep, 0);
   const sleeping = asleep > 0 ? `${count(asleep, "machine sleeps", "machines sleep")}.` : "No machine sleeps.";
   const [first, second] = machines.filter(({ state }) => state === "waking");
-  if (first)
-    return say("work", second ? `${first.name} and others are waking` : joined([first.name, "is waking", first.why], " "), sleeping);
+  if (first && second) return say("work", `${first.name} and others are waking`, sleeping);
+  if (first) {
+    const ready = first.readyAt && `It is ${readyText(first.readyAt)}.`;
+    return say("work", joined([first.name, "is waking", first.why], " "), joined([ready, sleeping], " "));
+  }
   if (pending.length > 0) return say("wait", "Pods wait for a machine.", sleeping);
   return say(asleep > 0 ? "asleep" : "check", sleeping, "No pod waits for a machine.");
 }
@@ -82,6 +85,8 @@ function pendingLine({ needs, pods, workload }: PendingWork, causes: readonly Ca
   };
 }
 
+const readyText = (readyAt: string): string => `expected at ${when(Date.parse(readyAt))}`;
+
 function bootOf(name: string): string | undefined {
   const ms = tiles.value.get(name)?.bootMs;
   return ms === undefined ? undefined : `last woke in ${span(ms)}`;
@@ -93,7 +98,7 @@ function Candidates({ pod, version }: { pod: string; version: string }): View {
   if (!data) return problem(error);
   const { answer, machine, others, why } = data;
   return lines(`Who could wake for ${pod}`, [
-    { key: "answer", is: machine ? "wake" : "wait", what: answer, below: why, more: machine && bootOf(machine) },
+    { key: "answer", is: machine ? "wake" : "wait", what: readable(answer), below: why, more: machine && bootOf(machine) },
     ...others.map(({ machines, why }): Line => ({ key: why, is: "refuse", subject: `${some(machines)}:`, what: why })),
   ]);
 }
@@ -118,7 +123,7 @@ const stateViews: Readonly<Record<CapacityRow["state"], readonly [Mark, string, 
   unknown: ["unknown", "cannot be seen"],
 };
 
-function machineLine({ name, next, since, sleepsAt, state, watts: drawn, why }: CapacityRow): Line {
+function machineLine({ name, next, readyAt, since, sleepsAt, state, watts: drawn, why }: CapacityRow): Line {
   const [is, does, usual] = stateViews[state];
   const order = sleepsAt ? orders.keep : usual;
   return {
@@ -126,7 +131,7 @@ function machineLine({ name, next, since, sleepsAt, state, watts: drawn, why }: 
     what: sleepsAt
       ? `goes to sleep at ${when(Date.parse(sleepsAt))}, if no work comes`
       : joined([does, since && `since ${when(Date.parse(since))}`], " "),
-    below: joined([why, next], "; "),
+    below: joined([why, next, readyAt && readyText(readyAt)], "; "),
     more: joined([bootOf(name), watts(drawn)]),
     action: order && orderButton(order, [name]),
   };

@@ -141,3 +141,18 @@ test("a Node gets a provider id once, and not while it waits for a cloud control
   for (const id of ["first", "second"]) await scheduling.setProviderId("w1", id);
   expect(api.node("w1")).toHaveProperty("spec.providerID", "first");
 });
+
+test("a pod gets one Event for an id, whoever writes it; a pod that is gone gets none", async () => {
+  const { api, scheduling } = await start();
+  api.addPod({ name: "model", namespace: "ml", owner: "ReplicaSet", requests: { "nvidia.com/gpu": "8" } });
+  const tell = (pod: string, id: string) => scheduling.tellPod?.(pod, { id, reason: "MachineWaking", message: `wake ${id}` });
+  expect(await Promise.all([tell("ml/model", "a"), tell("ml/model", "a"), tell("ml/gone", "a")])).toEqual([true, true, true]);
+  await tell("ml/model", "b");
+  const involvedObject = { kind: "Pod", namespace: "ml", name: "model", uid: api.object("pods", "model", "ml")?.metadata.uid };
+  expect(api.events().toSorted((a, b) => String(a.message).localeCompare(String(b.message)))).toMatchObject([
+    { message: "wake a", involvedObject },
+    { message: "wake b", involvedObject },
+  ]);
+  api.deny("create", "events");
+  expect(await tell("ml/model", "c")).toBe(false);
+});

@@ -1,0 +1,57 @@
+import type { Scheduling } from "#adapters/scheduling/port.ts";
+import { explain, forEachConcurrently, type RuntimeContext } from "#events";
+import type { Fleet } from "../fleet/fleet.ts";
+import { arrivalText, readyAt, startOf } from "./arrival.ts";
+import type { Plan } from "./up.ts";
+
+/** Only so many pods are told of one wake, and so many in one round, so that a large job does not flood the API. */
+const maxPerWake = 20;
+const maxPerRound = 100;
+/** How long a namespace is left alone that has refused an Event. */
+const refusedMs = 10 * 60_000;
+const timeoutMs = 20_000;
+
+type Notice = { readonly pod: string; readonly run: string; readonly message: string };
+
+const namespaceOf = (pod: string): string => pod.slice(0, pod.indexOf("/"));
+
+/**
+ * Returns a function that writes an Event on the pending pods for which a machine is starting. It returns at once, because no wake may
+ * wait for that. What is remembered here only saves requests: the cluster keeps one Event for a pod and a wake.
+ */
+export function createPodTeller({ clock, log }: Pick<RuntimeContext, "clock" | "log">, scheduling: Scheduling) {
+  const told = new Map<string, Set<string>>();
+  const refusedAt = new Map<string, number>();
+  let isBusy = false;
+
+  const due = ({ members, now }: Fleet, { placement }: Plan): Notice[] =>
+    [...Map.groupBy(placement.on, ([, machine]) => machine)].flatMap(([machine, placed]) => {
+      const member = members.get(machine);
+      if (member?.state !== "waking" || !member.run || startOf(member) === undefined || readyAt(member, now) === undefined) return [];
+      const { run } = member.run;
+      const known = told.get(run);
+      const message = `${machine} wakes for this pod. ${arrivalText(member, now)}`;
+      const pods = placed.flatMap(([pod]) => (known?.has(pod) || refusedAt.has(namespaceOf(pod)) ? [] : pod));
+      return pods.slice(0, maxPerWake - (known?.size ?? 0)).map((pod) => ({ pod, run, message }));
+    });
+
+  const tell = async ({ message, pod, run }: Notice): Promise<void> => {
+    if (refusedAt.has(namespaceOf(pod))) return;
+    const event = { id: run, reason: "MachineWaking", message };
+    if (await scheduling.tellPod?.(pod, event, AbortSignal.timeout(timeoutMs)))
+      told.set(run, (told.get(run) ?? new Set<string>()).add(pod));
+    else refusedAt.set(namespaceOf(pod), clock.mono());
+  };
+
+  return (fleet: Fleet, plan: Plan): void => {
+    if (isBusy || !scheduling.tellPod) return;
+    for (const run of told.keys()) if (!fleet.open.has(run)) told.delete(run);
+    for (const [namespace, at] of refusedAt) if (clock.mono() - at >= refusedMs) refusedAt.delete(namespace);
+    isBusy = true;
+    void forEachConcurrently(due(fleet, plan).slice(0, maxPerRound), 4, tell)
+      .catch((error: unknown) => log.note("info", `a pending pod has not got its Event yet: ${explain(error)}`))
+      .finally(() => {
+        isBusy = false;
+      });
+  };
+}
