@@ -95,6 +95,7 @@ export { listed } from "./listed.ts";
 export { coalesced, createPause, filterAsync, forEachConcurrently, jittered, startPolling } from "./loops.ts";
 export { cached, memoize, shareReadings } from "./memoize.ts";
 export { createMemoryStore } from "./memory-store.ts";
+export { whyNotAt } from "./ordered-time.ts";
 export { endingText, isEndedByPerson, outcomeOfEnd, outcomeOfRun, outcomeText, type RunOutcome } from "./outcome.ts";
 export { latestPower, type Switched } from "./power-latest.ts";
 export {

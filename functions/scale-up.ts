@@ -1,6 +1,7 @@
 import { listed, milliseconds, RefusedError, scaleUpRequested, wakeRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { airingCause, requestCause } from "./fleet/records.ts";
+import { cancelTimedWakes, orderTimedWake } from "./fragments/timed-wake.ts";
 import { wakeStep } from "./scaling/planner.ts";
 import type { Wake } from "./scaling/up.ts";
 
@@ -13,18 +14,23 @@ const orderFor = ({ causes, machine, why }: Wake) => ({
 
 /** Choose the sleeping machines that pending pods, minimums or a request need, and start a wake for each. It holds no machine. */
 export default defineFunction(
-  { id: "scale-up", on: scaleUpRequested, uses: ["capacity"], timeout: "4h" },
-  async ({ event, step, ports: { capacity } }) => {
-    const { machine, pool, cause: named, for: lasts = "1h" } = event.data;
+  { id: "scale-up", on: scaleUpRequested, uses: ["capacity", "policy"], timeout: "4h" },
+  async ({ event, step, ports }) => {
+    const { capacity } = ports;
+    const { at, cancel, machine, pool, cause: named, for: lasts = "1h" } = event.data;
+    const [actor, forMs] = [event.lsactor, milliseconds(lasts)];
+    if (machine && cancel) return await cancelTimedWakes({ machine, actor, at }, step, ports);
+    if (machine && at) return await orderTimedWake({ machine, actor, at, forMs, name: named, sentAt: event.time }, step, ports);
+
     const { isPlan, run } = step.self;
     const target = machine ?? pool;
-    const requested = target && requestCause(target, named, event.lsactor);
+    const requested = target && requestCause(target, named, actor);
     const cause = requested ?? named;
-    const request = { ...event.data, forMs: milliseconds(lasts) };
+    const request = { ...event.data, forMs };
     // A plan skips the steps that write, so it works out their results here.
     const preview = isPlan ? await capacity.preview(cause, requested ? request : undefined) : undefined;
     if (requested) await step.run("record the request", () => capacity.request(requested, run, request), { attempts: 6 });
-    if (cause && event.lsactor !== undefined) await step.run("a person asks, so try again", () => capacity.retry(cause));
+    if (cause && actor !== undefined) await step.run("a person asks, so try again", () => capacity.retry(cause));
 
     const wakes = await step.run("choose machines", () => capacity.reserve(run, cause), { attempts: 6, planned: preview?.wakes ?? [] });
     for (const wake of wakes) await step.emit(wakeStep(wake.machine), wakeRequested, orderFor(wake));

@@ -40,6 +40,8 @@ export interface CapacityRow {
   /** When a machine that wakes should serve, by its boot time. */
   readonly readyAt?: string | undefined;
   readonly sleepsAt?: string | undefined;
+  /** When it is started for its next timed wake. */
+  readonly wakesAt?: string | undefined;
   readonly airsAt?: string | undefined;
   readonly watts?: number | undefined;
 }
@@ -48,6 +50,9 @@ export interface CauseRow {
   readonly cause: string;
   readonly since: string;
   readonly until?: string | undefined;
+  /** Of a timed wake: its machine, and the time that was ordered. */
+  readonly machine?: string | undefined;
+  readonly at?: string | undefined;
   /** `waiting`: no machine wakes for it now. */
   readonly state: "waking" | "met" | "waiting" | "stopped";
   readonly detail: string;

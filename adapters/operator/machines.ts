@@ -164,6 +164,8 @@ export interface Why extends Trusted {
   readonly frozen?: string;
   /** Who stated that the machine is off, until when that counts, and why. */
   readonly attested?: string;
+  /** What each wake that was ordered for a time does, the soonest first. */
+  readonly timedWakes?: readonly string[];
   readonly drill?: DrillRow;
   readonly status?: MachineStatus;
   readonly versions?: MachineVersions;

@@ -15,6 +15,7 @@ import {
   scaleUpRequested,
   shadowsBuiltin,
   trustChanged,
+  whyNotAt,
 } from "#events";
 import type { CheckedEvent, OperatorApi, Question, Role } from "./port.ts";
 
@@ -82,7 +83,9 @@ const conditions: ReadonlyMap<string, Condition> = new Map([
   }),
   condition(runResumeRequested, (operator, { run, step }) => findParked(operator, run, step)),
   condition(runCancelRequested, (operator, { run }) => findUnfinished(operator, run)),
-  condition(scaleUpRequested, async (operator, { cause, machine, pool }) => {
+  condition(scaleUpRequested, async (operator, { at, cancel, cause, machine, pool }) => {
+    const untimely = at === undefined || cancel ? undefined : whyNotAt(at, operator.now());
+    if (untimely) throw new LightsoutError("LO_EVENT_INVALID", untimely, { hint: "Name another time, or none to wake it now" });
     if (cause === undefined || (machine ?? pool) !== undefined) return;
     if ((await operator.capacity()).causes.some((known) => known.cause === cause)) return;
     throw new LightsoutError("LO_EVENT_INVALID", `no cause is called ${cause}`, { hint: "`lightsout capacity` lists the causes" });

@@ -14,7 +14,8 @@ const planned = z.literal(true).optional();
 /**
  * Wake sleeping machines: one `machine`, `add` more of a `pool`, or as many as it takes `to` have that number awake. They stay awake `for`
  * that long, by default an hour. A request replaces the earlier one with the same `cause`. Without a machine or a pool, it wakes what pending
- * pods and the minimums of pools need; an operator may then name a `cause` that was stopped, to try it again.
+ * pods and the minimums of pools need; an operator may then name a `cause` that was stopped, to try it again. With `at`, the `machine` is
+ * wanted from that time on. `cancel` ends its requests for that time, or for all times.
  */
 export const scaleUpRequested = defineEvent("scale-up-requested", {
   origin: "external",
@@ -25,10 +26,15 @@ export const scaleUpRequested = defineEvent("scale-up-requested", {
       add: z.int().min(1).max(100_000).optional(),
       to: z.int().min(0).max(100_000).optional(),
       for: awakeFor.optional(),
+      at: z.iso
+        .datetime({ offset: true, error: "write a time that exists, with its offset, such as 2027-06-30T22:00:00+02:00" })
+        .optional(),
+      cancel: z.literal(true).optional(),
       cause: z.string().min(1).max(400).optional(),
       reason: z.string().max(500).optional(),
     })
     .refine(({ machine, pool }) => machine === undefined || pool === undefined, "name a machine or a pool, not both")
+    .refine(({ at, cancel, machine }) => (at ?? cancel) === undefined || machine !== undefined, "at and cancel need a machine")
     .refine(
       ({ add, pool, to }) => [add, to].filter((count) => count !== undefined).length === (pool === undefined ? 0 : 1),
       "write pool with either add (so many more) or to (so many in all)",

@@ -28,7 +28,7 @@ import { setAside } from "../rules/gpu-repair.ts";
 import { annotationText } from "../rules/holds.ts";
 import type { Policy, Scale } from "../rules/policy.ts";
 import { type Fleet, isSleep, type MachineState, type Member, type Pool, takesPods, waitsForPerson } from "./fleet.ts";
-import { type Demand, isDemandKey, type Learned, learnedKey, openRequests, type PlannedWakes, wakesKey } from "./records.ts";
+import { demandsIn, type Learned, learnedKey, openRequests, type PlannedWakes, wakesKey } from "./records.ts";
 import { leftAlone } from "./restrictions.ts";
 import { onBattery, type Supply } from "./supplies.ts";
 
@@ -94,8 +94,7 @@ async function readSite({ runtime: { clock, picture, specs }, ports, stopFile }:
   const stop = stopFile();
   const aims = new Map(specs.map(({ aim, id }) => [id, aim]));
   const switching = open.filter((run) => aims.get(run.function) !== undefined);
-  const demands = new Map<string, Demand>();
-  for (const { key, value } of records.values()) if (isDemandKey(key)) demands.set((value as Demand).cause, value as Demand);
+  const demands = demandsIn(records.values());
   return {
     ...{ now, records, ledger, seen, settings, holds, aims, demands, batteryOf },
     load: ports.scheduling.seen(),

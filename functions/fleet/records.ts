@@ -81,6 +81,9 @@ export type Demand = {
   readonly request?: {
     readonly run: string;
     readonly until: number;
+    /** Of a timed wake: the time that was ordered, and when the machine is started for it. The request does nothing before `from`. */
+    readonly at?: number;
+    readonly from?: number;
     readonly machine?: string;
     readonly pool?: string;
     readonly awake?: number;
@@ -111,9 +114,11 @@ export type Tried = {
   readonly kind?: { readonly digest: string; readonly amounts: Amounts };
 };
 
-/** The requests that have not expired, each with its cause. */
-export const openRequests = (demands: ReadonlyMap<string, Demand>, now: number) =>
-  [...demands.values()].flatMap(({ cause, request }) => (request && request.until > now ? { cause, ...request } : []));
+/** The requests that have not expired, and have begun or will within `aheadMs`; each with its cause. */
+export const openRequests = (demands: ReadonlyMap<string, Demand>, now: number, aheadMs = 0) =>
+  [...demands.values()].flatMap(({ cause, request }) =>
+    request && request.until > now && (request.from ?? now) <= now + aheadMs ? { cause, ...request } : [],
+  );
 
 /** A wake that a planner has reserved. It is kept until the scheduler has had time to use the machine. */
 export type PlannedWake = {
@@ -129,7 +134,13 @@ export type PlannedWake = {
 export type PlannedWakes = Readonly<Record<string, PlannedWake>>;
 
 export const learnedKey = (machine: string): string => `machine.${encodeToken(machine)}`;
-export const isDemandKey = (key: string): boolean => key.startsWith("demand.");
+const isDemandKey = (key: string): boolean => key.startsWith("demand.");
+/** The demands among the records of the bucket `capacity`, by cause. */
+export function demandsIn(records: Iterable<{ readonly key: string; readonly value: unknown }>): Map<string, Demand> {
+  const demands = new Map<string, Demand>();
+  for (const { key, value } of records) if (isDemandKey(key)) demands.set((value as Demand).cause, value as Demand);
+  return demands;
+}
 const demandKey = (cause: string): string => `demand.${stableId(cause)}`;
 /** A system on a hardware profile. */
 export type SystemOn = { readonly profile: string; readonly version: string; readonly schematic: string | null };

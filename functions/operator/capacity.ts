@@ -6,6 +6,7 @@ import { airingCause, type Demand, dayMs, minimumCause, savingOf } from "../flee
 import { upsSeen } from "../fleet/supplies.ts";
 import { peakWatts } from "../rules/watts.ts";
 import { readyAt } from "../scaling/arrival.ts";
+import { timedText, timedWakes } from "../scaling/timed-wakes.ts";
 import { airingAt, cheapestFirst, countsAsOn, heldCauses, planWakes } from "../scaling/up.ts";
 import { progressOf, whyAway, whyPod } from "../scaling/why-pod.ts";
 
@@ -48,6 +49,7 @@ export async function viewCapacity(
     return block ? `not woken: ${block}` : (otherScaler(one.scale) ?? (first.has(one) ? "next to wake" : undefined));
   };
   const on = all.filter(countsAsOn);
+  const timed = Map.groupBy(timedWakes(fleet.demands, now), ({ machine }) => machine);
   return {
     now: iso(now),
     halted: load || members.length === 0 ? undefined : unread,
@@ -58,6 +60,7 @@ export async function viewCapacity(
     })),
     machines: members.map((one) => ({
       ...{ name: one.name, pool: one.machine.pool, watts: drawOf(one) },
+      wakesAt: timeOf(timed.get(one.name)?.find(({ from }) => from > now)?.from),
       ...(load || one.state !== "away" ? stateOf(one, now, nextOfSleeper) : { state: "unknown" }),
     })),
     causes: causesOf(fleet, (only ?? rack) === undefined ? undefined : pools.map(({ name }) => name)),
@@ -124,11 +127,14 @@ function causesOf(fleet: Fleet, only: readonly string[] | undefined): CauseRow[]
   );
   const minimums = new Map([...pools.keys()].map((pool) => [minimumCause(pool), pool]));
   const poolOf = ({ cause, request }: Demand) => minimums.get(cause) ?? request?.pool ?? members.get(request?.machine ?? "")?.machine.pool;
+  const timed = new Map(timedWakes(demands, fleet.now).map((one) => [one.cause, one]));
   const judge = (demand: Demand): Pick<CauseRow, "detail" | "state"> => {
     const { cause, request, stopped } = demand;
     const [why, machines, pods] = [held.get(cause), waking.get(cause), pending.get(cause)];
     if (why) return { state: "stopped", detail: `${why}. Next: lightsout ${stopped ? `scale retry ${cause}` : "questions"}` };
     if (machines) return { state: "waking", detail: listed(machines.map(({ machine }) => machine)) };
+    const later = timed.get(cause);
+    if (later && later.from > fleet.now) return { state: "waiting", detail: `${later.machine} ${timedText(later, fleet.now)}` };
     if (!load) return { state: "waiting", detail: "the cluster cannot be read" };
     if (pods) return { state: "waiting", detail: `${pods.length} pending. Next: lightsout why pod ${pods[0]?.name}` };
     if (cause === airingCause) return { state: "waiting", detail: "periodic wakes go one at a time, outside quiet hours" };
@@ -140,7 +146,14 @@ function causesOf(fleet: Fleet, only: readonly string[] | undefined): CauseRow[]
   };
   return [...demands.values()]
     .filter((demand) => demand.request?.awake !== 0 && (only?.some((pool) => (poolOf(demand) ?? pool) === pool) ?? true))
-    .map((demand) => ({ cause: demand.cause, since: iso(demand.since), until: timeOf(demand.request?.until), ...judge(demand) }))
+    .map((demand) => ({
+      cause: demand.cause,
+      since: iso(demand.since),
+      until: timeOf(demand.request?.until),
+      machine: timed.get(demand.cause)?.machine,
+      at: timeOf(demand.request?.at),
+      ...judge(demand),
+    }))
     .toSorted((a, b) => Number(b.state === "stopped") - Number(a.state === "stopped") || a.since.localeCompare(b.since));
 }
 

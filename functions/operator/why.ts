@@ -11,7 +11,9 @@ import {
 } from "#adapters/operator/port.ts";
 import { type Claim, humanDuration, outcomeOfEnd, outcomeText, type RunSummary, readJournal } from "#events";
 import { readFacts } from "../fleet/read-facts.ts";
+import { demandsIn } from "../fleet/records.ts";
 import { statusOf } from "../fleet/status.ts";
+import { timedText, timedWakes } from "../scaling/timed-wakes.ts";
 import { type FleetSources, viewFleet } from "./fleet-view.ts";
 import { drillOf, holdsOn, leftOn, trustedNow, waysNow } from "./machine-state.ts";
 import { readVersions } from "./machine-versions.ts";
@@ -45,6 +47,7 @@ export async function explainMachine(
     runsAbout(name, holder, look),
   ]);
   const silence = await silenceOf(facts, options);
+  const timed = await timedWakesOf(name, options);
   const found: Omit<Why, "answer"> = {
     machine: name,
     now: new Date(runtime.clock.now()).toISOString(),
@@ -61,6 +64,7 @@ export async function explainMachine(
     holds,
     ...(freeze && { frozen: freeze.reason }),
     ...(attested && { attested: `off, by ${attested.by} until ${attested.until}: ${attested.reason}` }),
+    ...(timed.length > 0 && { timedWakes: timed }),
     ...(drill && { drill }),
     status,
     versions: (await readVersions(options))(facts, status),
@@ -70,6 +74,11 @@ export async function explainMachine(
     runs,
   };
   return { ...found, answer: answerTo(found, status) };
+}
+
+async function timedWakesOf(name: string, { runtime: { clock, picture } }: FleetSources): Promise<string[]> {
+  const all = timedWakes(demandsIn((await picture.records("capacity")).values()), clock.now());
+  return all.flatMap((one) => (one.machine === name ? timedText(one, clock.now()) : []));
 }
 
 /**
@@ -131,7 +140,8 @@ function sickness({ diagnosis, states }: MachineStatus): string | undefined {
   return `It does not serve: ${causeText(diagnosis)}. ${diagnosis.lasting ? `Next: ${nextText(diagnosis.next)}` : "That may still pass"}`;
 }
 
-const asleep = ({ ledger, machine }: Found): string => `It sleeps (${ledger.by}: ${ledger.why}). To wake it now: lightsout wake ${machine}`;
+const asleep = ({ ledger, machine, timedWakes: [next] = [] }: Found): string =>
+  `It sleeps (${ledger.by}: ${ledger.why}). ${next ? `It ${next}. ` : ""}To wake it now: lightsout wake ${machine}`;
 
 const meantOff = ({ ledger: { by = "somebody", why = "no reason given" }, machine }: Found): string =>
   `It is meant to be off (${by}: ${why}). It stays off until somebody runs: lightsout power on ${machine}`;

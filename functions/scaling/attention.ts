@@ -3,6 +3,7 @@ import type { Ports } from "../define.ts";
 import { type Fleet, isAwake, whyNotWoken } from "../fleet/fleet.ts";
 import { isRecent, wornBy } from "../fleet/records.ts";
 import { whyNot } from "../rules/fit.ts";
+import { findMissedWakes } from "./timed-wakes.ts";
 import { heldCauses, wattsBudgetOf } from "./up.ts";
 
 type Judging = Pick<Ports, "policy" | "scheduling">;
@@ -63,7 +64,16 @@ export function findInCapacity(fleet: Fleet, ports: Judging): Found[] {
       commands: ["lightsout capacity"],
     }),
   );
-  return [...stopped, ...short, ...switchedOn, ...keptAwake, ...stoppedPools(fleet), ...sleepless(fleet), ...blockedPods(fleet, ports)];
+  return [
+    ...stopped,
+    ...short,
+    ...switchedOn,
+    ...keptAwake,
+    ...stoppedPools(fleet),
+    ...sleepless(fleet),
+    ...findMissedWakes(fleet),
+    ...blockedPods(fleet, ports),
+  ];
 }
 
 function stoppedPools({ pools }: Fleet): Found[] {

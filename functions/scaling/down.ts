@@ -14,6 +14,9 @@ const maxAtOnce = 10;
 /** How often the machines to drain are chosen. Choosing is costly: it computes a placement for each candidate. */
 const chooseEveryMs = 30_000;
 
+/** A machine does not fall asleep this long before a timed wake. */
+const wantedSoonMs = 10 * 60_000;
+
 /** A sleep that is shorter than a few boots costs more than it saves. */
 export const idleMs = ({ bootMs, scale }: Member): number => Math.max(milliseconds(scale?.idle ?? "10m"), 3 * bootMs);
 
@@ -89,7 +92,7 @@ function createStorageReader({ storage }: Pick<Ports, "storage">, clock: Clock):
 
 function requestedByName({ demands, now }: Fleet): ReadonlyMap<string, string> {
   const reasons = new Map<string, string>();
-  for (const { cause, machine, until } of openRequests(demands, now)) {
+  for (const { cause, machine, until } of openRequests(demands, now, wantedSoonMs)) {
     if (machine) reasons.set(machine, `${cause} needs it, until ${new Date(until).toISOString()}`);
   }
   return reasons;

@@ -13,6 +13,7 @@ import type { ChildRuns } from "../fleet/child-runs.ts";
 import { type Fleet, isAwake, type Member, whyNotWoken } from "../fleet/fleet.ts";
 import { readFleet, type ScalingSources } from "../fleet/read-fleet.ts";
 import { airingCause, type Demand, isAnonymous, isSameSize, type PlannedWake, type ScaleRecords } from "../fleet/records.ts";
+import type { Times } from "./timed-wakes.ts";
 import { heldCauses, planWakes, type Wake } from "./up.ts";
 
 export interface Planner {
@@ -39,7 +40,8 @@ export interface Planner {
 
 type Outcome = { readonly isMet: boolean; readonly text: string };
 
-type Request = { readonly forMs: number } & Partial<
+/** With `times`, it is a timed wake. `cancel` removes the cause instead. */
+type Request = { readonly forMs: number; readonly times?: Times; readonly cancel?: true | undefined } & Partial<
   Record<"machine" | "pool", string | undefined> & Record<"add" | "to", number | undefined>
 >;
 
@@ -111,6 +113,7 @@ export function createPlanner(sources: PlannerSources, records: ScaleRecords): P
     },
 
     async request(cause, run, asked) {
+      if (asked.cancel) return records.changeDemand(cause, () => undefined);
       const fleet = await readFleet(sources);
       const request = requestOf(fleet, cause, run, asked);
       const { demands, members, now } = fleet;
@@ -198,7 +201,7 @@ function requestOf({ demands, load, members, now, pools }: Fleet, cause: string,
   if (pool.scale.by === "autoscaler") {
     throw new RefusedError(`cluster-autoscaler scales pool ${name}`, { hint: "To wake one machine anyway: lightsout wake <machine>" });
   }
-  if (!load) throw clusterUnknownError();
+  if (!load && !asked.times) throw clusterUnknownError();
   const isOfItsKind = (other: Demand) => other.request && isAnonymous(other.cause) === isAnonymous(cause);
   if (!demands.has(cause) && [...demands.values()].filter(isOfItsKind).length >= maxRequests) {
     throw new RefusedError(`${maxRequests} requests are open already`, { hint: "Send the same cause for the same purpose" });
@@ -208,7 +211,11 @@ function requestOf({ demands, load, members, now, pools }: Fleet, cause: string,
   const earlier = isAnonymous(cause) ? demands.get(cause)?.request : undefined;
   const before = earlier?.before ?? pool.members.filter(isAwake).length;
   const awake = Math.min(pool.members.length, to ?? before + add);
-  return { run, until, ...(machine === undefined ? { pool: name, awake, ...(to === undefined && { before }) } : { machine }) };
+  return {
+    run,
+    until,
+    ...(machine === undefined ? { pool: name, awake, ...(to === undefined && { before }) } : { machine, ...asked.times }),
+  };
 }
 
 function outcomeIn(fleet: Fleet, cause: string, request: Recorded, ports: ScalingSources["ports"]): Outcome | undefined {

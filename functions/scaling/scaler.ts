@@ -18,6 +18,7 @@ import { createDemandKeeper } from "./demands.ts";
 import { createIdleJudge, sleepsLeft } from "./down.ts";
 import { createLearner } from "./learner.ts";
 import { createPodTeller } from "./pod-events.ts";
+import { nextTimedMs } from "./timed-wakes.ts";
 import { type Plan, planWakes } from "./up.ts";
 
 type Scaling = Pick<Ports, "capacity" | "inventory" | "policy" | "scheduling" | "storage">;
@@ -106,7 +107,7 @@ function createRound(runtime: RuntimeContext, ports: Scaling, quietMs: number) {
     for (const { name } of sleepsToFinish(fleet)) await publish.sleep(name, "its sleep is not complete");
 
     await learn(fleet, verdicts);
-    const latestMs = Math.min(intervalMs(fleet, load, plan) ?? quietMs, settlesInMs);
+    const latestMs = Math.min(intervalMs(fleet, load, plan) ?? quietMs, settlesInMs, nextTimedMs(fleet));
     return idle.reduce((soonest, { inMs }) => Math.min(soonest, inMs || quietMs), latestMs);
   };
 }

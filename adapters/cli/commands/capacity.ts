@@ -73,13 +73,14 @@ function linesOf({ causes, halted, machines, now, pools, saved, ups, watts }: Ca
     ...section(
       ["MACHINE", "POOL", "STATE", "FOR", "DRAW", "WHY", "NEXT"],
       (machines.length > most ? grouped(machines) : machines).map(
-        ({ airsAt, name, next, pool, readyAt, since, sleepsAt, state, watts, why }) => [
+        ({ airsAt, name, next, pool, readyAt, since, sleepsAt, state, wakesAt, watts, why }) => [
           ...[name, pools.length === 1 ? undefined : pool, state, since && between(since, now), wattsText(watts), why],
           joined(
             [
               next,
               readyAt && (readyAt > now ? `ready in about ${between(now, readyAt)}` : `${between(readyAt, now)} late`),
               sleepsAt && `sleeps in ${between(now, sleepsAt)}`,
+              wakesAt && `timed wake in ${between(now, wakesAt)}`,
               airsAt && `periodic wake ${airsAt > now ? `on ${dayText(Date.parse(airsAt))}` : "is due"}`,
             ],
             "; ",

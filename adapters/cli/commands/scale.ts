@@ -1,25 +1,32 @@
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import type { BuiltinType } from "#events";
-import { Failure } from "../failure.ts";
+import { type Exit, Failure } from "../failure.ts";
 import { addSelectOptions, addSendOptions, type SelectOptions, type SendOptions, send, sendToEach } from "../orders.ts";
+import { readTime } from "../read-time.ts";
 import type { Shell } from "../shell.ts";
 
 type Options = SendOptions & SelectOptions & { readonly for?: string; readonly drain?: boolean };
+type WakeOptions = Options & { readonly at?: string; readonly cancel?: true };
 
 /** `wake`, `sleep` and `scale`: orders for the pools that scale. */
 export function scaleCommands(program: Command, shell: Shell): void {
-  const order = (what: string, type: BuiltinType, description: string) =>
-    addSelectOptions(addSendOptions(program.command(what).description(description)))
-      .argument("[machines...]", "several are handled one at a time, until one fails")
-      .action(
-        shell.action((names: readonly string[], { drain, for: lasts, ...given }: Options) =>
-          sendToEach(shell, names, { what, type, data: { drain, for: lasts } }, given),
-        ),
-      );
-  const wake = order("wake", "wake-requested", "wake sleeping machines; they sleep again when they are idle");
-  wake.option("--for <duration>", "keep them awake at least this long, such as 8h; at most 7d");
-  const sleep = order("sleep", "sleep-requested", "put empty machines to sleep; whoever needs them may wake them");
-  sleep.option("--drain", "evict their pods first");
+  const order = (what: string, description: string) =>
+    addSelectOptions(addSendOptions(program.command(what).description(description))).argument(
+      "[machines...]",
+      "several are handled one at a time, until one fails",
+    );
+  order("wake", "wake sleeping machines; they sleep again when they are idle")
+    .option("--for <duration>", "keep them awake at least this long, such as 8h; at most 7d; with --at, 1h by default")
+    .option("--at <time>", 'have them ready then: 22:00 is the next such local time; or "2027-06-30 22:00"')
+    .addOption(new Option("--cancel", "end their timed wakes; with --at, only the one for that time").conflicts("for"))
+    .action(shell.action((names: readonly string[], options: WakeOptions) => wake(shell, names, options)));
+  order("sleep", "put empty machines to sleep; whoever needs them may wake them")
+    .option("--drain", "evict their pods first")
+    .action(
+      shell.action((names: readonly string[], { drain, ...given }: Options) =>
+        sendToEach(shell, names, { what: "sleep", type: "sleep-requested", data: { drain } }, given),
+      ),
+    );
 
   const type: BuiltinType = "scale-up-requested";
   const scale = program.command("scale").description("request a number of awake machines, and let Lightsout choose them");
@@ -35,6 +42,14 @@ export function scaleCommands(program: Command, shell: Shell): void {
   addSendOptions(scale.command("retry").description("let a stopped cause, such as a workload with pending pods, wake machines again"))
     .argument("<cause>", "as `lightsout capacity` lists it")
     .action(shell.action((cause: string, given: SendOptions) => send(shell, `scale retry ${cause}`, { type, data: { cause } }, given)));
+}
+
+async function wake(shell: Shell, names: readonly string[], { at: time, cancel, for: lasts, ...given }: WakeOptions): Promise<Exit> {
+  if (time === undefined && !cancel) return sendToEach(shell, names, { what: "wake", type: "wake-requested", data: { for: lasts } }, given);
+  const serverNow = async () => Date.parse((await shell.client.get<{ now: string }>("/v1/attention")).now);
+  const at = time === undefined ? undefined : readTime(time, await serverNow());
+  const what = cancel ? "cancel the timed wake of" : "timed wake";
+  return sendToEach(shell, names, { what, type: "scale-up-requested", data: { at, cancel, for: lasts } }, given);
 }
 
 function readCount(count: string, pool: string): { add: number } | { to: number } {

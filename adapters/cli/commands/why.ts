@@ -71,6 +71,7 @@ function lines(why: Why, all: boolean): Line[] {
     ...field("quarantine", [ledger.quarantine && `${ledger.quarantine.reason} (release it with: lightsout release ${ledger.machine})`]),
     ...field("hold", holds),
     ...field("attested", [attested]),
+    ...field("timed wake", why.timedWakes ?? []),
     ...field("incident", [incident && `${incident.state}, recovery attempt ${incident.round}: ${incident.reason}`]),
     ...field("left on it", left),
     ...field(

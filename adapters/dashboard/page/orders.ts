@@ -5,7 +5,7 @@ import { type Call, path } from "./api.ts";
 export interface Field {
   readonly name: string;
   readonly label: string;
-  readonly type?: "checkbox" | "number";
+  readonly type?: "checkbox" | "number" | "datetime-local";
   readonly hint?: string;
   readonly choices?: readonly string[];
   readonly required?: true;
@@ -36,6 +36,7 @@ const reason: Field = { name: "reason", label: "Reason", hint: "Others will read
 const mustSayWhy: Field = { ...reason, required: true };
 const confirm: Field = { name: "confirm", label: "The machine’s name again", hint: "Only if a guard requires it" };
 const lasts = (otherwise: string): Field => ({ name: "for", label: "For how long", hint: `Such as 30m or 2h. Empty: ${otherwise}` });
+const readyAt: Field = { name: "at", label: "Ready at, if not now", type: "datetime-local" };
 const flag = (name: string, label: string): Field => ({ name, label, type: "checkbox" });
 const hard = flag("hard", "Cut the power, without a shutdown");
 const atOnce = flag("now", "Do not wait for the end of quiet hours");
@@ -105,7 +106,10 @@ export const orders = {
   cycle: run("Switch off and on", "Ends what runs on it.", "power-cycle", "off", hard, confirm),
   off: run("Switch off", "It stays off until a person switches it on.", "power-off-requested", "off", hard, confirm),
   on: run("Switch on", "Brings it into service.", "power-on-requested", "on", confirm),
-  wake: run("Wake", "It sleeps again when it is idle.", "wake-requested", "on", lasts("until it is idle")),
+  wake: {
+    ...run("Wake", "It sleeps again when it is idle.", "wake-requested", "on", lasts("until it is idle, or 1h from a set time"), readyAt),
+    request: (machine, values) => event(values.at ? "scale-up-requested" : "wake-requested", { machine, ...values }),
+  },
   sleep: run("Put to sleep", "Whoever needs it may wake it.", "sleep-requested", "off", flag("drain", "Evict its pods first")),
   keep: order("Keep awake", "It does not go to sleep by itself.", [lasts("1h")], (machine, values) =>
     event("scale-up-requested", { machine, ...values }),
@@ -175,6 +179,12 @@ export const poolOrders = {
   },
   trust: trust("pool"),
 } as const satisfies Record<string, Order>;
+
+/** Ends the wake of a machine that was ordered for this time. */
+export const cancelWake = (at: string): Order =>
+  order("Cancel the wake", "If it is awake, it sleeps again when it is idle.", [], (machine) =>
+    event("scale-up-requested", { machine, at, cancel: true }),
+  );
 
 /** Lets a stopped cause wake machines again. */
 export const retry = order("Try again", "This cause may wake machines again.", [], (cause) => event("scale-up-requested", { cause }));

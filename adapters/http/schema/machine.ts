@@ -257,6 +257,7 @@ export const why = component<Why>()(
       holds: z.array(z.string()),
       frozen: text,
       attested: text.describe("who stated that it is off, if its BMC cannot report that"),
+      timedWakes: z.array(z.string()).exactOptional().describe("the wakes that were ordered for a time"),
       drill: drill.exactOptional(),
       status: status.exactOptional(),
       versions: versions.exactOptional(),

@@ -16,8 +16,9 @@ export function upcoming(now: number, holds: readonly Hold[], capacity: Board["c
         scope === "machine" ? { machine: name, what: "is no longer held", delay: "hold" } : { what: `The hold on ${scope} ${name} ends` },
       ),
     ),
-    ...capacity.machines.flatMap(({ airsAt, name: machine, sleepsAt }) => [
+    ...capacity.machines.flatMap(({ airsAt, name: machine, sleepsAt, wakesAt }) => [
       ...at(sleepsAt, { machine, what: "goes to sleep, if no work comes", delay: "keep" }),
+      ...at(wakesAt, { machine, what: "wakes as ordered" }),
       ...at(airsAt, { machine, what: "wakes for a check", delay: "hold" }),
     ]),
     ...capacity.causes.flatMap(({ cause, until }) => at(until, { what: `${cause} ends` })),
@@ -28,7 +29,8 @@ export function upcoming(now: number, holds: readonly Hold[], capacity: Board["c
 }
 
 const ranks: readonly CapacityRow["state"][] = ["waking", "leaving", "returning", "asleep", "away", "unknown", "serving"];
-const rankOf = ({ next, sleepsAt, state }: CapacityRow) => ranks.indexOf(sleepsAt || next === "next to wake" ? "returning" : state);
+const rankOf = ({ next, sleepsAt, state, wakesAt }: CapacityRow) =>
+  ranks.indexOf(sleepsAt || wakesAt || next === "next to wake" ? "returning" : state);
 
 /** The capacity with the machines that change soonest, so that its size does not grow with the fleet. */
 export const capacityForBoard = ({ now: _, causes, machines, ...rest }: CapacityView): Board["capacity"] => ({

@@ -181,3 +181,21 @@ test("why says that pending pods woke a machine, and not that it is still meant 
   expect(why).toMatch(/^gpu-2 was woken.*started by the scaler: pending pods of default\/Deployment\/train/);
   expect(why).toMatch(/meant to be {2}on, by Lightsout, since [\d :-]+\n/);
 });
+
+test("wake --at says when the machine starts, shows in capacity and why, and is cancelled", async () => {
+  const { cli, site } = await start({ machines: alike(2) });
+  expect(await cli("wake gpu-1 --at 22:00 --for 8h --plan")).toContain("It would complete");
+  expect(await cli("capacity")).not.toContain("timed wake");
+  expect(await cli("wake gpu-1 --at 22:00 --for 8h")).toMatch(/gpu-1 starts at .*22:00:00, because its boot was never measured.*06:00:00/s);
+  expect(await cli("wake --pool workers --yes --at 23:00")).toMatch(/gpu-1 starts at .*23:00:00.*gpu-2 starts at .*23:00:00/s);
+  expect(await cli("capacity")).toMatch(/gpu-1 +asleep.*timed wake in.*request:gpu-1:.*waiting/s);
+  expect(await cli("why gpu-1")).toMatch(/^It sleeps .*It starts at .*timed wake .*22:00:00.*timed wake .*23:00:00/s);
+  expect(await cli("wake gpu-1 --cancel --at 21:00")).toContain("has no wake for");
+  expect(await cli("wake gpu-1 --cancel --at 22:00")).toMatch(/no longer wanted at .*22:00:00/);
+  expect(await cli("wake gpu-1 gpu-2 --cancel")).toMatch(/gpu-1 is no longer wanted.*gpu-2 is no longer wanted/s);
+  expect(await cli("wake gpu-1 --cancel")).toContain("has no timed wake");
+  expect(await cli("wake gpu-1 --at 2020-01-01T10:00")).toContain("is in the past");
+  expect(await cli("wake gpu-1 --at 2090-01-01T10:00")).toContain("more than 90 days away");
+  expect(await cli("wake gpu-9 --at 22:00")).toContain("gpu-9");
+  expect([await cli("capacity"), site.wakes()]).toEqual([expect.not.stringContaining("request:"), 0]);
+});

@@ -5,7 +5,7 @@ import { isLive, mayAct, now, tiles } from "../live.ts";
 import { type Field, freeze, type Order, type Values, version } from "../orders.ts";
 import { toRun } from "../route.ts";
 import { noteBriefly, notice, send, sendToEach, series } from "../sending.ts";
-import { count, joined, some } from "../words.ts";
+import { clock, count, joined, some } from "../words.ts";
 import { closeDialog, openDialog } from "./dialog.ts";
 import { html, problem, type View } from "./marks.ts";
 import { preview, usePlans } from "./preview.ts";
@@ -33,11 +33,18 @@ function input({ choices, hint, label, name, required, type }: Field, index: num
   </label>`;
 }
 
+/** A local time as ISO 8601. One that daylight saving skips stays as it is, and the server refuses it. */
+function momentOf(local: string): string {
+  const date = new Date(local);
+  return clock(date.getTime()) === local.slice(11, 16) ? date.toISOString() : local;
+}
+
 function valuesOf(form: HTMLFormElement, fields: readonly Field[]): Values {
   const data = new FormData(form);
   const filled = fields.flatMap(({ name, type }) => {
     const text = String(data.get(name) ?? "").trim();
-    return text === "" ? [] : [[name, type === "checkbox" || (type === "number" ? Number(text) : text)]];
+    if (text === "") return [];
+    return [[name, type === "checkbox" || (type === "number" ? Number(text) : type === "datetime-local" ? momentOf(text) : text)]];
   });
   return Object.fromEntries(filled);
 }

@@ -3,7 +3,7 @@ import { useState } from "preact/hooks";
 import type { Board, CapacityRow, CauseRow, MachineDetails, PendingWork, SiteHistory, UpsRow, WhyPod } from "../../../operator/port.ts";
 import { path, useRead } from "../api.ts";
 import { refreshCount, tiles } from "../live.ts";
-import { type Order, orders, poolOrders, retry } from "../orders.ts";
+import { cancelWake, type Order, orders, poolOrders, retry } from "../orders.ts";
 import { type Axis, axisOver, curve, lane, tickLabels, timesOf } from "../parts/charts.ts";
 import { type Line, lines } from "../parts/lines.ts";
 import { html, type Mark, problem, say, section, type View } from "../parts/marks.ts";
@@ -103,14 +103,14 @@ function Candidates({ pod, version }: { pod: string; version: string }): View {
   ]);
 }
 
-const causeLine = ({ cause, detail, since, state, until }: CauseRow): Line => ({
+const causeLine = ({ at, cause, detail, machine, since, state, until }: CauseRow): Line => ({
   key: cause,
   at: Date.parse(since),
   is: ({ waking: "work", met: "check", waiting: "wait", stopped: "fault" } as const)[state],
   subject: cause,
-  what: `${state}: ${detail}`,
+  what: `${state}: ${readable(detail)}`,
   more: until && `until ${when(Date.parse(until))}`,
-  action: state === "stopped" && orderButton(retry, [cause]),
+  action: state === "stopped" ? orderButton(retry, [cause]) : at && machine && orderButton(cancelWake(at), [machine]),
 });
 
 const stateViews: Readonly<Record<CapacityRow["state"], readonly [Mark, string, Order?]>> = {
@@ -123,7 +123,7 @@ const stateViews: Readonly<Record<CapacityRow["state"], readonly [Mark, string, 
   unknown: ["unknown", "cannot be seen"],
 };
 
-function machineLine({ name, next, readyAt, since, sleepsAt, state, watts: drawn, why }: CapacityRow): Line {
+function machineLine({ name, next, readyAt, since, sleepsAt, state, wakesAt, watts: drawn, why }: CapacityRow): Line {
   const [is, does, usual] = stateViews[state];
   const order = sleepsAt ? orders.keep : usual;
   return {
@@ -131,7 +131,7 @@ function machineLine({ name, next, readyAt, since, sleepsAt, state, watts: drawn
     what: sleepsAt
       ? `goes to sleep at ${when(Date.parse(sleepsAt))}, if no work comes`
       : joined([does, since && `since ${when(Date.parse(since))}`], " "),
-    below: joined([why, next, readyAt && readyText(readyAt)], "; "),
+    below: joined([why, next, readyAt && readyText(readyAt), wakesAt && `timed wake at ${when(Date.parse(wakesAt))}`], "; "),
     more: joined([bootOf(name), watts(drawn)]),
     action: order && orderButton(order, [name]),
   };

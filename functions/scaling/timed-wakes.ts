@@ -1,0 +1,73 @@
+import { byPlace, type Found, humanDuration, patienceMs } from "#events";
+import { type Fleet, isAwake, type Member, waitsForPerson, whyNotWoken } from "../fleet/fleet.ts";
+import { type Demand, openRequests } from "../fleet/records.ts";
+import { isBootMeasured } from "./arrival.ts";
+
+// A timed wake is a request for one machine that begins later. It is only a record, so it holds nothing and needs no worker meanwhile.
+
+/** The time that was ordered, when the machine is started for it, and until when it stays awake. */
+export type Times = { readonly at: number; readonly from: number; readonly until: number };
+type TimedWake = Times & { readonly cause: string; readonly machine: string };
+
+/** For the steps before the power comes on, and for a boot that is slower than the last. */
+const marginMs = 60_000;
+
+const iso = (at: number): string => new Date(at).toISOString();
+
+/** The timed wakes whose period is not over, the soonest first. */
+export const timedWakes = (demands: ReadonlyMap<string, Demand>, now: number): TimedWake[] =>
+  openRequests(demands, now, Number.POSITIVE_INFINITY)
+    .flatMap(({ at, cause, from, machine, until }) => (at && from && machine ? { at, cause, from, machine, until } : []))
+    .toSorted((a, b) => a.from - b.from);
+
+/** In how many milliseconds the next timed wake begins. */
+export const nextTimedMs = ({ demands, now }: Fleet): number =>
+  (timedWakes(demands, now).find(({ from }) => from > now)?.from ?? Number.POSITIVE_INFINITY) - now;
+
+/**
+ * When the machine must start to serve at `at`. Machines start `staggerMs` apart, so each further one for the same time starts earlier.
+ * Without a measured boot, it starts at `at`.
+ */
+export function timesFor(member: Member, { demands, now }: Fleet, order: { at: number; forMs: number; staggerMs: number }): Times {
+  const { at, forMs, staggerMs } = order;
+  const others = timedWakes(demands, now).filter((one) => one.at === at && one.machine !== member.name);
+  const leadMs = isBootMeasured(member) ? Math.ceil(member.bootMs / 1000) * 1000 + marginMs + others.length * staggerMs : 0;
+  return { at, from: at - leadMs, until: at + forMs };
+}
+
+/** What a timed wake does, as the rest of a sentence about its machine. */
+export function timedText({ at, from, until }: Times, now: number): string {
+  const stays = `stays awake until ${iso(until)}`;
+  if (from <= now) return `is wanted from ${iso(at)}, and ${stays}`;
+  if (from === at) return `starts at ${iso(at)}, because its boot was never measured, and ${stays}`;
+  return `starts at ${iso(from)} to be ready at ${iso(at)}, and ${stays}`;
+}
+
+/** The answer to an order, with what would keep the machine from being there in time. */
+export function orderedText(member: Member, times: Times, now: number): string {
+  const { bootMs, name } = member;
+  const isLate = times.from <= now && member.state !== "serving";
+  const block = member.restricted ?? (member.state === "asleep" ? whyNotWoken(member, now) : undefined);
+  const boot = isLate ? `. It starts now, and a boot takes about ${humanDuration(bootMs)}` : "";
+  return `${name} ${timedText(times, now)}${block === undefined ? boot : `. But it is not woken as long as this lasts: ${block}`}`;
+}
+
+/** The timed wakes that are due and do not happen. A quarantine and a question have entries of their own. */
+export function findMissedWakes({ demands, members, now }: Fleet): Found[] {
+  const due = new Map(timedWakes(demands, now).flatMap(({ at, from, machine }) => (from <= now ? [[machine, at]] : [])));
+  const missed = [...due].flatMap(([machine, at]) => {
+    const member = members.get(machine);
+    if (!member || isAwake(member) || member.entry.quarantine || waitsForPerson(member.run)) return [];
+    return { machine, at, why: whyNotWoken(member, now) };
+  });
+  return byPlace("timed-wake", "rack", missed, (name) => members.get(name)?.machine).map(
+    ({ first: { at, machine, why }, who, ...rest }) => ({
+      ...rest,
+      severity: "normal",
+      what: `${who} not in service, although a timed wake is due`,
+      why: `${machine} is wanted from ${iso(at)}${why === undefined ? "" : `, but ${why}`}`,
+      commands: ["lightsout capacity", `lightsout wake ${machine} --cancel`],
+      afterMs: patienceMs,
+    }),
+  );
+}
