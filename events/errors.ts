@@ -100,6 +100,16 @@ export class DeviceError extends LightsoutError {
   }
 }
 
+/** The cluster's API asks for a pause, and has done nothing. A run waits that out like an outage, and it counts as no attempt. */
+export class BusyError extends DeviceError {
+  readonly retryAfterMs: number;
+  constructor(about: { target: string; operation: string }, message: string, retryAfterMs: number) {
+    const { operation, target } = about;
+    super("LO_CLUSTER_UNREACHABLE", { target, operation, effect: "none" }, message, { hint: "The API is busy: try again later" });
+    this.retryAfterMs = retryAfterMs;
+  }
+}
+
 /** The gate of an act allowed no request, because of an objection or because it was too late. Nothing reached the device. */
 export class GateClosedError extends DeviceError {
   override readonly name = "GateClosedError";

@@ -25,6 +25,7 @@ export type { Duration } from "./duration.ts";
 export { durationPattern, humanDuration, isDuration, milliseconds } from "./duration.ts";
 export type { DeviceErrorCode, Effect } from "./errors.ts";
 export {
+  BusyError,
   DeniedError,
   DeviceError,
   effectOf,

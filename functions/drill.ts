@@ -5,9 +5,10 @@ import { probeWhileOff, proveAlive, requireSignOfLife } from "./fragments/alive.
 import { clearNextStart } from "./fragments/boot.ts";
 import { finishRestart, takingDown } from "./fragments/bring-back.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
+import { cordonAndDrain, takeOutOfService } from "./fragments/drain.ts";
 import { agreeToDrill, proveOutlets, switchOffForDrill } from "./fragments/drilled-outlets.ts";
 import { stayOff } from "./fragments/power.ts";
-import { cordonAndDrain, noteBefore, proveReturned, takeOutOfService, uncordon } from "./fragments/service.ts";
+import { noteBefore, proveReturned, uncordon } from "./fragments/service.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
 import { switchOn } from "./fragments/switch-on.ts";
 import { wakeFirst } from "./fragments/wake-first.ts";

@@ -2,6 +2,7 @@ import { gpuRepairDue, nodeRetired, RefusedError } from "#events";
 import { defineFunction } from "./define.ts";
 import { anewWhenBack } from "./fragments/bring-back.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
+import { drain } from "./fragments/drain.ts";
 import { keepGpuPodsOff, waitForJobs } from "./fragments/gpu-pods.ts";
 import {
   conclude,
@@ -15,7 +16,6 @@ import {
   whyOutdated,
 } from "./fragments/gpu-repair.ts";
 import { cordonUnless, restart } from "./fragments/restart.ts";
-import { drain } from "./fragments/service.ts";
 import { prefixed } from "./fragments/steps.ts";
 import nodeLost from "./node-lost.ts";
 import { restartLevels } from "./rules/ladder.ts";

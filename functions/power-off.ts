@@ -3,8 +3,8 @@ import { defineFunction } from "./define.ts";
 import { proveGone } from "./fragments/alive.ts";
 import { beginningAnew } from "./fragments/bring-back.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
+import { takeOutOfService } from "./fragments/drain.ts";
 import { doubtThatOff } from "./fragments/off.ts";
-import { takeOutOfService } from "./fragments/service.ts";
 import { switchOff } from "./fragments/switch-off.ts";
 import { requireWayToSwitchOff } from "./fragments/wake-only.ts";
 

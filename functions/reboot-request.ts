@@ -2,10 +2,11 @@ import { nodeRetired, RefusedError, rebootLabelled, TerminalError } from "#event
 import { defineFunction } from "./define.ts";
 import { takingDown, untilBackThenAnew } from "./fragments/bring-back.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
+import { drain } from "./fragments/drain.ts";
 import { untilBack } from "./fragments/gpu-proof.ts";
 import { notedOn, repairPorts } from "./fragments/gpu-repair.ts";
 import { cordonUnless, restart } from "./fragments/restart.ts";
-import { drain, uncordon } from "./fragments/service.ts";
+import { uncordon } from "./fragments/service.ts";
 import { prefixed, untilItAnswers } from "./fragments/steps.ts";
 import gpuRepair from "./gpu-repair.ts";
 import { seriousFaults } from "./rules/gpu-storms.ts";

@@ -3,18 +3,11 @@ import { defineFunction } from "./define.ts";
 import { disarmEarlier } from "./fragments/arm.ts";
 import { finishRestart, noteRevival } from "./fragments/bring-back.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
+import { cordonAndDrain } from "./fragments/drain.ts";
 import { agreeToCut, cutMains } from "./fragments/mains.ts";
 import type { HowToCut } from "./fragments/outlets.ts";
 import { conditionOf, requireRevivable, restoreMainsAndLeaveOff, whileBmcIsSilent, whileItHangs } from "./fragments/revival.ts";
-import {
-  cordon,
-  cordonAndDrain,
-  noteBefore,
-  orBackInService,
-  proveReturned,
-  uncordon,
-  untilTheClusterAnswers,
-} from "./fragments/service.ts";
+import { cordon, noteBefore, orBackInService, proveReturned, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
 import { restoreIfAsleep } from "./fragments/sleeper.ts";
 import { halt } from "./fragments/switch-off.ts";
 import { switchOn, untilBmcAnswers } from "./fragments/switch-on.ts";

@@ -67,11 +67,11 @@ export default defineFunction(
 
     await cordon(machine, step, ports);
     const node = await orStayAwake(machine, step, ports, async () => {
-      if (drain) await evict(event.data, step, ports);
+      if (drain || began.hasOwnPods) await evict(event.data, step, ports);
       await step.read("look again", unneeded, { assumed: true });
       const attached = await untilDetached(machine, step, ports);
       if (attached !== undefined) throw staysAwake(machine, attached);
-      const about = { run: step.self.run, why, by: event.lsactor ?? "Lightsout" };
+      const about = { run: step.self.run, why, by: event.lsactor ?? "Lightsout", keepsNode: began.keepsNode !== undefined };
       const node = await step.run("write asleep", (signal) => save(machine, about, ports, signal), { guarded: true });
       await shutDown(machine, unneeded, step, ports);
       return node;
@@ -83,6 +83,7 @@ export default defineFunction(
     }
     await step.run("note that it is off", (signal) => noteOff(machine, ports, signal));
     if (ports.policy.scale.get(ports.inventory.machine(machine).pool)?.node === "keep") return undefined;
+    if (began.keepsNode !== undefined) return `its Node is kept, because ${began.keepsNode}`;
     await step.run("delete its Node", (signal) => ports.scheduling.deleteNode(machine, node, signal), { attempts: untilItAnswers });
     return undefined;
   },

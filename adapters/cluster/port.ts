@@ -4,7 +4,7 @@ import type { ClusterChecks } from "./checks.ts";
 
 /**
  * The cluster that the machines belong to. Machines are named as in the inventory; the adapter maps them to Node names. Failures are
- * `DeviceError`s: `LO_CLUSTER_UNREACHABLE` when the API gave no answer (which says nothing about a node), `LO_CLUSTER_REFUSED` when it
+ * `DeviceError`s: `LO_CLUSTER_UNREACHABLE` when the API gave no answer or is busy (which says nothing about a node), `LO_CLUSTER_REFUSED` when it
  * refused the request.
  */
 export interface Cluster {

@@ -1,7 +1,7 @@
 import { allBuckets, allStreams, checkEventKey, checkUsable, eventKeySetting, type Json } from "#events";
 import { readState } from "./about.ts";
 import type { NatsAddress } from "./dial.ts";
-import { checkBucket } from "./kv.ts";
+import { checkBucket, isInMemory } from "./kv.ts";
 import { type Link, openLink } from "./link.ts";
 import { bucketName, streamName } from "./names.ts";
 import { type NatsRights, probeRights } from "./rights.ts";
@@ -24,6 +24,8 @@ export interface NatsInspection {
   readonly missing: number;
   /** Why streams or buckets cannot be used. */
   readonly unsafe: readonly unknown[];
+  /** The buckets that are held in memory. */
+  readonly inMemory: readonly string[];
   /** The storage limit of the account in bytes. Absent if there is none. */
   readonly limitBytes?: number;
   readonly usedBytes: number;
@@ -84,6 +86,7 @@ export async function inspectNats(
 
 async function inspectStreams(link: Link, site: string, replicas: number) {
   const unsafe: unknown[] = [];
+  const inMemory: string[] = [];
   let present = 0;
   let clock: number | undefined;
   const wanted = [
@@ -94,6 +97,7 @@ async function inspectStreams(link: Link, site: string, replicas: number) {
     const info = await streamInfo(link, one.name);
     if (!info) continue;
     present += 1;
+    if ("bucket" in one && isInMemory(info.config)) inMemory.push(one.bucket);
     // Servers before 2.10 do not include the time in their response.
     const at = Date.parse(String((info as { ts?: unknown }).ts));
     if (Number.isFinite(at)) clock = at;
@@ -102,7 +106,7 @@ async function inspectStreams(link: Link, site: string, replicas: number) {
     );
     if (error !== undefined) unsafe.push(error);
   }
-  return { present, missing: wanted.length - present, unsafe, ...(clock !== undefined && { clock }) };
+  return { present, missing: wanted.length - present, unsafe, inMemory, ...(clock !== undefined && { clock }) };
 }
 
 function attempt(check: () => void): unknown {

@@ -1,9 +1,9 @@
 import type { StreamConfig } from "@nats-io/jetstream";
-import { JetStreamApiError } from "@nats-io/jetstream";
+import { JetStreamApiError, StorageType } from "@nats-io/jetstream";
 import type { KV } from "@nats-io/kv";
 import { Kvm } from "@nats-io/kv";
 import type { Bucket, Json, Kv, KvEntry } from "#events";
-import { allBuckets, checkName } from "#events";
+import { allBuckets, checkName, listed } from "#events";
 import type { StoredMessage } from "./bulk.ts";
 import { readBulk } from "./bulk.ts";
 import { followStream } from "./follow.ts";
@@ -17,8 +17,8 @@ const DELETION_KEPT = 60_000;
 const AT_ONCE = 32;
 
 /** Opens the site's buckets, creating those that are missing. */
-export async function createKv(link: Link, site: string, replicas: number): Promise<Kv> {
-  const opened = allBuckets.map(async (bucket) => [bucket, await openBucket(link, bucketName(site, bucket), replicas)] as const);
+export async function createKv(link: Link, site: string, replicas: number, note?: (warning: string) => void): Promise<Kv> {
+  const opened = allBuckets.map(async (bucket) => [bucket, await openBucket(link, bucketName(site, bucket), replicas, note)] as const);
   const buckets: ReadonlyMap<Bucket, KV> = new Map(await Promise.all(opened));
   const kvOf = (bucket: Bucket): KV => {
     link.closing.throwIfAborted();
@@ -163,14 +163,24 @@ export async function createKv(link: Link, site: string, replicas: number): Prom
 }
 
 /** Opens a bucket, and creates it if it is missing. */
-export async function openBucket(link: Link, name: string, replicas: number): Promise<KV> {
+export async function openBucket(link: Link, name: string, replicas: number, note?: (warning: string) => void): Promise<KV> {
   const options = { history: 1, replicas, allow_direct: false };
   const kv = await link.request(`open bucket ${name}`, () => new Kvm(link.js).create(name, { ...options }), { repeatable: true });
   const { config } = await link.request(`look at bucket ${name}`, () => link.jsm.streams.info(`KV_${name}`), { repeatable: true });
   checkServer(link.where, link.nc.info?.version ?? "", config.num_replicas ?? 1);
   checkBucket(link.where, name, config, replicas);
+  if (isInMemory(config)) note?.(`${link.where}: ${inMemory([name])}. ${moveToDisk}`);
   return kv;
 }
+
+/** Somebody has made such a bucket beforehand. It is used all the same, because a site may have been running on it for months. */
+export const isInMemory = ({ storage }: StreamConfig): boolean => storage === StorageType.Memory;
+
+/** What is wrong with buckets that are held in memory. */
+export const inMemory = (names: readonly string[]): string =>
+  `${listed(names)} ${names.length === 1 ? "is a bucket" : "are buckets"} in memory: what Lightsout keeps there, such as holds and claims, is lost when the servers restart`;
+
+export const moveToDisk = "Stop Lightsout, back the store up, delete its streams and buckets, and restore it (docs/backup.md)";
 
 /** Throws `LO_STORE_CONFIG` if the stream of a bucket could lose data that must be kept. */
 export function checkBucket(where: string, name: string, config: StreamConfig, replicas: number): void {

@@ -29,6 +29,8 @@ export interface Link {
 
 const REQUEST_TIMEOUT = 4_000;
 const PAUSE = 200;
+/** A record with the same id is being replicated. Nothing was written, and once it is stored the answer is "duplicate". */
+const DUPLICATE_IN_PROCESS = 10158;
 
 /** Connects, or rejects with `LO_STORE_UNREACHABLE` or `LO_STORE_AUTH` within `timeoutMs`. */
 export async function openLink(address: NatsAddress, name: string): Promise<Link> {
@@ -95,7 +97,7 @@ export async function openLink(address: NatsAddress, name: string): Promise<Link
       closing.signal.throwIfAborted();
       const answer = trouble instanceof JetStreamApiError ? trouble : undefined;
       if (answer && options.expected?.includes(answer.code)) throw answer;
-      if (answer && answer.status !== 503) throw refusal(where, what, answer);
+      if (answer && answer.status !== 503 && answer.code !== DUPLICATE_IN_PROCESS) throw refusal(where, what, answer);
       const again = !up || options.repeatable || answer !== undefined || receivedByNobody(trouble);
       if (!again || clock.mono() >= until) throw answer ? refusal(where, what, answer) : unanswered(where, what, trouble);
       await clock.sleep(PAUSE, closing.signal).catch(() => {});

@@ -4,6 +4,7 @@ export type { Envelope, Ingress, IngressAnswer, IngressOptions } from "./ingress
 export { openIngress } from "./ingress.ts";
 export type { NatsInspection } from "./inspect.ts";
 export { askRights, inspectNats } from "./inspect.ts";
+export { inMemory, moveToDisk } from "./kv.ts";
 export type { NatsRights } from "./rights.ts";
 export type { NatsStoreOptions } from "./store.ts";
 export { createNatsStore, openNatsReader } from "./store.ts";

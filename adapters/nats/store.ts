@@ -33,6 +33,8 @@ export interface NatsStoreOptions extends NatsAddress {
   readonly ackWaitMs?: number;
   /** How long events are kept; `Infinity` keeps them all. Default: as their stream is set, which is 30 days for a new one. */
   readonly keepEventsMs?: number;
+  /** Is told of a risk that does not keep the store from opening, such as a bucket in memory. */
+  readonly note?: (warning: string) => void;
 }
 
 /**
@@ -77,13 +79,13 @@ export function openNatsReader(options: NatsStoreOptions): Promise<StoreReader &
 
 /** Creates what is missing of a site's store, whatever its format says. The store owns the connection. */
 export async function storeOver(link: Link, options: NatsStoreOptions): Promise<ReadableStore> {
-  const { site, replicas = 1, ackWaitMs = ACK_WAIT, keepEventsMs } = options;
+  const { site, replicas = 1, ackWaitMs = ACK_WAIT, keepEventsMs, note } = options;
   const signer = signerOf(options);
   checkServer(link.where, link.nc.info?.version ?? "", replicas);
   const [kv] = await Promise.all([
-    createKv(link, site, replicas),
+    createKv(link, site, replicas, note),
     ensureStreams(link, site, replicas),
-    openBucket(link, bucketName(site, "about"), replicas),
+    openBucket(link, bucketName(site, "about"), replicas, note),
   ]);
   if (keepEventsMs !== undefined) await keepEventsFor(link, site, keepEventsMs);
   const log = createLog(link, site, ackWaitMs);

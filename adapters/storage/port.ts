@@ -1,3 +1,5 @@
+import type { PodView } from "../cluster/port.ts";
+
 /** The replicated storage that runs on the machines, and the storage servers that they use. */
 export interface Storage {
   /**
@@ -7,6 +9,8 @@ export interface Storage {
   health(signal?: AbortSignal): Promise<{ readonly healthy: boolean; readonly why: string; readonly none?: true }>;
   /** The Nodes that hold replicated storage, by name, each with a reason such as `it runs Ceph OSD 3`. Throws if that is unknown. */
   nodes(signal?: AbortSignal): Promise<ReadonlyMap<string, string>>;
+  /** What the storage would forget if this Node, which runs these pods, were deleted; `undefined` if nothing. */
+  lostWithNode?(node: string, pods: readonly PodView[], signal?: AbortSignal): Promise<string | undefined>;
   /** Whether a storage server is configured as a gate: TrueNAS, or a URL. */
   readonly hasGates: boolean;
   /** What the machine holds on those servers now, such as iSCSI sessions. Throws if one cannot be read, or the machine has no address. */

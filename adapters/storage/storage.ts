@@ -1,4 +1,5 @@
 import { type Clock, explain, LightsoutError } from "#events";
+import { refusal } from "../cluster/kubernetes/failures.ts";
 import { field } from "../cluster/kubernetes/json.ts";
 import type { Storage } from "./port.ts";
 
@@ -27,7 +28,7 @@ export function createStorage(options: {
   readObjects: ReadObjects;
   kind: "auto" | "none" | keyof typeof kinds;
   clock: Clock;
-}): Pick<Storage, "health" | "nodes"> {
+}): Pick<Storage, "health" | "nodes" | "lostWithNode"> {
   const { clock, kind, readObjects } = options;
   const asked = kind === "auto" ? Object.keys(kinds) : kind === "none" ? [] : [kind];
   return {
@@ -39,6 +40,8 @@ export function createStorage(options: {
         });
       return new Map(found.flatMap((nodes) => nodes ?? []));
     },
+    lostWithNode: async (node, pods, signal) =>
+      pods.some(({ owner }) => owner?.startsWith("InstanceManager/")) ? lostByLonghorn(readObjects, node, signal) : undefined,
     async health(signal) {
       try {
         const results = await Promise.all(
@@ -155,6 +158,22 @@ async function longhornNodes(readObjects: ReadObjects, signal?: AbortSignal): Pr
   return (await readObjects("/apis/longhorn.io/v1beta2/replicas", signal))?.flatMap((replica) =>
     holder(field(replica, "spec", "nodeID"), `it has a Longhorn replica of ${word(field(replica, "spec", "volumeName"))}`),
   );
+}
+
+/**
+ * Longhorn deletes its record of a Node with the Node, and its webhook permits that only if scheduling is off. The next record allows
+ * scheduling again, and has a default disk (controller/kubernetes_node_controller.go, webhook/resources/node/validator.go).
+ */
+async function lostByLonghorn(readObjects: ReadObjects, node: string, signal?: AbortSignal): Promise<string | undefined> {
+  try {
+    const record = (await readObjects("/apis/longhorn.io/v1beta2/nodes", signal))?.find((one) => field(one, "metadata", "name") === node);
+    return record && field(record, "spec", "allowScheduling") !== true
+      ? "Longhorn would forget that scheduling is switched off for it"
+      : undefined;
+  } catch (error) {
+    if (refusal(error)?.status !== 403) throw error;
+    return "Longhorn may forget its settings, which Lightsout may not read: kubectl apply -f deploy/kubernetes/rbac-scale.yaml";
+  }
 }
 
 const values = (map: unknown): readonly unknown[] => (typeof map === "object" && map !== null ? Object.values(map) : []);

@@ -1,4 +1,4 @@
-import { askRights, inspectNats, type NatsInspection, type NatsRights } from "#adapters/nats/mod.ts";
+import { askRights, inMemory, inspectNats, moveToDisk, type NatsInspection, type NatsRights } from "#adapters/nats/mod.ts";
 import type { RuntimeLog } from "#events";
 import type { StoreConfig } from "../schema/schema.ts";
 import { pinKey, pinsIn } from "../wire/pins.ts";
@@ -92,7 +92,7 @@ function signedOf({ foreignKey, signed }: NatsInspection): Finding {
   return warning("events", seen, `${users}; or write store.nats.eventKeys`);
 }
 
-function streamsOf({ missing, present, servers, unsafe }: NatsInspection, { replicas }: NatsStore): Finding[] {
+function streamsOf({ inMemory: volatile, missing, present, servers, unsafe }: NatsInspection, { replicas }: NatsStore): Finding[] {
   const copies = `${replicas} replica${replicas === 1 ? "" : "s"}`;
   const few =
     servers < replicas
@@ -104,7 +104,11 @@ function streamsOf({ missing, present, servers, unsafe }: NatsInspection, { repl
           ),
         ]
       : [];
-  if (unsafe.length > 0) return [...few, ...unsafe.map((error) => broken("streams", error))];
+  const risks = [
+    ...unsafe.map((error) => broken("streams", error)),
+    ...(volatile.length > 0 ? [warning("streams", inMemory(volatile), moveToDisk)] : []),
+  ];
+  if (risks.length > 0) return [...few, ...risks];
   const made =
     present === 0
       ? "none exists yet: the first start creates them"

@@ -47,13 +47,12 @@ export async function openStore(
   keep?: KeepConfig,
 ): Promise<ReadableStore> {
   // A store waits in real time, also in the lab. The embedded one dates its records as the journals do.
-  const options = { site, clock: systemClock, ...keptEvents(keep) };
+  const options = { site, clock: systemClock, note: (text: string) => log?.note("warn", text), ...keptEvents(keep) };
   if (store.kind === "embedded") {
     const opened = await createEmbeddedStore({
       ...options,
       clock: { ...systemClock, now: () => clock.now() },
       path: store.path,
-      note: (text) => log?.note("warn", text),
     });
     await clearLeases(opened);
     return opened;

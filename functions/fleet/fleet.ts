@@ -85,7 +85,7 @@ export const isSleepUnfinished = ({ entry, learned: { sleep }, node, observed, p
   !observed &&
   power?.state === "off" &&
   !power.silent &&
-  (!sleep.off || (scale?.node === "delete" && node?.ready === false));
+  (!sleep.off || (scale?.node === "delete" && !sleep.keepsNode && node?.ready === false));
 
 /** Why a sleeping machine is not woken by itself now; `undefined` if it can be. */
 export function whyNotWoken(member: Member, now: number): string | undefined {

@@ -56,6 +56,8 @@ export type Sleep = {
   readonly gpus: number;
   /** What Talos ran; `null` if Lightsout cannot ask Talos. */
   readonly system: { readonly version: string; readonly schematic: string | null } | null;
+  /** Its Node is not deleted, because the storage would forget a setting with it. */
+  readonly keepsNode?: true;
   /** When it was seen off, and what its BMC had logged about mains, buttons and its case by then; `null` if the log could not be read. */
   readonly off?: { readonly at: number; readonly log: readonly string[] | null };
   /** A change of its power that was seen, and that Lightsout did not cause. */

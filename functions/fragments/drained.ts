@@ -14,8 +14,8 @@ import type { Ports } from "../define.ts";
 import { takesDown } from "../rules/acts.ts";
 import { hasNewPods, takesPods } from "../rules/journals.ts";
 import { detachedOrAgreed } from "./detached.ts";
+import { cordonAndDrain } from "./drain.ts";
 import { nodeIfReachable } from "./restarted.ts";
-import { cordonAndDrain } from "./service.ts";
 import { prefixed } from "./steps.ts";
 
 type Draining = Pick<Ports, "inventory" | "cluster" | "storage">;
@@ -68,9 +68,13 @@ export const cannotReturn = ({ irreplaceable }: PodView): boolean => irreplaceab
 
 /** The pods on a drained machine that a drain would evict or ask about, and that nobody has agreed to stop. Call it inside a step. */
 export async function podsSinceDrain(machine: string, step: Step, { cluster }: Pick<Ports, "cluster">, signal: AbortSignal) {
-  const agreed = new Set((step.approved?.() ?? []).flatMap((plan) => (isObject(plan) ? Reflect.get(plan, "stops") : [])));
+  const plans = (step.approved?.() ?? []).filter(isObject);
+  const stoppedBy = (some: readonly object[]) => new Set(some.flatMap((plan) => Reflect.get(plan, "stops")));
+  const [agreed, againstBudget] = [stoppedBy(plans), stoppedBy(plans.filter((plan) => "budgets" in plan))];
+  // A machine's own pod comes back under its name. A yes to the one that was ending says nothing about the new one's budget.
+  const isAgreed = (pod: PodView) => (pod.ofMachine && !pod.deleting ? againstBudget : agreed).has(`${pod.namespace}/${pod.name}`);
   const pods = await cluster.pods(machine, signal);
-  return pods.filter((pod) => !pod.daemonSet && !pod.mirror && !hasEnded(pod) && !agreed.has(`${pod.namespace}/${pod.name}`));
+  return pods.filter((pod) => !pod.daemonSet && !pod.mirror && !hasEnded(pod) && !isAgreed(pod));
 }
 
 /** How long the cluster has for its answer right before an act is sent. */

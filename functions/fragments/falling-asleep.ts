@@ -1,4 +1,4 @@
-import { hasEnded } from "#adapters/cluster/port.ts";
+import { hasEnded, type PodView } from "#adapters/cluster/port.ts";
 import type { SavedNode } from "#adapters/scheduling/port.ts";
 import { explain, isPossibleDraw, LightsoutError, listed, type Obligation, RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
@@ -10,6 +10,7 @@ import { whyNot } from "../rules/fit.ts";
 import { hasOnlyOutlets } from "../rules/mains.ts";
 import { placeOnServing } from "../scaling/up.ts";
 import { stillAttached } from "./detached.ts";
+import { budgetName } from "./drain.ts";
 import { uncordon } from "./service.ts";
 import { disturbancesOf, lineOf } from "./sleeper.ts";
 import type { Condition } from "./steps.ts";
@@ -24,8 +25,16 @@ type Sleeping = Pick<
 /** `planned`: the scaler has asked for it, not a person. */
 type Order = { readonly machine: string; readonly drain: boolean; readonly planned?: true | undefined };
 
-/** The time at which a sleep began, and the boot that it ends. */
-type Began = { readonly at: number; readonly bootId: string };
+/** What a sleep has found at its beginning. */
+type Began = {
+  readonly at: number;
+  /** The boot that it ends. */
+  readonly bootId: string;
+  /** It has pods that are `ofMachine`. Only their eviction asks their budgets, and those protect a last replica. */
+  readonly hasOwnPods?: true;
+  /** Why its Node must not be deleted. */
+  readonly keepsNode?: string;
+};
 
 /** Refuses a machine that must not sleep, or that could not be woken. */
 export async function requireMaySleep(
@@ -55,8 +64,20 @@ export async function requireMaySleep(
     const { bootMs = 0, lately } = (await ports.capacity.of(machine)).learned;
     if (ports.history.now() - (lately?.at(-1)?.at ?? 0) < 3 * bootMs) throw staysAwake(machine, "it was woken a moment ago");
   }
-  if (!drain) await requireEmpty(machine, ports, signal);
-  return { at: ports.history.now(), bootId: node.bootID };
+  const pods = await ports.cluster.pods(machine, signal);
+  if (!drain) requireEmpty(machine, pods);
+  const own = pods.filter(({ ofMachine }) => ofMachine);
+  const keepsNode = await whyNodeIsKept(machine, own, ports, signal);
+  return { at: ports.history.now(), bootId: node.bootID, ...(own.length > 0 && { hasOwnPods: true }), ...(keepsNode && { keepsNode }) };
+}
+
+/** What the storage would forget with the machine's Node. Refuses if the Node cannot be kept. */
+async function whyNodeIsKept(machine: string, own: readonly PodView[], { inventory, policy, storage }: Sleeping, signal: AbortSignal) {
+  const { node, pool } = inventory.machine(machine);
+  const scale = policy.scale.get(pool);
+  const why = scale?.node === "keep" ? undefined : await storage.lostWithNode?.(node, own, signal);
+  if (why !== undefined && scale?.by === "autoscaler") throw staysAwake(machine, `cluster-autoscaler needs its Node deleted, but ${why}`);
+  return why;
 }
 
 /** Returns the machine's Node, and refuses if it does not serve: somebody may be in its BIOS. */
@@ -66,8 +87,8 @@ async function servingNode(machine: string, ports: Sleeping, signal: AbortSignal
   throw new RefusedError(`${machine} is left as it is: its Node is not Ready with all its GPUs`, { hint: `lightsout why ${machine}` });
 }
 
-async function requireEmpty(machine: string, { cluster }: Sleeping, signal: AbortSignal): Promise<void> {
-  const pods = (await cluster.pods(machine, signal))
+function requireEmpty(machine: string, all: readonly PodView[]): void {
+  const pods = all
     .filter((pod) => !pod.daemonSet && !pod.mirror && !pod.ofMachine && !pod.expendable && !hasEnded(pod))
     .map(({ name, namespace }) => `${namespace}/${name}`);
   if (pods.length > 0) throw staysAwake(machine, `it runs ${listed(pods)}`, `To evict its pods: lightsout sleep ${machine} --drain`);
@@ -75,7 +96,11 @@ async function requireEmpty(machine: string, { cluster }: Sleeping, signal: Abor
 
 /** Refuses if the machine has a pod, has restarted, or if something has needed it since its sleep began. */
 export async function requireUnneeded({ machine, planned }: Order, began: Began, ports: Sleeping, signal: AbortSignal): Promise<void> {
-  const [node] = await Promise.all([servingNode(machine, ports, signal), requireEmpty(machine, ports, signal)]);
+  const [node, pods] = await Promise.all([servingNode(machine, ports, signal), ports.cluster.pods(machine, signal)]);
+  requireEmpty(machine, pods);
+  // Longhorn may have placed a replica until the cordon.
+  const stores = began.hasOwnPods && (await ports.storage.nodes(signal)).get(node.name);
+  if (stores) throw staysAwake(machine, stores);
   if (!node.unschedulable) throw staysAwake(machine, "somebody has uncordoned it");
   if (node.bootID !== began.bootId) throw staysAwake(machine, "somebody has restarted it");
   const [{ learned, planned: wake }, { demands, load, now, members }] = await Promise.all([
@@ -109,11 +134,13 @@ export async function shutDown(machine: string, unneeded: Condition, step: Step,
   if (result !== "done") throw new RefusedError(`somebody else has switched ${machine} off`);
 }
 
-/** Evicts the machine's pods. Nobody is asked about a pod that stays: the machine stays awake instead. */
-export async function evict({ machine, planned }: Order, step: Step, ports: Sleeping): Promise<void> {
+/** Evicts the machine's pods, or without `drain` only its own. Nobody is asked about a pod that stays: the machine stays awake instead. */
+export async function evict({ drain: all, machine, planned }: Order, step: Step, ports: Sleeping): Promise<void> {
   const drain = async (signal: AbortSignal, onBlocked: (reason: string) => Promise<void>) => {
-    if (planned) requireRoom(machine, ports);
-    const { evicted, left } = await ports.cluster.drain(machine, { deadlineMs: 600_000, onBlocked }, signal);
+    if (planned && all) requireRoom(machine, ports);
+    const request = all ? { deadlineMs: 600_000 } : { deadlineMs: 120_000, onlyOfMachine: true };
+    const { budgets: [kept] = [], evicted, left } = await ports.cluster.drain(machine, { ...request, onBlocked }, signal);
+    if (kept) throw staysAwake(machine, `it still runs ${kept.pod}: ${budgetName(kept)} protects ${kept.protects}`);
     if (left.length > 0) throw staysAwake(machine, `it still runs ${listed(left.map(({ pod, why }) => `${pod} (${why})`))}`);
     return evicted;
   };
@@ -156,7 +183,7 @@ async function requireAnswers(machine: string, { power, talos }: Sleeping, signa
 /** Saves what a wake needs, and writes *asleep*. Returns the saved Node. */
 export async function save(
   machine: string,
-  about: Record<"run" | "why" | "by", string>,
+  { keepsNode, ...about }: Record<"run" | "why" | "by", string> & { readonly keepsNode: boolean },
   ports: Sleeping,
   signal: AbortSignal,
 ): Promise<SavedNode> {
@@ -180,7 +207,16 @@ export async function save(
   const system = running ? { version: running.version, schematic: running.schematic } : null;
   await ports.capacity.fallAsleep(
     machine,
-    { run: about.run, node, bootId: bootID, osImage, kubelet: kubeletVersion, gpus: byDra ? 0 : gpus.allocatable, system },
+    {
+      run: about.run,
+      node,
+      bootId: bootID,
+      osImage,
+      kubelet: kubeletVersion,
+      gpus: byDra ? 0 : gpus.allocatable,
+      system,
+      ...(keepsNode && { keepsNode }),
+    },
     { ...about, idleWatts: isPossibleDraw(watts) ? watts : undefined },
   );
   return node;
@@ -195,7 +231,7 @@ export async function finishSleep(machine: string, ports: Sleeping, signal: Abor
   if (seems !== "off")
     throw new RefusedError(`${machine} is meant to sleep, but its power is ${raw}`, { hint: `lightsout wake ${machine}` });
   await ports.capacity.noteOff(machine, null);
-  if (node && member.scale?.node === "delete") await ports.scheduling.deleteNode(machine, node, signal);
+  if (node && member.scale?.node === "delete" && !member.learned.sleep?.keepsNode) await ports.scheduling.deleteNode(machine, node, signal);
 }
 
 /** Notes what the BMC has logged until now, so that a wake can tell what has happened since. */

@@ -1,5 +1,5 @@
 import { wantsOldResult } from "../compat/old-result.ts";
-import { takeOutOfService as present } from "./service.ts";
+import { takeOutOfService as present } from "./drain.ts";
 
 /**
  * Cordons and drains a machine that serves, after checking that its BMC answers. A person is asked about pods that cannot be moved. With

@@ -1,11 +1,9 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import type { PowerStatus } from "#adapters/power/port.ts";
 import { type Act, DeniedError, DeviceError, type Duration, explain, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import { isServing, nodeWithGpus } from "../gpus/offered.ts";
 import { bootTimeout } from "../probes/lost.ts";
 import { readySteps } from "../rules/journals.ts";
-import { isCutByOutlets } from "../rules/mains.ts";
 import { clearNextStart } from "./boot.ts";
 import { nodeIfReachable } from "./restarted.ts";
 import { untilItAnswers } from "./steps.ts";
@@ -78,90 +76,6 @@ export async function uncordon(machine: string, step: Step, ports: Serving): Pro
     clears: "cordon",
     attempts: untilItAnswers,
   });
-}
-
-/**
- * Cordons and drains a machine that serves, after checking that its BMC answers. A person is asked about pods that cannot be moved. With
- * `hard` the power will be cut, so nothing is drained. With `hard`, or if the machine is already off, the run does not wait for a cluster
- * that does not answer: `undone` says what was skipped. `left` has the pods that the person agreed to leave on the machine.
- */
-export async function takeOutOfService(
-  machine: string,
-  step: Step,
-  ports: Switching,
-  hard: boolean,
-): Promise<{
-  readonly power: PowerStatus["state"];
-  readonly undone?: string;
-  readonly isCordoned?: true;
-  readonly left?: readonly string[];
-}> {
-  const power = await step
-    .read("see that its BMC answers", async (signal) => (await ports.power.of(machine).state(signal)).state)
-    .catch((error: unknown) => {
-      const facts = ports.inventory.machine(machine);
-      if (!(error instanceof DeviceError) || !facts.mains || isCutByOutlets(facts)) throw error;
-      throw new TerminalError(error.message, {
-        hint: `If its BMC hangs, its outlets can restart it: lightsout revive ${machine}`,
-        cause: error,
-      });
-    });
-  const node = await step.read("find its Node", (signal) => nodeNow(machine, hard || power === "off", ports, signal));
-  if (node === null) return { power };
-  if (typeof node !== "string") return { power, undone: node.undone };
-  await cordon(machine, step, ports, { unlessAway: hard });
-  const left = hard ? [] : await drain(machine, step, ports);
-  return { power, isCordoned: true, ...(left.length > 0 && { left }) };
-}
-
-async function nodeNow(
-  machine: string,
-  unlessAway: boolean,
-  { cluster }: Serving,
-  signal: AbortSignal,
-): Promise<string | null | { readonly undone: string }> {
-  try {
-    return (await cluster.node(machine, signal))?.name ?? null;
-  } catch (error) {
-    if (!(error instanceof DeviceError)) throw error;
-    if (unlessAway) return { undone: `${machine} was not cordoned, because the cluster does not answer: ${explain(error)}` };
-    throw new RefusedError(`${machine} cannot be drained, because the cluster does not answer: ${explain(error)}`, {
-      hint: `It was left on. To cut its power anyway: lightsout power off ${machine} --hard, or lightsout power cycle ${machine} --hard`,
-      cause: error,
-    });
-  }
-}
-
-/** Cordons and drains a machine that stays on. A person is asked about pods that cannot be moved. */
-export async function cordonAndDrain(machine: string, step: Step, ports: Serving): Promise<void> {
-  await cordon(machine, step, ports);
-  await drain(machine, step, ports);
-}
-
-/** Drains a cordoned machine. A person is asked about pods that cannot be moved. Returns those, each with the reason. */
-export async function drain(machine: string, step: Step, ports: Serving): Promise<readonly string[]> {
-  const evict = async (signal: AbortSignal, onBlocked: (reason: string) => Promise<void>) => {
-    const { evicted, irreplaceable, left } = await ports.cluster.drain(machine, { deadlineMs: 600_000, onBlocked }, signal);
-    const pods = left.map(({ pod }) => pod);
-    return {
-      left: left.map(({ pod, why }) => `${pod} (${why})`),
-      irreplaceable,
-      evicted: evicted.length,
-      ...(pods.length > 0 && { pods }),
-    };
-  };
-  const report = await step.run("drain", evict, {
-    timeout: "11m",
-    attempts: 2,
-    guarded: true,
-    planned: { left: [], irreplaceable: [], evicted: 0 },
-  });
-  if (report.left.length === 0) return [];
-  const ask = `${machine} still runs: ${report.left.join("; ")}. Stop them and continue?`;
-  const settles = report.irreplaceable.length > 0 && { settles: { pet: report.irreplaceable } };
-  const plan = { machine, left: report.left, stops: report.pods ?? [], ...settles };
-  await orBackInService(machine, step, ports, () => step.approve("go on with these pods", { ask, plan, within: "4h" }));
-  return report.left;
 }
 
 /**

@@ -1,4 +1,13 @@
-import { type Cluster, gpuFaultValue, type NodeView, noGpuPods, type Owner, type Picture, type PodView } from "#adapters/cluster/port.ts";
+import {
+  type BudgetRefusal,
+  type Cluster,
+  gpuFaultValue,
+  type NodeView,
+  noGpuPods,
+  type Owner,
+  type Picture,
+  type PodView,
+} from "#adapters/cluster/port.ts";
 import { admit, type Clock, DeviceError, isSameJson, memoize } from "#events";
 import { createFakeChecks } from "./checks.ts";
 import { createFakeCertificates } from "./cluster-certificates.ts";
@@ -81,10 +90,10 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
       node.cordonedBy = undefined;
       return "ours";
     },
-    async drain(name, { deadlineMs, onBlocked }, signal) {
+    async drain(name, { deadlineMs, onBlocked, onlyOfMachine }, signal) {
       const machine = withNode(name, "drain");
       machine.did.drain += 1;
-      const here = machine.pods.filter((pod) => !pod.daemonSet && !pod.mirror);
+      const here = machine.pods.filter((pod) => !pod.daemonSet && !pod.mirror && (!onlyOfMachine || pod.ofMachine));
       const end = clock.mono() + deadlineMs;
       // Only the kubelet removes an evicted pod, after the runtime has stopped it.
       const cannotEnd = () => machine.up() && (!machine.reports() || hasDeadRuntime(machine));
@@ -97,10 +106,12 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
       const stays = here.filter((pod) => pod.blockedBy !== undefined || pod.irreplaceable !== undefined || isTerminating(pod));
       const evicted = here.filter((pod) => !stays.includes(pod));
       machine.pods = machine.pods.filter((pod) => !evicted.includes(pod));
+      const budgets = stays.flatMap(budgetOf);
       return {
         evicted: evicted.map(nameOf),
         left: stays.map((pod) => ({ pod: nameOf(pod), why: whyItStays(pod) })),
         irreplaceable: stays.filter((pod) => pod.irreplaceable !== undefined).map(nameOf),
+        ...(budgets.length > 0 && { budgets }),
       };
     },
     async pods(name) {
@@ -237,6 +248,13 @@ function viewOf(machine: FakeMachine, now: number): NodeView {
 
 /** `namespace/name`. */
 export const nameOf = (pod: FakePod) => `${pod.namespace ?? "default"}/${pod.name}`;
+
+function budgetOf(pod: FakePod): BudgetRefusal[] {
+  const { blockedBy, name, namespace = "default", owner = name } = pod;
+  return blockedBy === undefined
+    ? []
+    : [{ pod: nameOf(pod), budget: `${namespace}/${blockedBy}`, protects: `the availability of ${owner}` }];
+}
 
 function whyItStays({ blockedBy, irreplaceable }: FakePod): string {
   if (blockedBy !== undefined) return `PodDisruptionBudget ${blockedBy}`;

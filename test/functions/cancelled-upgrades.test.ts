@@ -56,7 +56,7 @@ test.each([
     if (type === "rebuild-requested") await rig.answer(run, true);
     await rig.until("it asks about the pod", async () => {
       const last = (await rig.journal(run)).findLast((entry) => entry.is === "asked");
-      return last?.is === "asked" && last.ask.includes("still runs");
+      return last?.is === "asked" && last.ask.includes("db-0");
     });
     await rig.answer(run, false);
     expect(await rig.ended(run)).toBe("denied");

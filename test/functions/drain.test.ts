@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { DeviceError } from "#events";
+import { BusyError, DeviceError } from "#events";
 import powerCycle from "#functions/power-cycle.ts";
 import powerOff from "#functions/power-off.ts";
 import type { FakeWorld } from "#functions/testing/mod.ts";
@@ -7,7 +7,7 @@ import upgrade from "#functions/upgrade.ts";
 import { machine, tellEverywhere } from "./everywhere.ts";
 import { rack, shows, startRig } from "./rig.ts";
 
-test("a blocked drain shows its reason in lists and in the journal, and its question names each pod once", async () => {
+test("a blocked drain shows its reason in lists and in the journal, and its budget is a question of its own", async () => {
   const rig = await startRig({ machines: rack });
   rig.world.machine("gpu-01").pods = [
     { name: "web-1", blockedBy: "web" },
@@ -18,8 +18,54 @@ test("a blocked drain shows its reason in lists and in the journal, and its ques
   const reason = "default/web-1 (PodDisruptionBudget web)";
   expect((await rig.summary(run))?.reason).toBe(`drain: ${reason}`);
   expect((await rig.journal(run)).at(-1)).toMatchObject({ is: "waiting", step: "drain", reason });
+  await shows(rig, run, "Break the budget?");
+  expect((await rig.summary(run))?.reason.match(/default\/\S+/g)).toEqual(["default/web", "default/web-1"]);
+  await rig.answer(run, true);
   await shows(rig, run, "Stop them and continue?");
-  expect((await rig.summary(run))?.reason.match(/default\/\S+/g)).toEqual(["default/web-1", "default/db-0"]);
+  expect((await rig.summary(run))?.reason.match(/default\/\S+/g)).toEqual(["default/db-0"]);
+  expect(rig.world.machine("gpu-01").power()).toBe("on");
+  await rig.answer(run, true);
+  expect(await rig.ended(run)).toBe("ok");
+});
+
+test("a yes to a pod that was ending does not cover the budget of the one that has taken its name", async () => {
+  const rig = await startRig({ machines: rack });
+  const box = rig.world.machine("gpu-01");
+  const pod = { name: "instance-manager-1", owner: "InstanceManager/instance-manager-1", ofMachine: true };
+  box.pods = [{ ...pod, terminating: true }];
+  const run = await rig.say("power-off-requested", { machine: "gpu-01" });
+  await shows(rig, run, "Stop them and continue?");
+  box.pods = [{ ...pod, blockedBy: pod.name }];
+  await rig.answer(run, true);
+  await shows(rig, run, "Break the budget?");
+  await rig.answer(run, false);
+  expect([await rig.ended(run), box.writes, box.node.unschedulable]).toEqual(["denied", [], false]);
+});
+
+test("nobody is asked about a pod whose eviction the API has not decided: it is drained again", async () => {
+  const rig = await startRig({ machines: rack });
+  const { cluster } = rig.world.ports;
+  const { drain } = cluster;
+  const busy = { evicted: [], left: [{ pod: "default/web-1", why: "slow down" }], irreplaceable: [], undecided: ["default/web-1"] };
+  let times = 0;
+  cluster.drain = async (...given) => (times++ < 3 ? busy : drain(...given));
+  expect([await rig.ended(await rig.say("power-off-requested", { machine: "gpu-01" })), times]).toEqual(["ok", 4]);
+});
+
+test.for(["node", "cordon", "drain", "pods", "uncordon"])("a power cycle waits out five minutes of 429 to every `%s`", async (method) => {
+  const rig = await startRig({ machines: rack });
+  const { cluster } = rig.world.ports;
+  const real = cluster[method];
+  let until: number | undefined;
+  cluster[method] = async (...given) => {
+    until ??= rig.clock.mono() + 300_000;
+    if (rig.clock.mono() < until) throw new BusyError({ target: "gpu-01", operation: method }, "HTTP 429", 1000);
+    return real(...given);
+  };
+  const run = await rig.say("power-cycle", { machine: "gpu-01" });
+  const box = rig.world.machine("gpu-01");
+  expect([await rig.ended(run), box.did.drain, box.node.unschedulable]).toEqual(["ok", 1, false]);
+  expect((await rig.runtime.ledger.of("gpu-01")).quarantine).toBeUndefined();
 });
 
 test("a power-off that leaves a terminating pod asks first, and its result names the pod", async () => {

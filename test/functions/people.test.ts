@@ -71,7 +71,9 @@ test("a drain that a PodDisruptionBudget blocks names the budget and asks, and n
   ];
   const run = await rig.say("power-off-requested", { machine: "gpu-02" });
   await rig.until("it asks", async () => (await rig.summary(run))?.status === "asking");
-  expect((await rig.summary(run))?.reason).toBe("gpu-02 still runs: shop/db-0 (PodDisruptionBudget db-pdb). Stop them and continue?");
+  expect((await rig.summary(run))?.reason).toBe(
+    "Taking gpu-02 down risks an outage or the loss of data: the PodDisruptionBudget shop/db-pdb protects the availability of StatefulSet/db, and refuses to let shop/db-0 go. Break the budget?",
+  );
   expect(await rig.ended(run)).toBe("denied");
   expect(box.writes).toEqual([]);
   expect(box.pods.map((pod) => pod.name)).toEqual(["db-0"]);

@@ -16,7 +16,8 @@ export function evict(
     body: status(code, reason, message, details),
   });
   const { name, namespace, uid, labels = {} } = pod.metadata;
-  const wanted = (body as { deleteOptions?: { preconditions?: { uid?: string } } } | undefined)?.deleteOptions?.preconditions?.uid;
+  const options = (body as { deleteOptions?: { preconditions?: { uid?: string }; dryRun?: string[] } } | undefined)?.deleteOptions;
+  const wanted = options?.preconditions?.uid;
   if (wanted && wanted !== uid) {
     return refuse(409, "Conflict", `Precondition failed: UID in precondition: ${wanted}, UID in object meta: ${uid}`);
   }
@@ -38,15 +39,11 @@ export function evict(
     }
     const [budget] = budgets;
     if (budget) {
-      const healthy = (store.list("pods") as SimPod[]).filter(
-        (one) =>
-          one.metadata.namespace === namespace &&
-          covers(budget, one.metadata.labels ?? {}) &&
-          one.status.phase === "Running" &&
-          !one.metadata.deletionTimestamp &&
-          nodes.ready(one.spec.nodeName ?? ""),
-      ).length;
-      const needs = budget.spec.minAvailable;
+      const covered = (store.list("pods") as SimPod[]).filter(
+        ({ metadata }) => metadata.namespace === namespace && covers(budget, metadata.labels ?? {}) && !metadata.deletionTimestamp,
+      );
+      const healthy = covered.filter((one) => one.status.phase === "Running" && nodes.ready(one.spec.nodeName ?? "")).length;
+      const needs = budget.spec.minAvailable ?? covered.length - (budget.spec.maxUnavailable ?? 0);
       // A pod that is not ready does not count, so it may go as long as the others meet the budget.
       if (healthy - Number(nodes.ready(pod.spec.nodeName ?? "")) < needs) {
         const message = `The disruption budget ${budget.metadata.name} needs ${needs} healthy pods and has ${healthy} currently`;
@@ -56,7 +53,7 @@ export function evict(
       }
     }
   }
-  pods.terminate(pod);
+  if (!options?.dryRun) pods.terminate(pod);
   return granted();
 }
 

@@ -6,6 +6,7 @@ import { type ApiCall, protocolError, refusedError, transportError } from "./fai
 import { field, text as textOf } from "./json.ts";
 import type { KubeconfigSource } from "./kubeconfig.ts";
 import { createLogins } from "./login.ts";
+import { createThrottle } from "./throttle.ts";
 
 /** Objects requested per page, as kubectl does. */
 const pageSize = 500;
@@ -24,7 +25,7 @@ export interface ListOptions {
   readonly timeoutMs?: number;
 }
 
-/** The Kubernetes API behind a kubeconfig. A write is never sent twice. Every failure is a `DeviceError` with its effect. */
+/** The Kubernetes API behind a kubeconfig. A write is sent again only after a 429, which says that it was not processed. Every failure is a `DeviceError` with its effect. */
 export interface KubeClient {
   /** Sends one request and returns the parsed JSON body. */
   call(call: ApiCall): Promise<unknown>;
@@ -53,6 +54,7 @@ export interface KubeClient {
 export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock: Clock; timeoutMs?: number }): KubeClient {
   const { clock, timeoutMs: requestMs = 10_000 } = options;
   const logins = createLogins(options.kubeconfig);
+  const throttle = createThrottle(clock);
 
   const withTimeout = async <T>(
     signal: AbortSignal | undefined,
@@ -77,7 +79,8 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
     }
   };
 
-  const exchange = async (call: ApiCall): Promise<{ body: unknown; date: unknown }> => {
+  const exchange = (call: ApiCall) => throttle(call, () => exchangeOnce(call));
+  const exchangeOnce = async (call: ApiCall): Promise<{ body: unknown; date: unknown }> => {
     const payload = Buffer.from(JSON.stringify(call.body ?? {}));
     const gated = gatedBody(payload, call.gate);
     const write = call.method !== "GET";
@@ -102,7 +105,7 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
         if (answer.statusCode === 401) credentials.refused();
         const text = (await readAll(maxBytes, answer.body)).toString("utf8");
         const body = jsonOf(text);
-        if (answer.statusCode >= 300) throw refusedError(call, answer.statusCode, body, text, retryAfter(answer.headers));
+        if (answer.statusCode >= 300) throw refusedError(call, answer.statusCode, body, text, retryAfter(answer.headers, clock));
         if (body === undefined) throw protocolError(call, text);
         return { body, date: answer.headers.date };
       });
@@ -162,7 +165,7 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
       const call: ApiCall = { method: "GET", path, target: path.split("?")[0] ?? path, operation: "watch" };
       const opened = new AbortController();
       try {
-        const { body, statusCode } = await withTimeout(AbortSignal.any([signal, opened.signal]), async (opening) => {
+        const { body, headers, statusCode } = await withTimeout(AbortSignal.any([signal, opened.signal]), async (opening) => {
           const { server, credentials } = logins.now();
           const { headers, dispatcher } = await raceAbort(credentials.now(), opening);
           const accepted = send(server + path, {
@@ -177,7 +180,7 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
         });
         if (statusCode !== 200) {
           const text = await withTimeout(signal, (reading) => raceAbort(readAll(maxBytes, body), reading)).then(String);
-          throw refusedError(call, statusCode, jsonOf(text), text, undefined);
+          throw refusedError(call, statusCode, jsonOf(text), text, retryAfter(headers, clock));
         }
         return body;
       } catch (error) {
@@ -189,7 +192,12 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
   };
 }
 
-function retryAfter(headers: Record<string, string | string[] | undefined>): number | undefined {
-  const seconds = Number(headers["retry-after"]);
-  return Number.isFinite(seconds) && seconds > 0 ? seconds * 1000 : undefined;
+/** A wrong header must not make Lightsout blind for longer than this. */
+const longestPauseMs = 5 * 60_000;
+
+/** The API gives seconds. A proxy in front of it may give a date. */
+function retryAfter(headers: Record<string, string | string[] | undefined>, clock: Clock): number | undefined {
+  const given = String(headers["retry-after"]);
+  const ms = Number.isNaN(Number(given)) ? Date.parse(given) - clock.now() : Number(given) * 1000;
+  return ms > 0 ? Math.min(Math.max(ms, 1000), longestPauseMs) : undefined;
 }

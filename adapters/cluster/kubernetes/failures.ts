@@ -1,4 +1,4 @@
-import { DeviceError, type Effect, LightsoutError, messageOf, TooLongError } from "#events";
+import { BusyError, DeviceError, type Effect, LightsoutError, messageOf, TooLongError } from "#events";
 import { field, items, text } from "./json.ts";
 
 export interface ApiCall {
@@ -41,6 +41,9 @@ const hints: Readonly<Record<number, string>> = {
   429: "Try again later",
 };
 
+/** A budget or a webhook that refuses an eviction answers 429 too. */
+const isVerdict = (said: readonly string[]) => said.some((one) => /disruption ?budget|admission webhook/i.test(one));
+
 /**
  * The error for an HTTP status of 300 and above. A redirect or a 4xx changed nothing. A write that got a 5xx may have taken effect, and a
  * 5xx says nothing about the object.
@@ -50,13 +53,14 @@ export function refusedError(call: ApiCall, status: number, body: unknown, raw: 
   const message = text(field(body, "message")) ?? raw.slice(0, 200);
   const unreachable = status >= 500;
   const effect: Effect = unreachable && call.method !== "GET" ? "unknown" : "none";
-  const error = new DeviceError(
-    unreachable ? "LO_CLUSTER_UNREACHABLE" : "LO_CLUSTER_REFUSED",
-    { target: call.target, operation: call.operation, effect },
-    `HTTP ${status}${reason ? ` ${reason}` : ""}${message ? `: ${message}` : ""}`,
-    hints[status] === undefined ? {} : { hint: hints[status] },
-  );
   const causes = items(field(body, "details", "causes")).map((one) => text(field(one, "message")) ?? "");
+  const about = { target: call.target, operation: call.operation, effect };
+  const said = `HTTP ${status}${reason ? ` ${reason}` : ""}${message ? `: ${message}` : ""}`;
+  const hint = hints[status];
+  const error =
+    status === 429 && !isVerdict([message, ...causes])
+      ? new BusyError(about, said, retryAfterMs ?? 1000)
+      : new DeviceError(unreachable ? "LO_CLUSTER_UNREACHABLE" : "LO_CLUSTER_REFUSED", about, said, hint === undefined ? {} : { hint });
   refusals.set(error, { status, reason, message, causes: causes.filter(Boolean), retryAfterMs });
   return error;
 }

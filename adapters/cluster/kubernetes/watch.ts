@@ -1,4 +1,4 @@
-import { type Clock, DeviceError, jsonOf } from "#events";
+import { BusyError, type Clock, DeviceError, jsonOf } from "#events";
 import type { KubeClient, ListOptions } from "./client.ts";
 import { field, text } from "./json.ts";
 
@@ -77,6 +77,7 @@ export async function follow(options: FollowOptions, events: FollowEvents, signa
       // The list failed or the watch could not be opened. The next list decides whether the API is lost.
       version = undefined;
       failures += 1;
+      if (error instanceof BusyError) await clock.sleep(error.retryAfterMs, signal).catch(() => undefined);
     }
     // The first retry comes without a pause: most failures are a connection that was closed while idle.
     if (failures > 1) {

@@ -213,7 +213,7 @@ async function observeUntilKnown(context: RunContext, step: string, act: Act, ti
     if (act.within !== undefined) {
       left ??= await deadline(context, step, milliseconds(act.within));
       if (left() <= 0) return undefined;
-    } else if (act.patient) await noteWait(context, step, `${act.verb}: cannot tell yet: ${seen.seen}`, seen.outage);
+    } else if (act.patient || seen.busy) await noteWait(context, step, `${act.verb}: cannot tell yet: ${seen.seen}`, seen.outage);
     else if (clock.mono() >= end && count >= fewestObservations)
       return park(
         context,

@@ -1,4 +1,4 @@
-import { type Effect, effectOf, explain, GateClosedError, LightsoutError, RefusedError } from "../../errors.ts";
+import { BusyError, type Effect, effectOf, explain, GateClosedError, LightsoutError, RefusedError } from "../../errors.ts";
 import { type Fact, RunLostError } from "../../journal.ts";
 import type { RunContext } from "../context.ts";
 import type { Act, Observation } from "../function.ts";
@@ -15,7 +15,7 @@ export interface Performed {
   /** The device has answered, so the request is no longer on its way. */
   readonly isAnswered?: true;
   readonly refused?: RefusedError;
-  /** Set if nothing was sent for a reason outside the machine: there is an objection to the act (`held`), or it was too late (`late`). */
+  /** Set if nothing was sent for a reason outside the machine: there is an objection to the act (`held`), or it was too late or the API busy (`late`). */
   readonly unsent?: "held" | "late";
   /** The monotonic time just before the intent was written; `undefined` if no intent was written. */
   readonly since: number | undefined;
@@ -67,6 +67,7 @@ export async function perform(
 
 function failed(error: unknown, gate: Gate, admitted: boolean): Omit<Performed, "since"> {
   const seen = explain(error);
+  if (error instanceof BusyError) return { effect: "none", seen, unsent: "late" };
   // An act that did not wait for the gate has sent its request, whatever the gate said afterwards.
   const isUnstopped = gate.unawaited && !(error instanceof GateClosedError);
   if (gate.passed || isUnstopped || !(gate.asked || admitted)) return { effect: effectOf(error), seen, ...refusal(error) };

@@ -1,5 +1,5 @@
 import { milliseconds } from "../../duration.ts";
-import { explain } from "../../errors.ts";
+import { BusyError, explain } from "../../errors.ts";
 import { switchesPower } from "../../journal-queries.ts";
 import type { RunContext } from "../context.ts";
 import type { Act, Observation } from "../function.ts";
@@ -17,18 +17,22 @@ export interface Times {
   readonly inFlightMs: number;
 }
 
-/** An observation, and whether it has failed because the cluster is unreachable. */
-export type Looked = Observation & { readonly outage?: true };
+/** An observation, and whether it has failed because the cluster is unreachable, or only busy. */
+export type Looked = Observation & { readonly outage?: true; readonly busy?: true };
 
 /** The observation that an error stands for. */
 export const unobserved = (error: unknown): Looked => ({
   is: "cannot-tell",
   seen: explain(error),
   ...(isOutage(error) && { outage: true }),
+  ...(error instanceof BusyError && { busy: true }),
 });
 
 /** The minimum number of observations before one of them decides. A single one may wait for a slot longer than the act takes to settle. */
 export const fewestObservations = 3;
+
+/** How long beyond its settle time an act waits for a busy API to show its effect. Nothing can cancel the run meanwhile. */
+const busyForMs = 15 * 60_000;
 
 /** How often a run that may have sent an act before a restart looks for an urgent end. */
 const urgentEveryMs = 5000;
@@ -70,10 +74,12 @@ export async function settle(context: RunContext, act: Act, times: Times, starte
   const landed = sent?.isAnswered ? clock.mono() + milliseconds(act.latency ?? "5s") : startedMono + times.inFlightMs;
   const withAnswer = (seen: string) => (sent === undefined ? seen : `${seen}; the device had answered: ${sent.seen}`);
   for (let count = 1; ; count += 1) {
-    const seen = await slots.with(context.spec.on.lane, () => withinTime(context, times.timeoutMs, act.observe)).catch(unobserved);
+    const seen: Looked = await slots.with(context.spec.on.lane, () => withinTime(context, times.timeoutMs, act.observe)).catch(unobserved);
     if (seen.is === "done") return seen;
     const left = startedMono + times.settleMs - clock.mono();
-    if (left <= 0 && (seen.is === "not-done" || count >= fewestObservations)) return { is: seen.is, seen: withAnswer(seen.seen) };
+    const waitsForApi = seen.busy && left > -busyForMs;
+    if (left <= 0 && !waitsForApi && (seen.is === "not-done" || count >= fewestObservations))
+      return { is: seen.is, seen: withAnswer(seen.seen) };
     if (isOvertaken(context, act, landed))
       return { is: "cannot-tell", seen: withAnswer("it had no effect before another order took over") };
     context.show({ status: "running", reason: `${act.verb} sent; seen: ${seen.seen}`, nextWake: clock.now() + times.everyMs });

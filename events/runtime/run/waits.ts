@@ -1,4 +1,4 @@
-import { DeviceError, explain, LightsoutError } from "../../errors.ts";
+import { BusyError, DeviceError, explain, LightsoutError } from "../../errors.ts";
 import { replayable } from "../../interruptions.ts";
 import { type Entry, RunLostError } from "../../journal.ts";
 import type { RunContext } from "../context.ts";
@@ -109,10 +109,12 @@ export const isOutage = (error: unknown): boolean => error instanceof DeviceErro
 
 /**
  * Why the cluster is unreachable, if that is what the error says and the run has already acted. The run's waits are then paused, because a
- * machine that cannot be seen to return may well have returned. A run that has not acted yet may simply fail.
+ * machine that cannot be seen to return may well have returned. A run that has not acted yet may simply fail, unless the API
+ * is only busy.
  */
 export function outage({ journal }: RunContext, error: unknown): string | undefined {
   if (!isOutage(error)) return undefined;
+  if (error instanceof BusyError) return explain(error);
   return journal.entries.some(({ is }) => is === "intent" || is === "obliged" || is === "inherited") ? explain(error) : undefined;
 }
 

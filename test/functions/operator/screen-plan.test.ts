@@ -22,7 +22,7 @@ test("an order without --hard announces no cut, and no eviction of the pods that
   const rig = await startRig({ machines: alike(3) });
   rig.world.machine(machine).pods = [stuckPod];
   await rig.say("power-off-requested", { machine });
-  expect(await planAt(rig, "go on with these pods")).toEqual(["Shut it down", "Press its power button through its BMC, if needed"]);
+  expect(await planAt(rig, "break a disruption budget")).toEqual(["Shut it down", "Press its power button through its BMC, if needed"]);
 });
 
 test("the drill of a sleeper announces its wake, and after the wake still announces the shutdown", async () => {
@@ -34,7 +34,7 @@ test("the drill of a sleeper announces its wake, and after the wake still announ
   await site.answer(run, true);
   await site.until("it is on", () => site.wakes() === 1);
   site.world.machine(machine).pods = [stuckPod];
-  expect(await planAt(site, "go on with these pods")).toEqual(expect.arrayContaining(["Shut it down", "Switch it on"]));
+  expect(await planAt(site, "break a disruption budget")).toEqual(expect.arrayContaining(["Shut it down", "Switch it on"]));
 });
 
 test("a sleep that a freeze holds back says so, evicts nothing, and announces that it deletes the Node", async () => {

@@ -175,3 +175,28 @@ test("a poweroff soon after a wake is not taken for the sleep", async () => {
   await shows(site, await site.running("node-lost", "gpu-1"), "somebody may be working on it");
   expect(box.power()).toBe("off");
 });
+
+const instanceManager = { name: "instance-manager-1", namespace: "longhorn-system", owner: "InstanceManager/im-1", ofMachine: true };
+const staysOf = async (site, machine) => (await site.ports.capacity.of(machine)).learned.stays;
+
+test("a machine's own pod keeps it awake only if its budget refuses, and the pod that keeps a machine awake is named", async () => {
+  const site = await startSite({ machines: alike(3) });
+  const [one, two, three] = ["gpu-1", "gpu-2", "gpu-3"].map(site.world.machine);
+  one.pods = [instanceManager];
+  two.pods = [{ ...instanceManager, blockedBy: "im-1" }];
+  three.pods = [instanceManager, { name: "web-1" }];
+  await site.clock.sleep(16 * minutes);
+  expect([one, two, three].map((box) => box.power())).toEqual(["off", "on", "on"]);
+  expect(two.node.unschedulable).toBe(false);
+  expect(await staysOf(site, "gpu-2")).toContain("instance-manager-1: the PodDisruptionBudget longhorn-system/im-1 protects");
+  expect(await staysOf(site, "gpu-3")).toBe("it runs default/web-1");
+});
+
+test("the Node of a sleeper is kept if the storage would forget a setting with it", async () => {
+  const site = await startSite({ machines: alike(2) });
+  site.world.ports.storage.lostWithNode = async (node) => (node === "gpu-1" ? "Longhorn would forget it" : undefined);
+  await site.clock.sleep(3 * 60 * minutes);
+  const boxes = ["gpu-1", "gpu-2"].map(site.world.machine);
+  expect(boxes.map((box) => `${box.power()} ${box.node.exists}`)).toEqual(["off true", "off false"]);
+  expect((await site.worker.runs.since(0, "gpu-1")).map(({ reason }) => reason)).toEqual([expect.stringContaining("its Node is kept")]);
+});

@@ -80,15 +80,15 @@ test("lists the pods that remain at the deadline with their budget, webhook or g
   ]);
 });
 
-test("keeps the emptyDir of a pod that is marked as not safe to evict", async () => {
+test("keeps a pod that is marked as not safe to evict", async () => {
   const { cluster, api } = await createRack();
   await cluster.cordon("m1", owner("r1"));
   const annotations = { "cluster-autoscaler.kubernetes.io/safe-to-evict": "false" };
   api.addPod({ name: "training", node: "w1", annotations, volumes: [{ name: "checkpoints", emptyDir: {} }] });
   api.addPod({ name: "web", node: "w1", annotations });
   expect(await cluster.drain("m1", { deadlineMs: enough })).toMatchObject({
-    evicted: ["default/web"],
-    irreplaceable: ["default/training"],
+    evicted: [],
+    irreplaceable: ["default/training", "default/web"],
   });
 });
 
@@ -122,7 +122,7 @@ test("respects Retry-After", async () => {
     path.endsWith("/eviction") ? { code: 429, body: { message: "slow down" }, headers: { "retry-after": "90" } } : undefined,
   );
   const report = await cluster.drain("m1", { deadlineMs: 60_000 });
-  expect(report.left).toEqual([{ pod: "default/web-1", why: "slow down" }]);
+  expect(report).toMatchObject({ left: [{ pod: "default/web-1", why: "slow down" }], undecided: ["default/web-1"] });
   expect(api.requests.filter(({ path }) => path.endsWith("/eviction"))).toHaveLength(1);
 });
 
