@@ -92,6 +92,7 @@ export async function demo(options: DemoOptions & { log: RuntimeLog; out: (line:
   const lab = await startLab({
     log,
     machines: closet,
+    withStorage: true,
     ...own,
     // With a price, watts are measured, and the dashboard shows them.
     more: { ...(stopping && { watts: { price: 0.3 } }), ...own.more },

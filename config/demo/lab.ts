@@ -5,7 +5,7 @@ import { nvidiaModules } from "#adapters/machineconfig/mod.ts";
 import type { RuntimeLog } from "#events";
 import { steadyClock } from "#events/testing/mod.ts";
 import { type AdjustableClock, adjustableClock } from "#test/lab/adjustable-clock.ts";
-import { createRack, type Rack, type RackMachine } from "#test/lab/rack.ts";
+import { createRack, type Rack, type RackMachine, servers } from "#test/lab/rack.ts";
 import { parseConfig } from "../load.ts";
 import { compose, type Lightsout } from "../wire/compose.ts";
 
@@ -41,10 +41,17 @@ function declared(rack: Rack, folder: string) {
     snapshots: { to: "./snapshots" },
     cluster: { kubeconfig: write("kubeconfig", rack.kubeconfig) },
     cni: { manifests: [write("cni.yaml", JSON.stringify(network))] },
-    storage: "none",
     serving: "approve",
     upgrade: { soak: "1m", within: "15m" },
   };
+}
+
+/** Up to three machines without GPUs hold the data, workers first. Longhorn also runs on every other worker. */
+function addStorage({ kube }: Rack, machines: readonly RackMachine[]): void {
+  const { workers = [], planes = [] } = Object.groupBy(machines, ({ role }) => (role === "control-plane" ? "planes" : "workers"));
+  const holders = [...workers.filter(({ gpus }) => !gpus), ...planes].slice(0, 3).map(({ name }) => name);
+  kube.addLonghorn({ nodes: [...new Set([...holders, ...workers.map(({ name }) => name)])], volumes: { "pvc-photos": holders } });
+  kube.addRook(holders);
 }
 
 export interface LabOptions {
@@ -58,6 +65,8 @@ export interface LabOptions {
   readonly stopFile?: string;
   /** Default: seven servers, all installed. */
   readonly machines?: readonly RackMachine[];
+  /** Installs Longhorn and Rook's Ceph in the cluster. */
+  readonly withStorage?: boolean;
   /** Further keys of `lightsout.yaml`. */
   readonly more?: Readonly<Record<string, unknown>>;
   /** The secrets that `more` refers to. */
@@ -72,12 +81,18 @@ export async function startLab(options: LabOptions): Promise<Lab> {
   const folder = mkdtempSync(join(tmpdir(), "lightsout-lab-"));
   const clock = adjustableClock(steadyClock(1), scale);
   const rack = await createRack({ scale, clock, ...(options.machines && { machines: options.machines }) });
+  if (options.withStorage) addStorage(rack, options.machines ?? servers);
   const written = store === "embedded" ? `{ embedded: { path: ${join(folder, "lab.db")} } }` : store;
   try {
     const moreOf = ({ gpus = 0, name }: RackMachine) => ({
       talos: { ...rack.declared(name), ...(gpus > 0 && { modules: nvidiaModules }) },
     });
-    const yaml = rack.yaml({ store: written, listen, more: { ...declared(rack, folder), stopFile, ...options.more }, moreOf });
+    const yaml = rack.yaml({
+      store: written,
+      listen,
+      more: { ...declared(rack, folder), storage: options.withStorage ? "auto" : "none", stopFile, ...options.more },
+      moreOf,
+    });
     const config = parseConfig(yaml, { file: "the lab's configuration", folder, env: { ...rack.env, ...options.env } });
     const lightsout = await compose(config, {
       log,

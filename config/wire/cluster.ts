@@ -4,7 +4,7 @@ import { createKubernetesCluster } from "#adapters/cluster/kubernetes/mod.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { Scheduling } from "#adapters/scheduling/port.ts";
 import type { ReadObjects } from "#adapters/storage/mod.ts";
-import { explain, type RuntimeLog, systemClock } from "#events";
+import { type Clock, explain, type RuntimeLog, systemClock } from "#events";
 import type { Config } from "../schema/schema.ts";
 
 /** The configured cluster, or the cluster of a kubeconfig that was passed as text. */
@@ -20,9 +20,9 @@ export interface OpenCluster extends SeenCluster {
 /** Sends no request before the first call. If no cluster is configured, machines have no Nodes, and calls that need a cluster fail. */
 export function openCluster(
   config: Config,
-  options: { inventory: Inventory; log: Pick<RuntimeLog, "note">; text?: string | undefined },
+  options: { inventory: Inventory; log: Pick<RuntimeLog, "note">; text?: string | undefined; clock: Clock },
 ): OpenCluster {
-  const { inventory, log, text } = options;
+  const { clock, inventory, log, text } = options;
   const { context, kubeconfig: file } = config.cluster ?? {};
   if (text === undefined && file === undefined) {
     const health = () => ({ ok: true, detail: "no cluster is configured" });
@@ -41,6 +41,7 @@ export function openCluster(
     nodeOf: (machine) => inventory.machine(machine).node,
     machineOf: (node) => inventory.byNode(node)?.name,
     clock: systemClock,
+    drainClock: clock,
     onProblem: (error) => log.note("warn", `cluster: ${explain(error)}`),
   });
   return {

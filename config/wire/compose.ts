@@ -121,7 +121,7 @@ async function openParts(config: Config, options: ComposeOptions, { opened }: St
   const tally = shared?.tally ?? createTally();
   const refused = shared?.refused ?? (() => undefined);
 
-  const cluster = opened(openCluster(config, { inventory, log, text: options.kubeconfigText }));
+  const cluster = opened(openCluster(config, { clock, inventory, log, text: options.kubeconfigText }));
   const addressOf = options.osAddress ?? addressesOf(inventory, cluster.addressOf);
   const os = createOs(addressOf, clock);
   const powers = opened(createPowers({ machines: config.machines, clock: systemClock, pins: createPins(store), os }));

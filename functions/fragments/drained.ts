@@ -68,7 +68,7 @@ export const cannotReturn = ({ irreplaceable }: PodView): boolean => irreplaceab
 
 /** The pods on a drained machine that a drain would evict or ask about, and that nobody has agreed to stop. Call it inside a step. */
 export async function podsSinceDrain(machine: string, step: Step, { cluster }: Pick<Ports, "cluster">, signal: AbortSignal) {
-  const plans = (step.approved?.() ?? []).filter(isObject);
+  const plans = (step.approved?.() ?? []).flatMap((plan): object[] => (isObject(plan) ? [plan] : []));
   const stoppedBy = (some: readonly object[]) => new Set(some.flatMap((plan) => Reflect.get(plan, "stops")));
   const [agreed, againstBudget] = [stoppedBy(plans), stoppedBy(plans.filter((plan) => "budgets" in plan))];
   // A machine's own pod comes back under its name. A yes to the one that was ending says nothing about the new one's budget.

@@ -8,7 +8,7 @@ import {
   type Picture,
   type PodView,
 } from "#adapters/cluster/port.ts";
-import { admit, type Clock, DeviceError, isSameJson, memoize } from "#events";
+import { admit, BusyError, type Clock, DeviceError, isSameJson, memoize } from "#events";
 import { createFakeChecks } from "./checks.ts";
 import { createFakeCertificates } from "./cluster-certificates.ts";
 import { fakeKubernetes, lineOf } from "./configs.ts";
@@ -189,6 +189,7 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
 
 /** Finds a machine for a request to the cluster's API. Throws if the API does not answer. */
 export function reach({ api, machines }: { api: FakeApi; machines: readonly FakeMachine[] }, name: string, operation: string): FakeMachine {
+  if (!api.reachable && api.isBusy) throw new BusyError({ target: name, operation }, "HTTP 429 TooManyRequests", 1000);
   if (!api.reachable) throw new DeviceError("LO_CLUSTER_UNREACHABLE", { target: name, operation, effect: "none" }, "connection refused");
   const machine = machines.find((item) => item.name === name);
   if (!machine) throw new DeviceError("LO_CLUSTER_REFUSED", { target: name, operation, effect: "none" }, "no such machine");

@@ -26,6 +26,8 @@ export interface FakeApi extends OldFakeApi {
   readonly applied: string[];
   /** What `cluster.load` returns. Default: nothing, so the pods of every machine fit elsewhere. */
   load: Load;
+  /** While it is not `reachable`, it answers 429 instead of nothing. */
+  isBusy?: boolean;
   /** Pending requests for kubelet serving certificates. `approved` holds the names of the approved ones. */
   requests: ServingRequest[];
   readonly approved: string[];

@@ -5,10 +5,13 @@ import type { Clock } from "#events";
 import { createLabCertificate } from "./kube-cert.ts";
 import { createKubeCertificates } from "./kube-certificates.ts";
 import { createKubeHandler, type KubeRequest, withManager } from "./kube-handler.ts";
+import { createLonghorn, type LonghornSpec } from "./kube-longhorn.ts";
 import { createKubeNodes, type Member } from "./kube-nodes.ts";
 import { type KubeObject, type SimNode, type SimPod, withDefaults } from "./kube-objects.ts";
+import type { Operator } from "./kube-operator.ts";
 import { createKubePods, type PodSpec } from "./kube-pods.ts";
 import { mayByRoles } from "./kube-rbac.ts";
+import { createRook } from "./kube-rook.ts";
 import { type ApiMode, type ApiState, createKubeServer } from "./kube-server.ts";
 import { createKubeStore } from "./kube-store.ts";
 import { createKubeWatches } from "./kube-watch.ts";
@@ -34,6 +37,10 @@ export interface KubeApi {
   attachments(): KubeObject[];
   addPod(spec: PodSpec): SimPod;
   addPdb(spec: { name: string; namespace?: string; minAvailable: number; matchLabels: Record<string, string> }): void;
+  /** Installs Longhorn, with its instance managers and their budgets. */
+  addLonghorn(spec: LonghornSpec): void;
+  /** Installs Rook's Ceph, with an OSD and a monitor on each of these Nodes. */
+  addRook(nodes: readonly string[]): void;
   addVolumeAttachment(spec: { node: string; volume: string }): void;
   /** A PersistentVolume that lives on one machine, bound to a claim. */
   addLocalVolume(spec: { name: string; claim: string; namespace?: string }): void;
@@ -114,6 +121,7 @@ export async function createKubeApi(options: {
   const [token, accountToken] = [randomBytes(12).toString("hex"), randomBytes(12).toString("hex")];
   const certificate = createLabCertificate("lab kube-apiserver");
   const requests: KubeRequest[] = [];
+  const operators: Operator[] = [];
   const denied = new Set<string>();
   const forbidden: string[] = [];
   let intercept: Parameters<KubeApi["intercept"]>[0];
@@ -129,6 +137,7 @@ export async function createKubeApi(options: {
         if (given === token) return true;
         return given === accountToken ? mayByRoles(store, account, asked) : undefined;
       },
+      custom: (path) => operators.find(({ lists }) => Object.hasOwn(lists, path))?.lists[path]?.(),
       forbid: (what) => void forbidden.push(what),
       seen: (request) => {
         requests.push(request);
@@ -149,6 +158,7 @@ export async function createKubeApi(options: {
       if (now !== "up") continue;
       nodes.tick();
       pods.tick();
+      for (const operator of operators) operator.reconcile();
       certificates.tick();
     }
   };
@@ -199,6 +209,8 @@ export async function createKubeApi(options: {
         spec,
       } as KubeObject);
     },
+    addLonghorn: (spec) => void operators.push(createLonghorn({ store, pods, nodes, clock }, spec)),
+    addRook: (on) => void operators.push(createRook({ store, pods, nodes, clock }, on)),
     addVolumeAttachment({ node, volume }) {
       const spec = { attacher: "csi.example.com", nodeName: node, source: { persistentVolumeName: volume } };
       const metadata = { name: `csi-${randomUUID().slice(0, 8)}` };

@@ -24,6 +24,8 @@ interface World {
   readonly nodes: KubeNodes;
   /** Whether the account of a token may do something; `undefined` where nobody has that token. */
   readonly may: (token: string, asked: Attributes) => boolean | undefined;
+  /** The items of an operator's collection; `undefined` for any other path. */
+  readonly custom: (pathname: string) => readonly object[] | undefined;
   /** Called for each forbidden request. */
   readonly forbid: (what: string) => void;
   readonly seen: (request: KubeRequest) => void;
@@ -62,7 +64,7 @@ export function createKubeHandler(world: World): (request: IncomingMessage, resp
           ? onResource(world, where, seen, request)
           : pathname === reviews
             ? onReview(world, seen, may)
-            : onDocument(seen.method, pathname));
+            : onDocument(world, seen.method, pathname));
     }
     response.writeHead(answer.code, { "content-type": "application/json", ...answer.headers }).end(JSON.stringify(answer.body));
   };
@@ -104,7 +106,9 @@ function refusal(code: number, reason: string, message: string, details?: Record
   return { code, body: status(code, reason, message, details) };
 }
 
-function onDocument(method: string, pathname: string): Answer {
+function onDocument({ custom, store }: World, method: string, pathname: string): Answer {
+  const items = method === "GET" ? custom(pathname) : undefined;
+  if (items) return { code: 200, body: { kind: "List", metadata: { resourceVersion: String(store.version()) }, items } };
   const document = method === "GET" ? discovery(pathname) : undefined;
   return document ? { code: 200, body: document } : refusal(404, "NotFound", "the server could not find the requested resource");
 }

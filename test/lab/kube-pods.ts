@@ -13,7 +13,7 @@ export interface PodSpec {
   /** Absent: pending until a node takes it. */
   readonly node?: string;
   /** `"none"` is a bare pod, `"mirror"` a static pod of the kubelet. @default "ReplicaSet" */
-  readonly owner?: "ReplicaSet" | "StatefulSet" | "DaemonSet" | "Job" | "mirror" | "none";
+  readonly owner?: "ReplicaSet" | "StatefulSet" | "DaemonSet" | "Job" | "InstanceManager" | "mirror" | "none";
   readonly labels?: Record<string, string>;
   readonly annotations?: Record<string, string>;
   readonly tolerations?: Toleration[];
@@ -182,6 +182,8 @@ function isOut(node: SimNode | undefined): boolean {
   return node?.spec.taints?.some((taint) => taint.key === OUT_OF_SERVICE) ?? false;
 }
 
+const apiVersions: Readonly<Record<string, string>> = { Job: "batch/v1", InstanceManager: "longhorn.io/v1beta2" };
+
 function podObject(spec: PodSpec): SimPod {
   const { name, owner = "ReplicaSet", phase = "Running" } = spec;
   const managed = owner !== "none" && owner !== "mirror";
@@ -197,9 +199,7 @@ function podObject(spec: PodSpec): SimPod {
       ...(spec.finalizers && { finalizers: spec.finalizers }),
       ...(managed
         ? {
-            ownerReferences: [
-              { apiVersion: owner === "Job" ? "batch/v1" : "apps/v1", kind: owner, name, uid: randomUUID(), controller: true },
-            ],
+            ownerReferences: [{ apiVersion: apiVersions[owner] ?? "apps/v1", kind: owner, name, uid: randomUUID(), controller: true }],
           }
         : {}),
     },

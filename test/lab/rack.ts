@@ -27,6 +27,9 @@ export const servers: readonly RackMachine[] = [
   { name: "worker-02", bmc: "none", model: "EliteDesk 800 G9", bootMs: 40_000 },
 ];
 
+/** Their pods do not make a machine draw more power. */
+const systemNamespaces = ["kube-system", "longhorn-system", "rook-ceph"];
+
 export interface Rack {
   readonly clock: Clock;
   readonly hosts: ReadonlyMap<string, Host>;
@@ -116,7 +119,9 @@ export async function createRack(options: {
         ?.pods(machine.name)
         .some(
           ({ metadata, status }) =>
-            status.phase === "Running" && metadata.namespace !== "kube-system" && metadata.ownerReferences?.[0]?.kind !== "DaemonSet",
+            status.phase === "Running" &&
+            !systemNamespaces.includes(metadata.namespace ?? "") &&
+            metadata.ownerReferences?.[0]?.kind !== "DaemonSet",
         ) ?? false;
     boxes.set(machine.name, box);
   }

@@ -1,6 +1,7 @@
 import { createDice, type Dice } from "#test/fuzz/mutate.ts";
 import { byMonitoring } from "./alerts.ts";
 import { onBadDays } from "./bad-days.ts";
+import { whenRefused } from "./budgets.ts";
 import { onDemand } from "./demand.ts";
 import { byTheWorld } from "./faults.ts";
 import { inGpus } from "./gpus.ts";
@@ -55,6 +56,7 @@ const kinds = {
   ...byThemselves,
   ...inSickness,
   ...onBadDays,
+  ...whenRefused,
 };
 export type What = keyof typeof kinds;
 
@@ -195,6 +197,16 @@ export function withRestarts(history: History): History {
   const names = [...machineNames(Math.min(machines, small)), ...(capacity ? gpuMachines.map(({ name }) => name) : [])];
   const more = draw(createDice(seed + 23_000_000), days, names, byThemselves).filter((_, index) => index % 6 === 0);
   return { ...history, restarts: true, happenings: [...happenings, ...more].toSorted((one, other) => one.at - other.at) };
+}
+
+/** Gives every seed with sickness an API that is busy and budgets that refuse, with their own dice. */
+export function withRefusals(history: History): History {
+  const { days, happenings, machines, seed } = history;
+  if (seed < firstWithSickness) return history;
+  const more = draw(createDice(seed + 29_000_000), days, machineNames(machines).slice(3), whenRefused).filter(
+    (_, index) => index % 16 === 0,
+  );
+  return { ...history, happenings: [...happenings, ...more].toSorted((one, other) => one.at - other.at) };
 }
 
 /** Adds a mistake in the configuration to every third rebuild: shortly before its order, or while it runs. It has its own dice. */

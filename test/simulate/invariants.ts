@@ -270,6 +270,7 @@ export const periodicInvariants: Readonly<Record<string, (shown: Shown, down: re
       const { reason = "" } = quarantine ?? {};
       if (/ ended (ok|cancelled|denied|superseded|observed): /.test(reason))
         return `${machine} is quarantined for what a person ordered: ${reason}`;
+      if (reason.includes("HTTP 429")) return `${machine} is quarantined because the API was busy: ${reason}`;
       if (reason.includes("quarantined since")) return `${machine} is quarantined for being quarantined: ${reason}`;
     }
     return undefined;

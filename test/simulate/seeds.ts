@@ -5,6 +5,7 @@ import {
   withMistakes,
   withOddSigns,
   withPoweroffs,
+  withRefusals,
   withRestarts,
   withSickGpus,
   withSickness,
@@ -23,6 +24,7 @@ const additions: readonly ((history: History) => History)[] = [
   withMistakes,
   withBadDays,
   withRestarts,
+  withRefusals,
 ];
 
 /** The history that `npm run simulate` plays for a seed. */

@@ -8,6 +8,7 @@ import { createFakeTime, createFakeUps, createFakeWorld, type FakeClock, type Fa
 import { createDice } from "#test/fuzz/mutate.ts";
 import { diskInvariants, maintenanceInvariants } from "./agreed.ts";
 import { badDayInvariants } from "./bad-days.ts";
+import { budgetInvariants } from "./budgets.ts";
 import { createCapacityJudge } from "./capacity.ts";
 import { createRepairJudge, gpuInvariants } from "./gpus.ts";
 import { type Happening, kindOf } from "./happenings.ts";
@@ -132,6 +133,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
         ...poweroffInvariants,
         ...restartInvariants,
         ...badDayInvariants,
+        ...budgetInvariants,
         ...(history.repair && repairInvariants),
         ...maintenanceInvariants,
         ...capacity?.ofRequests,

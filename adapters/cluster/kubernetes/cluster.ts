@@ -36,6 +36,8 @@ export interface KubernetesOptions {
   /** The inventory machine of a Node; `undefined` for Nodes that are not in the inventory. */
   readonly machineOf: (node: string) => string | undefined;
   readonly clock: Clock;
+  /** The clock of a drain's deadline, if the step around it has another one than `clock`, as in the lab. */
+  readonly drainClock?: Clock;
   readonly timeouts?: KubernetesTimeouts;
   /** Called with the error when the watch loses the API, an Event cannot be written, or a listener of `watch` throws. For the log. */
   readonly onProblem?: (error: unknown) => void;
@@ -111,7 +113,8 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
     },
     cordon: (machine, by, signal) => cordon(access, machine, by, signal),
     uncordon: (machine, by, signal) => uncordon(access, machine, by, signal),
-    drain: (machine, asked, signal) => drain(access, machine, { ...asked, clock, everyMs: drainEvery, signal }),
+    drain: (machine, asked, signal) =>
+      drain(access, machine, { ...asked, clock: options.drainClock ?? clock, everyMs: drainEvery, signal }),
     pods: async (machine, signal) => (await readPods(access, machine, signal)).map(podView),
     replicas: (workloads, signal, only) => countReplicas(access, workloads, signal, only && access.nodeOf(only.readyWithout)),
     attachments: createAttachments(access, clock),
