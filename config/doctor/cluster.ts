@@ -105,6 +105,7 @@ const losses: Partial<Record<NonNullable<Permission["only"]>, string>> = {
   gpus: "faults that a DRA driver marks on GPUs are not seen",
   volumes: "volumes that are not bound yet are not seen, so a pod may wake a machine that cannot have its volume,",
   podEvents: "no Event tells a pending pod which machine wakes for it, and by when,",
+  longhornNodes: "a machine that runs Longhorn keeps its Node while it sleeps",
 };
 
 async function checkPermissions(
@@ -120,6 +121,7 @@ async function checkPermissions(
     scale: Object.keys(scale).length > 0,
     volumes: Object.keys(scale).length > 0,
     podEvents: Object.keys(scale).length > 0,
+    longhornNodes: Object.keys(scale).length > 0,
   };
   const needed = permissions.filter(({ only }) => only === undefined || used[only]);
   const [administrator, ...answers] = await Promise.all([everything, ...needed].map((one) => cluster.may(one, signal)));

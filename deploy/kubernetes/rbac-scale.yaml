@@ -16,6 +16,8 @@ rules:
   - { apiGroups: [storage.k8s.io], resources: [storageclasses, csidrivers, csistoragecapacities], verbs: [list, watch] }
   # GPUs and other devices. Needed even in a cluster without dynamic resource allocation.
   - { apiGroups: [resource.k8s.io], resources: [deviceclasses, resourceclaims, resourceslices], verbs: [list, watch] }
+  # Whether Longhorn would forget a setting with the Node of a sleeping machine.
+  - { apiGroups: [longhorn.io], resources: [nodes], verbs: [list] }
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

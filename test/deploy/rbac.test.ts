@@ -107,6 +107,8 @@ test("the account has exactly the permissions that Lightsout uses in a cluster",
     healthy: true,
   });
   await createStorage({ readObjects: cluster.readObjects, kind: "auto", clock: systemClock }).nodes();
+  const ofLonghorn = (await cluster.pods("w1")).map((pod) => ({ ...pod, owner: "InstanceManager/im" }));
+  await createStorage({ readObjects: cluster.readObjects, kind: "auto", clock: systemClock }).lostWithNode?.("w1", ofLonghorn);
   await cluster.report("w1", { reason: "Tested", message: "it", type: "Normal" });
   const { scheduling } = cluster;
   await scheduling.watch(() => undefined);

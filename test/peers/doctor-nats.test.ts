@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { jetstreamManager } from "@nats-io/jetstream";
+import { Kvm } from "@nats-io/kv";
 import { connect } from "@nats-io/transport-node";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { createNatsStore, inspectNats } from "#adapters/nats/mod.ts";
@@ -72,6 +73,18 @@ describe.skipIf(!program)("the doctor's report on a nats-server", () => {
       result: "failure",
       seen: expect.stringContaining("max_age"),
     });
+  });
+
+  test("warns of a bucket in memory, which a worker opens with the same warning", async () => {
+    const { url } = await startServer();
+    const nc = await connect({ servers: url });
+    await new Kvm(nc).create("lightsout_lab_settings", { history: 1, storage: "memory" });
+    await nc.close();
+    const notes: string[] = [];
+    await (await createNatsStore({ servers: url, site: "lab", note: (text) => notes.push(text) })).close();
+    const seen = expect.stringContaining("lightsout_lab_settings is a bucket in memory");
+    expect(notes).toEqual([seen]);
+    expect(one(await ask(`nats://${url}`), "store", "streams")).toMatchObject({ result: "warning", seen });
   });
 
   test("covers one that is too old or has too few servers for replicas, needs a login, or does not run", async () => {

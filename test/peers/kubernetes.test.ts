@@ -1,3 +1,4 @@
+import { execFile } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -9,9 +10,11 @@ import { systemClock } from "#events";
 import { createHost } from "#test/lab/host.ts";
 import { deviceClass, gpu, judged, resourceClaim } from "#test/lab/kube-devices.ts";
 import { hasKubernetes, type Kubernetes, startKubernetes } from "./kubernetes.ts";
+import { peer } from "./peer.ts";
 import { play } from "./planner.ts";
 import { type Case, cases, randomCase } from "./planner-cases.ts";
 
+const kubectl = peer("kubectl", "kubernetes-client");
 const soon = <T>(read: () => T) => expect.poll(read, { timeout: 50_000, interval: 100 });
 const metadata = (name: string) => ({ name, namespace: "default" });
 const containers = (cpu: string) => [{ name: "main", image: "main", resources: { requests: { cpu } } }];
@@ -195,6 +198,65 @@ describe.skipIf(!hasKubernetes)("a real Kubernetes control plane", () => {
       ["dra", "web"],
       ["plugin", "running", "terms"],
     ]);
+  });
+
+  test.skipIf(!kubectl)("a drain leaves the same pods as that of kubectl, and names the same budget", async () => {
+    const pods = "/api/v1/namespaces/default/pods";
+    const kinds = {
+      "instance-manager": ["InstanceManager", { hostPath: { path: "/" } }],
+      "last-replica": ["InstanceManager", { hostPath: { path: "/" } }],
+      osd: ["ReplicaSet", { hostPath: { path: "/dev" } }],
+      scratch: ["ReplicaSet", { emptyDir: {} }],
+      tmpfs: ["StatefulSet", { emptyDir: { medium: "Memory" } }],
+    };
+    const add = async (name: string, kind: string, volume: object) => {
+      // The garbage collector leaves pods alone whose owner is of a group that it does not know.
+      const ownerReferences = [{ apiVersion: "lab.example/v1", kind, name, uid: name, controller: true }];
+      const spec = { nodeName: "drained", terminationGracePeriodSeconds: 0, volumes: [{ name: "v", ...volume }] };
+      await kube.apply({ ...pod(name, spec), metadata: { ...metadata(name), labels: { name }, ownerReferences } });
+      await kube.call("PATCH", `${pods}/${name}/status`, { status: { phase: "Running", conditions: [{ type: "Ready", status: "True" }] } });
+    };
+    const fill = () => Promise.all(Object.entries(kinds).map(([name, [kind, volume]]) => add(name, kind, volume)));
+    const left = async () => (await cluster.pods("drained")).map(({ name }) => name);
+    const budgets = "/apis/policy/v1/namespaces/default/poddisruptionbudgets";
+    await kube.call("POST", "/api/v1/nodes", { metadata: { name: "drained" } });
+    await fill();
+    const selector = { matchLabels: { name: "last-replica" } };
+    await kube.call("POST", budgets, { metadata: metadata("keeps-it"), spec: { minAvailable: 1, selector } });
+    await soon(() => kube.call("GET", `${budgets}/keeps-it`)).toHaveProperty("status.observedGeneration", 1);
+
+    const report = await cluster.drain("drained", { deadlineMs: 2000 });
+    const ours = await left();
+    await fill();
+    const flags = ["--delete-emptydir-data", "--timeout=4s", "--cache-dir=", `--kubeconfig=${kube.adminKubeconfig}`];
+    const said = await new Promise((done) => execFile(kubectl ?? "", ["drain", "drained", ...flags], (_, __, stderr) => done(stderr)));
+    expect([ours, await left()]).toEqual([["last-replica"], ["last-replica"]]);
+    expect(said).toMatch(/last-replica.*disruption budget/);
+    expect(report.budgets).toMatchObject([{ budget: "default/keeps-it", protects: expect.stringContaining("last healthy replica") }]);
+
+    await kube.call("DELETE", `${budgets}/keeps-it`);
+    const local = { hostPath: { path: "/data" }, capacity: { storage: "1Gi" }, accessModes: ["ReadWriteOnce"], claimRef: metadata("data") };
+    await kube.call("POST", "/api/v1/persistentvolumes", { metadata: { name: "data" }, spec: local });
+    await add("data", "StatefulSet", { persistentVolumeClaim: { claimName: "data" } });
+    // The budget of a pod with a local volume is asked by a dry run, which must not evict it.
+    expect(await cluster.drain("drained", { deadlineMs: 20_000 })).toMatchObject({ irreplaceable: ["default/data"] });
+    expect(await left()).toEqual(["data"]);
+    await kube.call("DELETE", "/api/v1/nodes/drained");
+  });
+
+  test("a Node that GitOps has made again gets back our cordon and a person's taints", async () => {
+    const [path, by] = ["/api/v1/nodes/from-git", { run: "r1", inherited: [] }];
+    const taint = { key: "node.kubernetes.io/gpu", value: "true", effect: "NoSchedule" };
+    await kube.call("POST", "/api/v1/nodes", { metadata: { name: "from-git" }, spec: { taints: [taint] } });
+    await cluster.cordon("from-git", by);
+    const saved = (await cluster.scheduling.saveNode("from-git")) ?? expect.unreachable();
+    await cluster.scheduling.deleteNode("from-git", saved);
+    await kube.call("POST", "/api/v1/nodes", { metadata: { name: "from-git" } });
+    await cluster.scheduling.restoreNode("from-git", saved);
+    expect(await cluster.node("from-git")).toMatchObject({ unschedulable: true, cordonedBy: "lab/r1" });
+    expect(field(await kube.call("GET", path), "spec", "taints")).toContainEqual(taint);
+    expect(await cluster.uncordon("from-git", by)).toBe("ours");
+    await kube.call("DELETE", path);
   });
 
   test.each(["cluster-autoscaler", "kubectl"])("only the cordon of cluster-autoscaler is removed with its taint: %s", async (manager) => {

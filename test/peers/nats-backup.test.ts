@@ -1,15 +1,15 @@
 import { readFileSync } from "node:fs";
 import { jetstreamManager } from "@nats-io/jetstream";
 import { connect, nkeyAuthenticator } from "@nats-io/transport-node";
-import { describe, expect, onTestFinished, test } from "vitest";
-import { inspectNats } from "#adapters/nats/mod.ts";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { createNatsStore, inspectNats } from "#adapters/nats/mod.ts";
 import { natsAddress, openFiller } from "#config/wire/stores.ts";
 import { builtinEvents, createBus, powerCycle, storeFormat } from "#events";
 import { movesContract } from "#test/config/backup/moves.ts";
 import { embedded, newSite } from "#test/config/backup/site.ts";
 import { eventually } from "#test/eventually.ts";
 import { fromFile } from "./deployed-nats.ts";
-import { startConfiguredNats, startNatsCluster } from "./nats-server.ts";
+import { type NatsServer, startConfiguredNats, startNatsCluster } from "./nats-server.ts";
 import { natsServers } from "./peer.ts";
 
 for (const [name, program] of Object.entries(natsServers())) {
@@ -99,21 +99,37 @@ for (const [name, program] of Object.entries(natsServers())) {
   });
 }
 
-test.skipIf(!natsServers().NATS_SERVER_NEW)("a site moves into three replicas and back", { timeout: 300_000 }, async () => {
-  const servers = await startNatsCluster(natsServers().NATS_SERVER_NEW ?? "");
-  onTestFinished(() => Promise.all(servers.map((server) => server.close())));
-  const store = servers.map(({ url }) => `nats://${url}`).join();
-  const [first, cluster, last] = [await newSite(embedded), await newSite(async () => ({ store })), await newSite(embedded)];
-  const source = await first.open();
-  await Promise.all(Array.from({ length: 1500 }, (_, n) => source.log.append("dead", `s.${n % 3}`, { n })));
-  await source.log.trim("dead", 100);
-  await source.log.purge("dead", "s.2");
-  const before = await source.log.read("dead", ">");
-  await source.close();
-  // The servers must have elected a leader.
-  await eventually(async () => (await cluster.open()).close());
-  expect(await cluster.restore((await first.backup()).file)).toMatchObject({ exit: 0 });
-  expect(await last.restore((await cluster.backup()).file)).toMatchObject({ exit: 0 });
-  const { log } = await last.open();
-  expect([await log.read("dead", ">"), await log.position("dead")]).toEqual([before, 1500]);
+describe.skipIf(!natsServers().NATS_SERVER_NEW)("on three servers", { timeout: 300_000 }, () => {
+  let servers: NatsServer[] = [];
+  beforeAll(async () => {
+    servers = await startNatsCluster(natsServers().NATS_SERVER_NEW ?? "");
+  }, 60_000);
+  afterAll(() => Promise.all(servers.map((server) => server.close())));
+
+  test("a site moves into three replicas and back", async () => {
+    const store = servers.map(({ url }) => `nats://${url}`).join();
+    const [first, cluster, last] = [await newSite(embedded), await newSite(async () => ({ store })), await newSite(embedded)];
+    const source = await first.open();
+    await Promise.all(Array.from({ length: 1500 }, (_, n) => source.log.append("dead", `s.${n % 3}`, { n })));
+    await source.log.trim("dead", 100);
+    await source.log.purge("dead", "s.2");
+    const before = await source.log.read("dead", ">");
+    await source.close();
+    // The servers must have elected a leader.
+    await eventually(async () => (await cluster.open()).close());
+    expect(await cluster.restore((await first.backup()).file)).toMatchObject({ exit: 0 });
+    expect(await last.restore((await cluster.backup()).file)).toMatchObject({ exit: 0 });
+    const { log } = await last.open();
+    expect([await log.read("dead", ">"), await log.position("dead")]).toEqual([before, 1500]);
+  });
+
+  test("of two workers that append the same event at once, one is told that it is a duplicate", async () => {
+    const open = (at: number) => eventually(() => createNatsStore({ servers: servers[at].url, site: "same", replicas: 3 }));
+    const stores = [await open(0), await open(1)];
+    onTestFinished(() => Promise.all(stores.map((store) => store.close())));
+    for (let round = 0; round < 30; round += 1) {
+      const both = await Promise.all(stores.map(({ log }) => log.append("events", "node-lost.a", { round }, { id: `id-${round}` })));
+      expect(both.map(({ duplicate, seq }) => `${seq} ${duplicate}`).sort()).toEqual([`${round + 1} false`, `${round + 1} true`]);
+    }
+  });
 });

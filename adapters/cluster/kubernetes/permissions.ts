@@ -13,12 +13,14 @@ export interface Permission {
   /** Only for the object with this name. */
   readonly name?: string;
   /** The optional feature that needs this permission. Lightsout can run without it. */
-  readonly only?: "ceph" | "longhorn" | "approving" | "scale" | "volumes" | "podEvents" | "gpus";
+  readonly only?: "ceph" | "longhorn" | "approving" | "scale" | "volumes" | "podEvents" | "longhornNodes" | "gpus";
 }
+
+const ofScaling: readonly Permission["only"][] = ["scale", "volumes", "podEvents", "longhornNodes"];
 
 /** The file in this repository that grants the permission. */
 export const manifestOf = ({ only }: Permission): string =>
-  `deploy/kubernetes/${only === "approving" ? "rbac-approve" : only === "scale" || only === "volumes" || only === "podEvents" ? "rbac-scale" : "rbac"}.yaml`;
+  `deploy/kubernetes/${only === "approving" ? "rbac-approve" : ofScaling.includes(only) ? "rbac-scale" : "rbac"}.yaml`;
 
 const all = (
   group: string,
@@ -49,6 +51,7 @@ export const permissions: readonly Permission[] = [
   ...all("", ["persistentvolumeclaims"], ["list", "watch"], { only: "volumes" }),
   ...all("storage.k8s.io", ["storageclasses", "csidrivers", "csistoragecapacities"], ["list", "watch"], { only: "volumes" }),
   ...all("", ["events"], ["create"], { only: "podEvents" }),
+  ...all("longhorn.io", ["nodes"], ["list"], { only: "longhornNodes" }),
 ];
 
 /** Full access, as an administrator has. */
