@@ -241,7 +241,7 @@ describe.skipIf(!hasKubernetes)("a real Kubernetes control plane", () => {
     // The budget of a pod with a local volume is asked by a dry run, which must not evict it.
     expect(await cluster.drain("drained", { deadlineMs: 20_000 })).toMatchObject({ irreplaceable: ["default/data"] });
     expect(await left()).toEqual(["data"]);
-    await kube.call("DELETE", "/api/v1/nodes/drained");
+    for (const path of [`${pods}/data`, "/api/v1/persistentvolumes/data", "/api/v1/nodes/drained"]) await kube.call("DELETE", path);
   });
 
   test("a Node that GitOps has made again gets back our cordon and a person's taints", async () => {
