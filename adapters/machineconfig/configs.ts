@@ -2,11 +2,12 @@ import { readFile } from "node:fs/promises";
 import { LightsoutError, present } from "#events";
 import { checkMachineConfig } from "./check.ts";
 import { composeMachineConfig, type InstallerImage, installerImage } from "./compose.ts";
-import { type ConfigDifference, diffConfig } from "./diff.ts";
+import { type ConfigDifference, diffConfig, fingerprint } from "./diff.ts";
 import { type Document, printDocuments } from "./documents.ts";
 import { kubernetesComponents, kubernetesImage, kubernetesVersion, withImage, withKubernetes } from "./kubernetes.ts";
 import type { ConfigProblem, Declared, MachineConfigs, Rendered, Stated, Target } from "./port.ts";
 import { error } from "./rules/rule.ts";
+import { touchesSecret } from "./rules/secrets.ts";
 
 /** What is declared for one machine. An absent field is not declared. */
 export interface Declaration {
@@ -124,6 +125,11 @@ export function createMachineConfigs(
       const { documents } = await compose(machine, target);
       return diffConfig(documents, running).map(inWords);
     },
+    compare(wanted, running) {
+      const differences = diffConfig(wanted, running);
+      return { lines: differences.map(inWords), secrets: differences.filter(touchesSecret).map(placeOf) };
+    },
+    fingerprint,
     withKubernetes,
     kubernetesImage,
     kubernetesVersion,
@@ -160,9 +166,13 @@ async function read(machine: string, file: string, writers: Writers): Promise<st
 const problemOf = ({ code, hint, message }: LightsoutError): ConfigProblem =>
   error(code === "LO_NOT_DECLARED" ? "not-declared" : "unreadable", "", message, hint ?? "Correct it");
 
+const placeOf = ({ document, path }: ConfigDifference): string =>
+  [...(document === "v1alpha1" && path !== "" ? [] : [document]), ...(path === "" ? [] : [path])].join(" ");
+
 /** Formats a difference, such as `machine.install.image: declared "…", running "…"`. */
-function inWords({ declared, document, is, path, running }: ConfigDifference): string {
-  const place = [...(document === "v1alpha1" && path !== "" ? [] : [document]), ...(path === "" ? [] : [path])].join(" ");
+function inWords(difference: ConfigDifference): string {
+  const { declared, is, running } = difference;
+  const place = placeOf(difference);
   if (is === "missing") return `${place}: declared ${declared}, but missing`;
   if (is === "unwanted") return `${place}: not declared, running ${running}`;
   return `${place}: declared ${declared}, running ${running}`;

@@ -1,3 +1,4 @@
+import { hash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { decodeDocuments } from "./decode.ts";
 import { type Document, identityOf, isMap, parseDocuments } from "./documents.ts";
@@ -33,6 +34,10 @@ export function diffConfig(declared: string | readonly Document[], running: stri
     compare(left.get(id), right.get(id), { document: id, keys: [], secret: isHiddenKind(id.split("/")[0] ?? "") }),
   );
 }
+
+/** A short hash of what a configuration means. */
+export const fingerprint = (config: string): string =>
+  hash("sha256", json(plain(Object.fromEntries(read(config, "the configuration")))), "hex").slice(0, 12);
 
 function read(config: string | readonly Document[], name: string): ReadonlyMap<string, unknown> {
   const { documents } = decodeDocuments(typeof config === "string" ? parseDocuments(config, name) : config, releaseOf());

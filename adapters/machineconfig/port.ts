@@ -19,6 +19,10 @@ export interface MachineConfigs {
   problems(machine: string): Promise<readonly ConfigProblem[]>;
   /** Differences between `running` and the declared configuration. Contains no secret. */
   diff(machine: string, running: string, target?: Target): Promise<readonly string[]>;
+  /** Like `diff`, for any configuration. `secrets` are the places where the two have other secrets of the cluster. */
+  compare?(wanted: string, running: string): { readonly lines: readonly string[]; readonly secrets: readonly string[] };
+  /** A short hash of what a configuration means, whatever its comments and the order of its keys. */
+  fingerprint?(config: string): string;
   /**
    * Returns a running configuration with the image of one Kubernetes component set to another version, and nothing else changed. Upgrade
    * the components in the order of `talosctl upgrade-k8s`. Returns `undefined` if there is nothing to change.

@@ -100,6 +100,13 @@ export interface Talos {
   reset(permit: Permit, options: ResetOptions): Promise<TalosReceipt>;
   /** The whole running machine configuration, which is a secret. Needs os:admin. */
   configuration(signal?: AbortSignal): Promise<string>;
+  /**
+   * The configuration that was last written to the disk in this boot, which is a secret; `undefined` if none was, and before Talos 1.10. It
+   * differs from the running one while another is staged or on trial.
+   */
+  storedConfiguration?(signal?: AbortSignal): Promise<string | undefined>;
+  /** Whether this machine would take a configuration as its own now. It changes nothing, and leaves the timer of a `try` running. */
+  dryRun?(config: string, signal?: AbortSignal): Promise<DryRun>;
   /** What `applyConfiguration` would change. A dry run; unless its mode is `try`, Talos no longer reverts an earlier `try`. */
   diffConfiguration(config: string, mode: ApplyMode, signal?: AbortSignal): Promise<ConfigAnswer>;
   /**
@@ -179,6 +186,13 @@ export interface ApplyOptions {
   readonly mode: ApplyMode;
   /** For `try`: the machine reverts the change after this many milliseconds. Talos's own default is 60,000. */
   readonly tryMs?: number;
+}
+
+export interface DryRun {
+  /** Why Talos refuses the configuration. It names keys and hides values. */
+  readonly refusal?: string;
+  /** The modes `try` and `no-reboot` are refused for this change. Never from Talos 1.14 on. */
+  readonly needsReboot: boolean;
 }
 
 export interface ConfigAnswer {

@@ -18,6 +18,8 @@ import bootstrap from "#functions/bootstrap.ts";
 import coldStart from "#functions/cold-start.ts";
 import { oldPortNames, withImpliedPorts } from "#functions/compat/deprecated.ts";
 import componentUpgrade from "#functions/component-upgrade.ts";
+import configApply from "#functions/config-apply.ts";
+import configRollout from "#functions/config-rollout.ts";
 import csrApprover from "#functions/csr-approver.ts";
 import { portNames } from "#functions/define.ts";
 import driftCheck from "#functions/drift-check.ts";
@@ -81,6 +83,8 @@ const builtinFunctions: readonly FunctionSpec[] = [
   etcdRestore,
   upgrade,
   rollout,
+  configRollout,
+  configApply,
   kubernetesUpgrade,
   componentUpgrade,
   driftCheck,

@@ -52,6 +52,7 @@ export const configRolloutRequested = defineEvent("config-rollout-requested", {
     reboot: z.boolean().optional(),
     reason,
     now,
+    confirm,
   }),
   key: (data) => data.pool ?? "cluster",
 });
@@ -65,6 +66,7 @@ export const configApplyRequested = defineEvent("config-apply-requested", {
     /** The approved plan has a drain and a reboot. */
     reboot: z.boolean(),
     now,
+    confirm,
   }),
   key: (data) => data.machine,
 });

@@ -2,7 +2,7 @@ import type { KubernetesComponent } from "#adapters/machineconfig/port.ts";
 import { type Act, isOlder, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import { isOlderMinor } from "../rules/kubernetes-path.ts";
-import { asRefusal } from "./steps.ts";
+import { sendConfiguration } from "./apply-config.ts";
 
 type Upgrading = Pick<Ports, "inventory" | "cluster" | "talos" | "configs">;
 
@@ -57,18 +57,13 @@ export function withVersion(machine: string, component: KubernetesComponent, ver
         ? { is: "done", seen: `its configuration names ${version}` }
         : { is: "not-done", seen: "its configuration names another version" };
     },
-    async perform(permit) {
-      try {
-        const running = await talos().configuration(permit.signal);
+    perform(permit) {
+      const next = (running: string) => {
         // Somebody may have upgraded it while the act waited.
         refuseOlder(machine, component, version, ports.configs.kubernetesVersion(running, component));
-        const next = ports.configs.withKubernetes(running, component, version);
-        if (next === undefined) return "its configuration names it already";
-        const { mode } = await talos().applyConfiguration(permit, next, { mode: "no-reboot" });
-        return `applied, ${mode}`;
-      } catch (error) {
-        throw asRefusal(error);
-      }
+        return ports.configs.withKubernetes(running, component, version);
+      };
+      return sendConfiguration(machine, permit, { mode: "no-reboot", next }, ports);
     },
     settle: "40s",
     undo: `talosctl -n ${node} edit machineconfig --mode no-reboot`,

@@ -4,6 +4,7 @@ import {
   builtinTypeOf,
   type CloudEvent,
   componentUpgradeRequested,
+  configApplyRequested,
   drillRequested,
   isBuiltinThat,
   isRecovery,
@@ -30,7 +31,7 @@ export const wakes = ({ function: { on } }: Pick<ActIntent, "function">): boolea
 
 /** Whether the function switches a machine on only if it sleeps, in order to upgrade it. */
 export const wakesFirst = ({ function: { on } }: Pick<ActIntent, "function">): boolean =>
-  on === upgradeRequested || on === componentUpgradeRequested;
+  on === upgradeRequested || on === componentUpgradeRequested || on === configApplyRequested;
 
 /** Whether Lightsout has decided on this wake or sleep by itself. */
 export const isPlanned = ({ event }: Pick<ActIntent, "event">): boolean => (event.data as { planned?: true }).planned === true;
@@ -81,7 +82,12 @@ export const takesDown = ({ verb }: Pick<ActIntent, "verb">): boolean =>
 export const incidentOf = ({ data }: { readonly data?: unknown }): string | undefined =>
   (data as { incident?: string } | undefined)?.incident;
 
-const heldInQuietHours: readonly string[] = [drillRequested.type, upgradeRequested.type, componentUpgradeRequested.type];
+const heldInQuietHours: readonly string[] = [
+  drillRequested.type,
+  upgradeRequested.type,
+  componentUpgradeRequested.type,
+  configApplyRequested.type,
+];
 
 /** Whether the run of this event begins only outside quiet hours. */
 export const obeysQuietHours = (event: Pick<CloudEvent<unknown>, "type" | "lsowner"> & { readonly data?: unknown }): boolean =>

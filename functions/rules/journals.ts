@@ -93,3 +93,6 @@ export const witnessesIn = (entries: readonly Entry[]): ReadonlySet<unknown> =>
 
 /** The step that takes a snapshot of etcd. */
 export const snapshotStep = "take a snapshot of etcd and verify it";
+
+/** How `config-apply` ends if somebody else has done its work. Its machine has then tested nothing as a canary. */
+export const alreadyConfigured = "it already runs its declared configuration";

@@ -44,6 +44,7 @@ const always: Readonly<Record<string, readonly string[]>> = {
   install: clusterOnly,
   upgrade: clusterOnly,
   "component-upgrade": clusterOnly,
+  "config-apply": clusterOnly,
   drill: clusterOnly,
   repair: clusterOnly,
   "repair-now": clusterOnly,

@@ -11,8 +11,6 @@ export type Planned = Pick<Placed, "machine" | "role" | "profile" | "canary" | "
   readonly pool?: string;
   /** For an upgrade. Absent in the journals of earlier versions. */
   readonly schematic?: string;
-  /** Identifies exactly what a person has approved for this machine. */
-  readonly digest?: string;
   /** For a configuration: whether the machine is drained and rebooted. */
   readonly reboots?: boolean;
 };

@@ -1,3 +1,4 @@
+import { hash } from "node:crypto";
 import type { ConfigProblem, Declared, KubernetesComponent, MachineConfigs, Stated, Target } from "#adapters/machineconfig/port.ts";
 import { factoryInstaller, LightsoutError, present, publicFactory, versionPlaceholder } from "#events";
 
@@ -11,6 +12,11 @@ export interface FakeConfigs extends MachineConfigs {
   readonly mistaken: Set<string>;
   /** The differences that `diff` reports instead of the real ones, by machine. */
   readonly differs: Map<string, readonly string[]>;
+  /**
+   * More lines of a machine's configuration. Before Talos 1.14 the key `files` changes only with a reboot. `secret` stands for the secrets of
+   * the cluster.
+   */
+  readonly patches: Map<string, readonly string[]>;
   /** The configuration as `render` returns it. */
   text(machine: string, version?: string): string;
 }
@@ -72,6 +78,7 @@ export function createFakeConfigs(machines: readonly { readonly name: string; re
       `installer: ${image ?? installerOf(stated, version)}`,
       ...componentsOf(role).map((component) => `${component}: ${kubernetes}`),
       ...(configs.mistaken.has(machine) ? ["mistake: a value is not valid"] : []),
+      ...(configs.patches.get(machine) ?? []),
       "",
     ].join("\n");
   };
@@ -80,6 +87,7 @@ export function createFakeConfigs(machines: readonly { readonly name: string; re
     wrong: new Map(),
     mistaken: new Set(),
     differs: new Map(),
+    patches: new Map(),
     text: (machine, version) => text(machine, version === undefined ? {} : { version }),
     declare(machine, change) {
       if (change) declarations.set(machine, { ...of(machine), ...change } as Declaration);
@@ -109,6 +117,11 @@ export function createFakeConfigs(machines: readonly { readonly name: string; re
     async diff(machine, running, target) {
       return configs.differs.get(machine) ?? differences(running, text(machine, target));
     },
+    compare: (wanted, running) => ({
+      lines: differences(running, wanted).map((line) => line.replace(/(?<=^. secret: ).*/, "(hidden)")),
+      secrets: lineOf(wanted, "secret") === lineOf(running, "secret") ? [] : ["secret"],
+    }),
+    fingerprint: (config) => hash("sha256", config, "hex").slice(0, 12),
     kubernetesVersion: lineOf,
     kubernetesImage(running, component, version) {
       const registry = component === "kubelet" ? "ghcr.io/siderolabs" : "registry.k8s.io";

@@ -48,7 +48,7 @@ export interface FakeSystem {
   configuration: string | undefined;
   /** When the configuration last changed, on the monotonic clock. */
   configuredAt: number;
-  /** The configuration that takes effect at the next start. */
+  /** The configuration that takes effect at the next start: one that is staged, or the one that a trial has left on the disk. */
   staged: string | undefined;
   /** The first boot after an upgrade is not confirmed yet. */
   upgradePending: boolean;

@@ -1,10 +1,10 @@
-import type { ConfigAnswer, Talos, TalosDisk, TalosMember } from "#adapters/os/port.ts";
-import { present, publicFactory, UnsupportedError } from "#events";
+import type { Talos, TalosDisk, TalosMember } from "#adapters/os/port.ts";
+import { present, publicFactory } from "#events";
 import { wipeSystem } from "./boot.ts";
-import { differences, lineOf } from "./configs.ts";
 import type { FakeMachine } from "./machine.ts";
 import { addressesOf, missingGpusOf, servicesOf, statusOf } from "./symptoms.ts";
-import { type FakeDisk, type FakeSystem, minorOf } from "./system.ts";
+import { type FakeDisk, type FakeSystem } from "./system.ts";
+import { createFakeConfiguration } from "./talos-configuration.ts";
 import type { TalosContext } from "./talos-context.ts";
 import { createFakeTalosEtcd } from "./talos-etcd.ts";
 import { createFakeUpgrades } from "./talos-upgrade.ts";
@@ -33,21 +33,7 @@ export function createFakeTalos(context: TalosContext): Talos {
         vendor: "NVIDIA Corporation",
       },
     }));
-  const judge = (config: string) =>
-    faults.refusesConfig ?? (config.includes("machine:") ? lineOf(config, "mistake") : "the v1alpha1 document is missing");
-  const take = (config: string) => {
-    const refusal = judge(config);
-    if (refusal !== undefined) throw fail("apply-config", "LO_TALOS_REFUSED", "none", refusal);
-  };
-  const configure = (config: string) => {
-    system.configuration = config;
-    system.configuredAt = around.timeline.now();
-  };
-  const diff = (config: string): ConfigAnswer => {
-    take(config);
-    const lines = differences(system.configuration ?? "", config);
-    return { mode: "no-reboot", details: lines.length > 0 ? lines.join("\n") : "No changes.", warnings: [] };
-  };
+  const { diff, take, ...configuration } = createFakeConfiguration(context);
 
   return {
     machine: name,
@@ -140,26 +126,7 @@ export function createFakeTalos(context: TalosContext): Talos {
           else if (wipe.what !== "user-disks") wipeSystem(machine, around);
         });
       }),
-    configuration: () => read("configuration", () => system.configuration ?? ""),
-    diffConfiguration: (config) => read("apply-config --dry-run", () => diff(config)),
-    judgeConfiguration: (config) => read("apply-config --dry-run", () => judge(config)),
-    async applyConfiguration(permit, config, { mode, tryMs = 60_000 }) {
-      if (mode === "reboot" && minorOf(system.running?.version ?? "") >= 14)
-        throw new UnsupportedError(name, "apply-config --mode reboot", "Talos 1.14 no longer supports it");
-      return await act(permit, "apply-config", () => {
-        take(config);
-        did.apply += 1;
-        const before = system.configuration;
-        if (mode === "staged") system.staged = config;
-        else configure(config);
-        if (mode === "try")
-          around.timeline.after(tryMs, () => before !== undefined && system.configuration === config && configure(before));
-        const reboots = mode === "reboot" || (mode === "auto" && faults.autoReboots && minorOf(system.running?.version ?? "") < 14);
-        if (reboots) begin("rebooting", "kexec");
-        const used = mode === "auto" ? (reboots ? "reboot" : "no-reboot") : mode;
-        return { mode: used, details: "Applied configuration", warnings: [] };
-      });
-    },
+    ...configuration,
     ...etcd,
     async kubeconfig() {
       return await read("kubeconfig", () => {

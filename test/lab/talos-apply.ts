@@ -11,9 +11,11 @@ const summaries: Readonly<Record<number, string>> = {
 };
 
 /** Checks a configuration, and takes it unless this is a dry run. */
-export function applyConfiguration(scene: LabScene, { data, dryRun, mode: asked }: ApplyConfigurationRequest) {
+export function applyConfiguration(scene: LabScene, { data, dryRun, mode: asked, tryModeTimeout }: ApplyConfigurationRequest) {
   const { os } = scene;
   if (os.faults.busyApplies-- > 0) refuse(Code.FailedPrecondition, "another apply configuration is already in progress");
+  // Also a dry run does this, and a configuration that is refused.
+  if (asked !== Mode.TRY) os.endTrial();
   const text = new TextDecoder().decode(data);
   // Before 1.13 a smaller service answers in maintenance.
   const isSmall = os.config === undefined && scene.minor() < 13;
@@ -39,6 +41,8 @@ export function applyConfiguration(scene: LabScene, { data, dryRun, mode: asked 
     if (complete) os.configure(text);
   } else if (mode === Mode.STAGED) os.storage.config = text;
   else if (mode !== Mode.TRY) os.config = text;
+  else os.tryConfig(text, tryModeTimeout ? Number(tryModeTimeout.seconds) * 1000 + tryModeTimeout.nanos / 1e6 : 60_000);
+  if (mode !== Mode.TRY) os.stored = text;
   if (mode === Mode.REBOOT) os.begin("reboot", "kexec", { takesOver: true });
   return isSmall ? {} : { mode, modeDetails: summary };
 }

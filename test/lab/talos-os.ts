@@ -38,6 +38,12 @@ export interface TalosOs {
   running(): TalosSlot;
   /** The whole machine configuration that it runs with; `undefined` before it has one. What is set is also written to an installed disk. */
   config: string | undefined;
+  /** What was written to the disk in this boot. Talos shows it from 1.10 on. */
+  stored?: string | undefined;
+  /** Runs a configuration without writing it to the disk, and reverts to the one that runs now after `ms`. */
+  tryConfig(text: string, ms: number): void;
+  /** Stops the timer of a trial. What is on trial then stays until the next boot. */
+  endTrial(): void;
   /** What the lab reads of it, or where the machine is down, of the one on its disk. */
   reading(): LabConfig | undefined;
   /** The boot after an upgrade is not confirmed yet. */
@@ -101,6 +107,7 @@ export function createTalosOs(options: TalosOsOptions): TalosOs {
   let ready = false;
   let running = options.slot;
   let config: string | undefined;
+  let trial: AbortController | undefined;
   let open = false;
   let services = false;
   let begun = false;
@@ -145,6 +152,17 @@ export function createTalosOs(options: TalosOsOptions): TalosOs {
       config = text;
       if (storage.slots.a || storage.slots.b || text === undefined) storage.config = text;
     },
+    tryConfig(text, ms) {
+      const before = config;
+      os.endTrial();
+      trial = new AbortController();
+      config = text;
+      const revert = () => {
+        config = before;
+      };
+      clock.sleep(ms, AbortSignal.any([trial.signal, life.signal])).then(revert, () => undefined);
+    },
+    endTrial: () => trial?.abort(),
     reading() {
       const text = up ? config : storage.config;
       if (text === undefined) return undefined;
@@ -237,6 +255,7 @@ export function createTalosOs(options: TalosOsOptions): TalosOs {
     life.abort(new Error(`${host.name} went down`));
     if (!stopped) life = new AbortController();
     [config, open, services, begun, closed, os.sequence] = [undefined, false, false, false, false, undefined];
+    os.stored = undefined;
     events.clear();
   };
   const look = () => {

@@ -126,7 +126,7 @@ export function labResources(scene: {
           },
           { namespace: "k8s", type: "NodeIPs.kubernetes.talos.dev", id: "kubelet", spec: { addresses: [address] } },
         ]),
-    ...Object.entries({ v1alpha1: os.config, persistent: os.storage.config }).flatMap(([id, text]) =>
+    ...Object.entries({ v1alpha1: os.config, persistent: minor >= 10 ? os.stored : undefined }).flatMap(([id, text]) =>
       text === undefined
         ? []
         : { namespace: "config", type: "MachineConfigs.config.talos.dev", id, spec: {}, text: minor >= 12 ? asYamlText(text) : text },

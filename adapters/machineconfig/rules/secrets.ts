@@ -27,6 +27,14 @@ const secrets: readonly Secret[] = [
 ];
 const encryption = ["cluster.secretboxEncryptionSecret", "cluster.aescbcEncryptionSecret"];
 
+/** Whether a difference at this place changes a secret that the machines of a cluster share. */
+export function touchesSecret({ document, path }: { readonly document: string; readonly path: string }): boolean {
+  const [kind] = document.split("/");
+  if (kind !== "v1alpha1") return kind === "KubeEtcdEncryptionConfig" || secrets.some((secret) => secret.kind === kind);
+  const paths = [...secrets.map((secret) => secret.path), ...encryption];
+  return path === "" || paths.some((secret) => secret === path || secret.startsWith(`${path}.`));
+}
+
 const isPem = (text: string) => /^-----BEGIN [A-Z0-9 ]+-----\r?\n/.test(Buffer.from(text, "base64").toString("latin1"));
 /** Text in place of a removed secret: talosctl's asterisks, variables that were not replaced, words from examples. */
 const isPlaceholder = (text: string) => /^(\*+|<.*>|.*\$\{.*\}.*|.*\{\{.*\}\}.*|redacted|changeme|todo|xxx+)$/i.test(text.trim());

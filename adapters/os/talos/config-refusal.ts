@@ -20,10 +20,12 @@ export function withoutValues(error: unknown, config: string): unknown {
 /** From 1.14 on a machine compares a configuration with the volumes that it has. A wiped machine has none. */
 const aboutOwnVolumes = /migrating (an existing|a) system volume .* is not supported$/;
 
+/** Talos says this only of a configuration that has passed all its checks. */
+export const asksForReboot = (message: string): boolean => message.startsWith("this config change can't be applied in immediate mode");
+
 /** What the refusal of a dry run says against installing `config`, without its values; `undefined` if it says nothing against that. */
 export function objectionIn(message: string, config: string): string | undefined {
-  // Talos says this only of a configuration that has passed all its checks.
-  if (message.startsWith("this config change can't be applied in immediate mode")) return undefined;
+  if (asksForReboot(message)) return undefined;
   const lines = message.split("\n");
   const others = lines.filter((line) => !aboutOwnVolumes.test(line));
   const reason = reasonIn(others.join("\n"), config).slice(0, 500);
@@ -31,7 +33,7 @@ export function objectionIn(message: string, config: string): string | undefined
 }
 
 /** Talos appends a diff or the unknown part of the configuration to its reason, and repeats single values with and without quotes. */
-function reasonIn(message: string, config: string): string {
+export function reasonIn(message: string, config: string): string {
   const [reason = "", unknown = ""] = message.replace(/\bdiff:.*/is, "").split(/(?<=unknown keys found during decoding:)/);
   const isHarmless = (word: string) => typeName.test(word) || (/^\w+$/.test(word) && !config.includes(word));
   let shown = reason.replace(/"(?:[^"\\]|\\.)*"|`[^`]*`/g, (quoted) => (isHarmless(quoted.slice(1, -1)) ? quoted : hidden));

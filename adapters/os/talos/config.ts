@@ -1,9 +1,9 @@
 import { Code } from "@connectrpc/connect";
 import { parse } from "yaml";
 import { type Clock, type Permit, UnsupportedError } from "#events";
-import type { ApplyMode, ApplyOptions, ConfigAnswer } from "../port.ts";
+import type { ApplyMode, ApplyOptions, ConfigAnswer, DryRun } from "../port.ts";
 import { type Admitted, type Client, onlyMessage } from "./client.ts";
-import { isAnswer, objectionIn, withoutValues } from "./config-refusal.ts";
+import { asksForReboot, isAnswer, objectionIn, reasonIn, withoutValues } from "./config-refusal.ts";
 import { answerOf, talosError } from "./failures.ts";
 import { type ApplyConfigurationResponse, MachineService, ApplyConfigurationRequest_Mode as Mode } from "./gen/machine_pb.ts";
 import { getText } from "./resources.ts";
@@ -30,15 +30,22 @@ async function toAnswer(config: string, response: Promise<ApplyConfigurationResp
 
 const bytes = (config: string) => new TextEncoder().encode(config);
 
+const configs = { namespace: "config", type: "MachineConfigs.config.talos.dev" };
+
 /** Reads the active configuration with all its documents. The spec of this resource is the text of the configuration. */
 export async function readConfiguration({ ask, machine }: Client, signal: AbortSignal | undefined): Promise<string> {
   const operation = "machine configuration";
-  const kind = { namespace: "config", type: "MachineConfigs.config.talos.dev", id: "v1alpha1" };
-  const spec = await getText(ask, kind, { operation, signal });
+  const spec = await getText(ask, { ...configs, id: "v1alpha1" }, { operation, signal });
   const found = spec && unwrapped(spec);
   if (found?.trim()) return found;
   const why = found === undefined ? "the machine has none" : "the machine returned an empty one";
   throw talosError({ machine, operation, sent: false }, "LO_TALOS_PROTOCOL", why, "Check the machine's console");
+}
+
+/** Reads the configuration that was last written to the disk in this boot. */
+export async function readStoredConfiguration({ ask }: Client, signal: AbortSignal | undefined): Promise<string | undefined> {
+  const spec = await getText(ask, { ...configs, id: "persistent" }, { operation: "stored machine configuration", signal });
+  return spec ? unwrapped(spec) : undefined;
 }
 
 /**
@@ -67,6 +74,19 @@ const whileBusyMs = [100, 200, 400, 800, 1600];
 
 /** Returns why the machine's Talos would refuse to install a configuration. */
 export async function judgeConfiguration(client: Client, config: string, clock: Clock, signal?: AbortSignal): Promise<string | undefined> {
+  const message = await refusalOf(client, config, clock, signal);
+  return message === undefined ? undefined : objectionIn(message, config);
+}
+
+/** Asks whether the machine would take a configuration as its own. */
+export async function dryRun(client: Client, config: string, clock: Clock, signal?: AbortSignal): Promise<DryRun> {
+  const message = await refusalOf(client, config, clock, signal);
+  if (message === undefined || asksForReboot(message)) return { needsReboot: message !== undefined };
+  return { needsReboot: false, refusal: reasonIn(message, config).slice(0, 500) };
+}
+
+/** The message with which Talos refuses a dry run. It may quote secrets. */
+async function refusalOf(client: Client, config: string, clock: Clock, signal?: AbortSignal): Promise<string | undefined> {
   for (const ms of whileBusyMs) {
     try {
       return await judgeOnce(client, config, signal);
@@ -78,14 +98,14 @@ export async function judgeConfiguration(client: Client, config: string, clock: 
   return await judgeOnce(client, config, signal);
 }
 
-/** It asks in mode `try`: before 1.14 any other dry run stops the timer of a person's `try`. */
+/** It asks in mode `try`: any other dry run stops the timer of a person's `try`. */
 const judgeOnce = (client: Client, config: string, signal: AbortSignal | undefined) =>
   client.ask(MachineService, { operation: "apply-config --dry-run", signal }, async (calls, options) => {
     try {
       onlyMessage(await calls.applyConfiguration({ data: bytes(config), mode: Mode.TRY, dryRun: true }, options));
       return undefined;
     } catch (error) {
-      if (isAnswer(error) && error.code === Code.InvalidArgument) return objectionIn(error.rawMessage, config);
+      if (isAnswer(error) && error.code === Code.InvalidArgument) return error.rawMessage;
       throw withoutValues(error, config);
     }
   });

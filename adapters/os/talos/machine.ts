@@ -3,7 +3,7 @@ import { type Clock, compareIdentity, DeviceError, type Identity, LightsoutError
 import type { Talos } from "../port.ts";
 import { bootstrap, reboot, reset, restartService, rollback, shutdown } from "./acts.ts";
 import { type Client, checkedMessage, createClient } from "./client.ts";
-import { applyConfiguration, diffConfiguration, judgeConfiguration, readConfiguration } from "./config.ts";
+import { applyConfiguration, diffConfiguration, dryRun, judgeConfiguration, readConfiguration, readStoredConfiguration } from "./config.ts";
 import { createEtcd } from "./etcd.ts";
 import { readEvents } from "./events.ts";
 import { readBootId, readExtensions, readMembers, readNode, readSchematic, readStatus, readSystem, readUpgradePending } from "./facts.ts";
@@ -81,6 +81,11 @@ export function createMachine(options: MachineOptions): { readonly talos: Talos;
     });
   const client = clientOver(ours);
   const { ask } = client;
+  // A worker that has taken the address of a control plane has a valid certificate too, and must not get the cluster's keys.
+  const identified = async (signal: AbortSignal | undefined) => {
+    checkIdentity(machine, options.expected(), await system(ask, signal));
+    return client;
+  };
 
   const talos: Talos = {
     machine,
@@ -109,11 +114,9 @@ export function createMachine(options: MachineOptions): { readonly talos: Talos;
     reset: (permit, what) => reset(client, permit, what),
     configuration: (signal) => readConfiguration(client, signal),
     diffConfiguration: (config, mode, signal) => diffConfiguration(client, config, mode, signal),
-    async judgeConfiguration(config, signal) {
-      // A worker that has taken the address of a control plane has a valid certificate too, and must not get the cluster's keys.
-      checkIdentity(machine, options.expected(), await system(ask, signal));
-      return await judgeConfiguration(client, config, clock, signal);
-    },
+    storedConfiguration: (signal) => readStoredConfiguration(client, signal),
+    judgeConfiguration: async (config, signal) => judgeConfiguration(await identified(signal), config, clock, signal),
+    dryRun: async (config, signal) => dryRun(await identified(signal), config, clock, signal),
     applyConfiguration: (permit, config, how) => applyConfiguration(client, permit, config, how),
     bootstrap: (permit, { recover = false } = {}) => bootstrap(client, permit, recover),
     kubeconfig: (signal) => readKubeconfig(client, signal),

@@ -1,0 +1,80 @@
+import { configRolloutRequested } from "#events";
+import { defineFunction } from "./define.ts";
+import { digestOf, readChange, runningFingerprint } from "./fragments/config-change.ts";
+import { rollOut } from "./fragments/rollout.ts";
+import { type Finding, namedOnly, paceText, planRollout } from "./fragments/rollout-plan.ts";
+import type { RolloutPorts } from "./fragments/rollout-room.ts";
+import { sleepNow } from "./fragments/sleeper.ts";
+import { alreadyConfigured } from "./rules/journals.ts";
+import { type RolloutPlan, subjects } from "./rules/rollout-plan.ts";
+
+const subject = subjects["config-rollout"];
+
+/** Give machines their declared configuration, canaries first, once a person has approved the differences. It stops at the first failure. */
+export default defineFunction(
+  {
+    id: "config-rollout",
+    revision: 1,
+    on: configRolloutRequested,
+    uses: ["inventory", "cluster", "talos", "configs", "storage", "restrictions", "childRuns", "history", "policy", "capacity"],
+    timeout: "30d",
+  },
+  async ({ event, step, ports }) => {
+    const { confirm, now = false, pool } = event.data;
+    const find = (signal: AbortSignal) => planRollout(event.data, (machine) => examine(machine, event.data, ports, signal), ports, signal);
+    const plan = await step.read(subject.planStep, find, { timeout: "30m" });
+    if (plan.order.length > 0)
+      await step.approve("agree to the differences", { ask: question(plan, pool), plan, within: "24h", kinds: ["fleet"] });
+    return await rollOut(
+      {
+        subject,
+        plan,
+        now,
+        dataFor: (one) => ({
+          machine: one.machine,
+          digest: digestOf(one),
+          reboot: one.reboots === true,
+          now,
+          ...(confirm === one.machine && { confirm }),
+        }),
+        hasTested: ({ reason }) => reason !== alreadyConfigured,
+        keeps: async ({ machine, to }, signal) => (await runningFingerprint(machine, ports, signal)) === to,
+      },
+      step,
+      ports,
+    );
+  },
+);
+
+function question(plan: RolloutPlan, pool: string | undefined): string {
+  const { order } = plan;
+  const [reboots, canaries] = [order.filter((one) => one.reboots).length, order.filter((one) => one.canary).length];
+  if (order.length === 1)
+    return `Apply the declared configuration to ${order[0]?.machine}? It is ${reboots ? "drained and" : "not"} rebooted.`;
+  const machines = `${order.length} machines${pool === undefined ? "" : ` of the pool ${pool}`}`;
+  const down = reboots === 0 ? "None is rebooted" : `${reboots} of them ${reboots === 1 ? "is" : "are"} drained and rebooted`;
+  return `Apply the declared configuration to ${machines} in this order, ${canaries} of them as canaries? ${down}.${paceText(plan)}`;
+}
+
+const waitsForBoot =
+  "Its Talos never asks for a reboot, so some changes wait for the next boot. To reboot it now, order this with --reboot";
+
+async function examine(
+  machine: string,
+  order: { readonly reboot?: boolean | undefined; readonly confirm?: string | undefined },
+  ports: RolloutPorts,
+  signal: AbortSignal,
+): Promise<Finding> {
+  if (await sleepNow(machine, ports))
+    return { is: "left", why: `it is asleep, so its configuration cannot be read: lightsout wake ${machine}` };
+  const change = await readChange(machine, ports, signal);
+  if (!change) return { is: "there", runs: "as declared" };
+  const { from, lines, needsReboot, neverAsks, to } = change;
+  const reboots = needsReboot || order.reboot === true;
+  const special = reboots && order.confirm !== machine ? namedOnly(machine, ports) : undefined;
+  if (special !== undefined) {
+    const command = `lightsout config apply ${machine}${order.reboot ? " --reboot" : ""} --confirm ${machine}`;
+    return { is: "left", why: `${special}, and would be rebooted: ${command}` };
+  }
+  return { is: "due", planned: { from, to, reboots }, changes: neverAsks && !reboots ? [...lines, waitsForBoot] : lines };
+}

@@ -1,0 +1,87 @@
+import type { ApplyMode, ConfigAnswer, Talos } from "#adapters/os/port.ts";
+import { UnsupportedError } from "#events";
+import { differences, lineOf } from "./configs.ts";
+import { minorOf } from "./system.ts";
+import type { TalosContext } from "./talos-context.ts";
+
+type Calls = "configuration" | "storedConfiguration" | "diffConfiguration" | "judgeConfiguration" | "dryRun" | "applyConfiguration";
+
+/** What a fake Talos does with configurations. `take` throws for one that it refuses, and `diff` is its dry run. */
+export function createFakeConfiguration(
+  context: TalosContext,
+): Required<Pick<Talos, Calls>> & { take(config: string): void; diff(config: string): ConfigAnswer } {
+  const { machine, around, read, act, begin, fail } = context;
+  const { name, system, did } = machine;
+  const { faults } = system;
+  const minor = () => minorOf(system.running?.version ?? "");
+  /** The boot in which the disk was last written. */
+  let storedIn: string | undefined;
+  /** Stands for the timer that reverts a trial. */
+  let trial: object | undefined;
+
+  const judge = (config: string) =>
+    faults.refusesConfig ?? (config.includes("machine:") ? lineOf(config, "mistake") : "the v1alpha1 document is missing");
+  const needsReboot = (config: string) => minor() < 14 && lineOf(config, "files") !== lineOf(system.configuration, "files");
+  const take = (config: string) => {
+    const refusal = judge(config);
+    if (refusal !== undefined) throw fail("apply-config", "LO_TALOS_REFUSED", "none", refusal);
+  };
+  const configure = (config: string | undefined) => {
+    system.configuration = config;
+    system.configuredAt = around.timeline.now();
+  };
+  const diff = (config: string): ConfigAnswer => {
+    take(config);
+    const lines = differences(system.configuration ?? "", config);
+    return { mode: "no-reboot", details: lines.length > 0 ? lines.join("\n") : "No changes.", warnings: [] };
+  };
+  /** The mode that Talos uses. Every request in another mode than `try` stops the timer of a trial, even a dry run. */
+  const admit = (config: string, mode: ApplyMode): ApplyMode => {
+    if (mode !== "try") trial = undefined;
+    take(config);
+    if (mode === "auto") return needsReboot(config) || (faults.autoReboots && minor() < 14) ? "reboot" : "no-reboot";
+    if ((mode === "try" || mode === "no-reboot") && needsReboot(config))
+      throw fail("apply-config", "LO_TALOS_REFUSED", "none", "this config change can't be applied in immediate mode");
+    return mode;
+  };
+  const tryOut = (config: string, ms: number) => {
+    const [before, boot, timer] = [system.configuration, machine.kernel(), {}];
+    trial = timer;
+    system.staged ??= before;
+    configure(config);
+    around.timeline.after(ms, () => trial === timer && machine.kernel() === boot && configure(before));
+  };
+
+  return {
+    take,
+    diff,
+    configuration: () => read("configuration", () => system.configuration ?? ""),
+    storedConfiguration: () =>
+      read("stored configuration", () =>
+        minor() >= 10 && storedIn === machine.kernel() ? (system.staged ?? system.configuration) : undefined,
+      ),
+    diffConfiguration: (config, mode) => read("apply-config --dry-run", () => ({ ...diff(config), mode: admit(config, mode) })),
+    judgeConfiguration: (config) => read("apply-config --dry-run", () => judge(config)),
+    dryRun: (config) =>
+      read("apply-config --dry-run", () => {
+        const refusal = judge(config);
+        return refusal === undefined ? { needsReboot: needsReboot(config) } : { refusal, needsReboot: false };
+      }),
+    async applyConfiguration(permit, config, { mode: asked, tryMs = 60_000 }) {
+      if (asked === "reboot" && minor() >= 14)
+        throw new UnsupportedError(name, "apply-config --mode reboot", "Talos 1.14 no longer supports it");
+      return await act(permit, "apply-config", () => {
+        const mode = admit(config, asked);
+        did.apply += 1;
+        if (mode === "try") tryOut(config, tryMs);
+        else {
+          storedIn = machine.kernel();
+          system.staged = mode === "staged" ? config : undefined;
+          if (mode !== "staged") configure(config);
+        }
+        if (mode === "reboot") begin("rebooting", "kexec");
+        return { mode, details: "Applied configuration", warnings: [] };
+      });
+    },
+  };
+}
