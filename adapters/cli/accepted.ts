@@ -5,6 +5,7 @@ import { waitsFor } from "#plain";
 import { type Exit, exitCodes } from "./failure.ts";
 import { blocking, guardLines, nextLines, saysOf, verdictText } from "./journal.ts";
 import type { Line } from "./layout.ts";
+import { rolloutLines } from "./rollout.ts";
 import type { Shell } from "./shell.ts";
 import { paint } from "./text.ts";
 import { withValue } from "./values.ts";
@@ -102,10 +103,14 @@ export function showPlan(
   return goes ? "ok" : "failed";
 }
 
-function planLines({ fails, function: name, machine, needless, steps, stops, ways = [] }: Plan, all: boolean): Line[] {
+function planLines({ fails, function: name, machine, needless, rollout, steps, stops, ways = [] }: Plan, all: boolean): Line[] {
   const about = machine === undefined ? "" : `${machine}: `;
   const head = `${about}${name}`;
-  if (needless !== undefined && stops === undefined) return [paint("bold", `${head} would do nothing: ${needless}`)];
+  if (needless !== undefined && stops === undefined) {
+    const reasons = rollout?.rows.flatMap(({ machine: name, note }) => (note === undefined ? [] : `  ${name}: ${note}`)) ?? [];
+    return [paint("bold", `${head} would do nothing: ${needless}`), ...reasons];
+  }
+  if (rollout && stops === undefined && !all) return rolloutLines(rollout);
   const verdicts = steps.flatMap((step) => step.verdicts ?? []);
   // A guard is asked before each act, and mostly gives the same reason.
   const distinct = Map.groupBy(blocking(verdicts), ({ guard, reason }) => `${guard} ${reason}`).values();

@@ -4,6 +4,7 @@ import { type MachineStatus, wordFor } from "#adapters/operator/status.ts";
 import { humanDuration } from "#plain";
 import { hardwareLines, healthText } from "./hardware.ts";
 import { type Line, layOut, table } from "./layout.ts";
+import { queuedLines } from "./rollout.ts";
 import { dayText, paint } from "./text.ts";
 import { declaredLines, versionCell } from "./versions.ts";
 
@@ -25,6 +26,7 @@ export function machineLines(machines: readonly MachineRow[], { live = false, wi
   return [
     ...(wide ? table(wideHeads, machines.map(wideCells)) : table(narrowHeads, machines.map(narrowCells), { spare })),
     ...declaredLines(machines, some),
+    ...queuedLines(machines),
     ...(live && !wide ? answerLines(machines) : []),
     ...hardwareLines(machines),
     ...wayLines(machines, wide),

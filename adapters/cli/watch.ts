@@ -1,13 +1,14 @@
-import type { RunStory } from "#adapters/operator/port.ts";
+import type { RolloutTable, RunStory } from "#adapters/operator/port.ts";
 import type { Entry, RunSummary } from "#events";
 import { waitsFor } from "#plain";
 import { segment } from "./client.ts";
 import type { Exit } from "./failure.ts";
 import { Failure } from "./failure.ts";
-import { createJournalLines, nextLines } from "./journal.ts";
+import { createJournalLines, nextLines, saysOf } from "./journal.ts";
 import type { Line } from "./layout.ts";
+import { findRollout, newsLines, type RolloutRun, readRollout, rolloutLines } from "./rollout.ts";
 import type { Shell } from "./shell.ts";
-import { paint } from "./text.ts";
+import { paint, timeText } from "./text.ts";
 
 /** A run and its journal. */
 export interface Run extends Partial<RunStory> {
@@ -49,7 +50,9 @@ export async function watch(
 ): Promise<{ exit: Exit } & Run> {
   let last = "";
   let breaks = 0;
-  const { cause } = await begun(shell, run);
+  const { cause, summary } = await begun(shell, run);
+  const rollout = options.all ? undefined : await findRollout(shell, summary);
+  if (rollout) return await watchRollout(shell, rollout, options.untilPerson);
   const linesOf = createJournalLines(shell.clock.now(), { cause, all: options.all });
   for (;;) {
     for await (const sent of shell.client.events(`/v1/runs/${segment(run)}/events`, last)) {
@@ -77,6 +80,38 @@ export async function watch(
     await shell.clock.sleep(500);
   }
 }
+
+/** Follows a rollout by its table: that first and last, and between them a line for each machine whose state changes. */
+async function watchRollout(shell: Shell, first: RolloutRun, untilPerson: boolean): Promise<{ exit: Exit } & Run> {
+  const { run } = first.summary;
+  const readings = poll(shell, () => readRollout(shell, run))[Symbol.asyncIterator]();
+  let shown: RolloutTable | undefined;
+  let told: string | undefined;
+  for (let now = first; ; now = (await readings.next()).value) {
+    const { rollout, summary } = now;
+    const isOver = summary.status === "finished";
+    if (rollout && shown) {
+      const time = paint("dim", timeText(shell.clock.now(), shell.clock.now()));
+      shell.say(...newsLines(shown, rollout).map((line) => `${time}  ${line}`));
+    }
+    if (rollout && (!shown || isOver)) shell.say("", ...rolloutLines(rollout));
+    shown = rollout;
+    if (isOver || (["asking", "parked"].includes(summary.status) && told !== summary.reason)) {
+      const whole = { ...(await readRun(shell, run)), ...(rollout && { rollout }) };
+      const [end, waiting] = [whole.journal.at(-1), waitsFor(whole.journal)];
+      if (isOver) shell.say(saysOf(whole));
+      if (isOver) return { exit: end?.is === "finished" && end.status === "ok" ? "ok" : "failed", ...whole };
+      if (!waiting) continue;
+      shell.say("", ...nextLines(run, waiting));
+      if (untilPerson) return { exit: "person", ...whole };
+    } else if (told !== summary.reason && told !== undefined && isHeldUp(now)) shell.say(`waits  ${summary.reason}`);
+    told = summary.reason;
+  }
+}
+
+/** Whether a rollout waits although no machine is at work, such as for storage or for the end of quiet hours. */
+const isHeldUp = ({ rollout, summary }: RolloutRun): boolean =>
+  summary.status === "waiting" && !rollout?.rows.some(({ state }) => ["under-way", "waiting", "asking", "soaking"].includes(state));
 
 /** The entries after which a run no longer only looks. */
 const decisive: readonly Entry["is"][] = ["asked", "parked", "intent", "waiting"];

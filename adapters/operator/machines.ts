@@ -1,6 +1,7 @@
 import type { ActVerb, AttentionEntry, Incident, LedgerEntry, RunSummary, Verdict } from "#events";
 import type { HardwareRow } from "./hardware.ts";
 import type { RefusedBoot } from "./netboot.ts";
+import type { Queued } from "./rollout.ts";
 import type { MachineStatus } from "./status.ts";
 import type { RunStory } from "./story.ts";
 
@@ -62,6 +63,7 @@ export interface MachineRow extends Trusted {
   readonly drill?: DrillRow;
   readonly gpus: string;
   readonly versions?: MachineVersions;
+  readonly queued?: Queued;
   /** Absent until its BMC has been read, and if that cannot tell. */
   readonly hardware?: HardwareRow;
   readonly want?: string;

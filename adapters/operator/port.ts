@@ -6,6 +6,7 @@ import type { Figures, Summary } from "./figures.ts";
 import type { GpuFilter, GpuList } from "./gpus.ts";
 import type { InventoryEntry, MachineFilter, MachineList, Outage, Way, Why } from "./machines.ts";
 import type { NetbootApi } from "./netboot.ts";
+import type { Queued, RolloutTable } from "./rollout.ts";
 import type { RunStory } from "./story.ts";
 
 export type * from "./audit.ts";
@@ -17,6 +18,7 @@ export type * from "./gpus.ts";
 export type * from "./hardware.ts";
 export type * from "./machines.ts";
 export type * from "./netboot.ts";
+export * from "./rollout.ts";
 export type * from "./screen.ts";
 export * from "./status.ts";
 export type * from "./story.ts";
@@ -43,8 +45,14 @@ export interface OperatorApi extends ConsoleApi {
    * run's id begins so; otherwise throws LO_RUN_AMBIGUOUS.
    */
   run(id: string): Promise<{ readonly summary: RunSummary; readonly journal: readonly Entry[] } | undefined>;
+  /** Like `run`, without reading the journal. */
+  summaryOf?(id: string): Promise<RunSummary | undefined>;
   /** Who or what started a run, and what it does or how it ended. Reads the store only the first time. */
   story?(summary: RunSummary): Promise<RunStory>;
+  /** The plan and the progress of a rollout; `undefined` for any other run, and until the plan is made. */
+  rollout?(summary: RunSummary): Promise<RolloutTable | undefined>;
+  /** The machines that wait for their turn in an approved rollout, by name. */
+  queued?(): Promise<ReadonlyMap<string, Queued>>;
   /** Calls `onEntry` for every journal entry of the run: first for the existing entries, then for new ones as they are written. */
   follow(id: string, onEntry: (entry: Entry, seq: number) => void): Promise<Stop>;
   /** Everything that needs a person, urgent entries first. */
@@ -258,6 +266,8 @@ export interface PlannedRun {
   }[];
   /** Present if the function switches the power of one machine. */
   readonly ways?: readonly Way[];
+  /** Present if the function is a rollout. */
+  readonly rollout?: RolloutTable;
   /** Where and why the run would stop; absent if it would complete. */
   readonly stops?: string;
   /** The part of `stops` that no guard has said. */

@@ -2,6 +2,7 @@ import type { AttentionEntry, Hold, Obligation, RunStatus, RunSummary, Verdict }
 import type { CapacityView } from "./capacity.ts";
 import type { GpuRow } from "./gpus.ts";
 import type { MachineVersions } from "./machines.ts";
+import type { Queued, RolloutTable } from "./rollout.ts";
 
 // Times that are numbers are milliseconds since the epoch, by the server's clock. What is unknown is absent, never 0.
 
@@ -53,6 +54,7 @@ export interface Tile {
   /** What its Node reports, if that is not Talos. */
   readonly system?: string | undefined;
   readonly versions: MachineVersions;
+  readonly queued?: Queued | undefined;
   readonly state: "ask" | "lost" | "fault" | "work" | "held" | "unknown" | "off" | "asleep" | "ready";
   /** The state in a few words, and its reason. */
   readonly says: string;
@@ -86,6 +88,8 @@ export interface RunLine {
   readonly startedAt: number;
   readonly updatedAt: number;
   readonly nextWake?: number | undefined;
+  /** How far an open rollout is. */
+  readonly progress?: string | undefined;
   /** The order that reverses it, while the machine is as the run left it. */
   readonly undo?: "wake" | "sleep" | "on" | "off" | undefined;
 }
@@ -109,6 +113,7 @@ export interface QuestionCard {
   readonly usualMs?: number | undefined;
   readonly evidence: readonly Evidence[];
   readonly because?: string | undefined;
+  readonly rollout?: RolloutTable | undefined;
   /** Every part of the plan that the other fields do not show. */
   readonly details: unknown;
 }
@@ -163,6 +168,7 @@ export interface RunDetails extends RunLine {
   readonly steps: readonly StepLine[];
   readonly earlier: number;
   readonly toCome: readonly StepToCome[];
+  readonly rollout?: RolloutTable | undefined;
   readonly obligations: readonly Obligation[];
   readonly evidence: readonly Evidence[];
   readonly parked?: { readonly step: string; readonly reason: string; readonly undo: readonly string[] } | undefined;

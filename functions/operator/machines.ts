@@ -1,6 +1,6 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { isIn, type Machine, machinesNamed } from "#adapters/inventory/port.ts";
-import type { MachineFilter, MachineList, MachineRow } from "#adapters/operator/port.ts";
+import type { MachineFilter, MachineList, MachineRow, OperatorApi, Queued } from "#adapters/operator/port.ts";
 import type { BmcIdentity } from "#adapters/power/port.ts";
 import { createPause, type EventStore, explain, type Guard, isPlaceholderUuid, UnsupportedError } from "#events";
 import { readFacts } from "../fleet/read-facts.ts";
@@ -25,6 +25,7 @@ export interface MachineListOptions extends FleetSources {
   readonly drills: boolean;
   /** The fingerprint of a BMC's certificate, if that was trusted on first use. */
   readonly pinOf: (machine: string, store: EventStore) => Promise<string | undefined>;
+  readonly queued?: OperatorApi["queued"];
 }
 
 /** The state of the machines in the order of the inventory, and the objections to acting on them. Throws LO_UNKNOWN_MACHINE. */
@@ -46,7 +47,8 @@ export async function listMachines(options: MachineListOptions, wanted: MachineF
   // Asking a BMC may pin its certificate, which the picture of the fleet does not show yet.
   const pinOf = (machine: string) => options.pinOf(machine, (live ? options : look).runtime.store);
   const factsOf = await readFacts(options, look);
-  const listing = { look, objections, pinOf, live, drills: options.drills, versionsOf: await readVersions(options) };
+  const queue = await options.queued?.();
+  const listing = { look, objections, pinOf, live, queue, drills: options.drills, versionsOf: await readVersions(options) };
   const machines: MachineRow[] = [];
   for (let at = 0; at < page.length; at += atOnce) {
     // An act must not wait until thousands of machines are listed.
@@ -65,9 +67,10 @@ interface Listing {
   readonly live: boolean;
   readonly drills: boolean;
   readonly versionsOf: VersionsOf;
+  readonly queue: ReadonlyMap<string, Queued> | undefined;
 }
 
-async function rowOf(facts: MachineFacts, { drills, live, look, objections, pinOf, versionsOf }: Listing): Promise<MachineRow> {
+async function rowOf(facts: MachineFacts, { drills, live, look, objections, pinOf, queue, versionsOf }: Listing): Promise<MachineRow> {
   const { entry: ledger, incident, machine, node } = facts;
   const { nodes, runtime } = look;
   const { bmc, name, node: nodeName, pool, role } = machine;
@@ -83,6 +86,7 @@ async function rowOf(facts: MachineFacts, { drills, live, look, objections, pinO
   const status = statusOf(isAsked ? { ...facts, asked: seemsOff && ledger.want === "off" ? "off" : seen.powerState } : facts);
   const pinned = await pinOf(name);
   const hardware = look.hardware(machine);
+  const queued = queue?.get(name);
   const ways = waysWith(machine, can, machine.mains && (await runtime.settings.drill(name)));
   // Outlets that answer prove nothing before a drill.
   const needsDrill = isCutByOutlets(machine) && !ways.some(({ proves }) => proves.includes("off"));
@@ -108,6 +112,7 @@ async function rowOf(facts: MachineFacts, { drills, live, look, objections, pinO
     ...(drill && { drill }),
     gpus: await gpuCountText(machine, node, runtime),
     versions: versionsOf(facts, status),
+    ...(queued && { queued }),
     ...(hardware && { hardware }),
     ...(ledger.want && { want: ledger.want }),
     ...(ledger.asleep && { asleep: true }),

@@ -35,6 +35,7 @@ import { listGpus } from "./gpus.ts";
 import { readLosses } from "./losses.ts";
 import { heldByStore, waysNow } from "./machine-state.ts";
 import { listMachines, type MachineListOptions } from "./machines.ts";
+import { createRollouts } from "./rollouts.ts";
 import { scorecard } from "./shadow.ts";
 import { createStories } from "./story.ts";
 import type { Tally } from "./tally.ts";
@@ -73,6 +74,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     if (file !== undefined) return { reason: `the file ${file} is there`, by: "STOP file", since: "" };
     return runtime.settings.freeze();
   };
+  const rollouts = createRollouts(sources);
   const note = createNotes(runtime, ingress);
   const journalOf = async (summary: RunSummary) => (await readJournal(store, summary.subject)).entries;
   const find = async (id: string): Promise<RunSummary | undefined> => {
@@ -95,7 +97,10 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
       const summary = await find(id);
       return summary && { summary, journal: await journalOf(summary) };
     },
+    summaryOf: find,
     story: createStories(runtime, runs),
+    rollout: rollouts.rollout,
+    queued: rollouts.queued,
     async follow(id, onEntry) {
       const summary = await find(id);
       if (!summary) throw new LightsoutError("LO_UNKNOWN_RUN", `there is no run ${id}`, { hint: "lightsout runs" });
@@ -113,7 +118,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
       // Read once, not for each machine.
       const stop = stopFile();
       const guardsNow = (look: FleetSources) => guardsOver({ ...look, stopFile: () => stop });
-      return listMachines({ ...sources, drills, guardsOver: guardsNow, pinOf }, wanted);
+      return listMachines({ ...sources, drills, guardsOver: guardsNow, pinOf, queued: rollouts.queued }, wanted);
     },
     outage: () => readLosses({ ...sources, limits }),
     why: (machine) => explainMachine(machine, { ...sources, drills, frozen, arms: options.arms }),
@@ -146,7 +151,10 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     const parsed = definition.schema.safeParse(incoming.data);
     if (!parsed.success) throw invalidEvent(incoming.type, parsed.error.issues);
     worker.check?.(definition, parsed.data);
-    const plans = await planEvent(runtime, incoming);
+    const plans = (await planEvent(runtime, incoming)).map((plan) => {
+      const rollout = rollouts.planned(plan);
+      return rollout ? { ...plan, rollout } : plan;
+    });
     const key = definition.key(parsed.data);
     const switches = ({ function: id }: PlannedRun) =>
       runtime.specs.some((spec) => spec.id === id && spec.acts.some((verb) => verb.startsWith("power-")));

@@ -14,6 +14,7 @@ import {
   runOfSource,
 } from "#events";
 import { personText } from "../rules/holds.ts";
+import { subjects } from "../rules/rollout-plan.ts";
 
 type Phrases = readonly [doing: string, done: string, notDone: string];
 
@@ -40,6 +41,8 @@ const phrases: Readonly<Record<string, Phrases>> = {
   drill: ["is in a drill", "passed its drill", "did not pass its drill"],
   upgrade: passive("upgraded"),
   rollout: passive("upgraded"),
+  "config-rollout": passive("configured"),
+  "config-apply": passive("configured"),
   "kubernetes-upgrade": passive("upgraded"),
   rebuild: passive("rebuilt"),
   install: passive("installed"),
@@ -64,7 +67,7 @@ const endings: Readonly<Record<Exclude<RunStatus, "ok">, string>> = {
 /** What a run does or how it ended, without the details. A run that was cut short may have acted, so nothing is claimed about its machine. */
 export function headlineOf(summary: RunSummary): string {
   const { function: name, guard, key, status } = summary;
-  const subject = name === "rollout" && key !== "cluster" ? `The pool ${key}` : Object.hasOwn(sites, key) ? sites[key] : key;
+  const subject = Object.hasOwn(subjects, name) && key !== "cluster" ? `The pool ${key}` : Object.hasOwn(sites, key) ? sites[key] : key;
   const phrase = Object.hasOwn(phrases, name) ? phrases[name] : undefined;
   const say = (index: 0 | 1 | 2, otherwise: string) => (phrase ? `${subject} ${phrase[index]}` : `${name} for ${key} ${otherwise}`);
   const outcome = outcomeOfRun(summary);

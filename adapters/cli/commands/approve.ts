@@ -4,6 +4,7 @@ import type { Accepted } from "../accepted.ts";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
 import { type Line, table } from "../layout.ts";
+import { findRollout, rolloutLines } from "../rollout.ts";
 import type { Shell } from "../shell.ts";
 import { paint } from "../text.ts";
 import { valueLines } from "../values.ts";
@@ -27,7 +28,9 @@ export function approveCommand(program: Command, shell: Shell): void {
       shell.action(async (given: string, { refuse = false, note, yes = false }: Options) => {
         if (refuse && yes) throw new Failure("usage", "--yes and --refuse contradict each other", { hint: "Give one of them" });
         const question = await findQuestion(shell, given);
-        shell.say(...questionLines(question), ...(refuse || shell.json ? [] : await stepLines(shell, question.run)));
+        const rollout = (await findRollout(shell, question))?.rollout;
+        const plan = rollout ? ["", ...rolloutLines(rollout)] : valueLines(question.plan, 4);
+        shell.say(...questionLines(question), ...plan, ...(refuse || shell.json ? [] : await stepLines(shell, question.run)));
         if (!refuse && !yes && !(await agrees(shell))) {
           shell.say("Nothing was decided.");
           return "failed";
@@ -61,13 +64,12 @@ async function findQuestion(shell: Shell, given: string): Promise<Question> {
   return first;
 }
 
-const questionLines = ({ ask, digest, from, function: name, machine, plan, run, step, until }: Question): Line[] => [
+const questionLines = ({ ask, digest, from, function: name, machine, run, step, until }: Question): Line[] => [
   paint("bold", ask),
   `  run      ${run} (${name}${machine === undefined ? "" : ` for ${machine}`})`,
   `  step     ${step}`,
   `  asked    ${from}, until ${until}`,
   `  plan     ${digest}`,
-  ...valueLines(plan, 4),
 ];
 
 /** What follows an approval, as the dashboard lists it. A server without a dashboard does not say. */

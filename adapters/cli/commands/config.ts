@@ -1,8 +1,11 @@
 import type { Command } from "commander";
 import type { MachineProblems } from "#adapters/operator/port.ts";
+import { listed } from "#plain";
 import type { Accepted } from "../accepted.ts";
 import { segment } from "../client.ts";
+import { Failure } from "../failure.ts";
 import { asIs, withHashes } from "../layout.ts";
+import { addSendOptions, type SendOptions, send } from "../orders.ts";
 import { readMachine } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 import { paint } from "../text.ts";
@@ -15,7 +18,7 @@ export function configCommand(program: Command, shell: Shell): void {
   const config = program
     .command("config")
     .description(
-      "check, compare and print the declared configuration of machines; accept a changed list of machines; print the schema of lightsout.yaml",
+      "check, compare, apply and print the declared configuration of machines; accept a changed list of machines; print the schema of lightsout.yaml",
     );
   config
     .command("schema")
@@ -70,6 +73,7 @@ export function configCommand(program: Command, shell: Shell): void {
         return answer.differences.length === 0 ? "ok" : "failed";
       }),
     );
+  addApply(config, shell);
   config
     .command("show")
     .description("print the full configuration of a machine, with (hidden) in place of keys and tokens")
@@ -81,6 +85,36 @@ export function configCommand(program: Command, shell: Shell): void {
         return "ok";
       }),
     );
+}
+
+interface ApplyOptions extends SendOptions {
+  readonly pool?: string;
+  readonly all?: boolean;
+  readonly reboot?: boolean;
+  readonly now?: boolean;
+  readonly confirm?: string;
+}
+
+function addApply(config: Command, shell: Shell): void {
+  const apply = config
+    .command("apply")
+    .description("roll the declared configuration out to machines, a pool, or all; shows the differences and asks first")
+    .argument("[machines...]")
+    .option("--pool <pool>", "every machine of a pool")
+    .option("--all", "every machine")
+    .option("--reboot", "drain and reboot each machine that changes, also if its Talos does not ask for it")
+    .option("--now", "do not wait for the end of quiet hours")
+    .option("--confirm <machine>", "its name again; needed to reboot the machine that runs Lightsout, or the only control plane");
+  addSendOptions(apply).action(
+    shell.action(async (names: readonly string[], { all, confirm, now, pool, reboot, ...rest }: ApplyOptions) => {
+      if ([names[0], pool, all].filter((one) => one !== undefined).length !== 1)
+        throw new Failure("usage", "It is not clear what to configure", { hint: "Give one of these: machines, --pool <pool> or --all" });
+      const machines = names.length > 0 ? names.map(readMachine) : undefined;
+      const what = machines ? listed(machines) : pool === undefined ? "all machines" : `the pool ${pool}`;
+      const event = { type: "config-rollout-requested", data: { machines, pool, reboot, now, confirm } };
+      return send(shell, `configuration of ${what}`, event, { ...rest, asks: "If a configuration differs it asks you, and shows how" });
+    }),
+  );
 }
 
 const problemLines = ({ machine, problems }: MachineProblems): string[] =>

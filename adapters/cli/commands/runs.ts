@@ -7,6 +7,7 @@ import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
 import { createJournalLines, nextLines, saysOf, summaryLine } from "../journal.ts";
 import { table } from "../layout.ts";
+import { findRollout, rolloutLines } from "../rollout.ts";
 import { chooseMachines, type GroupOptions, readMachine } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 import { paint } from "../text.ts";
@@ -81,7 +82,7 @@ export function showCommand(program: Command, shell: Shell): void {
     .description("show what a run did, step by step")
     .argument("<run>", "its id, or the first characters of it")
     .option("--follow", "follow it until it has finished")
-    .option("--all", "with the verdict of every guard, and long results in full")
+    .option("--all", "with the verdict of every guard, long results in full, and the steps of a rollout")
     .action(
       shell.action(async (given: string, { all, follow }: { all?: boolean; follow?: boolean }) => {
         const { run } = await findRun(shell, given);
@@ -93,12 +94,14 @@ export function showCommand(program: Command, shell: Shell): void {
         const found = await readRun(shell, run);
         const { cause, journal, summary } = found;
         const waiting = waitsFor(journal);
-        shell.show(found, () => [
+        const rollout = (await findRollout(shell, summary))?.rollout;
+        shell.show(rollout ? { ...found, rollout } : found, () => [
           paint("bold", saysOf(found)),
           ...(cause ? [`  cause  ${cause.text}${cause.parent === undefined ? "" : ` (lightsout show ${cause.parent})`}`] : []),
           `  run    ${summaryLine(summary)}`,
           "",
-          ...journal.flatMap(createJournalLines(shell.clock.now(), { all })),
+          ...(rollout && !all ? [] : journal.flatMap(createJournalLines(shell.clock.now(), { all }))),
+          ...(rollout ? rolloutLines(rollout) : []),
           ...(waiting ? ["", ...nextLines(run, waiting)] : []),
         ]);
         return "ok";

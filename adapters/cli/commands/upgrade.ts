@@ -19,7 +19,7 @@ interface Options extends SendOptions {
 export function upgradeCommand(program: Command, shell: Shell): void {
   const command = program
     .command("upgrade")
-    .description("upgrade Talos to the declared version or to another, on named machines, a rack, a pool, or all, one at a time")
+    .description("upgrade Talos to the declared version or to another, on named machines, a rack, a pool, or all")
     .argument("[machines...]", "several are handled one at a time, until one fails")
     .option("--pool <pool>", "every machine of a pool, starting with a canary of each hardware profile")
     .option("--rack <rack>", "every machine in this rack, as if each were named")

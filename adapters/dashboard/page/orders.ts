@@ -171,8 +171,18 @@ export const poolOrders = {
     ),
   },
   upgrade: {
-    ...order("Upgrade", "One machine at a time, canaries first, until one fails.", [reason, version, atOnce], (pool, values) =>
+    ...order("Upgrade", "Canaries first, until one fails.", [reason, version, atOnce], (pool, values) =>
       event("rollout-requested", { pool, ...values }),
+    ),
+    planned: true,
+    scope: "pool",
+  },
+  configure: {
+    ...order(
+      "Apply configuration",
+      "It asks you before it changes anything.",
+      [reason, flag("reboot", "Reboot each machine that changes"), atOnce],
+      (pool, values) => event("config-rollout-requested", { pool, ...values }),
     ),
     planned: true,
     scope: "pool",

@@ -1,8 +1,8 @@
 import { z } from "zod";
-import { inventoryAccepted } from "#events";
+import { configRolloutRequested, inventoryAccepted } from "#events";
 import { json, type Route, route } from "../route.ts";
 import { accepted as acceptedSchema, machineProblems } from "../schema/fleet.ts";
-import { accepted, sendsEvent, submit } from "../submit.ts";
+import { accepted, plannable, sendsEvent, submit, submitOrPlan } from "../submit.ts";
 
 const machine = z.string();
 
@@ -41,6 +41,15 @@ export const configRoutes: readonly Route[] = [
     body: inventoryAccepted.schema,
     responses: { 202: acceptedSchema },
     handle: async (request) => accepted(await submit(request, { type: inventoryAccepted.type, data: request.body })),
+  }),
+  route({
+    ...sendsEvent("applyConfig", "machines", "machine"),
+    ...plannable(configRolloutRequested.schema),
+    method: "POST",
+    path: "/v1/config/apply",
+    summary: "rolls the declared configuration out to the named machines, a pool, or else all",
+    notes: "The run shows the differences and waits for an approval.",
+    handle: (request) => submitOrPlan(request, { type: configRolloutRequested.type, data: request.body }),
   }),
   route({
     id: "showConfig",

@@ -15,6 +15,7 @@ import { ProblemError } from "../problem.ts";
 import { json, type Route, type RouteRequest, route } from "../route.ts";
 import { accepted as acceptedSchema } from "../schema/fleet.ts";
 import { entry } from "../schema/journal.ts";
+import { rolloutTable } from "../schema/rollout.ts";
 import { runSummary, story } from "../schema/run.ts";
 import { accepted, sendsEvent, submit } from "../submit.ts";
 
@@ -70,6 +71,22 @@ export const runRoutes: readonly Route[] = [
     async handle({ operator, param }) {
       const run = await findRun(operator, param("id"));
       return json({ ...run, ...(await operator.story?.(run.summary)) });
+    },
+  }),
+  route({
+    id: "showRollout",
+    tag: "runs",
+    method: "GET",
+    path: "/v1/runs/:id/rollout",
+    needs: "viewer",
+    summary: "the plan and the progress of a rollout",
+    notes: "`rollout` is absent for any other run, and until the plan is made.",
+    responses: { 200: z.strictObject({ summary: runSummary, rollout: rolloutTable.exactOptional() }) },
+    errors: ["run"],
+    async handle({ operator, param }) {
+      // Followers ask every few seconds, and the journal is long.
+      const summary = (await operator.summaryOf?.(param("id"))) ?? (await findRun(operator, param("id"))).summary;
+      return json({ summary, rollout: await operator.rollout?.(summary) });
     },
   }),
   route({

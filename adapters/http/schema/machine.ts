@@ -7,6 +7,7 @@ import { component } from "./component.ts";
 import { diagnosis } from "./diagnosis.ts";
 import { attentionEntry, refusedBoot } from "./fleet.ts";
 import { hardwareRow } from "./hardware.ts";
+import { queued, rolloutTable } from "./rollout.ts";
 import { obligation, runStatus, runSummary, story, switched, timestamp, verb, verdict } from "./run.ts";
 
 const text = z.string().exactOptional();
@@ -119,6 +120,7 @@ export const machineRow = component<MachineRow>()(
       drill: drill.exactOptional(),
       gpus: z.string(),
       versions: versions.exactOptional(),
+      queued: queued.exactOptional(),
       hardware: hardwareRow.exactOptional(),
       want: z.string().exactOptional(),
       asleep: z.literal(true).exactOptional().describe("it is off, and whoever needs it may wake it"),
@@ -295,6 +297,7 @@ export const plannedRun = component<PlannedRun>()(
         }),
       ),
       ways: z.array(way).exactOptional(),
+      rollout: rolloutTable.exactOptional(),
       stops: text.describe("where it would stop, and why; absent if it would complete"),
       fails: text.describe("the part of `stops` that no guard has said"),
       needless: text.describe("why it would have nothing to do"),

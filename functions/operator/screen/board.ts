@@ -26,7 +26,7 @@ import { capacityForBoard, pendingWork, upcoming } from "./upcoming.ts";
 
 /** What the dashboard's data is read from. */
 export interface ScreenSources extends FleetSources, Pick<PlanSources, "isBuiltin"> {
-  readonly operator: Pick<OperatorApi, "capacity" | "frozen" | "run" | "story">;
+  readonly operator: Pick<OperatorApi, "capacity" | "frozen" | "run" | "story" | "rollout" | "queued">;
   readonly clusterHealth: () => Health["cluster"];
   /** When each schedule is next due. */
   readonly scheduled: (now: number) => readonly Upcoming[];
@@ -76,12 +76,17 @@ async function readTiles(sources: ScreenSources, fleet: Fleet, open: readonly Ru
   const settings = await sources.runtime.picture.records("settings");
   const factsOf = await readFacts(sources, { nodes: nodesSeen(sources.ports.cluster), open, load: fleet.load });
   const versionsOf = await readVersions(sources);
+  const queue = await sources.operator.queued?.();
   const pause = createPause();
   const tiles: Tile[] = [];
   for (const member of fleet.members.values()) {
     if (tiles.length % 256 === 255) await pause();
     const { machine } = member;
-    tiles.push(tileOf(factsOf(machine), member, settingsOf(machine, settings).drill !== undefined, versionsOf));
+    const tile = tileOf(factsOf(machine), member, settingsOf(machine, settings).drill !== undefined, versionsOf);
+    const queued = queue?.get(machine.name);
+    tiles.push(
+      queued ? { ...tile, queued, why: tile.why ?? `queued for ${queued.of === "upgrade" ? queued.to : "its configuration"}` } : tile,
+    );
   }
   return tiles;
 }
@@ -130,7 +135,9 @@ function questionCards(sources: ScreenSources) {
       const [member, spec] = [members.get(summary.key), specs.find(({ id }) => id === summary.function)];
       const drill = member && settingsOf(member.machine, settings).drill;
       const card = cardOf(summary, journal, { site, spec, member, drill, isBuiltin: spec !== undefined && sources.isBuiltin(spec) });
-      return card ? { ...card, steps: stepsToCome(summary.function, journal, member, sources) } : [];
+      if (!card) return [];
+      const rollout = await sources.operator.rollout?.(summary);
+      return { ...card, ...(rollout && { rollout, details: null }), steps: stepsToCome(summary.function, journal, member, sources) };
     };
     return (await Promise.all(open.filter(({ status }) => status === "asking").map(read))).flat();
   };

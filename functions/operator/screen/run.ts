@@ -40,9 +40,12 @@ function lineOf(summary: RunSummary): RunLine {
 const maxCauses = 100;
 
 /** These runs as lists show them, the first ones with their causes. */
-export const linesOf = (runs: readonly RunSummary[], { story }: Pick<OperatorApi, "story">): Promise<RunLine[]> =>
+export const linesOf = (runs: readonly RunSummary[], { rollout, story }: Pick<OperatorApi, "rollout" | "story">): Promise<RunLine[]> =>
   Promise.all(
-    runs.map(async (run, index) => ({ ...lineOf(run), cause: index < maxCauses ? (await story?.(run))?.cause.text : undefined })),
+    runs.map(async (run, index) => {
+      const progress = run.status === "finished" ? undefined : (await rollout?.(run))?.says;
+      return { ...lineOf(run), cause: index < maxCauses ? (await story?.(run))?.cause.text : undefined, ...(progress && { progress }) };
+    }),
   );
 
 /** A rollout has several steps for each machine. */

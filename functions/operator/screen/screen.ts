@@ -43,7 +43,12 @@ export function createScreen(sources: ScreenSources): ScreenApi {
       const found = await operator.run(id);
       if (!found) throw new LightsoutError("LO_UNKNOWN_RUN", `No run has the id "${id}"`, { hint: "Old runs are removed from the store" });
       const { journal, summary } = found;
-      const story = { ...detailsOf(summary, journal, site), cause: (await operator.story?.(summary))?.cause.text };
+      const rollout = await operator.rollout?.(summary);
+      const story = {
+        ...detailsOf(summary, journal, site),
+        ...(rollout && { rollout }),
+        cause: (await operator.story?.(summary))?.cause.text,
+      };
       if (!story.open) return { ...story, toCome: [] };
       const { members } = await ports.capacity.fleet();
       return { ...story, toCome: stepsToCome(summary.function, journal, members.get(summary.key), sources) };

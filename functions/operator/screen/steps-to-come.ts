@@ -53,7 +53,7 @@ const offVerbs: readonly ActVerb[] = ["os-shutdown", "power-off", "force-off", "
 const optional: readonly ActVerb[] = ["power-off", "force-off", "boot-once", "approve-serving"];
 const throughBmc: readonly ActVerb[] = ["power-off", "force-off", "boot-once", "power-on"];
 /** The functions that wake a sleeper before their own work. */
-const wakeFirst = ["drill", "upgrade", "component-upgrade"];
+const wakeFirst = ["drill", "upgrade", "component-upgrade", "config-apply"];
 
 /** What is needed to tell what a run will do. */
 export interface PlanSources {
@@ -68,7 +68,7 @@ interface Run {
   readonly journal: readonly Entry[];
   readonly member: Member | undefined;
   readonly bootsImage: boolean;
-  readonly order: { readonly hard?: boolean; readonly drain?: boolean };
+  readonly order: { readonly hard?: boolean; readonly drain?: boolean; readonly reboot?: boolean };
 }
 
 const act = (what: string): StepToCome => ({ is: "act", what });
@@ -77,7 +77,12 @@ const uncordon = "Put it back into scheduling";
 
 /** What the functions for many machines start runs for. Their plans name the machines. */
 const ofFleet: Readonly<Record<string, readonly StepToCome[]>> = {
-  rollout: [act("Upgrade each machine, one at a time"), look("See each one Ready before the next; stop at one that fails")],
+  rollout: [act("Upgrade each machine, canaries first"), look("See each one Ready; begin no more after one that fails")],
+  "config-rollout": [
+    act("Give each machine its configuration, canaries first, and on trial where Talos allows it"),
+    look("See each one answer and serve; begin no more after one that fails"),
+    act("Make it permanent, and restart the machines that the plan marks"),
+  ],
   "kubernetes-upgrade": [act("Change the version of each component, one machine at a time"), look("See each one run before the next")],
   "recover-each": [act("Recover each machine, one at a time")],
   "cold-start": [act("Switch each machine on, in the order of the plan"), look("See each one Ready")],
@@ -106,6 +111,8 @@ export function stepsToCome(name: string, journal: readonly Entry[], member: Mem
   const wake = isAsleep(member?.entry) && wakeFirst.includes(name) ? [act("Wake it")] : [];
   if (isGpuRepair(spec.on.type)) return ofGpuRepair(run, !sources.ports.talos.absent);
   if (isSickRepair(spec.on.type)) return stepsOfRepair(journal, member?.machine, !sources.ports.talos.absent);
+  if (name === "config-apply" && !run.order.reboot)
+    return [...wake, ...actsOf(run, (verb) => verb === "apply-config"), look("See it Ready")];
   if (name === "gpu-release") return [act("Allow GPU pods on it"), act(`${uncordon}, if needed`)];
   if (spec.acts.length === 0) return journal.some(({ is }) => is === "decided") ? [] : [...(ofFleet[name] ?? [])];
   const cordons = spec.acts.includes("cordon");

@@ -54,6 +54,7 @@ const doing: Readonly<Record<string, string>> = {
   wake: "Waking",
   sleep: "Going to sleep",
   upgrade: "Upgrading",
+  "config-apply": "Configuring",
   rebuild: "Rebuilding",
   install: "Installing",
   drill: "In a drill",

@@ -53,7 +53,7 @@ export function runLine(run: RunLine): Line {
     is: markOfRun(run),
     what: says.split(/( )/).map((word) => (word === key ? html`<b>${word}</b>` : word)),
     to: toRun(id),
-    below: [cause && capital(cause), detailOf(run)].map((text) => text && html`<p>${text}</p>`),
+    below: [cause && capital(cause), run.progress ?? detailOf(run)].map((text) => text && html`<p>${text}</p>`),
     more: open ? undefined : `took ${span(updatedAt - startedAt)}`,
     action: open ? orderButton(stop(run), [key], "btn-text", "Stop") : undo && orderButton(orders[undo], [key]),
   };

@@ -1,9 +1,11 @@
+import { h } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { Verdict } from "#events";
 import type { PlannedRun } from "../../../operator/port.ts";
 import { type Call, call, messageOf } from "../api.ts";
 import { capital, count, joined } from "../words.ts";
 import { html, type Mark, mark, type View } from "./marks.ts";
+import { Rollout } from "./rollout.ts";
 
 type Judged = { readonly says: string; readonly guard: string; readonly reason: string };
 
@@ -14,6 +16,7 @@ export interface Preview {
   /** That of the guard which `text` quotes. */
   readonly reason?: string;
   readonly steps?: PlannedRun["steps"];
+  readonly rollout?: PlannedRun["rollout"];
 }
 
 /** The strongest first. */
@@ -57,7 +60,7 @@ async function plan([method, address, body = {}]: Call): Promise<Preview> {
   const needless = runs.find((run) => run.needless)?.needless;
   if (needless) return { is: "look", text: `Nothing to do: ${needless}` };
   const otherwise: Preview = stops ? { is: "refuse", text: `Would stop: ${stops}` } : { is: "check", text: "No guard blocks." };
-  return { ...(objectionIn(verdictsOf(steps)) ?? otherwise), steps };
+  return { ...(objectionIn(verdictsOf(steps)) ?? otherwise), steps, rollout: stops ? undefined : runs[0]?.rollout };
 }
 
 /** Plans an order for each target, a few at a time, and again when `version` changes. */
@@ -88,7 +91,8 @@ export function preview(targets: readonly string[], plans: ReadonlyMap<string, P
     return html`<p class="quiet">Asking the guards${targets.length > 1 && `: ${plans.size} of ${targets.length}`}…</p>`;
   const [first] = plans.values();
   if (targets.length === 1 && first) {
-    const { is, steps = [], text } = first;
+    const { is, rollout, steps = [], text } = first;
+    if (rollout) return h(Rollout, rollout);
     // What a step has read or assumed is JSON, and the verdicts say what follows from it.
     const list = steps.map(
       ({ assumed, found, step, verdicts, what }) =>

@@ -9,6 +9,7 @@ import { age, clock, span, when } from "../words.ts";
 import { isEmpty, tree } from "./fields.ts";
 import { html, mark, problem, say, section, type View } from "./marks.ts";
 import { orderButton } from "./order.ts";
+import { Rollout } from "./rollout.ts";
 
 /** The question that a view shows. */
 export interface Shown {
@@ -54,7 +55,7 @@ export function evidenceList(evidence: readonly Evidence[]): View {
 
 /** The box with a question's plan, its evidence and its buttons. */
 export function questionBox(shown: Shown): View {
-  const { because, details, evidence, id, steps, usualMs } = shown.card;
+  const { because, details, evidence, id, rollout, steps, usualMs } = shown.card;
   const list = steps.map(
     ({ is, what }) => html`<li class="marked is-${is}">${mark(is, is === "act" ? "changes something" : "only looks")}${what}</li>`,
   );
@@ -63,6 +64,7 @@ export function questionBox(shown: Shown): View {
   return html`<section class="ask" key=${id} aria-label="The question">
     ${steps.length > 0 && html`<div class="plan">${plan}</div>`}
     <div class="why stack">
+      ${rollout && section("Exactly what you approve", h(Rollout, rollout))}
       ${!isEmpty(details) && section("Exactly what you approve", h(Details, { details }))}
       ${(evidence.length > 0 || because) && section("What Lightsout knows", why)}
     </div>

@@ -45,7 +45,7 @@ export function Fleet({ board }: { board: Board }): View {
     ${sayState(board, "", answer)}
     <div class="bar">${filterBox("Filter machines", "Name, rack, pool, state, model, version")}${stateButtons(found, state)}</div>
     ${about && html`<p class="bar quiet">${entry?.what ?? "That is over."} ${clearFilter}</p>`}
-    ${found.length > 0 && groupOrders(text)}
+    ${found.length > 0 && (groupOrders(text) ?? poolUpgrades(found))}
     ${versionCounts(found)}
     ${machines.length > maxBlocks && h(FleetMap, { machines, shown })}
     ${h(Table, { rows, text, columns })}
@@ -77,9 +77,16 @@ function versionCounts(found: readonly Tile[]): View {
 function groupOrders(text: string): View {
   const [, scope, name] = /^(pool|rack):(\S+)$/.exec(text) ?? [];
   if (!scope || !name || !mayAct.value) return undefined;
-  const ofPool = [poolOrders.upgrade, ...(me.value?.role === "admin" ? [poolOrders.trust] : [])];
+  const ofPool = [poolOrders.upgrade, poolOrders.configure, ...(me.value?.role === "admin" ? [poolOrders.trust] : [])];
   const buttons = [hold(scope), ...(scope === "pool" ? ofPool : [])].map((order) => orderButton(order, [name], "btn-soft"));
   return html`<p class="bar">The whole ${scope} ${name}: ${buttons}</p>`;
+}
+
+/** A button for each pool that has machines with a declared Talos. */
+function poolUpgrades(found: readonly Tile[]): View {
+  const pools = [...new Set(found.flatMap(({ pool, versions }) => (versions.talos.declared ? pool : [])))].slice(0, 12);
+  const buttons = pools.map((pool) => orderButton(poolOrders.upgrade, [pool], "btn-soft", `Upgrade the pool ${pool}`));
+  return mayAct.value && pools.length > 0 && html`<p class="bar">${buttons}</p>`;
 }
 
 function Table({ columns, rows, text }: { rows: readonly Tile[]; text: string; columns: readonly Column[] }): View {

@@ -10,6 +10,7 @@ import { html, mark, problem, say, section, type View } from "../parts/marks.ts"
 import { orderButton } from "../parts/order.ts";
 import { verdictList } from "../parts/preview.ts";
 import { evidenceList, questionBox, sayQuestion, useQuestion } from "../parts/question.ts";
+import { Rollout } from "../parts/rollout.ts";
 import { toMachine, toRun } from "../route.ts";
 import { capital, clock, count, detailOf, joined, span, when } from "../words.ts";
 
@@ -18,7 +19,9 @@ const allRuns = html`<a class="to" href="#/runs">Runs</a>`;
 /** One run: where it is, every step, and what it still has to undo. */
 export function Run({ board, id }: { board: Board; id: string }): View {
   const line = board.runs.find((one) => one.id.startsWith(id));
-  const { data: run, error } = useRead<RunDetails>(path`screen/runs/${id}`, JSON.stringify([line, refreshCount.value]));
+  // The table of a rollout also shows how the runs of its machines stand.
+  const work = line?.progress && board.runs.map(({ open, reason }) => open && reason);
+  const { data: run, error } = useRead<RunDetails>(path`screen/runs/${id}`, JSON.stringify([line, work, refreshCount.value]));
   const shown = useQuestion(board.questions.filter((question) => question.run === (run?.id ?? id)));
   const [chosen, choose] = useState<number>();
   if (!run) return error && say("unknown", "This run cannot be shown.", html`${error}. See all ${allRuns}.`);
@@ -36,6 +39,7 @@ export function Run({ board, id }: { board: Board; id: string }): View {
   return html`${crumb(run)}
     ${top}
     ${parked && parkedBox(run, parked)}${problem(error)}
+    ${run.rollout && !shown?.isOpen && section("Machines", h(Rollout, run.rollout))}
     <div class="cols run">
       ${h(Journal, { run, choose, current: step, isChosen: chosen !== undefined })}
       <div>
@@ -55,6 +59,7 @@ function crumb({ function: name, id, key, parent, startedAt }: RunDetails): View
 function status(run: RunDetails): string {
   const { key, nextWake = 0, open, startedAt, updatedAt } = run;
   const looks = run.status === "waiting" && nextWake > now.value && `Looks again within ${span(nextWake - now.value)}`;
+  if (open && run.rollout?.rows.some(({ run, state }) => run && state !== "done")) return "";
   const detail = detailOf(run).replace(/\.$/, "");
   const end = open ? looks : `It ended at ${when(updatedAt)}, after ${span(updatedAt - startedAt)}`;
   return `${joined([detail.startsWith(key) ? detail : capital(detail), end], ". ")}.`;

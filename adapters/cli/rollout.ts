@@ -1,0 +1,69 @@
+import type { MachineRow, RolloutRow, RolloutTable } from "#adapters/operator/port.ts";
+import type { RunSummary } from "#events";
+import { listed } from "#plain";
+import { segment } from "./client.ts";
+import { type Line, table, withHashes } from "./layout.ts";
+import type { Shell } from "./shell.ts";
+import { paint } from "./text.ts";
+
+/** A run, with its table if it is a rollout that has made its plan. */
+export interface RolloutRun {
+  readonly summary: RunSummary;
+  readonly rollout?: RolloutTable;
+}
+
+export const readRollout = (shell: Shell, run: string): Promise<RolloutRun> => shell.client.get(`/v1/runs/${segment(run)}/rollout`);
+
+/** Like `readRollout`; `undefined` for other functions, and for a server of an earlier release. */
+export const findRollout = async (shell: Shell, about: Pick<RunSummary, "function" | "run">): Promise<RolloutRun | undefined> =>
+  ["rollout", "config-rollout"].includes(about.function) ? readRollout(shell, about.run).catch(() => undefined) : undefined;
+
+const stateText = ({ state }: RolloutRow): string => state.replaceAll("-", " ");
+
+function noteOf({ note, run, state }: RolloutRow): string | undefined {
+  return run !== undefined && (state === "asking" || state === "failed") ? `${note} (lightsout show ${run.slice(0, 12)})` : note;
+}
+
+/** More machines than this that are up to date get one line together. */
+const maxUpToDate = 10;
+
+/** A rollout's table, with what else it changes and how far it is. */
+export function rolloutLines({ changes, of, rows, says }: RolloutTable): Line[] {
+  const current = rows.filter(({ state }) => state === "up-to-date");
+  const isFolded = current.length > maxUpToDate;
+  const shown = isFolded ? rows.filter(({ state }) => state !== "up-to-date") : rows;
+  const cells = shown.map((row) => [row.machine, row.from, row.to, stateText(row), noteOf(row)]);
+  const spare = of === "configuration" ? ["FROM", "TO"] : [];
+  return [
+    ...(shown.length > 0 ? table(["MACHINE", "FROM", "TO", "STATE", "NOTE"], cells, { spare }) : []),
+    ...(isFolded ? [`Up to date: ${listed(current.map(({ machine }) => machine))}`] : []),
+    ...changes.flatMap(({ lines, machines }) => ["", `On ${listed(machines)}:`, ...lines.map((line) => withHashes(`  ${line}`))]),
+    "",
+    paint(
+      "bold",
+      says.replace(/^./, (first) => first.toUpperCase()),
+    ),
+  ];
+}
+
+/** A line for each machine whose state has changed between two readings. */
+export function newsLines(before: RolloutTable, now: RolloutTable): string[] {
+  const was = new Map(before.rows.map(({ machine, state }) => [machine, state]));
+  const changed = now.rows.filter(({ machine, state }) => was.get(machine) !== state && state !== "queued" && state !== "not-started");
+  return changed.map((row) => {
+    const note = row.state === "under-way" || row.state === "done" ? undefined : noteOf(row);
+    return `${row.machine} ${stateText(row)}${note ? `: ${note}` : ""} (${now.says})`;
+  });
+}
+
+/** Names the machines that wait for their turn in a rollout. */
+export function queuedLines(machines: readonly MachineRow[]): string[] {
+  const groups = Map.groupBy(machines, ({ queued }) =>
+    queued
+      ? `${queued.of === "upgrade" ? `Talos ${queued.to}` : "the declared configuration"} (lightsout show ${queued.run.slice(0, 12)})`
+      : "",
+  );
+  groups.delete("");
+  const lines = [...groups].map(([what, some]) => `  ${listed(some.map(({ name }) => name))}: ${what}`);
+  return lines.length === 0 ? [] : ["", "Queued in a rollout:", ...lines];
+}

@@ -1,0 +1,73 @@
+import type { RolloutRow, RolloutTable } from "#adapters/operator/port.ts";
+import { humanDuration } from "#events";
+import { limitOf, type Planned, type RolloutPlan, type Subject } from "../rules/rollout-plan.ts";
+
+/** What is known of a machine whose turn has come. */
+export interface Turn extends Pick<RolloutRow, "state" | "note" | "run"> {
+  readonly begunAt?: number;
+  readonly endedAt?: number;
+}
+
+/** What a rollout's table is made of. */
+export interface Course {
+  readonly subject: Subject;
+  readonly plan: RolloutPlan;
+  readonly turns: ReadonlyMap<string, Turn>;
+  /** The state of the machines whose turn has not come. */
+  readonly rest: "planned" | "queued" | "not-started";
+  readonly now: number;
+  readonly soakMs: number;
+  /** How long a machine takes, as long as none is done. */
+  guessMs(planned: Planned): number;
+}
+
+export function tableOf(course: Course): RolloutTable {
+  const { plan, rest, subject, turns } = course;
+  const asleep = new Set(plan.asleep);
+  const ordered = plan.order.map(({ canary, from, machine, reboots, to }): RolloutRow => {
+    const { note, run, state } = turns.get(machine) ?? { state: rest };
+    const traits = [canary && "canary", reboots && "reboots", !turns.has(machine) && asleep.has(machine) && "asleep"];
+    const text = note ?? traits.filter(Boolean).join(", ");
+    return { machine, from, to, state, ...(text !== "" && { note: text }), ...(run !== undefined && { run }) };
+  });
+  const [runs, ...others] = subject.is === "upgrade" ? (plan.theyRun ?? []) : [];
+  const same = runs === undefined || others.length > 0 ? {} : { from: runs, to: runs };
+  const rows: RolloutRow[] = [
+    ...ordered,
+    ...Object.entries(plan.left).map(([machine, note]) => ({ machine, state: "left-alone" as const, note })),
+    ...plan.there.map((machine) => ({ machine, ...same, state: "up-to-date" as const })),
+  ];
+  const count = (state: RolloutRow["state"]) => ordered.filter((row) => row.state === state).length;
+  const [done, failed, total] = [count("done"), count("failed"), ordered.length - count("left-alone")];
+  const leftMs = rest === "not-started" || failed > 0 || done === total ? undefined : timeLeft(course);
+  const time = leftMs !== undefined && `about ${humanDuration(Math.max(1, Math.round(leftMs / 60_000)) * 60_000)}`;
+  const progress =
+    rest === "planned"
+      ? [`${total} ${total === 1 ? "machine" : "machines"}`, time]
+      : [`${done} of ${total} done`, failed > 0 && `${failed} failed`, time && `${time} left`];
+  const says = ordered.length === 0 ? "nothing to do" : progress.filter(Boolean).join(", ");
+  return { of: subject.is, rows, done, total, ...(leftMs !== undefined && { leftMs }), says, changes: plan.changes ?? [] };
+}
+
+/** Knows nothing of quiet hours, or of how long people take to answer. */
+function timeLeft({ guessMs, now, plan, soakMs, turns }: Course): number {
+  const took = [...turns.values()].flatMap(({ begunAt, endedAt }) =>
+    begunAt === undefined || endedAt === undefined ? [] : endedAt - begunAt,
+  );
+  // The median, because one machine may have waited for hours.
+  const usualMs = took.toSorted((a, b) => a - b)[Math.floor((took.length - 1) / 2)];
+  let alone = 0;
+  const groups = new Map<string | undefined, { sum: number; longest: number }>();
+  for (const one of plan.order) {
+    const { begunAt = now, endedAt, state } = turns.get(one.machine) ?? {};
+    if (state === "done" || state === "left-alone") continue;
+    const own = endedAt === undefined ? Math.max(0, (usualMs ?? guessMs(one)) - (now - begunAt)) : 0;
+    if (one.canary) alone += own + (one.soaks ? Math.max(0, soakMs - (now - (endedAt ?? now))) : 0);
+    else if (limitOf(plan, one) === 1) alone += own;
+    else {
+      const { longest, sum } = groups.get(one.pool) ?? { sum: 0, longest: 0 };
+      groups.set(one.pool, { sum: sum + own / limitOf(plan, one), longest: Math.max(longest, own) });
+    }
+  }
+  return Math.round([...groups.values()].reduce((all, { longest, sum }) => all + Math.max(longest, sum), alone));
+}

@@ -1,0 +1,127 @@
+import type { OperatorApi, PlannedRun, Queued, RolloutTable } from "#adapters/operator/port.ts";
+import { type Entry, isObject, milliseconds, type RunSummary, type Runs, type RuntimeContext } from "#events";
+import type { Ports } from "../define.ts";
+import type { Ended } from "../fleet/child-runs.ts";
+import { type Planned, type RolloutPlan, rolloutSteps, type Subject, subjects } from "../rules/rollout-plan.ts";
+import { type Course, type Turn, tableOf } from "./rollout-table.ts";
+
+interface Sources {
+  readonly runtime: Pick<RuntimeContext, "clock" | "picture" | "store">;
+  readonly runs: Pick<Runs, "unfinished">;
+  readonly ports: Pick<Ports, "childRuns" | "inventory" | "policy">;
+}
+
+/** What the journal of a rollout has said so far. It grows with every machine, so each entry is read once. */
+interface Read {
+  last: number;
+  plan?: RolloutPlan;
+  /** What the steps of the plan's machines mean, by their names. */
+  steps: Map<string, readonly [machine: string, is: keyof typeof rolloutSteps | "child"]>;
+  readonly turns: Map<string, Turn>;
+}
+
+const subjectOf = (id: string): Subject | undefined => (Object.hasOwn(subjects, id) ? subjects[id as keyof typeof subjects] : undefined);
+
+/** A site's own function may have the id of a rollout, and other results. */
+const isPlan = (value: unknown): value is RolloutPlan =>
+  isObject(value) && "left" in value && ["order", "there"].every((key) => Array.isArray(Reflect.get(value, key)));
+
+const ended = ({ reason, run, status }: Ended): Turn =>
+  status === "ok" ? { state: "done", run } : { state: status === "parked" ? "asking" : "failed", run, note: reason };
+
+function take(read: Read, entry: Entry, subject: Subject): void {
+  if (entry.is !== "done") return;
+  const { at, result, step, timedOut } = entry;
+  const { turns } = read;
+  const change = (machine: string, turn: Turn) => turns.set(machine, { ...turns.get(machine), ...turn });
+  if (step === subject.planStep && isPlan(result)) {
+    read.plan = result;
+    const names = Object.entries({ ...rolloutSteps, child: subject.childStep });
+    read.steps = new Map(
+      result.order.flatMap(({ machine }) => names.map(([is, name]) => [name(machine), [machine, is as "child"]] as const)),
+    );
+    turns.clear();
+    return;
+  }
+  const [machine, is] = read.steps.get(step.replace(/: its end.*/, "")) ?? [];
+  const found = (isObject(result) ? result : {}) as Partial<Ended & { ended: readonly (Ended & { machine: string })[] }>;
+  if (machine === undefined) for (const end of found.ended ?? []) change(end.machine, { ...ended(end), endedAt: at });
+  else if (is === "child" && found.status) change(machine, { ...ended(found as Ended), endedAt: at });
+  else if (is === "child") turns.set(machine, { begunAt: at, ...turns.get(machine), state: "under-way" });
+  else if (is === "against") typeof result === "string" && change(machine, { state: "left-alone", note: result });
+  else if (timedOut) change(machine, { state: "failed", note: "it did not stay healthy" });
+  else change(machine, { state: is === "healthy" ? "soaking" : "done" });
+}
+
+/** Reads the tables of rollouts from their journals, and from the runs that they have started. */
+export function createRollouts({ ports, runs, runtime }: Sources): Required<Pick<OperatorApi, "rollout" | "queued">> & {
+  planned(run: Pick<PlannedRun, "function" | "steps">): RolloutTable | undefined;
+} {
+  const { clock, picture, store } = runtime;
+  const open = new Map<string, Read>();
+
+  const readOf = async (summary: RunSummary, subject: Subject): Promise<Read> => {
+    const read: Read = open.get(summary.run) ?? { last: 0, steps: new Map(), turns: new Map() };
+    if (summary.status === "finished") open.delete(summary.run);
+    else open.set(summary.run, read);
+    for (const { data, seq } of await store.log.read("journal", summary.subject, { after: read.last })) {
+      // Another reader may have been faster.
+      if (seq <= read.last) continue;
+      read.last = seq;
+      take(read, data as unknown as Entry, subject);
+    }
+    return read;
+  };
+
+  /** A child goes on when its rollout is cancelled, so its own run says how it stands. */
+  const turnNow = async (parent: string, subject: Subject, machine: string): Promise<Turn> => {
+    const child = [parent, subject.childStep(machine), subject.event] as const;
+    const end = await ports.childRuns.ended(...child);
+    if (end) return ended(end);
+    const summary = await runs.unfinished(ports.childRuns.idOf(...child));
+    if (!summary) return { state: "under-way" };
+    const isHeld = summary.guard !== undefined || summary.status === "queued";
+    return { state: summary.status === "asking" ? "asking" : isHeld ? "waiting" : "under-way", run: summary.run, note: summary.reason };
+  };
+
+  const table = (course: Pick<Course, "subject" | "plan" | "turns" | "rest">) => {
+    const bootMs = (machine: string) => milliseconds(ports.inventory.has(machine) ? ports.inventory.machine(machine).bootTime : "5m");
+    const guessMs = ({ machine, reboots = true }: Planned) => (reboots ? bootMs(machine) : 70_000);
+    return tableOf({ ...course, now: clock.now(), soakMs: milliseconds(ports.policy.upgrade.soak), guessMs });
+  };
+
+  return {
+    async rollout(summary) {
+      const subject = subjectOf(summary.function);
+      const read = subject && (await readOf(summary, subject));
+      if (!subject || !read?.plan) return undefined;
+      const turns = new Map(read.turns);
+      const isOver = summary.status === "finished";
+      const refresh = async ([machine, turn]: [string, Turn]) => {
+        if (turn.state === "soaking" && isOver) turns.set(machine, { ...turn, state: "done" });
+        if (turn.state === "under-way") turns.set(machine, { ...turn, ...(await turnNow(summary.run, subject, machine)) });
+      };
+      await Promise.all([...turns].filter(([, { state }]) => state !== "done").map(refresh));
+      return table({ subject, plan: read.plan, turns, rest: isOver ? "not-started" : summary.status === "asking" ? "planned" : "queued" });
+    },
+    async queued() {
+      const summaries = [...(await picture.records<RunSummary>("runs")).values()].map(({ value }) => value);
+      const rollouts = summaries.filter(({ function: id, status }) => subjectOf(id) && status !== "asking" && status !== "finished");
+      for (const run of open.keys()) if (!rollouts.some((one) => one.run === run)) open.delete(run);
+      const queued = new Map<string, Queued>();
+      for (const summary of rollouts.toSorted((a, b) => b.startedAt.localeCompare(a.startedAt))) {
+        const subject = subjectOf(summary.function) as Subject;
+        // Lists work from memory while the store is down.
+        const { plan, turns } = (await readOf(summary, subject).catch(() => open.get(summary.run))) ?? {};
+        for (const { machine, to } of plan?.order ?? [])
+          if (!turns?.has(machine)) queued.set(machine, { run: summary.run, of: subject.is, to });
+      }
+      return queued;
+    },
+    planned({ function: id, steps }) {
+      const subject = subjectOf(id);
+      const plan = steps.find(({ step }) => step === subject?.planStep)?.found;
+      return subject && isPlan(plan) ? table({ subject, plan, turns: new Map(), rest: "planned" }) : undefined;
+    },
+  };
+}
