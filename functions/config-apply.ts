@@ -11,7 +11,7 @@ import { noteSleep } from "./fragments/sleeper.ts";
 import { reboot, runningNow } from "./fragments/talos.ts";
 import { requireServing } from "./fragments/upgrade.ts";
 import { wakeFirst } from "./fragments/wake-first.ts";
-import { alreadyConfigured } from "./rules/journals.ts";
+import { alreadyConfigured, storeStep } from "./rules/journals.ts";
 
 const uses = [
   "inventory",
@@ -64,10 +64,11 @@ export default defineFunction(
     if (reboots) {
       await cordonAndDrain(machine, step, ports);
       await checkWhenDrained(proof, step, ports);
+      await clearNextStart(machine, step, ports);
     }
     const failure = await orBackInService(machine, step, ports, async () => {
       if (!change.needsReboot) return await tryThenKeep(machine, change, step, ports);
-      await step.act("stage the configuration", stage(machine, change, ports));
+      await step.act(storeStep, stage(machine, change, ports));
       return undefined;
     });
     if (failure !== undefined) {
@@ -89,7 +90,6 @@ export default defineFunction(
 
 /** Reboots a drained machine, and waits until it is Ready with the new configuration. */
 async function restartInto(machine: string, { to }: ConfigChange, step: Step, ports: Pick<Ports, (typeof uses)[number]>): Promise<void> {
-  await clearNextStart(machine, step, ports);
   await forfeitLeadership(machine, step, ports);
   const boot = await step.read("note its boot", (signal) => ports.talos.of(machine).bootId(signal), { attempts: 60 });
   await orBackInService(machine, step, ports, () => actWhenDrained("restart", reboot(machine, boot, "default", ports), step, ports));

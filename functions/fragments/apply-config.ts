@@ -2,6 +2,7 @@ import type { ApplyOptions } from "#adapters/os/port.ts";
 import { type Act, DeviceError, explain, type Observation, type Permit, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import { isServing, nodeWithGpus } from "../gpus/offered.ts";
+import { storeStep } from "../rules/journals.ts";
 import { type Comparing, type ConfigChange, fingerprintOf, runningFingerprint, wantedFor } from "./config-change.ts";
 import { etcdNow } from "./etcd.ts";
 import { asRefusal } from "./steps.ts";
@@ -16,13 +17,13 @@ type Trying = Comparing & Pick<Ports, "inventory" | "cluster" | "capacity">;
 export async function sendConfiguration(
   machine: string,
   permit: Permit,
-  how: ApplyOptions & { next(running: string): Promise<string | undefined> | string | undefined },
+  how: ApplyOptions & { next(running: string, signal: AbortSignal): Promise<string | undefined> | string | undefined },
   ports: Pick<Ports, "talos">,
 ): Promise<string> {
   const { next, ...options } = how;
   try {
     const talos = ports.talos.of(machine);
-    const text = await next(await talos.configuration(permit.signal));
+    const text = await next(await talos.configuration(permit.signal), permit.signal);
     if (text === undefined) return "it has that configuration already";
     return `applied, ${(await talos.applyConfiguration(permit, text, options)).mode}`;
   } catch (error) {
@@ -36,8 +37,8 @@ const changedSince = (machine: string) =>
   });
 
 /** Makes the approved configuration. Its secrets are in no journal, so it is composed again. */
-const approved = (machine: string, change: ConfigChange, ports: Comparing) => async (running: string) => {
-  const wanted = await wantedFor(machine, running, ports.configs);
+const approved = (machine: string, change: ConfigChange, ports: Comparing) => async (running: string, signal: AbortSignal) => {
+  const wanted = await wantedFor(machine, running, ports, signal);
   const isSame = fingerprintOf(machine, running, ports) === change.from && fingerprintOf(machine, wanted, ports) === change.to;
   if (!isSame) throw changedSince(machine);
   return wanted;
@@ -113,7 +114,7 @@ export async function tryThenKeep(machine: string, change: ConfigChange, step: S
         },
       );
     };
-    await step.act("make it permanent", onDisk(machine, change, { mode: "no-reboot", next }, ports));
+    await step.act(storeStep, onDisk(machine, change, { mode: "no-reboot", next }, ports));
     return undefined;
   }
   const why = (await step.read("what is wrong with it", flaw, { timeout: "2m" })) ?? "it took too long to serve";

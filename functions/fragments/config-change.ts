@@ -1,6 +1,7 @@
-import type { KubernetesComponent, MachineConfigs } from "#adapters/machineconfig/port.ts";
+import type { KubernetesComponent } from "#adapters/machineconfig/port.ts";
 import { isOlder, listed, RefusedError, UnsupportedError } from "#events";
 import type { Ports } from "../define.ts";
+import { keptTarget } from "../probes/system.ts";
 
 export type Comparing = Pick<Ports, "configs" | "talos">;
 
@@ -39,8 +40,9 @@ export const runningFingerprint = async (machine: string, ports: Comparing, sign
 const components: readonly KubernetesComponent[] = ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet"];
 
 /** The declared configuration, with the versions of Kubernetes that run: only an upgrade of Kubernetes changes them in a safe order. */
-export async function wantedFor(machine: string, running: string, configs: MachineConfigs): Promise<string> {
-  const { text } = await configs.render(machine);
+export async function wantedFor(machine: string, running: string, ports: Comparing, signal: AbortSignal): Promise<string> {
+  const { configs } = ports;
+  const { text } = await configs.render(machine, await keptTarget(machine, ports, signal));
   return components.reduce((wanted, component) => {
     const version = configs.kubernetesVersion(running, component);
     return (version === undefined ? undefined : configs.withKubernetes(wanted, component, version)) ?? wanted;
@@ -61,7 +63,7 @@ export async function readChange(machine: string, ports: Comparing, signal: Abor
     talos.storedConfiguration?.(signal),
     talos.version(signal),
   ]);
-  const wanted = await wantedFor(machine, running, configs);
+  const wanted = await wantedFor(machine, running, ports, signal);
   const { lines, secrets } = given(configs.compare?.(wanted, running), machine);
   const [from, to] = [fingerprintOf(machine, running, ports), fingerprintOf(machine, wanted, ports)];
   const onDisk = stored === undefined ? from : fingerprintOf(machine, stored, ports);

@@ -96,3 +96,6 @@ export const snapshotStep = "take a snapshot of etcd and verify it";
 
 /** How `config-apply` ends if somebody else has done its work. Its machine has then tested nothing as a canary. */
 export const alreadyConfigured = "it already runs its declared configuration";
+
+/** The step that writes a configuration to a machine's disk: after its trial, or for its next boot. */
+export const storeStep = "write it to the disk";

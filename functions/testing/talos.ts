@@ -1,6 +1,7 @@
 import type { Talos, TalosDisk, TalosMember } from "#adapters/os/port.ts";
 import { present, publicFactory } from "#events";
 import { wipeSystem } from "./boot.ts";
+import { lineOf } from "./configs.ts";
 import type { FakeMachine } from "./machine.ts";
 import { addressesOf, missingGpusOf, servicesOf, statusOf } from "./symptoms.ts";
 import { type FakeDisk, type FakeSystem } from "./system.ts";

@@ -5,6 +5,7 @@ import { latency } from "./latency.ts";
 import { netboot } from "./netboot.ts";
 import { plan } from "./plan.ts";
 import { quietDay } from "./quiet-day.ts";
+import { rollout } from "./rollout.ts";
 import { runs } from "./runs.ts";
 import { slowReaders } from "./slow-readers.ts";
 import { sweep } from "./sweep.ts";
@@ -19,6 +20,7 @@ const benches: Readonly<Record<string, () => Promise<Readonly<Record<string, num
   netboot,
   plan,
   "quiet-day": quietDay,
+  rollout,
   runs,
   "slow-readers": slowReaders,
   sweep,

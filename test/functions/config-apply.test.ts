@@ -41,7 +41,7 @@ test("tries a change, keeps it, and drains nothing", async () => {
   expect(await rig.ended(run)).toBe("ok");
   await rig.clock.sleep(600_000);
   expect(having(rig, "sysctl")).toHaveLength(6);
-  expect(await actsOf(rig, "w-2")).toEqual(["try the configuration", "make it permanent"]);
+  expect(await actsOf(rig, "w-2")).toEqual(["try the configuration", "write it to the disk"]);
   expect([...counts(rig, "cordon"), ...counts(rig, "reboot")]).toEqual(Array(12).fill(0));
   const again = await rig.say("config-rollout-requested", {});
   expect([await rig.ended(again), await lastOf(rig, again)]).toEqual(["ok", expect.stringContaining("All 6 already run the declared")]);
@@ -53,7 +53,7 @@ test("drains and reboots for a change that Talos refuses to try", async () => {
   expect(ask).toContain("3 of them are drained and rebooted");
   await rig.answer(run, true);
   expect(await rig.ended(run)).toBe("ok");
-  expect(await actsOf(rig, "w-2")).toEqual(["cordon", "stage the configuration", "restart"]);
+  expect(await actsOf(rig, "w-2")).toEqual(["cordon", "write it to the disk", "restart"]);
   expect([having(rig, "motd"), counts(rig, "drain"), counts(rig, "uncordon")]).toEqual([names, [1, 1, 1], [1, 1, 1]]);
   expect(rig.world.violations()).toEqual([]);
 });
@@ -65,7 +65,7 @@ test("reboots Talos 1.14 only on request, and otherwise says that changes may wa
   await rig.answer(run, true);
   expect(await rig.ended(run)).toBe("ok");
   expect(await rig.ended(await approved(rig, { machines: ["w-2"], reboot: true }))).toBe("ok");
-  expect(await actsOf(rig, "w-2")).toEqual(["cordon", "try the configuration", "make it permanent", "restart"]);
+  expect(await actsOf(rig, "w-2")).toEqual(["cordon", "try the configuration", "write it to the disk", "restart"]);
   expect([having(rig, "motd"), counts(rig, "reboot")]).toEqual([
     ["w-1", "w-2"],
     [0, 1, 0],

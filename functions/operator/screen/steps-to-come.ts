@@ -79,9 +79,8 @@ const uncordon = "Put it back into scheduling";
 const ofFleet: Readonly<Record<string, readonly StepToCome[]>> = {
   rollout: [act("Upgrade each machine, canaries first"), look("See each one Ready; begin no more after one that fails")],
   "config-rollout": [
-    act("Give each machine its configuration, canaries first, and on trial where Talos allows it"),
-    look("See each one answer and serve; begin no more after one that fails"),
-    act("Make it permanent, and restart the machines that the plan marks"),
+    act("Give each machine its configuration, canaries first; drain and restart only those that the plan marks"),
+    look("See each one answer and serve before a trial becomes permanent; begin no more after one that fails"),
   ],
   "kubernetes-upgrade": [act("Change the version of each component, one machine at a time"), look("See each one run before the next")],
   "recover-each": [act("Recover each machine, one at a time")],
@@ -111,8 +110,7 @@ export function stepsToCome(name: string, journal: readonly Entry[], member: Mem
   const wake = isAsleep(member?.entry) && wakeFirst.includes(name) ? [act("Wake it")] : [];
   if (isGpuRepair(spec.on.type)) return ofGpuRepair(run, !sources.ports.talos.absent);
   if (isSickRepair(spec.on.type)) return stepsOfRepair(journal, member?.machine, !sources.ports.talos.absent);
-  if (name === "config-apply" && !run.order.reboot)
-    return [...wake, ...actsOf(run, (verb) => verb === "apply-config"), look("See it Ready")];
+  if (name === "config-apply") return [...wake, ...ofConfiguration(run), look("Compare it with what is declared")];
   if (name === "gpu-release") return [act("Allow GPU pods on it"), act(`${uncordon}, if needed`)];
   if (spec.acts.length === 0) return journal.some(({ is }) => is === "decided") ? [] : [...(ofFleet[name] ?? [])];
   const cordons = spec.acts.includes("cordon");
@@ -131,6 +129,15 @@ function snapshotOf({ journal, member, spec }: Run, { ports }: PlanSources): Ste
   const isTaken = journal.some((entry) => entry.is === "done" && entry.step === snapshotStep);
   const isDue = spec.id === "upgrade" && !isTaken && member !== undefined && isIndispensable(member.name, ports);
   return isDue ? [look("Take a snapshot of etcd, and verify it")] : [];
+}
+
+function ofConfiguration(run: Run): StepToCome[] {
+  // A trial is followed by a second change, which makes it permanent.
+  const isStored = run.journal.some((entry) => entry.is === "outcome" && entry.step === storeStep);
+  const change = isStored ? [] : [act(actWords["apply-config"])];
+  if (!run.order.reboot) return change;
+  const only = (wanted: ActVerb) => actsOf(run, (verb) => verb === wanted);
+  return [...outOfService(run), ...only("boot-once"), ...change, ...only("os-reboot"), ...lastSteps(run)];
 }
 
 function bootsFromImage(machine: string, { netboot }: PlanSources["ports"]): boolean {

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { isBuiltin, loadFunctions } from "#config/wire/functions.ts";
 import { type Entry, type FunctionSpec, rebootLabelled, runOfSource } from "#events";
+import { digestOf, readChange } from "#functions/fragments/config-change.ts";
 import { actWords, stepsToCome } from "#functions/operator/screen/steps-to-come.ts";
 import { isOfWake, sawReady } from "#functions/rules/journals.ts";
 import type { Cure, FakeMachineOptions, SicknessKind } from "#functions/testing/mod.ts";
@@ -46,6 +47,15 @@ const withoutEtcd = async ({ world }: Rig) => {
 const controlPlane = { role: "control-plane" } as const;
 const [talos, kubernetes] = ["v1.13.10", "v1.36.9"];
 const noMachine = { machine: undefined };
+const patched = (line: string) => (rig: Rig) => rig.world.configs.patches.set(machine, [line]);
+function configured(line: string, reboot: boolean): Story {
+  const data = { reboot, digest: "" };
+  const prepare = async (rig: Rig) => {
+    patched(line)(rig);
+    data.digest = digestOf(await readChange(machine, rig.ports, new AbortController().signal));
+  };
+  return { data, prepare };
+}
 const battery = { reason: "on battery" };
 const asleep = { watch: true, prepare: after("sleep") };
 
@@ -84,6 +94,8 @@ const stories: Record<string, readonly Story[]> = {
   "etcd-restore": [{ box: controlPlane, others: [], prepare: withoutEtcd, data: { snapshot: "old.db" } }],
   upgrade: [{ data: { version: talos } }, { data: { version: talos }, ...asleep }],
   rollout: [{ data: { ...noMachine, version: talos, pool: "workers" } }],
+  "config-rollout": [{ prepare: patched("sysctl: 1"), data: { ...noMachine, pool: "workers" } }],
+  "config-apply": [configured("sysctl: 1", false), configured("sysctl: 1", true), configured("files: motd", true)],
   "kubernetes-upgrade": [{ data: { ...noMachine, version: kubernetes } }],
   "component-upgrade": [{ box: controlPlane, data: { component: "kube-apiserver", version: kubernetes } }],
   "drift-check": [{}],
@@ -126,6 +138,8 @@ const ofStep: readonly (readonly [RegExp, RegExp])[] = [
 ];
 const ofChild: Record<string, RegExp> = {
   upgrade: /^Upgrade each/,
+  "drift-check": /^Compare it/,
+  "config-apply": /^Give each machine/,
   "component-upgrade": /^Change the version/,
   recover: /^Recover each/,
   "power-on": /^Switch each machine on/,

@@ -1,0 +1,83 @@
+import { expect, test } from "vitest";
+import { layOut } from "#adapters/cli/layout.ts";
+import { newsLines, rolloutLines } from "#adapters/cli/rollout.ts";
+import { planEvent } from "#events";
+import { createRollouts } from "#functions/operator/rollouts.ts";
+import rollout from "#functions/rollout.ts";
+import upgrade from "#functions/upgrade.ts";
+import { startRig } from "../rig.ts";
+
+const data = { version: "v1.14.0" };
+
+async function start() {
+  const machines = ["w-1", "w-2", "w-3", "w-4", "w-5", "held", { name: "new", talos: "v1.14.0" }];
+  const rig = await startRig({
+    machines,
+    functions: [rollout, upgrade],
+    policy: { upgrade: { soak: "10m", within: "20m", maxUnavailable: 2 } },
+  });
+  await rig.say("hold-requested", { scope: "machine", name: "held", reason: "new fans" });
+  const rollouts = createRollouts({ runtime: rig.runtime, runs: rig.worker.runs, ports: rig.ports });
+  const table = async (run: string) => rollouts.rollout(await rig.summary(run));
+  const states = async (run: string) =>
+    (await table(run))?.rows
+      .slice(0, 5)
+      .map(({ state }) => state)
+      .join(" ");
+  return { rig, rollouts, table, states };
+}
+
+test("the plan is a table, the same before the order and in its question", async () => {
+  const { rig, rollouts, table } = await start();
+  const [plan] = await planEvent(rig.runtime, { type: "rollout-requested", data, origin: "operator", source: "test", actor: "alice" });
+  const planned = rollouts.planned(plan);
+  expect(layOut(rolloutLines(planned), { columns: 120, now: 0 }).slice(1, -1)).toEqual([
+    "w-1      v1.13.9  v1.14.0  planned     canary",
+    ...[2, 3, 4, 5].map((at) => `w-${at}      v1.13.9  v1.14.0  planned`),
+    "held                       left alone  held by alice (machine held): new fans",
+    "new      v1.14.0  v1.14.0  up to date",
+    "",
+  ]);
+  const run = await rig.say("rollout-requested", data);
+  await rig.until("it asks", async () => (await rig.summary(run))?.status === "asking");
+  expect(await table(run)).toEqual(planned);
+  expect((await rollouts.queued()).size).toBe(0);
+});
+
+test("the table follows each machine, and the time left is close once the canary is done", async () => {
+  const { rig, rollouts, states, table } = await start();
+  const run = await rig.say("rollout-requested", data);
+  await rig.answer(run, true);
+  await rig.until("the canary soaks", async () => (await states(run)) === "soaking queued queued queued queued");
+  const [soaking, at] = [await table(run), rig.clock.now()];
+  expect([...(await rollouts.queued())]).toEqual([2, 3, 4, 5].map((n) => [`w-${n}`, { run, of: "upgrade", to: "v1.14.0" }]));
+  await rig.until("two are under way", async () => (await states(run)) === "done under-way under-way queued queued");
+  expect(newsLines(soaking, await table(run))[0]).toMatch(/^w-1 done \(1 of 5 done, about \d+m left\)$/);
+  await rig.ended(run);
+  expect(Math.abs(rig.clock.now() - at - soaking.leftMs)).toBeLessThan(30_000);
+  expect(await table(run)).toMatchObject({ done: 5, total: 5, says: "5 of 5 done" });
+  expect((await rollouts.queued()).size).toBe(0);
+});
+
+test("the table says which machine failed, and which were not started", async () => {
+  const { rig, states, table } = await start();
+  rig.world.machine("w-2").system.faults.pullFails = "manifest unknown";
+  const run = await rig.say("rollout-requested", data);
+  await rig.answer(run, true);
+  await rig.ended(run);
+  expect(await states(run)).toBe("done failed done not-started not-started");
+  const { rows, says } = await table(run);
+  expect([says, rows[1].note]).toEqual(["2 of 5 done, 1 failed", expect.stringContaining("manifest unknown")]);
+});
+
+test("a machine that goes on after its rollout is cancelled is shown as its own run stands", async () => {
+  const { rig, states } = await start();
+  const run = await rig.say("rollout-requested", data);
+  await rig.answer(run, true);
+  await rig.until("the canary is cordoned", () => rig.world.machine("w-1").did.cordon === 1);
+  await rig.say("run-cancel-requested", { run });
+  await rig.ended(run);
+  expect(await states(run)).toMatch(/^under-way not-started/);
+  await rig.clock.sleep(1_800_000);
+  expect(await states(run)).toMatch(/^done not-started/);
+});
