@@ -87,16 +87,23 @@ function adviceForHold(machine: string, { holds, placeOf }: SiteRecords): Advice
 /** The orders about one machine that entries offer. Only `power` and `wake` are for a machine that is meant to be off. */
 const order = /^lightsout (?<verb>power \S+|wake|recover|repair|gpus repair|revive) (?<machine>\S+)/;
 
-/** The same entry, whose advice begins with what must end first if its first order would be refused now. Its source need not know of that. */
-export function withObstacles<Entry extends Advice>(entry: Entry, site: SiteRecords): Entry {
-  const { machine, verb = "" } = order.exec(entry.commands[0] ?? "")?.groups ?? {};
-  if (machine === undefined) return entry;
-  const ledger = site.ledger.get(machine);
+/** The advice that comes before an order that would be refused now, or could not reach the machine. */
+function adviceBefore(verb: string, machine: string, site: SiteRecords): Advice | undefined {
+  const entry = site.ledger.get(machine);
+  const held = adviceForHold(machine, site);
+  if (held) return held;
+  if (entry?.quarantine) return adviceForQuarantine(entry, site);
   // Nothing is mended on a machine that is meant to be off, and the GPUs of a lost one cannot be read.
-  const isOutOfReach = ledger?.want === "off" ? /recover|repair/.test(verb) : verb === "gpus repair" && site.incidents.has(machine);
-  const first: Advice | undefined =
-    adviceForHold(machine, site) ??
-    (ledger?.quarantine ? adviceForQuarantine(ledger, site) : isOutOfReach ? { commands: [`lightsout why ${machine}`] } : undefined);
+  if (entry?.want === "off" ? /recover|repair/.test(verb) : verb === "gpus repair" && site.incidents.has(machine))
+    return { commands: [`lightsout why ${machine}`] };
+  const lacksBmc = site.power.get(machine)?.silent !== undefined && !site.placeOf(machine)?.mains;
+  return lacksBmc && !verb.endsWith("repair") ? byHand(`Check the network and the power of the BMC of ${machine}`, machine) : undefined;
+}
+
+/** The same entry, whose advice begins with what stands in the way of its first order. Its source need not know of that. */
+export function withObstacles<Entry extends Advice>(entry: Entry, site: SiteRecords): Entry {
+  const { machine, verb } = order.exec(entry.commands[0] ?? "")?.groups ?? {};
+  const first = machine && verb ? adviceBefore(verb, machine, site) : undefined;
   return first ? { ...entry, ...first, commands: [...new Set([...first.commands, ...entry.commands])] } : entry;
 }
 

@@ -35,6 +35,7 @@ const maxCauses = 3;
 const maxCovered = 3;
 
 const kindOf = ({ id }: NewEntry): string => id.split("/", 1)[0] ?? "";
+const saysDown = (entry: NewEntry): boolean => !aboutWaits.has(kindOf(entry)) && kindOf(entry) !== "quarantine";
 const nameOf = ({ facts }: Diagnosed): string => facts.machine.name;
 const isPlain = ({ diagnosis }: Diagnosed): boolean => plain.includes(diagnosis.code);
 const isForRepair = ({ diagnosis: { remedy } }: Diagnosed): boolean => remedy !== undefined && remedy.level !== "hands";
@@ -62,8 +63,7 @@ export function findSick(sources: DiagnosisSources, isCovered?: (machine: string
     for (const entry of due) {
       const all = about(entry);
       const known = all.filter(
-        (one) =>
-          (!isPlain(one) || aboutWaits.has(kindOf(entry))) && (one.diagnosis.lasting || one.facts.health?.os || isOverdue(one.facts)),
+        (one) => (!isPlain(one) || !saysDown(entry)) && (one.diagnosis.lasting || one.facts.health?.os || isOverdue(one.facts)),
       );
       const causes = [...Map.groupBy(known, idOf).values()].slice(0, maxCauses);
       for (const one of [...all.filter(isPlain), ...causes.flat()]) told.add(one);

@@ -97,9 +97,10 @@ async function answerWhatIsAsked(scene: Scene, tenMinutes: number): Promise<void
   if (spare && tenMinutes % 6 === 2 && !world.api.reachable && lacksWatts)
     send(powerOffRequested.type, { machine: spare.name, hard: true, confirm: spare.name });
   if (await createSettings(store).freeze()) send(freezeReleased.type, {});
-  for (const { asleep, machine, quarantine, want } of await createLedger(store).all()) {
-    // A machine that runs although it is meant to be off never falls asleep, and keeps its watts.
-    if (lacksWatts && want === "off" && !asleep && world.machine(machine).up()) send(powerOnRequested.type, { machine });
+  for (const { asleep, left, machine, quarantine, want } of await createLedger(store).all()) {
+    // A machine that runs although it is meant to be off never falls asleep, and keeps its watts and its marks.
+    const hasGpuMark = left?.obligations.some(({ kind }) => kind === "no-gpu-pods");
+    if ((lacksWatts || hasGpuMark) && want === "off" && !asleep && world.machine(machine).up()) send(powerOnRequested.type, { machine });
     if (quarantine) send(holdReleased.type, { scope: "machine", name: machine });
   }
   const listed = await createAttention(store, clock).all();

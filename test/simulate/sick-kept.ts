@@ -1,6 +1,6 @@
 import { namesItsCause } from "./causes.ts";
 import type { Happening } from "./happenings.ts";
-import { happening, type Kept } from "./kept.ts";
+import { happening, type Kept, shutDownByHand } from "./kept.ts";
 import { adviceWorks } from "./operator.ts";
 import type { Repairs } from "./sickness.ts";
 import type { History } from "./simulation.ts";
@@ -57,14 +57,15 @@ export const mendedInSickness: readonly Kept[] = [
     [happening(600, "its runtime hangs", "worker-1", hours, 2), happening(660, "is cut off", "worker-1", 240)],
     { operator: false },
   ),
+  kept("a quarantine does not say that its machine is off", namesItsCause, [
+    happening(610, "does not boot", "worker-1", hours),
+    happening(620, "cycle", "worker-1"),
+    happening(1200, "loses power", "worker-1"),
+  ]),
   kept(
-    "a repair of GPUs is offered for a machine that is lost",
-    adviceWorks,
-    [
-      happening(600, "a GPU fails", "worker-1", hours),
-      happening(660, "is cut off", "worker-1", 2 * hours),
-      happening(800, "cancel", "worker-1"),
-    ],
-    { gpus: true },
+    "a poweroff soon after a wake that found the machine on is taken for its sleep",
+    shutDownByHand,
+    [happening(900, "Lightsout is upgraded", "gpu-1"), happening(1205, "types poweroff soon after a start", "gpu-1", 20, 1)],
+    { days: 0.03, machines: 6, capacity: { min: 0 } },
   ),
 ];

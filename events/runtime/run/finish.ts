@@ -4,6 +4,7 @@ import { isRecovery } from "../../incidents.ts";
 import { type Entry, sourceOfRun } from "../../journal.ts";
 import { inheritedRuns, lastStart, openObligations, outcomeOf, unresolvedIntent } from "../../journal-queries.ts";
 import type { Json } from "../../json.ts";
+import { endCut } from "../../ledger.ts";
 import { endRound } from "../../rounds.ts";
 import { isBuiltinThat } from "../../shadowing.ts";
 import { encodeToken } from "../../store.ts";
@@ -68,7 +69,10 @@ export async function recordLeftovers(
   await notePower(runtime, name, machine, entries);
   const { code, status } = finished;
   if (status === "ok" && lastStart(entries)) await endBootQuarantine(runtime, name, machine);
-  const keeps = runtime.specs.find((spec) => spec.id === name.function)?.keeps ?? [];
+  const { aim, keeps = [] } = runtime.specs.find((spec) => spec.id === name.function) ?? {};
+  // The run may have found the machine on, before any watcher has. An earlier power-off then explains no later one.
+  if (aim === "on" && status === "ok" && finished.code !== "needless")
+    await runtime.ledger.change(machine, (now) => (now.cut?.run === name.run ? now : endCut(now, finished.position)));
   const obligations = openObligations(entries);
   const before = obligations.some(({ run }) => run !== undefined) ? inheritedRuns(entries) : [];
   const intent = unresolvedIntent(entries);

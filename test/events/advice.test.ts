@@ -1,0 +1,45 @@
+import { expect, test } from "vitest";
+import { adviceForLoss, adviceForQuarantine, withObstacles } from "#events/attention/advice.ts";
+
+const siteWith = ({ entry = {}, isLost = false, power = {}, place = {}, isReady = false, holds = [] } = {}) => ({
+  ledger: new Map([["w", { machine: "w", ...entry }]]),
+  incidents: new Map(isLost ? [["w", {}]] : []),
+  power: new Map([["w", power]]),
+  placeOf: () => ({ pool: "workers", domains: [], bmc: {}, ...place }),
+  isReady: () => isReady,
+  holds,
+});
+const why = "lightsout why w";
+const firstOf = ({ commands, hands }) => [commands[0], hands !== undefined];
+
+test.for([
+  ["nothing is in its way", "power on", {}, ["lightsout power on w", false]],
+  ["its pool is held", "power on", { holds: [{ scope: "pool", name: "workers", by: "kim" }] }, [why, true]],
+  ["it is quarantined and serves", "power cycle", { entry: { quarantine: {} }, isReady: true }, ["lightsout release w", false]],
+  ["it is meant to be off", "repair", { entry: { want: "off" } }, [why, false]],
+  ["it is lost", "gpus repair", { isLost: true }, [why, false]],
+  ["its BMC is silent", "recover", { power: { silent: {} } }, [why, true]],
+  ["its BMC is silent, and it has outlets", "recover", { power: { silent: {} }, place: { mains: {} } }, ["lightsout recover w", false]],
+])("the first offer when %s, for the order %s", ([, verb, site, expected]) => {
+  const advice = withObstacles({ commands: [`lightsout ${verb} w`] }, siteWith(site));
+  expect(firstOf(advice)).toEqual(expected);
+  expect(advice.commands).toContain(`lightsout ${verb} w`);
+});
+
+test.for([
+  [undefined, ["lightsout recover w", false]],
+  ["denied", ["lightsout recover w", false]],
+  ["failed", [why, true]],
+  ["refused", [why, true]],
+  ["observed", [why, true]],
+])("a recovery comes first only if it can end otherwise than the last, which ended %s", ([status, expected]) => {
+  expect(firstOf(adviceForLoss({ machine: "w", last: status && { status } }, siteWith()))).toEqual(expected);
+});
+
+test("a quarantined machine that is down gets a power cycle only if none was tried, and something can cut its power", () => {
+  const advise = (after, site) => adviceForQuarantine({ machine: "w", quarantine: { after } }, siteWith(site));
+  expect(advise("os-restart").commands).toEqual(["lightsout release w", "lightsout power cycle w --hard", why]);
+  expect(firstOf(advise("os-restart", { place: { bmc: { can: ["on"] } } }))).toEqual([why, true]);
+  expect(firstOf(advise(undefined))).toEqual([why, true]);
+  expect(firstOf(advise("guard", { isReady: true }))).toEqual([why, true]);
+});
