@@ -250,6 +250,8 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
       if (one && fact.is === "outcome" && fact.result === "not-done") one.acts.delete(`${fact.attempt} ${fact.step}`);
       if (one && fact.is === "asked") questions.set(`${run} ${fact.digest}`, fact.ask);
       if (one && fact.is === "decided" && fact.approved) one.yes.push(questions.get(`${run} ${fact.digest}`) ?? "");
+      // A run that has begun anew asks about its disks again.
+      if (fact.is === "decided" && fact.approved && one?.yes.at(-1)?.includes("serial ")) one.wrote.clear();
       if (!one || fact.is !== "finished") return;
       one.ended = now();
       one.failed = fact.status === "failed";
