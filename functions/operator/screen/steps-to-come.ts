@@ -16,7 +16,7 @@ import {
 import type { Ports } from "../../define.ts";
 import type { Member } from "../../fleet/fleet.ts";
 import { isIndispensable } from "../../probes/etcd-picture.ts";
-import { cutQuestion, isOfWake, sawReady, snapshotStep, takesPods } from "../../rules/journals.ts";
+import { cutQuestion, isOfWake, sawReady, snapshotStep, storeStep, takesPods } from "../../rules/journals.ts";
 import { allowedLevels, type RestartLevel, restartLevels } from "../../rules/ladder.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../../rules/mains.ts";
 import { wakesOnly } from "../../rules/ways.ts";
