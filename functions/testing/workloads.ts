@@ -12,6 +12,8 @@ export interface FakeWorkload {
   readonly nodeSelector?: Readonly<Record<string, string>>;
   /** Its pods seem to fit, but the scheduler refuses them. */
   readonly neverSchedules?: boolean;
+  /** The machines on which its pods seem to fit, but the scheduler refuses them. */
+  readonly refusedOn?: readonly string[];
   /** Its pods may not be evicted to let a machine sleep. A text says why. */
   readonly unmovable?: boolean | string;
 }
@@ -54,8 +56,9 @@ export function createFakeScheduler(machines: readonly FakeMachine[]) {
       pods: 110 - pods.length,
     };
   };
-  const takes = (machine: FakeMachine, { cpu = 1, gpus = 0, nodeSelector = {} }: FakeWorkload) => {
+  const takes = (machine: FakeMachine, { cpu = 1, gpus = 0, nodeSelector = {}, refusedOn }: FakeWorkload) => {
     const { node } = machine;
+    if (refusedOn?.includes(machine.name)) return false;
     if (!machine.isReady() || !node.exists || node.unschedulable || node.taintedAt !== undefined) return false;
     if (Object.values(node.taints).some((taint) => !taint.endsWith("PreferNoSchedule"))) return false;
     if (gpus > 0 && keepsGpuPodsOff(node)) return false;

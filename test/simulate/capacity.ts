@@ -4,6 +4,7 @@ import { type Site, switches, takesAway } from "./invariants.ts";
 import type { Sent } from "./observed.ts";
 import { airingDays, type Capacity, limitIn, minimumAt, poolIn, takesPods } from "./pool.ts";
 import { ago } from "./story.ts";
+import { givenUpEarly } from "./wrong-guesses.ts";
 
 const minuteMs = 60_000;
 
@@ -37,13 +38,16 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
   };
 
   const whyUnneeded = (sent: Sent, cause: string, pending: number): string | undefined => {
-    const { gpus = 1, neverSchedules } = pool.workloads.get(cause) ?? {};
+    const { gpus = 1, neverSchedules, refusedOn } = pool.workloads.get(cause) ?? {};
     if (gpus > world.machine(sent.machine).facts.gpus) return `the pods of ${cause} do not fit`;
     const others = otherWakes(sent, cause).filter((one) => {
       const box = world.machine(one.machine);
       if (wasTakenBack(one)) return false;
+      const isRefused = neverSchedules ?? refusedOn?.includes(one.machine);
+      // After a machine that did not help, another kind may be tried.
+      if (isRefused && box.facts.gpus !== world.machine(sent.machine).facts.gpus) return false;
       // A wake shows nothing about a workload if the pods of another took the machine, or if it failed afterwards.
-      if (neverSchedules && hasServed(one)) return pool.wasAlone(cause, one.at) && (observed.lastFaultAt.get(one.machine) ?? 0) < one.at;
+      if (isRefused && hasServed(one)) return pool.wasAlone(cause, one.at) && (observed.lastFaultAt.get(one.machine) ?? 0) < one.at;
       return runs.get(one.run)?.ended === undefined && now() - one.at < box.host.bootMs && pool.wasPutToSleep(one.machine);
     });
     // Several workloads share machines, so each machine is sure to take only one pod.
@@ -160,6 +164,9 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
   };
   /** Checked every few minutes, against what Lightsout shows. */
   const periodic = {
+    "a workload that one kind of machine did not help gets the next": lasting(10 * minuteMs, (shown) =>
+      givenUpEarly(shown, { observed, world }),
+    ),
     "no sleeper has an open incident": lasting(0, ({ incidents }) => {
       const lost = poolIn(world).find(({ name }) => pool.sleeps(name) && incidents.get(name)?.state === "open");
       return lost && `${lost.name} sleeps, and counts as lost`;

@@ -18,6 +18,7 @@ import type { Scene } from "./scene.ts";
 import { inSickness, repairsOf } from "./sickness.ts";
 import type { History } from "./simulation.ts";
 import { ofLightsout } from "./upgrades.ts";
+import { withHiddenDemands } from "./wrong-guesses.ts";
 
 /** One fault, or one action of a person. Happenings do not depend on each other, so the shrinker may remove any of them. */
 export interface Happening {
@@ -57,6 +58,7 @@ const kinds = {
   ...inSickness,
   ...onBadDays,
   ...whenRefused,
+  ...withHiddenDemands,
 };
 export type What = keyof typeof kinds;
 

@@ -12,6 +12,7 @@ import {
 } from "./happenings.ts";
 import type { History } from "./simulation.ts";
 import { withUpgrades } from "./upgrades.ts";
+import { withWrongGuesses } from "./wrong-guesses.ts";
 
 /** Each adds its happenings to the seeds of its range, with its own dice. A new one goes to the end. */
 const additions: readonly ((history: History) => History)[] = [
@@ -25,6 +26,7 @@ const additions: readonly ((history: History) => History)[] = [
   withBadDays,
   withRestarts,
   withRefusals,
+  withWrongGuesses,
 ];
 
 /** The history that `npm run simulate` plays for a seed. */

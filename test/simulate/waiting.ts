@@ -67,16 +67,19 @@ export function createWaitJudge(happenings: readonly Happening[], { observed, wo
 
   /** Returns the part of an answer that is not true, or that is no reason to wait this long. */
   const untrue = (workload: string, sleepers: readonly FakeMachine[], { answer, machine, others, reason }: WhyPod): string | undefined => {
-    const { gpus = 0, neverSchedules } = pool.workloads.get(workload) ?? {};
+    const { gpus = 0, neverSchedules, refusedOn = [] } = pool.workloads.get(workload) ?? {};
+    const isRefusedOn = (name: string) => neverSchedules === true || refusedOn.includes(name);
     const unless = (isTrue: boolean | undefined) => (isTrue ? undefined : answer);
     const wakes = [...observed.runs.values()].filter(({ planned }) => planned?.includes(workload));
     if (reason === "waking") return unless(machine !== undefined && (isBusy(machine) || awaitsItsTurn(machine)));
-    if (reason === "has-room") return unless(neverSchedules && machine !== undefined && takesPods(world.machine(machine)));
+    if (reason === "has-room") return unless(machine !== undefined && isRefusedOn(machine) && takesPods(world.machine(machine)));
     const changed = /(\S+) was woken for it, but has changed/.exec(answer)?.[1];
     if (changed !== undefined) return unless(wakes.some((wake) => wake.machine === changed && hasLostGpu(wake, gpus)));
-    if (reason === "stopped") return unless(answer.includes("the scheduler") ? neverSchedules : wakes.filter(({ ok }) => !ok).length >= 2);
+    const wasRefused = wakes.some((wake) => isRefusedOn(wake.machine));
+    if (reason === "stopped") return unless(answer.includes("the scheduler") ? wasRefused : wakes.filter(({ ok }) => !ok).length >= 2);
     for (const { name } of sleepers) {
       const why = others.find(({ machines }) => machines.includes(name))?.why ?? "";
+      if (why.includes("did not help it") && isRefusedOn(name)) continue;
       if (!reasons.some(([says, isTrue]) => says.test(why) && isTrue(name)) || machine !== undefined) return `${answer} (${name}: ${why})`;
     }
     return undefined;
