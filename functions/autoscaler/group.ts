@@ -61,7 +61,7 @@ export function wakeable({ fleet, orders, pool }: PoolState, { policy, schedulin
     return status?.state === "creating" && status.failure === undefined;
   });
   const pods = (forPods && fleet.load?.pending) || [];
-  const hosts = { serving: [], coming: coming.flatMap(asHost), sleepers: free.flatMap(asSleeper) };
+  const hosts = { serving: [], coming: coming.flatMap(asHost), sleepers: free.flatMap(asSleeper), nodes: fleet.load?.nodes };
   const fitting = place({ pods, ...hosts, selects: scheduling.selects }).wakes.flatMap(({ machine }) => fleet.members.get(machine) ?? []);
   const admit = wattsBudgetOf([...fleet.members.values()], policy);
   for (const { name, state } of coming) if (state === "asleep") admit(name);

@@ -1,6 +1,6 @@
 import type { Template } from "#adapters/scheduling/port.ts";
 import { domainOf, type Neighbours } from "./neighbours.ts";
-import { type Counts, type Group, type Kind, type Packed, pack, subtract } from "./packing.ts";
+import { type Counts, type Group, howMany, type Kind, type Packed, pack, subtract } from "./packing.ts";
 import type { Ties } from "./ties.ts";
 
 /** A machine that could take pods. */
@@ -110,21 +110,20 @@ function createTopUp(group: Group, ties: Ties, open: Offer<Candidate>[], left: C
   const hopeful = new Set<number>();
   let known = 0;
   let openings: number | undefined;
+  const hasRoom = (at: number) => howMany(group.needs, open[at]?.packed.free ?? [], 1) > 0;
   const tryOn = (at: number) => {
     const { one, packed } = open[at] as Offer<Candidate>;
     const { kind, template } = one;
-    if (!narrowed.has(kind)) narrowed.set(kind, { ...kind, fits: kind.fits.filter((fit) => fit.group === group) });
-    const only = narrowed.get(kind) ?? kind;
-    const hasRoom = only.fits.length > 0 && group.needs.every((need, index) => need <= (packed.free[index] ?? 0));
-    if (!hasRoom || neighbours.isBarred(ties, template)) return void hopeful.delete(at);
+    if (!hasRoom(at) || neighbours.isBarred(ties, template)) return void hopeful.delete(at);
     if (neighbours.whyNot(ties, template) !== undefined) return;
-    const more = pack(only, left, packed, neighbours.seatOn(template));
+    if (!narrowed.has(kind)) narrowed.set(kind, { ...kind, fits: kind.fits.filter((fit) => fit.group === group) });
+    const more = pack(narrowed.get(kind) ?? kind, left, packed, neighbours.seatOn(template));
     if (more.pods === 0) return void hopeful.delete(at);
     subtract(left, more);
     open[at] = { one, packed: { ...more, takes: [...packed.takes, ...more.takes], pods: packed.pods + more.pods } };
   };
   return () => {
-    while (known < open.length) hopeful.add(known++);
+    for (; known < open.length; known += 1) if (hasRoom(known)) hopeful.add(known);
     while (left[group.at] && openings !== neighbours.openings(ties)) {
       openings = neighbours.openings(ties);
       for (const at of hopeful) if (left[group.at]) tryOn(at);
@@ -146,7 +145,8 @@ export function steerFounders(groups: readonly Group[], machines: readonly Candi
     const [ofKind, room] = [new Map<Kind, number>(), new Map<string, number>()];
     for (const { kind, template } of machines) {
       const domain = domainOf(tally, template);
-      if (domain === undefined || members.every(({ ties }) => neighbours.whyNot(ties, template) !== undefined)) continue;
+      if (domain === undefined || room.get(domain) === wanted) continue;
+      if (members.every(({ ties }) => neighbours.whyNot(ties, template) !== undefined)) continue;
       if (!ofKind.has(kind)) ofKind.set(kind, pack(kind, counts).pods);
       room.set(domain, Math.min(wanted, (room.get(domain) ?? 0) + (ofKind.get(kind) ?? 0)));
     }

@@ -11,7 +11,7 @@ export interface Surroundings {
   readonly serving: readonly Machine[];
   readonly coming: readonly Machine[];
   readonly sleepers: readonly Machine[];
-  readonly nodes?: Load["nodes"];
+  readonly nodes?: Load["nodes"] | undefined;
 }
 
 /** Where pods run, and where a plan has put them so far. */

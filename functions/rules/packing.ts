@@ -96,7 +96,8 @@ export function classify(pods: readonly Pod[], selects: Scheduling["selects"], t
   return { groups, kindOf };
 }
 
-function howMany(needs: readonly number[], free: readonly number[], most: number): number {
+/** How many pods with these needs fit into what is free, up to `most`. */
+export function howMany(needs: readonly number[], free: readonly number[], most: number): number {
   let count = most;
   for (let at = 0; at < needs.length && count > 0; at += 1) {
     const need = needs[at] ?? 0;

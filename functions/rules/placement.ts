@@ -33,7 +33,7 @@ export interface Placing {
   sleepers: readonly Sleeper[];
   selects: Scheduling["selects"];
   /** All Nodes, for the pods that depend on where other pods run. By default, those of `serving` and `coming`. */
-  nodes?: Load["nodes"];
+  nodes?: Load["nodes"] | undefined;
   /** Asked once for a sleeper when it would be chosen. A string vetoes it. `undefined` means that it now counts as woken. */
   admit?: (machine: string) => string | undefined;
 }
@@ -156,16 +156,14 @@ function prepare(placing: Placing) {
   const candidate = ({ machine, template, free, pods }: Host): Candidate => ({ machine, template, kind: kindOf(template, free, pods) });
   const serving = placing.serving.map(candidate).sort((a, b) => a.kind.devices - b.kind.devices || byText(a.machine, b.machine));
   const coming = placing.coming.map(candidate);
-  const sleepers = placing.sleepers
-    .toSorted(byCost)
-    .map(
-      (sleeper): Asleep => ({
-        machine: sleeper.machine,
-        template: sleeper.template,
-        kind: kindOf(sleeper.template, sleeper.template.room),
-        sleeper,
-      }),
-    );
+  const sleepers = placing.sleepers.toSorted(byCost).map(
+    (sleeper): Asleep => ({
+      machine: sleeper.machine,
+      template: sleeper.template,
+      kind: kindOf(sleeper.template, sleeper.template.room),
+      sleeper,
+    }),
+  );
   const order = groups.toSorted(constrainedFirst([...coming, ...sleepers].map(({ kind }) => kind)));
   const rank = groups.map(() => 0);
   for (const [position, { at }] of order.entries()) rank[at] = position;

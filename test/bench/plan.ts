@@ -1,9 +1,9 @@
-import type { Device } from "#adapters/scheduling/port.ts";
+import type { Device, Pod } from "#adapters/scheduling/port.ts";
 import { allocate, choicesOn, whyNot } from "#functions/rules/fit.ts";
 import { type Placing, place } from "#functions/rules/placement.ts";
 import { claim, GiB, gpu, label, podsOf, selects, shapeOf, sleeperOf } from "../functions/shapes.ts";
 
-/** Plans 10,000 pods of 200 shapes on 1,000 sleepers, beside trying each pod on each machine. */
+/** Plans 10,000 pods of 200 shapes on 1,000 sleepers, beside trying each pod on each machine; then with ties between them. */
 export async function plan(): Promise<Record<string, number>> {
   const pods = Array.from({ length: 200 }, (_, at) => {
     const requests = { cpu: 0.5 + (at % 7), memory: ((8 + at) * GiB) / 16, ...(at % 10 === 0 && { [gpu]: 1 }) };
@@ -15,9 +15,9 @@ export async function plan(): Promise<Record<string, number>> {
     const devices = Array.from({ length: at % 4 === 1 ? 8 : 0 }, (_, slot) => `a100-${slot}`);
     return sleeperOf(`m${at}`, has, { labels: { zone: `z${at % 3}` }, devices, watts: 200 + (at % 50) });
   });
-  const measure = (who: string, work: (placing: Placing) => string[]) => {
+  const measure = (who: string, work: (placing: Placing) => string[], waiting = pods) => {
     const start = process.cpuUsage();
-    const machines = work({ pods, sleepers, serving: [], coming: [], selects: slowly });
+    const machines = work({ pods: waiting, sleepers, serving: [], coming: [], selects: slowly });
     const ms = process.cpuUsage(start).user / 1000;
     process.stdout.write(
       `${who}: ${machines.length} pods on ${new Set(machines).size} machines in ${Math.round(ms)} ms of processor time\n`,
@@ -26,7 +26,23 @@ export async function plan(): Promise<Record<string, number>> {
   };
   const ours = () => measure("lightsout", (placing) => [...place(placing).on.values()]);
   const [before, baseline, after] = [ours(), measure("pod by machine", naive), ours()];
+  measure("lightsout, with ties", (placing) => [...place(placing).on.values()], pods.map(tied));
   return { speed: Number((baseline / ((before + after) / 2)).toFixed(1)) };
+}
+
+/** Gives four of five workloads a host port, an anti-affinity, a spread over zones, or an affinity to their own zone. */
+function tied(pod: Pod): Pod {
+  const { shape, workload } = pod;
+  const at = Number(workload.slice(1));
+  const own = (topologyKey: string) => ({ topologyKey, labels: [{ key: "app", operator: "In", values: [workload] }] });
+  const ties = [
+    {},
+    { ports: [{ port: `${8000 + (at % 40)}/TCP`, ip: "" }] },
+    { apart: [own("kubernetes.io/hostname")] },
+    { spread: [{ ...own("zone"), maxSkew: 1, minDomains: 1, selectors: shape.selectors, honorsTaints: false }] },
+    { near: [own("zone")] },
+  ];
+  return { ...pod, labels: { app: workload }, shape: { ...shape, ...ties[at % 5] } };
 }
 
 /** Takes 5 µs, as a CEL expression does. */

@@ -41,6 +41,17 @@ test("says what a site gains that has an older rbac-scale.yaml", async () => {
   });
 });
 
+test("says what a site gains whose rbac-scale.yaml lacks the rights for volumes", async () => {
+  const { ask, rack, write } = await examine();
+  rack.kube.deny("list", "storageclasses");
+  write({ more: { pools: { spare: { scale: { min: 0 } } } }, moreOf: ({ name }) => (name === "gpu-01" ? { pool: "spare" } : {}) });
+  expect(one(await ask(), "cluster", "permissions")).toMatchObject({
+    result: "warning",
+    seen: expect.stringMatching(/^volumes that are not bound yet .* list storageclasses/),
+    todo: "kubectl apply -f deploy/kubernetes/rbac-scale.yaml",
+  });
+});
+
 test("warns if GPUs are repaired without the policy that lets other pods stay", async () => {
   const { ask, write } = await examine();
   write({ more: { defaults: { gpuFaults: "reboot" } } });

@@ -50,6 +50,19 @@ test("a Node that cluster-autoscaler has cordoned and tainted sleeps, and return
   expect((await site.runsOf("gpu-1")).map((run) => run.function)).toEqual(["sleep", "wake"]);
 });
 
+test("a Node that is Ready while its driver loads is in no group, so the group still expects a machine", async () => {
+  const { add, group, groups, pass, site } = await start({ machines: alike(2), asleep: true });
+  const box = site.world.machine("gpu-1");
+  box.host.gpusLateMs = 2 * minutes;
+  const itsGroup = async () => (await groups.view()).groupOf({ name: "gpu-1", providerId: idOf("gpu-1") })?.id;
+  await add(1);
+  await site.until("its Node is Ready", async () => box.isReady());
+  await pass(1);
+  expect([box.node.unschedulable, await itsGroup(), (await group()).target]).toEqual([true, undefined, 1]);
+  await pass(2);
+  expect([box.node.unschedulable, await itsGroup(), (await group()).target]).toEqual([false, "workers", 1]);
+});
+
 test("calls at two workers choose different machines, and the reported size stays steady", async () => {
   const { add, group, groups, open, site } = await start({ machines: alike(5), asleep: true });
   const calls = await Promise.allSettled([add(2), open().increase("workers", 2, signal), add(2)]);

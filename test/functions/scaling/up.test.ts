@@ -114,6 +114,18 @@ test("a cause that a wake did not help wakes nothing again until its pods change
   expect([site.wakes(), site.world.workloads.pending(), await site.attention()]).toEqual([2, [], []]);
 });
 
+test("after a machine that did not help, the next kind wakes, and comes first when the workload returns", async () => {
+  const site = await startAsleep({ machines: mixed });
+  const workload = { replicas: 1, gpus: 1, refusedOn: ["gpu-1"] };
+  for (const wakes of [2, 3]) {
+    site.world.workloads.set("train", workload);
+    await site.clock.sleep(6 * minutes);
+    expect([site.wakes(), site.world.workloads.running("train"), await site.attention()]).toEqual([wakes, ["gpu-2"], []]);
+    site.world.workloads.set("train", { ...workload, replicas: 0 });
+    await site.clock.sleep(15 * minutes);
+  }
+});
+
 test("a pod that the scheduler refuses on an awake machine with room gets one wake", async () => {
   const site = await startAsleep({ machines: alike(3), scale: { min: 1 } });
   site.world.workloads.set("train", { replicas: 1, gpus: 1, neverSchedules: true });

@@ -125,6 +125,21 @@ test("works without dynamic resource allocation, and knows nothing while the API
   await soon(api.watching).toBe(0);
 });
 
+test("without the rights for claims and StorageClasses, only those readings are missing, until they are granted", async () => {
+  const { api, problems, scheduling } = await start();
+  let isGranted = false;
+  api.intercept(({ path }) => (!isGranted && /persistentvolumeclaims|storage\.k8s\.io/.test(path) ? { code: 403, body: {} } : undefined));
+  const spec = { containers: [{ resources: { requests: { cpu: "999" } } }], volumes: [{ persistentVolumeClaim: { claimName: "typo" } }] };
+  const status = { phase: "Pending", conditions: [{ type: "PodScheduled", status: "False", reason: "Unschedulable" }] };
+  api.put("pods", { apiVersion: "v1", kind: "Pod", metadata: { name: "db", namespace: "default" }, spec, status } as never);
+  await scheduling.watch(() => undefined);
+  await soon(() => scheduling.seen()?.pending).toMatchObject([{ name: "default/db" }]);
+  expect(await scheduling.pod("default/db")).toMatchObject({ name: "default/db" });
+  isGranted = true;
+  await soon(() => scheduling.seen()?.pending).toEqual([]);
+  expect([await scheduling.pod("default/db"), problems]).toEqual(["its PersistentVolumeClaim default/typo does not exist", []]);
+});
+
 test("logs each missing permission once, with the file that grants it", async () => {
   const { api, problems, scheduling } = await start(["rbac.yaml"]);
   await scheduling.watch(() => undefined);
