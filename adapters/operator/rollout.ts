@@ -11,6 +11,7 @@ export const rolloutStates = [
   "soaking",
   "done",
   "failed",
+  "cancelled",
   "not-started",
   "left-alone",
   "up-to-date",

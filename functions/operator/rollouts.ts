@@ -27,7 +27,9 @@ const isPlan = (value: unknown): value is RolloutPlan =>
   isObject(value) && "left" in value && ["order", "there"].every((key) => Array.isArray(Reflect.get(value, key)));
 
 const ended = ({ reason, run, status }: Ended): Turn =>
-  status === "ok" ? { state: "done", run } : { state: status === "parked" ? "asking" : "failed", run, note: reason };
+  status === "ok"
+    ? { state: "done", run }
+    : { state: status === "parked" ? "asking" : status === "cancelled" ? status : "failed", run, note: reason };
 
 function take(read: Read, entry: Entry, subject: Subject): void {
   if (entry.is !== "done") return;

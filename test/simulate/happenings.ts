@@ -14,6 +14,7 @@ import { gpuMachines } from "./pool.ts";
 import { atTheConsole } from "./poweroffs.ts";
 import { machineNames } from "./process.ts";
 import { byThemselves } from "./restarts.ts";
+import { sideBySide } from "./rollouts.ts";
 import type { Scene } from "./scene.ts";
 import { inSickness, repairsOf } from "./sickness.ts";
 import type { History } from "./simulation.ts";
@@ -59,6 +60,7 @@ const kinds = {
   ...onBadDays,
   ...whenRefused,
   ...withHiddenDemands,
+  ...sideBySide,
 };
 export type What = keyof typeof kinds;
 

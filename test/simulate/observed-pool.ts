@@ -58,7 +58,8 @@ export function createObservedPool(
     finished({ function: name, machine, ok }: SeenRun): void {
       if (ok && name === "battery-off" && isOffInCycle(machine)) shed.add(machine);
       // A sleeper that somebody has switched on may need no uncordon.
-      if (ok && ["wake", "upgrade", "component-upgrade"].includes(name) && world().machine(machine).up()) shutDown.delete(machine);
+      if (ok && ["wake", "upgrade", "component-upgrade", "config-apply"].includes(name) && world().machine(machine).up())
+        shutDown.delete(machine);
     },
     deploy(name: string, workload: FakeWorkload): void {
       look();

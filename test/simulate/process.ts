@@ -50,6 +50,7 @@ const wakeOnly = ["worker-2", "worker-5"];
 
 type Shape = {
   readonly machines: number;
+  readonly maxUnavailable?: number;
   readonly capacity?: Capacity;
   readonly wol?: boolean;
   readonly outlets?: boolean;
@@ -66,13 +67,13 @@ const known = new Map<string, Config>();
 export function configOf(site: Shape, changes = 0): Config {
   const { capacity, gpus, machines, outlets, wol } = site;
   const soak = `${10 + (changes % 2)}m`;
-  const key = JSON.stringify([machines, soak, capacity, wol, outlets, gpus, site.repair]);
+  const key = JSON.stringify([machines, soak, capacity, wol, outlets, gpus, site.repair, site.maxUnavailable]);
   const config = known.get(key) ?? parse(site, soak);
   known.set(key, config);
   return config;
 }
 
-function parse({ capacity, gpus: sickGpus, machines, outlets, repair, wol }: Shape, soak: string): Config {
+function parse({ capacity, gpus: sickGpus, machines, maxUnavailable = 1, outlets, repair, wol }: Shape, soak: string): Config {
   const names = [...machineNames(machines), ...(capacity ? gpuMachines.map(({ name }) => name) : [])];
   const written = names.map((name, index) => {
     const ofPool = gpuMachines[index - machines];
@@ -95,7 +96,7 @@ function parse({ capacity, gpus: sickGpus, machines, outlets, repair, wol }: Sha
     gpus: ${ofPool ? `${ofPool.gpus}\n    watts: ${ofPool.watts}\n    bootTime: ${ofPool.bootMs / 1000 + 30}s` : isSick ? 2 : gpus}${isSick ? `\n    ${gpuFaultsYaml}` : ""}
     pet: ${pet}${outlets ? mainsYaml(name, index + 1) : ""}${bmc ? `\n    bmc: { ${way} }` : ""}`;
   });
-  const text = `site: simulated\ntrust: auto\nstorage: none\nserving: approve\nstopFile: ${stopFile}\nupgrade: { soak: ${soak} }\nmachines:${written.join("")}\n`;
+  const text = `site: simulated\ntrust: auto\nstorage: none\nserving: approve\nstopFile: ${stopFile}\nupgrade: { soak: ${soak}, maxUnavailable: ${maxUnavailable} }\nmachines:${written.join("")}\n`;
   const pools = capacity ? poolYaml(capacity, machines, repair) : repair ? plainPoolsYaml(repair) : "";
   return parseConfig(text + pools + (sickGpus ? nvsentinelYaml : ""), {
     file: "lightsout.yaml",

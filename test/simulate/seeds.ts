@@ -10,6 +10,7 @@ import {
   withSickGpus,
   withSickness,
 } from "./happenings.ts";
+import { withRollouts } from "./rollouts.ts";
 import type { History } from "./simulation.ts";
 import { withUpgrades } from "./upgrades.ts";
 import { withWrongGuesses } from "./wrong-guesses.ts";
@@ -27,6 +28,7 @@ const additions: readonly ((history: History) => History)[] = [
   withRestarts,
   withRefusals,
   withWrongGuesses,
+  withRollouts,
 ];
 
 /** The history that `npm run simulate` plays for a seed. */

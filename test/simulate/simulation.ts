@@ -26,6 +26,7 @@ import { type Capacity, preparePool } from "./pool.ts";
 import { poweroffInvariants } from "./poweroffs.ts";
 import { configOf, inventoryOf, type Process, paces, type Sabotage, startProcess, stopFile } from "./process.ts";
 import { prepareRestarts, restartInvariants } from "./restarts.ts";
+import { createRolloutJudge, withinMaxUnavailable } from "./rollouts.ts";
 import type { Scene } from "./scene.ts";
 import { settle } from "./settle.ts";
 import { type Repairs, repairInvariants } from "./sickness.ts";
@@ -57,6 +58,8 @@ export interface History {
   readonly operator?: boolean;
   /** Two of its workers boot slowly, and restarts of machines by themselves are judged. */
   readonly restarts?: boolean;
+  /** How many workers a rollout may have away. Default 1. */
+  readonly maxUnavailable?: number;
   /** Two people are told on their phones. */
   readonly phones?: boolean;
   /** How often its processes look at the site. Default `quick`. */
@@ -154,6 +157,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   const mains: MainsJudge | undefined = history.outlets ? createMainsJudge({ world, observed }) : undefined;
   const onCall = history.phones ? createOnCall(clock, story.tell) : undefined;
   const messages = onCall && createMessageJudge(onCall, { world, observed }, wrong);
+  const judgeRollouts = createRolloutJudge(history, config.site);
   const judgeRepair = createRepairJudge(wrong);
   const supplies = ups ? (await openSupplies(config)).map((supply) => ({ ...supply, device: ups })) : [];
   const pace = paces[history.pace ?? "quick"];
@@ -167,6 +171,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
     if (fact.is === "started") acceptedByRun(fact.event.id, run.run);
     observed.fact(run, fact);
     judgeRepair(run, fact, { world, observed });
+    wrong(withinMaxUnavailable, judgeRollouts(run, fact));
     messages?.fact(fact);
     operator?.fact(run, fact);
     story.fact(process, run, fact);

@@ -1,6 +1,6 @@
 import { explain, LightsoutError, RefusedError } from "../../errors.ts";
 import { replayable } from "../../interruptions.ts";
-import { type Entry, type OutcomeCode, RunLostError } from "../../journal.ts";
+import { type Entry, type Journal, type OutcomeCode, RunLostError } from "../../journal.ts";
 import type { Json } from "../../json.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
@@ -25,15 +25,34 @@ export interface StepMemory {
   result?: string | undefined;
 }
 
+/**
+ * Returns a function that finds the results and failures of a step: those that are replayed, or with `isLasting` all. A rollout has steps
+ * for each of thousands of machines, so its journal is not searched for each.
+ */
+function indexSteps(journal: Pick<Journal, "entries">): (step: string, isLasting?: boolean) => Entry[] {
+  const positions = new Map<string, number[]>();
+  let [indexed, firstReplayed] = [0, 0];
+  return (step, isLasting = false) => {
+    const { entries } = journal;
+    for (; indexed < entries.length; indexed += 1) {
+      const entry = entries[indexed] as Entry;
+      if (entry.is === "done" || entry.is === "failed") positions.set(entry.step, [...(positions.get(entry.step) ?? []), indexed]);
+      if (["restarted", "interrupted", "fenced"].includes(entry.is)) firstReplayed = entries.length - replayable(entries).length;
+    }
+    return (positions.get(step) ?? []).flatMap((at) => (isLasting || at >= firstReplayed ? (entries[at] ?? []) : []));
+  };
+}
+
 /** Creates the step memory for one pass of a run's handler. */
 export function createStepMemory(context: RunContext): StepMemory {
   const names = new Set<string>();
   const { journal, control, runtime } = context;
   let open: StepMemory["open"];
   let over: StepMemory["over"];
+  const entriesOf = indexSteps(journal);
   // Notes belong to the order, and cannot be read again later.
   const done: StepMemory["done"] = (name, isLasting = name === context.spec.notes?.step) =>
-    (isLasting ? journal.entries : replayable(journal.entries)).find((entry): entry is Done => entry.is === "done" && entry.step === name);
+    entriesOf(name, isLasting).find((entry) => entry.is === "done");
   let caught: { readonly step: string; readonly error: RefusedError } | undefined;
   /**
    * A handler that catches a refusal takes another path, for example to remove its cordon. So the refusal is journaled before the next step,
@@ -43,8 +62,8 @@ export function createStepMemory(context: RunContext): StepMemory {
     if (caught)
       await journal.append({ is: "failed", step: caught.step, attempt: 1, error: explain(caught.error), refused: caught.error.code });
     caught = undefined;
-    for (const entry of replayable(journal.entries)) {
-      if (entry.is === "failed" && entry.step === step && entry.refused) throw new RefusedError(entry.error, { code: entry.refused });
+    for (const entry of entriesOf(step)) {
+      if (entry.is === "failed" && entry.refused) throw new RefusedError(entry.error, { code: entry.refused });
     }
     try {
       return await work();

@@ -74,7 +74,7 @@ test("a machine that goes on after its rollout is cancelled is shown as its own 
   const { rig, states } = await start();
   const run = await rig.say("rollout-requested", data);
   await rig.answer(run, true);
-  await rig.until("the canary is cordoned", () => rig.world.machine("w-1").did.cordon === 1);
+  await rig.until("the canary restarts", () => rig.world.machine("w-1").did.reboot === 1);
   await rig.say("run-cancel-requested", { run });
   await rig.ended(run);
   expect(await states(run)).toMatch(/^under-way not-started/);

@@ -1,0 +1,28 @@
+import { expect, test } from "vitest";
+import { happening } from "./kept.ts";
+import { withinMaxUnavailable } from "./rollouts.ts";
+import { simulate } from "./simulation.ts";
+
+const history = {
+  seed: 1,
+  days: 0.03,
+  machines: 10,
+  processes: 2,
+  maxUnavailable: 3,
+  happenings: [
+    happening(120, "upgrades side by side", "worker-1"),
+    happening(850, "a worker dies", "worker-1", 20, 5),
+    happening(1500, "a configuration is rolled out", "worker-1", 20, 2),
+  ],
+};
+
+test("rollouts side by side end well although a process dies", { timeout: 60_000 }, async () => {
+  const { story, violations } = await simulate(history);
+  expect(violations, story.join("\n")).toEqual([]);
+  expect(story.join("\n").match(/ (upgrade|config-apply) \w+: finished ok/g), story.join("\n")).toHaveLength(14);
+});
+
+test("the judge notices a rollout that takes one machine more", { timeout: 60_000 }, async () => {
+  const config = (given) => ({ ...given, upgrade: { ...given.upgrade, maxUnavailable: 4 } });
+  expect((await simulate(history, { only: withinMaxUnavailable, sabotage: { config } })).violations).toHaveLength(1);
+});
