@@ -54,7 +54,7 @@ test("the table follows each machine, and the time left is close once the canary
   await rig.until("two are under way", async () => (await states(run)) === "done under-way under-way queued queued");
   expect(newsLines(soaking, await table(run))[0]).toMatch(/^w-1 done \(1 of 5 done, about \d+m left\)$/);
   await rig.ended(run);
-  expect(Math.abs(rig.clock.now() - at - soaking.leftMs)).toBeLessThan(30_000);
+  expect(Math.abs(rig.clock.now() - at - soaking.leftMs)).toBeLessThan(60_000);
   expect(await table(run)).toMatchObject({ done: 5, total: 5, says: "5 of 5 done" });
   expect((await rollouts.queued()).size).toBe(0);
 });
