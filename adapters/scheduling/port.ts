@@ -68,7 +68,7 @@ export type Template = {
   readonly allocatable: Amounts;
   /** `allocatable` without the share of DaemonSets and mirror pods, and the devices of its ResourceSlices. */
   readonly room: Room;
-  /** The pods that come with the Node, such as those of DaemonSets. */
+  /** The pods that come with the Node, such as those of DaemonSets. Absent in templates that earlier releases have stored. */
   readonly daemons?: readonly Neighbour[];
 };
 

@@ -102,12 +102,14 @@ export function createNeighbours({ coming, nodes, pods, serving, sleepers }: Sur
     }
     log.length = 0;
   }
+  /** A Node whose DaemonSets are unknown may bring what others have. */
+  const ofAnyDaemon = new Set([...ofDaemons.values()].flat());
 
   /** How many pods the Node's domain has once the Node is there. */
   const around = (tally: Tally, node: Template): number => {
     const domain = domainOf(tally, node);
     if (domain === undefined) return 0;
-    const brought = !node.daemons || joined.has(node.node) ? 0 : daemonsOn(node).filter((one) => one === tally).length;
+    const brought = !node.daemons?.length || joined.has(node.node) ? 0 : daemonsOn(node).filter((one) => one === tally).length;
     return (tally.counts.get(domain) ?? 0) + brought;
   };
   const whyBarred = ({ shuns, stocks }: Ties, node: Template): string | undefined => {
@@ -126,7 +128,7 @@ export function createNeighbours({ coming, nodes, pods, serving, sleepers }: Sur
       const domain = domainOf(tally, node);
       if (domain === undefined) return `it has no label ${tally.topologyKey}, which the pod's affinity needs`;
       const isFirst = tally.counts.size === 0 && ties.feeds.includes(tally) && steered.get(tally)?.has(domain) !== false;
-      if (!isFirst && around(tally, node) === 0) return why;
+      if (!isFirst && around(tally, node) === 0 && (node.daemons || !ofAnyDaemon.has(tally))) return why;
     }
     for (const { spread, tally } of ties.spreads) {
       const domain = domainOf(tally, node);

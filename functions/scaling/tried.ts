@@ -1,5 +1,5 @@
 import type { Load, PendingPod, Pod, Room, Scheduling, Shape, Template } from "#adapters/scheduling/port.ts";
-import { canonical, stableId } from "#events";
+import { canonical, isSameJson, stableId } from "#events";
 import { type Fleet, type Member, takesPods } from "../fleet/fleet.ts";
 import { type Demand, isAboutAsMuch, type Tried } from "../fleet/records.ts";
 import { nodeName, whyNot } from "../rules/fit.ts";
@@ -134,7 +134,9 @@ export function createJudge(
       if (anyFits(pods, template, free)) return { ...tried(" and has room, but the scheduler put none of its pods there"), kind };
       if (anyFits(pods, template)) return undefined;
       const misfit = whyNotThere(pods[0], template);
-      if (anyFits(pods, before)) return { ...tried(`, but has changed: ${misfit}`), kind };
+      const hasOtherDaemons =
+        !isSameJson(before.daemons, template.daemons) && pods.some(({ shape }) => !whyNot(shape, before, before.room, selects));
+      if (anyFits(pods, before) || hasOtherDaemons) return { ...tried(`, but has changed: ${misfit}`), kind };
       // How much storage a machine has left shows only while it is awake.
       return pods.every(({ shape }) => shape.basis && whyNot(shape, template, template.room, selects))
         ? tried(`, but ${misfit}`)

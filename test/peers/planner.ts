@@ -85,11 +85,11 @@ function createObjects(call: Call) {
       for (let found = await all(); found.length > 0; found = await all()) await Promise.all(found.map(remove));
     },
     /** Waits until the scheduler has nothing more to say, and returns the pods of the case. */
-    async settle(it: Case): Promise<Manifest[]> {
+    async settle(it: Case, retryMs: number): Promise<Manifest[]> {
       const names = it.pods.map(nameOf);
       const hasVolumes = /"(persistentVolumeClaim|ephemeral)"/.test(JSON.stringify(it.pods));
-      // A pod is tried again after a second, and so is its volume.
-      const quietMs = it.slow || hasVolumes ? 3500 : 1200;
+      // The scheduler looks at a pod's volumes once a second.
+      const quietMs = it.slow || hasVolumes ? 3500 : retryMs;
       for (let [last, since] = ["", 0]; ; await pause(100)) {
         const isLast = last !== "" && Date.now() - since > quietMs;
         if (isLast) await drainQueue();
@@ -142,10 +142,11 @@ export async function play(it: Case, call: Call, scheduling: Scheduling): Promis
   await soon(() => load().nodes.size).toBe(awake.length);
   await pause(200);
   for (const pod of it.pods) await create(pod);
-  let placed = await settle(it);
+  let placed = await settle(it, 500);
   const wake = async (nodes: readonly Manifest[]) => {
     await start(nodes, on(nodes));
-    const now = await settle(it);
+    // A pod that has found no Node at all backs off for up to two seconds.
+    const now = await settle(it, 2300);
     await soon(() => load().pending.some(({ name }) => now.some((pod) => nodeOf(pod) && name === `default/${nameOf(pod)}`))).toBe(false);
     return now;
   };

@@ -5,6 +5,7 @@ import { completePod } from "#adapters/cluster/kubernetes/scheduling/complete.ts
 import { createLoadIndex, type LoadIndex } from "#adapters/cluster/kubernetes/scheduling/load.ts";
 import { type PodFacts, podFacts } from "#adapters/cluster/kubernetes/scheduling/pod.ts";
 import { selects } from "#adapters/cluster/kubernetes/scheduling/selectors.ts";
+import type { Template } from "#adapters/scheduling/port.ts";
 import { deviceClass, gpu, resourceClaim, resourceSlice } from "#test/lab/kube-devices.ts";
 import {
   type Case,
@@ -12,6 +13,7 @@ import {
   claims,
   type Manifest,
   mounts,
+  near,
   node,
   pods,
   randomCase,
@@ -38,7 +40,7 @@ const refused = (pod: Manifest, reason = "Unschedulable"): Manifest => ({
 });
 
 /** A cluster without a scheduler, in which the pods of a case wait. */
-function start({ asleep, awake = [], objects = [], pods: waiting }: Case) {
+function start({ asleep, awake = [], objects = [], pods: waiting }: Case, stored = (template: Template) => template) {
   const { load, related, tables } = createLoadIndex();
   for (const table of Object.values(tables)) table.replace([]);
   const change = (isThere: boolean, all: readonly Manifest[]) => {
@@ -52,10 +54,7 @@ function start({ asleep, awake = [], objects = [], pods: waiting }: Case) {
   const partsOf = (name: string) =>
     [...asleep, ...objects].filter((one) => (one.kind === "Node" ? one.metadata.name : textAt(one, "spec", "nodeName")) === name);
   const { nodes } = change(true, [...awake, ...asleep, ...objects]);
-  const fleet = createBareFleet(
-    asleep.flatMap(({ metadata }) => nodes.get(metadata.name)?.template ?? []),
-    { selects },
-  );
+  const fleet = createBareFleet(asleep.flatMap(({ metadata }) => nodes.get(metadata.name)?.template ?? []).map(stored), { selects });
   for (const { metadata } of asleep) change(false, partsOf(metadata.name));
   change(
     true,
@@ -126,6 +125,22 @@ test("why pod names the wake that did not help, and what is not evaluated", asyn
     answer: expect.stringMatching(/m0 was woken for it and has room.* does not evaluate the constraints of its ResourceClaim/),
     others: [{ why: "did not help it" }, { machines: ["m1"], why: "is like m0, which did not help it" }],
   });
+});
+
+const withoutDaemons = ({ daemons: _, ...template }: Template) => template;
+const agents = (port: object, ...on: string[]) =>
+  pods("agent", on.length, { owner: "DaemonSet", port }).map((pod, at) => ({ ...pod, spec: { ...pod.spec, nodeName: on[at] } }));
+
+test("a template of an earlier release may bring the DaemonSet that a pod needs", async () => {
+  const it = { awake: [node("w", 1)], asleep: sized(4), objects: agents({}, "w", "m0"), pods: pods("a", 1, near("agent")) };
+  expect(await start(it, withoutDaemons).after(3)).toEqual(["m0"]);
+});
+
+test("a host port that templates of an earlier release do not show does not wake the whole pool", async () => {
+  const port = { hostPort: 80 };
+  const site = start({ asleep: sized(4, 4, 4), objects: agents(port, "m0", "m1", "m2"), pods: pods("a", 1, { port }) }, withoutDaemons);
+  expect(await site.inVain()).toEqual(["m0"]);
+  expect(site.why("a-0")?.answer).toContain("its host port 80/TCP is taken");
 });
 
 test("why pod names the pods that are in the way", async () => {

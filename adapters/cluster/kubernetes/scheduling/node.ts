@@ -93,7 +93,7 @@ function asNeighbours(daemons: readonly BoundPod[]): Pick<Template, "daemons"> {
     const one = { namespace: name.split("/")[0] ?? "", labels: lasting, ...(ports && { ports }), ...(apart && { apart }) };
     return [canonical(one), one];
   });
-  return all.length === 0 ? {} : { daemons: all.sort(([a], [b]) => (a < b ? -1 : 1)).map(([, one]) => one) };
+  return { daemons: all.sort(([a], [b]) => (a < b ? -1 : 1)).map(([, one]) => one) };
 }
 
 /** Subtracts the pods' requests from `room`. Rounds to thousandths, like the scheduler, so that the order of the pods does not matter. */
