@@ -98,6 +98,7 @@ export { cached, memoize, shareReadings } from "./memoize.ts";
 export { createMemoryStore } from "./memory-store.ts";
 export { whyNotAt } from "./ordered-time.ts";
 export { endingText, isEndedByPerson, outcomeOfEnd, outcomeOfRun, outcomeText, type RunOutcome } from "./outcome.ts";
+export { personText } from "./person-text.ts";
 export { latestPower, type Switched } from "./power-latest.ts";
 export {
   alertsKey,

@@ -9,5 +9,6 @@ export { waitsFor } from "./journal-queries.ts";
 export { isObject, present } from "./json.ts";
 export { listed } from "./listed.ts";
 export { forEachConcurrently } from "./loops.ts";
+export { personText } from "./person-text.ts";
 export { repairLevels } from "./repair-levels.ts";
 export { fullVersion } from "./versions.ts";

@@ -8,6 +8,7 @@ import {
   isDuration,
   LightsoutError,
   milliseconds,
+  personText,
   sleepRequested,
   wakeRequested,
 } from "#events";
@@ -69,7 +70,7 @@ const handlers: Readonly<Record<Name, Handler>> = {
     const counts = [...Map.groupBy(machines, stateOf)].map(([state, { length }]) => `${length} ${state}`);
     return [
       `${operator.site}: ${counts.join(", ") || "no machines"}.`,
-      ...(frozen ? [`Frozen by ${frozen.by}: ${frozen.reason}`] : []),
+      ...(frozen ? [`Frozen by ${personText(frozen.by)}: ${frozen.reason}`] : []),
       ...(cluster.ok ? [] : [`The cluster: ${cluster.detail}`]),
       open.length === 0 ? "Nothing needs you." : `${open.length} ${open.length === 1 ? "thing needs" : "things need"} you:`,
       ...open.slice(0, maxListed).map(({ what }) => cut(what, 160)),
@@ -147,7 +148,7 @@ export async function hold(
   await operator.held(machine);
   const before = (await operator.holds()).find(({ name, scope }) => scope === "machine" && name === machine);
   if (before && (before.until === undefined || Date.parse(before.until) >= end))
-    return `${machine} is already held by ${before.by}: ${before.reason}`;
+    return `${machine} is already held by ${personText(before.by)}: ${before.reason}`;
   const until = length && { until: new Date(end).toISOString() };
   if ((await send(holdRequested, { scope: "machine", name: machine, reason: cut(reason, 200), ...until })).repeated) return repeatedText;
   return length

@@ -1,4 +1,15 @@
-import { builtinTypeOf, covers, cut, frozenByLightsout, type Hold, isDecidedByPerson, isRecovery, listed, type RunSummary } from "#events";
+import {
+  builtinTypeOf,
+  covers,
+  cut,
+  frozenByLightsout,
+  type Hold,
+  isDecidedByPerson,
+  isRecovery,
+  listed,
+  personText,
+  type RunSummary,
+} from "#events";
 import { approvedFor, leftAlone } from "./alarm.ts";
 import type { NotifierContext } from "./context.ts";
 import type { Item } from "./grouping.ts";
@@ -29,7 +40,9 @@ export async function readResponses(
     answersAll: boolean,
   ): PersonResponse[] => {
     const at = Date.parse(since);
-    return at >= alarm.at ? [{ note: `${by} ${did} (${context.policy.localTime(at)}).`, answersAll, knows: leaves.map(leftAlone) }] : [];
+    return at >= alarm.at
+      ? [{ note: `${personText(by)} ${did} (${context.policy.localTime(at)}).`, answersAll, knows: leaves.map(leftAlone) }]
+      : [];
   };
   const holds = active.holds.filter((hold) => Date.parse(hold.since) >= alarm.at);
   const isHeldBy = (hold: Hold, name: string) => covers(hold, { pool: "", ...context.placeOf(name), name });

@@ -3,6 +3,7 @@ import { nodeLost } from "../catalogue/node.ts";
 import { reviveRequested } from "../catalogue/power.ts";
 import { repairDue } from "../catalogue/repair.ts";
 import { listed } from "../listed.ts";
+import { personText } from "../person-text.ts";
 import type { RunSummary } from "../runs.ts";
 import { covers, frozenByLightsout, type Hold } from "../settings.ts";
 import { builtinTypeOf } from "../shadowing.ts";
@@ -159,11 +160,11 @@ function ofFreezeAndHolds(waits: ReadonlyMap<string, Wait>, site: SiteRecords): 
             commands: ["lightsout doctor", "lightsout unfreeze"],
           }
         : { commands: ["lightsout unfreeze"] };
-      return { ...found, severity, what: `${freeze?.by} has frozen everything: ${freeze?.reason}`, ...advice };
+      return { ...found, severity, what: `${personText(freeze?.by)} has frozen everything: ${freeze?.reason}`, ...advice };
     }),
     ...holds.flatMap((hold) => {
       const whom = hold.scope === "machine" ? hold.name : `${hold.scope} ${hold.name}`;
-      const texts = { what: `${hold.by} holds ${whom}: ${hold.reason}`, commands: [`lightsout release ${whom}`] };
+      const texts = { what: `${personText(hold.by)} holds ${whom}: ${hold.reason}`, commands: [`lightsout release ${whom}`] };
       // Never urgent: whoever set the hold is working on the machines and knows their state.
       return entriesFor(idOf(hold), hold, holdMs).map((found) => ({ ...found, ...texts, severity: "normal" as const }));
     }),

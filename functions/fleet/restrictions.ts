@@ -11,6 +11,7 @@ import {
   offSince,
   oldEtcdText,
   type PowerSeen,
+  personText,
   powerKey,
   readJournal,
   type Settings,
@@ -57,7 +58,7 @@ export function leftAlone(
   if (quarantine) return `quarantined since ${quarantine.since}: ${quarantine.reason}`;
   if (oldEtcd) return oldEtcdText(oldEtcd);
   if (entry?.asleep) return sleeper ? undefined : "it is asleep";
-  return want === "off" ? `${by} wants it off (${why})` : undefined;
+  return want === "off" ? `${personText(by)} wants it off (${why})` : undefined;
 }
 
 export function createRestrictions(options: { store: EventStore; inventory: Inventory; now: () => number }): MachineRestrictions {

@@ -7,6 +7,7 @@ import {
   listed,
   milliseconds,
   nodeReady,
+  personText,
   RefusedError,
   type Step,
   TerminalError,
@@ -45,7 +46,8 @@ export async function sleepOf(machine: string, ports: Waking, signal: AbortSigna
     });
   }
   if (entry.asleep && learned.sleep) return learned.sleep;
-  if (entry.want === "off") throw new RefusedError(`${machine} does not sleep: ${entry.by} wants it off (${entry.why})`, { hint });
+  if (entry.want === "off")
+    throw new RefusedError(`${machine} does not sleep: ${personText(entry.by)} wants it off (${entry.why})`, { hint });
   if (isServing(machine, await nodeWithGpus(machine, ports, signal), ports)) return null;
   throw new RefusedError(`${machine} does not sleep, but it does not serve either`, { hint: `lightsout why ${machine}` });
 }

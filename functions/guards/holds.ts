@@ -1,6 +1,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { ActIntent, Guard, LedgerEntry, Settings } from "#events";
+import { personText } from "#events";
 import { disrupts, isHardOrder } from "../rules/acts.ts";
 import { annotationText, heldAsLastSeen, heldByNode, holdText, judgeLedger } from "../rules/holds.ts";
 import { allow, held, wait } from "../rules/verdict.ts";
@@ -14,7 +15,7 @@ export function freezeGuard(options: { stopFile: () => string | undefined; setti
     const stop = options.stopFile();
     if (stop !== undefined) return wait(`the STOP file ${stop} exists`);
     const freeze = await options.settings.freeze();
-    return freeze ? wait(`frozen by ${freeze.by}: ${freeze.reason}`) : allow("not frozen");
+    return freeze ? wait(`frozen by ${personText(freeze.by)}: ${freeze.reason}`) : allow("not frozen");
   };
   return { name: "freeze", check, atGate: check };
 }

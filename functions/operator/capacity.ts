@@ -1,5 +1,5 @@
 import type { CapacityRow, CapacityView, CauseRow, OperatorApi, Saving, SleepShadow, WhyPod } from "#adapters/operator/port.ts";
-import { type EventStore, LightsoutError, listed, type RuntimeContext } from "#events";
+import { type EventStore, LightsoutError, listed, personText, type RuntimeContext } from "#events";
 import type { Ports } from "../define.ts";
 import { type Fleet, isAwake, type Member, otherScaler, whyNotWoken } from "../fleet/fleet.ts";
 import { airingCause, type Demand, dayMs, minimumCause, savingOf } from "../fleet/records.ts";
@@ -94,10 +94,11 @@ const offUntil = ({ power }: Member, now: number) => (power?.state === "on" && p
 function stateOf(member: Member, now: number, nextOfSleeper: (member: Member) => string | undefined): Omit<CapacityRow, "name" | "pool"> {
   const { entry, learned, observed, planned, run, state } = member;
   const wokenFor = (causes: readonly string[] = []) => (causes.length > 0 ? `for ${listed(causes)}` : undefined);
-  if (state === "away" && entry.want === "off") return { state, since: entry.since, why: `${entry.by} wants it off (${entry.why})` };
+  if (state === "away" && entry.want === "off")
+    return { state, since: entry.since, why: `${personText(entry.by)} wants it off (${entry.why})` };
   if (state === "away") return { state, why: whyAway(member) };
   if (state === "asleep") {
-    const why = entry.by === "Lightsout" ? entry.why : `${entry.by}: ${entry.why}`;
+    const why = entry.by === "Lightsout" ? entry.why : `${personText(entry.by)}: ${entry.why}`;
     return {
       state,
       since: entry.since,

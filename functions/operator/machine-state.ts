@@ -1,7 +1,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { DrillRow, Held, Trusted, Way } from "#adapters/operator/port.ts";
-import { type Drill, holdsCovering } from "#events";
+import { type Drill, holdsCovering, personText } from "#events";
 import { drillLapsed } from "../fleet/drills.ts";
 import { trustNow } from "../fleet/restrictions.ts";
 import type { MachineFacts } from "../fleet/status.ts";
@@ -62,7 +62,7 @@ export async function heldByStore(machine: Machine, { clock, incidents, ledger, 
   return {
     own: [
       ...(quarantine ? [`quarantine: ${quarantine.reason}`] : []),
-      ...own.map(({ by, reason }) => `hold: ${reason} (${by})`),
+      ...own.map(({ by, reason }) => `hold: ${reason} (${personText(by)})`),
       ...(ended ? [`its recovery was ended (${ended.why}) and begins again now`] : []),
     ],
     others: [

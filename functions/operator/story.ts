@@ -7,13 +7,13 @@ import {
   isObject,
   nodeLost,
   outcomeOfRun,
+  personText,
   type RunStatus,
   type RunSummary,
   type Runs,
   type RuntimeContext,
   runOfSource,
 } from "#events";
-import { personText } from "../rules/holds.ts";
 import { subjects } from "../rules/rollout-plan.ts";
 
 type Phrases = readonly [doing: string, done: string, notDone: string];

@@ -9,7 +9,7 @@ import {
   type Words,
   wordFor,
 } from "#adapters/operator/port.ts";
-import { type Claim, humanDuration, outcomeOfEnd, outcomeText, type RunSummary, readJournal } from "#events";
+import { type Claim, humanDuration, outcomeOfEnd, outcomeText, personText, type RunSummary, readJournal } from "#events";
 import { readFacts } from "../fleet/read-facts.ts";
 import { demandsIn } from "../fleet/records.ts";
 import { statusOf } from "../fleet/status.ts";
@@ -63,7 +63,7 @@ export async function explainMachine(
     ways: await waysNow(machine, look),
     holds,
     ...(freeze && { frozen: freeze.reason }),
-    ...(attested && { attested: `off, by ${attested.by} until ${attested.until}: ${attested.reason}` }),
+    ...(attested && { attested: `off, by ${personText(attested.by)} until ${attested.until}: ${attested.reason}` }),
     ...(timed.length > 0 && { timedWakes: timed }),
     ...(drill && { drill }),
     status,
@@ -141,10 +141,10 @@ function sickness({ diagnosis, states }: MachineStatus): string | undefined {
 }
 
 const asleep = ({ ledger, machine, timedWakes: [next] = [] }: Found): string =>
-  `It sleeps (${ledger.by}: ${ledger.why}). ${next ? `It ${next}. ` : ""}To wake it now: lightsout wake ${machine}`;
+  `It sleeps (${personText(ledger.by)}: ${ledger.why}). ${next ? `It ${next}. ` : ""}To wake it now: lightsout wake ${machine}`;
 
 const meantOff = ({ ledger: { by = "somebody", why = "no reason given" }, machine }: Found): string =>
-  `It is meant to be off (${by}: ${why}). It stays off until somebody runs: lightsout power on ${machine}`;
+  `It is meant to be off (${personText(by)}: ${why}). It stays off until somebody runs: lightsout power on ${machine}`;
 
 /** The states that explain why Lightsout leaves a machine as it is. */
 const answers: Words<(found: Found) => string | undefined> = {

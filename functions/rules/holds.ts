@@ -1,10 +1,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import { type ActIntent, type Hold, type LedgerEntry, type NodeHold, switchesOn } from "#events";
+import { type ActIntent, type Hold, type LedgerEntry, type NodeHold, personText, switchesOn } from "#events";
 import { isHardOrder, sleeps, wakes, wakesFirst } from "./acts.ts";
 import { type Answer, allow, refuse } from "./verdict.ts";
-
-/** `local` is the name of whoever calls from Lightsout's own host without a token. */
-export const personText = (name: string): string => (name === "local" ? "the local user" : name);
 
 /** Describes a hold: who set it, what it covers, until when, and why. */
 export const holdText = ({ by, name, reason, scope, until }: Hold): string =>
@@ -60,15 +57,15 @@ export function judgeLedger(
       "quarantined",
     );
   }
-  if (sleeps(intent) && !entry.asleep && (want === "off" || entry.before)) return refuse(`${by} wants it ${want} (${why})`);
+  if (sleeps(intent) && !entry.asleep && (want === "off" || entry.before)) return refuse(`${personText(by)} wants it ${want} (${why})`);
   if (sleeps(intent) || ((wakes(intent) || wakesFirst(intent)) && entry.asleep)) return allow("no person has ordered it on or off");
   if (wakesFirst(intent) && intent.verb !== undefined && switchesOn(intent.verb) && want === "off")
-    return refuse(`${by} wants it off (${why})`);
+    return refuse(`${personText(by)} wants it off (${why})`);
   if (entry.asleep && want === "off" && intent.function.aim === "on")
     return refuse(`it is asleep. To wake it: lightsout wake ${intent.machine}`, "asleep");
   if (want !== undefined && intent.function.aim !== undefined && want !== intent.function.aim) {
     return refuse(
-      `${personText(by ?? "somebody")} wants it ${want} (${why ?? "no reason given"}), so ${intent.function.id} may not switch it ${intent.function.aim}`,
+      `${personText(by)} wants it ${want} (${why ?? "no reason given"}), so ${intent.function.id} may not switch it ${intent.function.aim}`,
     );
   }
   return allow(want === undefined ? "nobody has said whether it should be on or off" : `meant to be ${want}`);

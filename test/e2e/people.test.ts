@@ -21,7 +21,7 @@ describe.concurrent("requests of people", { timeout: 300_000 }, () => {
     await scene.until("its Node is Unknown", () => scene.rack.kube.node("gpu").status.conditions[0]?.status === "Unknown");
     await scene.sleep(45_000);
     context.expect(await scene.run("gpu")).toBeUndefined();
-    context.expect((await why(scene)).answer).toContain("meant to be off (local: a test)");
+    context.expect((await why(scene)).answer).toContain("meant to be off (the local user: a test)");
 
     await power(scene, "on");
     context.expect((await scene.ended("gpu", "power-on")).last).toMatchObject({ status: "ok" });

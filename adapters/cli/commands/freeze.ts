@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { personText } from "#plain";
 import type { Accepted } from "../accepted.ts";
 import { Failure } from "../failure.ts";
 import type { Shell } from "../shell.ts";
@@ -22,7 +23,7 @@ function suggestStopFile(error: unknown): never {
 }
 
 /** A freeze by a STOP file has no start time. */
-const whose = ({ by, since, reason }: Frozen) => `by ${by}${since === "" ? "" : ` since ${since}`}: ${reason}`;
+const whose = ({ by, since, reason }: Frozen) => `by ${personText(by)}${since === "" ? "" : ` since ${since}`}: ${reason}`;
 
 /** `freeze` stops every act on every machine; `unfreeze` allows them again. */
 export function freezeCommands(program: Command, shell: Shell): void {

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { MachineList, MachineRow, OperatorApi } from "#adapters/operator/port.ts";
 import type { AttentionEntry } from "#events";
-import { humanDuration, listed } from "#plain";
+import { humanDuration, listed, personText } from "#plain";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
 import { machineLines, machineTable } from "../machine-table.ts";
@@ -68,7 +68,7 @@ export function machinesCommand(program: Command, shell: Shell): void {
           shell.client.get<{ attention: AttentionEntry[] }>("/v1/attention"),
         ]);
         shell.show({ frozen, ...list }, () => [
-          ...(frozen ? [paint("red", `FROZEN by ${frozen.by}: ${frozen.reason}`)] : []),
+          ...(frozen ? [paint("red", `FROZEN by ${personText(frozen.by)}: ${frozen.reason}`)] : []),
           ...attentionHead(attention),
           ...ageLines(list),
           ...(list.machines.length === 0 && query.length > 0

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { nextText } from "#adapters/operator/diagnosis.ts";
 import { wayText } from "#adapters/operator/machines.ts";
 import type { DrillRow, Why, WhyPod, WhyRun } from "#adapters/operator/port.ts";
-import { humanDuration, listed } from "#plain";
+import { humanDuration, listed, personText } from "#plain";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
 import { blocking, guardLines, saysOf, trustLine } from "../journal.ts";
@@ -89,7 +89,7 @@ function lines(why: Why, all: boolean): Line[] {
 
 /** A machine stays on after the reason to switch it on has gone, so only its run tells that reason, with the time. */
 function wantText({ asleep, by, since, want, why }: Why["ledger"]): string | undefined {
-  const order = `${by === undefined ? "" : `, by ${by}`}${since === undefined ? "" : `, since ${since}`}`;
+  const order = `${by === undefined ? "" : `, by ${personText(by)}`}${since === undefined ? "" : `, since ${since}`}`;
   return want && `${asleep ? "asleep" : want}${order}${want === "off" && why ? `: ${why}` : ""}`;
 }
 

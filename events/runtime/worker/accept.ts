@@ -6,6 +6,7 @@ import { humanDuration } from "../../duration.ts";
 import { LightsoutError } from "../../errors.ts";
 import { isFinished, journalSubject, readJournal, runIdOf } from "../../journal.ts";
 import { switchesPower, unresolvedIntent, waitsFor } from "../../journal-queries.ts";
+import { personText } from "../../person-text.ts";
 import { definitionOf, shadowsBuiltin } from "../../shadowing.ts";
 import { type BaseContext, machineOf } from "../context.ts";
 import type { FunctionSpec } from "../function.ts";
@@ -100,7 +101,9 @@ async function waitsOf(runtime: BaseContext, specs: readonly FunctionSpec[], eve
   const acting = specs.filter((spec) => machineOf(spec, machine) !== undefined);
   if (acting.length === 0) return [];
   const [freeze, holder] = await Promise.all([runtime.settings.freeze(), runtime.claims.holder(machine)]);
-  const waits = freeze ? [`everything is frozen by ${freeze.by} (${freeze.reason}). To let acts go on: lightsout unfreeze`] : [];
+  const waits = freeze
+    ? [`everything is frozen by ${personText(freeze.by)} (${freeze.reason}). To let acts go on: lightsout unfreeze`]
+    : [];
   const { entries } = holder ? await readJournal(runtime.store, holder.subject) : { entries: [] };
   if (!holder || entries.length === 0 || isFinished(entries)) return waits;
   const stays = acting.some(

@@ -7,11 +7,11 @@ import {
   isObject,
   isRepair,
   isSameJson,
+  personText,
   type RunSummary,
   waitsFor,
 } from "#events";
 import type { Member } from "../../fleet/fleet.ts";
-import { personText } from "../../rules/holds.ts";
 import { lastFinding } from "../../rules/journals.ts";
 
 /** The fields of a value from a journal; none if it is not an object. */

@@ -1,5 +1,6 @@
 import { countsGpus } from "#adapters/cluster/port.ts";
 import { type Lamp, type MachineStatus, type Tile, type Words, wordFor } from "#adapters/operator/port.ts";
+import { personText } from "#events";
 import type { Member } from "../../fleet/fleet.ts";
 import { expectedGpus, gpuFaultOf, hasGpuDevices, type MachineFacts, missingGpus, statusOf } from "../../fleet/status.ts";
 import { judgeFault } from "../../rules/gpu-verdict.ts";
@@ -77,7 +78,7 @@ function atWork(facts: MachineFacts): State {
 
 const ordered =
   (state: Tile["state"], says: string) =>
-  ({ entry }: MachineFacts): State => ({ state, says, why: `${entry.by}: ${entry.why}`, since: timeOf(entry.since) });
+  ({ entry }: MachineFacts): State => ({ state, says, why: `${personText(entry.by)}: ${entry.why}`, since: timeOf(entry.since) });
 
 /** How the machine itself is, whatever is done about it. */
 const conditions: Wording = {

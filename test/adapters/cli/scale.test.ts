@@ -54,7 +54,7 @@ test("why pod says why the sleeping machines are not woken", async () => {
   expect(await pend(1, 2)).toMatch(/No machine may be woken.*watts.limit is 500 W/);
   expect(await cli("capacity")).toMatch(/not woken: .*watts.limit/);
   await cli("freeze --reason audit");
-  expect(await pend(1, 2)).toMatch(/No machine may be woken.*frozen by local: audit/);
+  expect(await pend(1, 2)).toMatch(/No machine may be woken.*frozen by the local user: audit/);
 });
 
 test("a stopped cause is shown, completed and tried again", async () => {
