@@ -51,6 +51,8 @@ export interface InstallerImage {
 export interface ComposedConfig {
   readonly text: string;
   readonly documents: readonly Document[];
+  /** The installer that the base or a patch names, and that the declared one has replaced. */
+  readonly replacedInstaller?: string;
   /** For workers: settings that kubelets may not set themselves (NodeRestriction). Set them through the Kubernetes API after the join. */
   readonly viaKubernetes: { readonly labels: Readonly<Record<string, string>>; readonly taints: Readonly<Record<string, string>> };
 }
@@ -101,8 +103,10 @@ export function composeMachineConfig(options: {
       worker ? [] : taints,
     ),
   ].reduce<Document[]>((now, makePatch) => patchDocuments(now, makePatch(now, facts), release), patched);
+  const given = at(kindOf(patched, "UnattendedInstallConfig"), "installer", "image") ?? at(mainOf(patched), "machine", "install", "image");
   return {
     text: printDocuments(documents),
+    ...(facts.installer && typeof given === "string" && { replacedInstaller: given }),
     documents,
     viaKubernetes: {
       labels: Object.fromEntries(labels.filter(([key]) => worker && isProtectedLabel(key))),

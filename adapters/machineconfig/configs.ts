@@ -1,11 +1,12 @@
 import { readFile } from "node:fs/promises";
 import { LightsoutError, present } from "#events";
 import { checkMachineConfig } from "./check.ts";
-import { composeMachineConfig, type InstallerImage, installerImage } from "./compose.ts";
 import { type ConfigDifference, diffConfig, fingerprint } from "./diff.ts";
+import { type ComposedConfig, composeMachineConfig, type InstallerImage, installerImage } from "./compose.ts";
 import { type Document, printDocuments } from "./documents.ts";
 import { kubernetesComponents, kubernetesImage, kubernetesVersion, withImage, withKubernetes } from "./kubernetes.ts";
-import type { ConfigProblem, Declared, MachineConfigs, Rendered, Stated, Target } from "./port.ts";
+import type { ConfigProblem, Declared, MachineConfigs, Stated, Target } from "./port.ts";
+import { replacementProblems } from "./rules/replaced-installer.ts";
 import { error } from "./rules/rule.ts";
 import { touchesSecret } from "./rules/secrets.ts";
 
@@ -82,7 +83,7 @@ export function createMachineConfigs(
       facts: { ...declaration, installer: installerOf(declaration, declaration.version) },
     });
     const documents = kubernetes === undefined ? composed.documents : withAllImages(composed.documents, kubernetes);
-    return { documents, viaKubernetes: composed.viaKubernetes };
+    return { ...composed, documents };
   };
 
   return {
@@ -114,8 +115,8 @@ export function createMachineConfigs(
     },
     async problems(machine) {
       try {
-        const { documents } = await compose(machine);
-        return checkMachineConfig(documents, of(machine));
+        const { documents, replacedInstaller } = await compose(machine);
+        return [...checkMachineConfig(documents, of(machine)), ...replacementProblems(replacedInstaller, of(machine))];
       } catch (thrown) {
         if (thrown instanceof LightsoutError) return [problemOf(thrown)];
         throw thrown;
@@ -136,10 +137,7 @@ export function createMachineConfigs(
   };
 }
 
-interface Composed {
-  readonly documents: readonly Document[];
-  readonly viaKubernetes: Rendered["viaKubernetes"];
-}
+type Composed = Omit<ComposedConfig, "text">;
 
 const installerOf = (
   { image, installer, platform, registry, schematic, secureBoot }: Partial<Declaration> & Target & { readonly schematic: string },

@@ -1,4 +1,4 @@
-import { LightsoutError } from "#events";
+import { LightsoutError, publicFactory } from "#events";
 import { at, isMap, maps, parseDocuments } from "./documents.ts";
 import { flagOf, textOf } from "./scalars.ts";
 import { readSchematic, type Schematic, schematicId } from "./schematic.ts";
@@ -55,6 +55,8 @@ export function importTalhelper(text: string, talenv = ""): ImportedCluster {
   const kubernetesVersion = word(config.kubernetesVersion);
   for (const given of [clusterName, talosVersion, kubernetesVersion])
     if (given?.includes("${")) notes.push(`${given} comes from the environment; write it out`);
+  const registry = word(at(config, "imageFactory", "registryURL"));
+  if (registry !== undefined && registry !== publicFactory) notes.push(`imageFactory.registryURL: write talos.registry: ${registry}`);
   const shared = patchesOf(config.patches, "patches", notes);
   const machines = config.nodes.map((node: unknown, index) => {
     const controls = flagOf(at(node, "controlPlane")) === true;
@@ -99,6 +101,8 @@ function machineOf(node: unknown, context: NodeContext): ImportedMachine {
   const image = word(of("talosImageURL"));
   const installDisk = word(at(node, "installDisk"));
   const selector = at(node, "installDiskSelector");
+  const platform = word(at(of("machineSpec"), "mode")) ?? "metal";
+  if (platform !== "metal") notes.push(`${name}: write talos.platform: ${platform}`);
   if (flagOf(at(node, "ignoreHostname")) === true) notes.push(`${name}: ignoreHostname is set; Lightsout names machines itself`);
   return {
     name,

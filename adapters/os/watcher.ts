@@ -4,6 +4,7 @@ import {
   explain,
   forEachConcurrently,
   forgetMarks,
+  isSameJson,
   jittered,
   type LedgerEntry,
   type RuntimeContext,
@@ -11,7 +12,7 @@ import {
   shareOf,
   startPolling,
 } from "#events";
-import { readBuild, type Talos, type TalosMachines } from "./port.ts";
+import { type Build, readBuild, type Talos, type TalosMachines } from "./port.ts";
 import { createSeen, publishChanges, type Seen } from "./seen.ts";
 
 /** Number of machines that are checked in parallel. */
@@ -39,6 +40,7 @@ export function watchTalos(options: {
   const seen = createSeen(runtime.store);
   const configReadAt = new Map<string, number>();
   const failing = new Set<string>();
+  const unreadBuilds = new Set<string>();
 
   const poll = async (machine: string, signal: AbortSignal) => {
     const before = await seen.of(machine);
@@ -63,8 +65,9 @@ export function watchTalos(options: {
     const configuration = read ?? before?.configuration;
     const kept = before?.build?.schematic === (schematic ?? null) ? before.build : undefined;
     // The build changes only with a boot or a configuration. One that cannot be read is tried again with the configuration.
-    const isDue = before?.boot?.bootId !== bootId || (read !== undefined && (!kept || read !== before.configuration));
-    const build = isDue && configs?.has(machine) ? await readBuild(os, signal).catch(() => kept) : kept;
+    const isRetried = read !== undefined && (!kept || unreadBuilds.has(machine));
+    const isDue = isRetried || !isSameJson(before?.boot, boot) || configuration !== before?.configuration;
+    const build = (isDue && configs?.has(machine) ? await buildOf(machine, os, signal) : undefined) ?? kept;
     return {
       presence: "ours",
       boot,
@@ -73,6 +76,13 @@ export function watchTalos(options: {
       ...(configuration === undefined ? {} : { configuration }),
       ...(build && { build }),
     };
+  };
+
+  const buildOf = async (machine: string, os: Talos, signal: AbortSignal): Promise<Build | undefined> => {
+    const build = await readBuild(os, signal).catch(() => undefined);
+    if (build) unreadBuilds.delete(machine);
+    else unreadBuilds.add(machine);
+    return build;
   };
 
   /** Hash of the running configuration; `undefined` if the next read is not due yet or the read fails. */

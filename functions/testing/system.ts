@@ -56,6 +56,8 @@ export interface FakeSystem {
   passingAddress: string | undefined;
   stage: "booting" | "installing" | "maintenance" | "running" | "rebooting" | "shutting-down" | "resetting" | "upgrading";
   extensions: { name: string; version: string }[];
+  /** The extensions in each schematic. The machine has those of the one that runs, besides `extensions`. */
+  readonly schematics: Map<string, readonly string[]>;
   /** The services that Talos has restarted on request, in order. */
   readonly restarted: string[];
   dmesg: string[];
@@ -144,6 +146,7 @@ export function createFakeSystem(name: string, installed: { slot: FakeSlot; conf
     passingAddress: undefined,
     stage: installed ? "running" : "booting",
     extensions: [],
+    schematics: new Map(),
     restarted: [],
     dmesg: [],
     followers: new Set(),

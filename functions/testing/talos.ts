@@ -49,7 +49,11 @@ export function createFakeTalos(context: TalosContext): Talos {
     version: () => read("version", () => ({ tag: system.running?.version ?? "", arch: "amd64", mode: "metal" })),
     bootId: () => read("boot id", () => machine.kernel()),
     schematic: () => read("schematic", () => system.running?.schematic),
-    extensions: () => read("extensions", () => [...system.extensions]),
+    extensions: () =>
+      read("extensions", () => [
+        ...system.extensions,
+        ...(system.schematics.get(system.running?.schematic ?? "") ?? []).map((name) => ({ name, version: "v1" })),
+      ]),
     origin: () =>
       read("platform", () => {
         const { factory = publicFactory, platform = "metal", schematic, secureBoot = false } = system.running ?? {};

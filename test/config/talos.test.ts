@@ -57,6 +57,26 @@ describe("what a machine should run", () => {
     });
   });
 
+  it("states only what is written, also if that is the default", () => {
+    const text = `talos: {version: v1.13.9, registry: factory.talos.dev}
+defaults: {talos: {extensions: []}}
+machines: {a: {talos: {installer: "ghcr.io/me/installer:{version}-rk1", secureBoot: false}}, b: {talos: {platform: nocloud, arch: amd64}}}`;
+    expect(["a", "b"].map((name) => declarationsOf(parse(text))(name)?.stated)).toEqual([
+      { installer: "ghcr.io/me/installer:{version}-rk1", registry: "factory.talos.dev", secureBoot: false },
+      { schematic: empty, extensions: [], platform: "nocloud", arch: "amd64", registry: "factory.talos.dev" },
+    ]);
+    const bare = declarationsOf(parse("talos: {version: v1.13.9}\nmachines: [{name: a}]"))("a");
+    expect([bare?.schematic, bare?.stated]).toEqual([empty, {}]);
+  });
+
+  it.each([
+    ['installer: "ghcr.io/me/installer:v1.13.9"', "{version} in its tag"],
+    ['installer: "ghcr.io/me/installer:{version}", extensions: []', "cannot have a schematic"],
+    ["platform: no/cloud", "is not a platform"],
+  ])("cannot be %s", (keys, words) => {
+    expect(problems(`machines: {a: {talos: {${keys}}}}`)).toEqual([expect.stringContaining(words)]);
+  });
+
   it("comes from the machine first, then from its pool, from defaults and from talos", () => {
     const { a, b, c, d } = talosOf(`
 talos: {version: v1.12.1, kubernetes: v1.35.0, base: {controlPlane: ./cp.yaml, worker: ~/w.yaml}, registry: harbor.lan:5000/talos}

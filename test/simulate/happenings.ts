@@ -18,6 +18,7 @@ import { sideBySide } from "./rollouts.ts";
 import type { Scene } from "./scene.ts";
 import { inSickness, repairsOf } from "./sickness.ts";
 import type { History } from "./simulation.ts";
+import { inSystems } from "./systems.ts";
 import { ofLightsout } from "./upgrades.ts";
 import { withHiddenDemands } from "./wrong-guesses.ts";
 
@@ -61,6 +62,7 @@ const kinds = {
   ...whenRefused,
   ...withHiddenDemands,
   ...sideBySide,
+  ...inSystems,
 };
 export type What = keyof typeof kinds;
 
@@ -211,6 +213,16 @@ export function withRefusals(history: History): History {
     (_, index) => index % 16 === 0,
   );
   return { ...history, happenings: [...happenings, ...more].toSorted((one, other) => one.at - other.at) };
+}
+
+/** Gives every third seed with sickness machines whose systems differ from the declared one, and upgrades them. It has its own dice. */
+export function withSystems(history: History): History {
+  const { days, happenings, machines, maintenance, seed } = history;
+  const dice = createDice(seed + 31_000_000);
+  if (seed < firstWithSickness || dice(3) !== 0) return history;
+  const drawn = draw(dice, days, machineNames(Math.min(machines, small)), inSystems);
+  const more = drawn.filter(({ what }, index) => index % 3 === 0 && (maintenance || what !== "rebuild of a system, agreed"));
+  return { ...history, systems: true, happenings: [...happenings, ...more].toSorted((one, other) => one.at - other.at) };
 }
 
 /** Adds a mistake in the configuration to every third rebuild: shortly before its order, or while it runs. It has its own dice. */

@@ -11,6 +11,7 @@ import type { MessageJudge, StoredEvent } from "./messages.ts";
 import type { Down, Observed } from "./observed.ts";
 import type { Operator } from "./operator.ts";
 import type { Process } from "./process.ts";
+import { createSystemJudge, keepsItsSystem } from "./systems.ts";
 import { createWaitJudge } from "./waiting.ts";
 
 const judgeMs = 60_000;
@@ -39,6 +40,7 @@ export async function keepJudging(judging: Judging): Promise<void> {
   const attention = createAttention(store, clock);
   const judgeList = createListJudge();
   const judgeVersions = createVersionJudge();
+  const judgeSystems = createSystemJudge();
   let attendedSince = 0;
   const judgeWaits = createWaitJudge(happenings, { world, observed });
   const causes = operator && createCauseJudge({ world, observed });
@@ -114,6 +116,7 @@ export async function keepJudging(judging: Judging): Promise<void> {
     wrong(namesItsCause, causes?.read(shown));
     operator?.read(shown);
     wrong("no version goes backwards", judgeVersions({ world, observed }));
+    wrong(keepsItsSystem, judgeSystems({ world, observed }));
     wrong("what needs a person is on the list, and nothing stays there", judgeList(shown, { world, observed }));
     for (const [name, judge] of Object.entries(periodicInvariants)) wrong(name, judge(shown, [...down.values()], { world, observed }));
   }

@@ -33,7 +33,7 @@ export function clearEtcd({ etcd }: FakeWorld, { name }: FakeMachine): void {
  * An order whose sender approves its questions, at once or after a delay. In half of the cases, somebody freezes Lightsout within five
  * minutes of the first approval, so that the world can change between any two acts.
  */
-const agreed = (weight: number, name: string, { happen, tell }: Omit<Kind, "weight">): Kind => ({
+export const agreed = (weight: number, name: string, { happen, tell }: Omit<Kind, "weight">): Kind => ({
   weight,
   happen(scene, happening) {
     const { lasts } = happening;

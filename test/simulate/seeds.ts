@@ -9,6 +9,7 @@ import {
   withRestarts,
   withSickGpus,
   withSickness,
+  withSystems,
 } from "./happenings.ts";
 import { withRollouts } from "./rollouts.ts";
 import type { History } from "./simulation.ts";
@@ -29,6 +30,7 @@ const additions: readonly ((history: History) => History)[] = [
   withRefusals,
   withWrongGuesses,
   withRollouts,
+  withSystems,
 ];
 
 /** The history that `npm run simulate` plays for a seed. */

@@ -31,6 +31,7 @@ import type { Scene } from "./scene.ts";
 import { settle } from "./settle.ts";
 import { type Repairs, repairInvariants } from "./sickness.ts";
 import { createStory } from "./story.ts";
+import { prepareSystems } from "./systems.ts";
 
 /** The input of a simulation: a site and its happenings. */
 export interface History {
@@ -60,6 +61,8 @@ export interface History {
   readonly restarts?: boolean;
   /** How many workers a rollout may have away. Default 1. */
   readonly maxUnavailable?: number;
+  /** Some machines have Secure Boot, an extension or an installer that lightsout.yaml does not know. */
+  readonly systems?: boolean;
   /** Two people are told on their phones. */
   readonly phones?: boolean;
   /** How often its processes look at the site. Default `quick`. */
@@ -152,6 +155,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   if (history.maintenance) await prepareMaintenance(world);
   if (history.capacity) preparePool(world);
   if (history.restarts) prepareRestarts(world);
+  if (history.systems) prepareSystems(world);
   if (history.lateGpus) for (const { host } of world.machines()) host.gpusLateMs = 12_000;
   const capacity = history.capacity && createCapacityJudge(history.capacity, { world, observed });
   const mains: MainsJudge | undefined = history.outlets ? createMainsJudge({ world, observed }) : undefined;

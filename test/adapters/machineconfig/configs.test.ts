@@ -36,6 +36,20 @@ const without = (...keys: (keyof Declaration)[]) =>
 const mainOf = (text: string) => parseDocuments(text)[0] as { machine: Record<string, unknown> };
 
 describe("a declaration", () => {
+  it("may have a platform, or an installer of the site's own", async () => {
+    expect(configs({ platform: "nocloud" }).declared("gpu-01").installer).toBe(`factory.talos.dev/nocloud-installer/${schematic}:v1.13.9`);
+    const own = configs({ installer: "ghcr.io/me/installer:{version}-rk1" });
+    expect((await own.render("gpu-01", { version: "v1.13.10" })).text).toContain("image: ghcr.io/me/installer:v1.13.10-rk1");
+    expect(await own.problems("gpu-01")).toEqual([]);
+  });
+
+  it("is warned of if a patch has an installer with more than is declared", async () => {
+    const patches = [file("signed.yaml", `machine: {install: {image: "f.example/metal-installer-secureboot/${schematic}:v1.13.9"}}`)];
+    const fix = "To keep it, write under talos: secureBoot: true, registry: f.example";
+    expect(await configs({ patches }).problems("gpu-01")).toMatchObject([{ level: "warning", fix }]);
+    expect(await configs({ patches, secureBoot: true, registry: "f.example" }).problems("gpu-01")).toEqual([]);
+  });
+
   it("is not rendered from a file that others can change, and the error says how to fix that", async () => {
     const writers = (path: string) =>
       path === gpu.base ? { message: `${path} can be changed by anna`, fix: `chmod o-w ${path}` } : undefined;
