@@ -22,9 +22,9 @@ export const hasSecureBoot = ({ installer = "", secureBoot }: Build): boolean =>
 export const ownInstallerOf = ({ installer }: Build): string | undefined =>
   installer === undefined || factoryInstallerIn(installer) || isStockInstaller(installer) ? undefined : repositoryOf(installer);
 
-/** Whether a site's own installer is for Secure Boot: its name says so, or a machine with Secure Boot was installed from it. */
+/** Whether a site's own installer is for Secure Boot: its name says so, or the machine runs it with Secure Boot. */
 export const isSigned = (image: string, running: Build | undefined): boolean =>
-  image.includes("secureboot") || (running !== undefined && hasSecureBoot(running) && ownInstallerOf(running) === repositoryOf(image));
+  image.includes("secureboot") || (running?.schematic === null && hasSecureBoot(running) && ownInstallerOf(running) === repositoryOf(image));
 
 /** What a machine loses or gains by a target, besides the version. The same facts always give the same words. */
 export const changesOf = (running: Build, target: SystemTarget): string[] =>
@@ -42,10 +42,10 @@ const short = (schematic: string): string => schematic.slice(0, 12);
 const imageChange: Change = (running, { image, schematic }) => {
   const own = ownInstallerOf(running);
   const next = schematic === null ? `the installer ${repositoryOf(image)}` : `the Image Factory's schematic ${short(schematic)}`;
+  // The image is evidence, and the configuration may be out of date.
+  if (running.schematic !== null && running.schematic !== schematic) return `its schematic ${short(running.schematic)} is replaced by ${next}`;
   if (own !== undefined) return own === repositoryOf(image) ? undefined : `its own installer ${own} is replaced by ${next}`;
-  if (running.schematic === schematic) return undefined;
-  if (running.schematic === null) return `its Talos has no schematic, may be a build of your own, and is replaced by ${next}`;
-  return `its schematic ${short(running.schematic)} is replaced by ${next}`;
+  return running.schematic === schematic ? undefined : `its Talos has no schematic, may be a build of your own, and is replaced by ${next}`;
 };
 
 const extensionsChange: Change = (running, target) => {

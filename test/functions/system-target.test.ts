@@ -61,6 +61,7 @@ test.each<[Partial<Build>, Stated, string]>([
 test.each<[Partial<Build>, Stated, string]>([
   [{ secureBoot: true }, { installer: "ghcr.io/me/installer:{version}" }, "talos.secureBoot: false"],
   [{ secureBoot: true }, { installer: `factory.talos.dev/metal-installer/${a}:{version}`, secureBoot: true }, "talos.secureBoot: false"],
+  [{ secureBoot: true, installer: own.installer }, { installer: "ghcr.io/me/installer:{version}" }, "talos.secureBoot: false"],
   [{ schematic: null, installer: "ghcr.io/me/installer:latest" }, {}, "talos.installer"],
   [{ schematic: null, installer: "ghcr.io/siderolabs/installer:v1.13.9", extensions: ["zfs"] }, {}, "talos.installer"],
 ])("%j with the declaration %j is refused, and the hint names %s", (running, stated, key) => {

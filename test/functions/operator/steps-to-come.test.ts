@@ -3,7 +3,7 @@ import { isBuiltin, loadFunctions } from "#config/wire/functions.ts";
 import { type Entry, type FunctionSpec, rebootLabelled, runOfSource } from "#events";
 import { digestOf, readChange } from "#functions/fragments/config-change.ts";
 import { actWords, stepsToCome } from "#functions/operator/screen/steps-to-come.ts";
-import { isOfWake, sawReady } from "#functions/rules/journals.ts";
+import { isOfWake, sawReady, snapshotStep } from "#functions/rules/journals.ts";
 import type { Cure, FakeMachineOptions, SicknessKind } from "#functions/testing/mod.ts";
 import { type Rig, seenToGo, startRig } from "../rig.ts";
 import { minutes, scaleOf } from "../scaling/site.ts";
@@ -92,7 +92,7 @@ const stories: Record<string, readonly Story[]> = {
   "etcd-bootstrap": [{ box: controlPlane, others: [], prepare: withoutEtcd }],
   "etcd-snapshot": [{ data: noMachine }],
   "etcd-restore": [{ box: controlPlane, others: [], prepare: withoutEtcd, data: { snapshot: "old.db" } }],
-  upgrade: [{ data: { version: talos } }, { data: { version: talos }, ...asleep }],
+  upgrade: [{ data: { version: talos } }, { data: { version: talos }, ...asleep }, { data: { version: talos, confirm: machine }, box: controlPlane, others: [] }],
   rollout: [{ data: { ...noMachine, version: talos, pool: "workers" } }],
   "config-rollout": [{ prepare: patched("sysctl: 1"), data: { ...noMachine, pool: "workers" } }],
   "config-apply": [configured("sysctl: 1", false), configured("sysctl: 1", true), configured("files: motd", true)],
@@ -212,4 +212,13 @@ test.each(rows)("%s (%i) does what “If you approve” lists, in that order, an
       .filter((words) => !left.some(({ what }) => words.test(what)));
     expect(hidden, `at “${entry.step}”`).toEqual([]);
   }
+});
+
+test("the upgrade of an only control plane announces its snapshot until that is taken", async () => {
+  const rig = await startRig({ machines: [{ name: machine, ...controlPlane }], etcd: true, functions });
+  const journal = await rig.journal(await runOf(rig, "upgrade", { version: talos, confirm: machine }));
+  const member = (await rig.ports.capacity.fleet()).members.get(machine);
+  const taken = journal.findIndex((entry) => entry.is === "done" && entry.step === snapshotStep);
+  const first = (count: number) => stepsToCome("upgrade", journal.slice(0, count), member, { ...rig, isBuiltin })[0]?.what;
+  expect([first(taken), first(taken + 1)]).toEqual(["Take a snapshot of etcd, and verify it", actWords.cordon]);
 });
