@@ -1,8 +1,8 @@
 import { readFile } from "node:fs/promises";
 import { LightsoutError, present } from "#events";
 import { checkMachineConfig } from "./check.ts";
-import { type ConfigDifference, diffConfig, fingerprint } from "./diff.ts";
 import { type ComposedConfig, composeMachineConfig, type InstallerImage, installerImage } from "./compose.ts";
+import { type ConfigDifference, diffConfig, fingerprint } from "./diff.ts";
 import { type Document, printDocuments } from "./documents.ts";
 import { kubernetesComponents, kubernetesImage, kubernetesVersion, withImage, withKubernetes } from "./kubernetes.ts";
 import type { ConfigProblem, Declared, MachineConfigs, Stated, Target } from "./port.ts";

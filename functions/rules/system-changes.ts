@@ -24,7 +24,8 @@ export const ownInstallerOf = ({ installer }: Build): string | undefined =>
 
 /** Whether a site's own installer is for Secure Boot: its name says so, or the machine runs it with Secure Boot. */
 export const isSigned = (image: string, running: Build | undefined): boolean =>
-  image.includes("secureboot") || (running?.schematic === null && hasSecureBoot(running) && ownInstallerOf(running) === repositoryOf(image));
+  image.includes("secureboot") ||
+  (running?.schematic === null && hasSecureBoot(running) && ownInstallerOf(running) === repositoryOf(image));
 
 /** What a machine loses or gains by a target, besides the version. The same facts always give the same words. */
 export const changesOf = (running: Build, target: SystemTarget): string[] =>
@@ -43,7 +44,8 @@ const imageChange: Change = (running, { image, schematic }) => {
   const own = ownInstallerOf(running);
   const next = schematic === null ? `the installer ${repositoryOf(image)}` : `the Image Factory's schematic ${short(schematic)}`;
   // The image is evidence, and the configuration may be out of date.
-  if (running.schematic !== null && running.schematic !== schematic) return `its schematic ${short(running.schematic)} is replaced by ${next}`;
+  if (running.schematic !== null && running.schematic !== schematic)
+    return `its schematic ${short(running.schematic)} is replaced by ${next}`;
   if (own !== undefined) return own === repositoryOf(image) ? undefined : `its own installer ${own} is replaced by ${next}`;
   return running.schematic === schematic ? undefined : `its Talos has no schematic, may be a build of your own, and is replaced by ${next}`;
 };

@@ -252,6 +252,8 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
       if (one && fact.is === "decided" && fact.approved) one.yes.push(questions.get(`${run} ${fact.digest}`) ?? "");
       // A run that has begun anew asks about its disks again.
       if (fact.is === "decided" && fact.approved && one?.yes.at(-1)?.includes("serial ")) one.wrote.clear();
+      // A rebuild that begins anew asks again.
+      if (fact.is === "decided" && fact.approved && fact.step === "wipe it") one?.wrote.clear();
       if (!one || fact.is !== "finished") return;
       one.ended = now();
       one.failed = fact.status === "failed";

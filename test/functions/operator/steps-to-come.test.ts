@@ -92,7 +92,11 @@ const stories: Record<string, readonly Story[]> = {
   "etcd-bootstrap": [{ box: controlPlane, others: [], prepare: withoutEtcd }],
   "etcd-snapshot": [{ data: noMachine }],
   "etcd-restore": [{ box: controlPlane, others: [], prepare: withoutEtcd, data: { snapshot: "old.db" } }],
-  upgrade: [{ data: { version: talos } }, { data: { version: talos }, ...asleep }, { data: { version: talos, confirm: machine }, box: controlPlane, others: [] }],
+  upgrade: [
+    { data: { version: talos } },
+    { data: { version: talos }, ...asleep },
+    { data: { version: talos, confirm: machine }, box: controlPlane, others: [] },
+  ],
   rollout: [{ data: { ...noMachine, version: talos, pool: "workers" } }],
   "config-rollout": [{ prepare: patched("sysctl: 1"), data: { ...noMachine, pool: "workers" } }],
   "config-apply": [configured("sysctl: 1", false), configured("sysctl: 1", true), configured("files: motd", true)],
