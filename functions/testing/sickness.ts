@@ -1,5 +1,5 @@
+import type { LogEntry } from "#adapters/power/port.ts";
 import type { PartKind } from "#events";
-import type { FakeMachine } from "./machine.ts";
 import type { Timeline } from "./timeline.ts";
 
 /** What can end a sickness, from the weakest to the strongest. `restart` is that of the failed service. */
@@ -83,7 +83,11 @@ export interface FakeSickness {
 /** What sicknesses do to the machine that has them. */
 interface Body {
   readonly timeline: Timeline;
-  machine(): FakeMachine;
+  machine(): {
+    readonly bmc: { readonly log: LogEntry[] };
+    readonly facts: { readonly gpus: number };
+    readonly node: { readonly taints: Record<string, string> };
+  };
   /** Makes a change after the machine has noted its state. */
   change(work: () => void): void;
   /** Restarts the machine through its firmware, if it is on. */
