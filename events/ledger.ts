@@ -16,6 +16,8 @@ export interface LedgerEntry extends DesiredPower {
     readonly after?: QuarantineCause;
     /** The run has waited in vain for a boot. A person's hard order passes the quarantine, and ends it if the machine returns. */
     readonly notBooted?: true;
+    /** The machine is up, but has failed its proof. `lightsout check` passes the quarantine, and ends it if all is well. */
+    readonly failedCheck?: true;
   };
   /**
    * Set for a control plane that was off when etcd was restored from this snapshot. It may have the data from before, and two such machines

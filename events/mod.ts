@@ -116,7 +116,7 @@ export {
 } from "./power-seen.ts";
 export { createRecords, followBucket } from "./records.ts";
 export { type RepairLevel, repairLevels } from "./repair-levels.ts";
-export { isRepair, isSickRepair } from "./repairs.ts";
+export { checksWhole, isRepair, isSickRepair } from "./repairs.ts";
 export type { Rate, Reservations, Use } from "./reservations.ts";
 export { createReservations, createSlot, parseRate } from "./reservations.ts";
 export { noteRestored } from "./restored.ts";

@@ -38,8 +38,8 @@ export {
 
 export {
   approvalDecided, approvalRequested, attestationEnded, auditNoted, batteryBackRequested, batteryOffRequested, bmcAlerted, bootRefused,
-  bootstrapRequested, clusterSeen, coldStartRequested, componentUpgradeRequested, configApplyRequested, configRolloutRequested,
-  driftCheckRequested, driftFound, driftGone, drillPassed,
+  bootstrapRequested, 
+  checkRequested, clusterSeen, coldStartRequested, componentUpgradeRequested, configApplyRequested, configRolloutRequested,driftCheckRequested, driftFound, driftGone, drillPassed,
   drillRequested, etcdBootstrapRequested, etcdRestoreRequested, etcdSnapshotRequested, etcdSnapshotTaken, freezeReleased, freezeRequested,
   gpuFault, gpuFaultsDismissed, gpuReleaseRequested, gpuRepairDue, gpuRepairRequested, holdReleased, holdRequested, installRequested,
   inventoryAccepted, kubernetesUpgradeRequested, machineBooted, machineFoundOff, machineIdentified, machineQuarantined, maintenanceEntered,

@@ -34,7 +34,7 @@ export default defineFunction(
     ],
     acts: ["cordon", "etcd-remove-member", "os-reset", "force-off", "boot-once", "power-on", "configure", "approve-serving"],
     aim: "on",
-    timeout: "6h",
+    timeout: "12h",
   },
   async ({ event, step, ports }) => {
     const { machine } = event.data;

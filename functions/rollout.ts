@@ -9,7 +9,7 @@ import { changesText, planUpgrade, toAgreeTo } from "./fragments/system-question
 import { runningNow } from "./fragments/talos.ts";
 import { isNeedless, requireFit } from "./fragments/upgrade.ts";
 import { notStartedCold } from "./rules/journals.ts";
-import { subjects } from "./rules/rollout-plan.ts";
+import { type RolloutPlan, subjects } from "./rules/rollout-plan.ts";
 
 const subject = subjects.rollout;
 
@@ -23,17 +23,23 @@ export default defineFunction(
     timeout: "30d",
   },
   async ({ event, step, ports }) => {
-    const { now = false, pool, version } = event.data;
+    const { cold = false, now = false, pool, version } = event.data;
     const find = (signal: AbortSignal) => planRollout(event.data, (machine) => examine(machine, version, ports, signal), ports, signal);
-    const plan = await step.read(subject.planStep, find, { timeout: "10m" });
+    const plan = await step.read(
+      subject.planStep,
+      async (signal): Promise<RolloutPlan> => ({ ...(await find(signal)), cycleIfHung: true }),
+      { timeout: "10m" },
+    );
     const { length } = plan.order;
-    if (length > (event.data.ask ? 0 : 1)) {
+    const isAsked = length > (event.data.ask ? 0 : 1);
+    const consent = isAsked && plan.cycleIfHung && { cycleIfHung: true };
+    if (isAsked) {
       const canaries = plan.order.filter(({ canary }) => canary).length;
       const target = `${pool === undefined ? "" : ` of the pool ${pool}`} to Talos ${listed([...new Set(plan.order.map(({ to }) => to))])}`;
       const what =
         length === 1 ? `${plan.order[0]?.machine}${target}` : `${length} machines${target} in this order, ${canaries} of them as canaries`;
       await step.approve("agree to the order", {
-        ask: `Upgrade ${what}?${paceText(plan)}${changesText(plan)}`,
+        ask: `Upgrade ${what}?${paceText(plan)}${consent ? " A machine whose reboot hangs is power-cycled once." : ""}${changesText(plan)}`,
         plan,
         within: "24h",
         kinds: ["fleet"],
@@ -44,7 +50,15 @@ export default defineFunction(
         subject,
         plan,
         now,
-        dataFor: ({ machine, schematic, to }, isCanary) => ({ machine, version: to, schematic, cold: isCanary, reason: "rollout", now }),
+        dataFor: ({ machine, schematic, to }, isCanary) => ({
+          machine,
+          version: to,
+          schematic,
+          cold: cold || isCanary,
+          ...consent,
+          reason: "rollout",
+          now,
+        }),
         hasTested: ({ reason }) => reason !== notStartedCold,
         keeps: async ({ machine, to }, signal) => (await runningAnywhere(machine, ports, signal)).version === to,
       },

@@ -44,10 +44,10 @@ export default defineFunction(
       "childRuns",
       "snapshots",
     ],
-    acts: ["cordon", "boot-once", "upgrade", "os-reboot", "power-on", "mains-on"],
+    acts: ["cordon", "boot-once", "upgrade", "os-reboot", "force-off", "power-on", "mains-on"],
     certain: ["upgrade"],
     aim: "on",
-    timeout: "4h",
+    timeout: "12h",
   },
   async ({ event, step: first, ports }) => {
     const { machine, cold, confirm, schematic } = event.data;
@@ -97,9 +97,16 @@ export default defineFunction(
     await checkWhenDrained(proof, step, ports);
     await clearNextStart(machine, step, ports);
     await forfeitLeadership(machine, step, ports);
-    const started = await startNewSystem(machine, { before, target, changes, image, cold }, step, ports);
+    const isCold = cold || (await step.read("see whether it restarts cold", () => ports.inventory.machine(machine).coldUpgrade === true));
+    const started = await startNewSystem(machine, { before, target, changes, image, cold: isCold }, step, ports);
 
-    const outcome = await waitForOutcome(machine, started, target, step, ports);
+    const outcome = await waitForOutcome(
+      machine,
+      { ...started, cold: isCold, isAgreed: event.data.cycleIfHung === true },
+      target,
+      step,
+      ports,
+    );
     if (outcome.bootId !== null && outcome.bootId !== started.from.bootId)
       await step.run("it has restarted", () => undefined, { clears: "pending-upgrade" });
     if (["upgraded", "rolled-back", "interrupted"].includes(outcome.is)) {
@@ -110,7 +117,8 @@ export default defineFunction(
     await requireUpgraded(machine, outcome, target, step);
     const proven = () => ({ profile: ports.configs.declared(machine).profile, version: target.version, schematic: target.schematic });
     if (ports.policy.scale.size > 0) await step.run("sleepers may wake with this system", () => ports.capacity.noteProven(proven()));
-    step.endsAs(undefined, `${change(before.version, target.version)}${movedText(machine, outcome.movedTo, ports)}`);
+    const cycled = outcome.wasCycled ? "; its reboot hung, and one power cycle ended that" : "";
+    step.endsAs(undefined, `${change(before.version, target.version)}${cycled}${movedText(machine, outcome.movedTo, ports)}`);
     return cold && started.restart !== "ours" ? notStartedCold : undefined;
   },
 );

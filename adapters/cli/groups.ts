@@ -51,6 +51,7 @@ export const groups: Readonly<Record<string, Readonly<Record<string, () => Promi
   },
   Maintenance: {
     "rebuild install drill revive retire": async () => (await import("./commands/maintenance.ts")).maintenanceCommands,
+    check: async () => (await import("./commands/check.ts")).checkCommand,
     upgrade: async () => (await import("./commands/upgrade.ts")).upgradeCommand,
     "bootstrap cold-start restore kubernetes-upgrade drift": async () => (await import("./commands/cluster.ts")).clusterCommands,
     "snapshot snapshots": async () => (await import("./commands/snapshot.ts")).snapshotCommands,

@@ -1,7 +1,8 @@
 import { type Clock, explain, LightsoutError } from "#events";
 import { refusal } from "../cluster/kubernetes/failures.ts";
-import { field } from "../cluster/kubernetes/json.ts";
+import { entries, field, items, textAt } from "../cluster/kubernetes/json.ts";
 import type { Storage } from "./port.ts";
+import { cephRemedy, longhornRemedy, type VolumeTrouble } from "./remedies.ts";
 
 /**
  * Reads a collection from the Kubernetes API. Returns its items, or `undefined` when the cluster has no such resource. Throws when the API
@@ -87,8 +88,11 @@ function cephTrouble(cluster: unknown, now: number): string | undefined {
   const status = field(cluster, "status", "ceph");
   if (field(status, "health") !== "HEALTH_OK") {
     const details = field(status, "details");
-    const checks = typeof details === "object" && details !== null ? Object.keys(details) : [];
-    const why = checks.length > 0 ? ` (${checks.slice(0, 4).join(", ")})` : "";
+    const checks = entries(details)
+      .slice(0, 4)
+      .map(([code, check]) => [code, textAt(check, "message")] as const);
+    const remedy = cephRemedy(checks, textAt(cluster, "metadata", "namespace") || "rook-ceph");
+    const why = checks.length > 0 ? ` (${checks.map(([code]) => code).join(", ")}). ${remedy}` : "";
     return `Ceph ${name} reads ${word(field(status, "health"))}${why}`;
   }
   const checked = word(field(status, "lastChecked"));
@@ -111,9 +115,12 @@ export async function longhornHealth(readObjects: ReadObjects, _: Clock, signal?
   const problems = [...new Set([...volumes.flatMap((one) => volumeTrouble(one) ?? []), ...engines.flatMap((one) => rebuild(one) ?? [])])];
   if (problems.length === 0) return { healthy: true, why: `Longhorn's ${volumes.length} volumes are healthy` };
   const named = problems.slice(0, 4);
+  const troubled = volumes.filter((one) => volumeTrouble(one) !== undefined).map(troubleOf);
+  // Time mends the others.
+  const first = troubled.find(({ isUnscheduled, robustness }) => isUnscheduled || robustness === "faulted") ?? troubled[0];
   return {
     healthy: false,
-    why: `Longhorn: ${named.join(", ")}${problems.length > named.length ? `, and ${problems.length - named.length} more` : ""}`,
+    why: `Longhorn: ${named.join(", ")}${problems.length > named.length ? `, and ${problems.length - named.length} more` : ""}${first ? `. For ${first.name}: ${longhornRemedy(first)}` : ""}`,
   };
 }
 
@@ -123,6 +130,14 @@ function volumeTrouble(volume: unknown): string | undefined {
   if (state === "attached" && robustness === "healthy") return undefined;
   if (state === "detached" && robustness !== "faulted") return undefined;
   return `${word(field(volume, "metadata", "name"))} is ${word(settled ? robustness : state)}`;
+}
+
+function troubleOf(volume: unknown): VolumeTrouble {
+  const name = word(field(volume, "metadata", "name"));
+  const namespace = textAt(volume, "metadata", "namespace") || "longhorn-system";
+  const conditions = items(field(volume, "status", "conditions"));
+  const isUnscheduled = conditions.some((one) => field(one, "type") === "Scheduled" && field(one, "status") === "False");
+  return { name, namespace, isUnscheduled, robustness: field(volume, "status", "robustness") };
 }
 
 function rebuild(engine: unknown): string | undefined {

@@ -7,11 +7,13 @@ import {
   type Permission,
   permissions,
 } from "#adapters/cluster/kubernetes/mod.ts";
+import { describePermission } from "#adapters/cluster/kubernetes/permissions.ts";
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { milliseconds, systemClock } from "#events";
 import { shortGrace } from "#functions/recovery/grace.ts";
 import type { Config } from "../schema/schema.ts";
 import { broken, type Finding, failure, judgeClock, judgeExpiry, ok, tryWithin, warning } from "./check.ts";
+import { checkRightsOfChecks } from "./checks.ts";
 
 /** The state of the cluster. `nodes` is absent if the cluster did not answer. */
 export interface ClusterSeen {
@@ -89,7 +91,8 @@ async function inspect(
   const rights = "found" in may ? may.found : broken("permissions", may.error);
   if ("error" in nodes) return { findings: [...login, ...api, rights, broken("Nodes", nodes.error)], now };
   const policy = config.machines.some(({ gpuFaults }) => gpuFaults) ? [await checkGpuPolicy(cluster, options.withinMs)] : [];
-  return { findings: [...login, ...api, rights, ...policy, describeNodes(nodes.found)], nodes: nodes.found, now };
+  const checks = await checkRightsOfChecks(config, cluster, options.withinMs);
+  return { findings: [...login, ...api, rights, ...checks, ...policy, describeNodes(nodes.found)], nodes: nodes.found, now };
 }
 
 async function checkGpuPolicy(cluster: KubernetesCluster, withinMs: number): Promise<Finding> {
@@ -143,9 +146,6 @@ async function checkPermissions(
   const seen = "this account may do everything in the cluster, and read all of its secrets";
   return warning("permissions", seen, "A kubeconfig for the account in deploy/kubernetes/rbac.yaml is enough");
 }
-
-const describePermission = ({ group, namespace, resource, verb }: Permission) =>
-  `${verb} ${resource}${group === "" ? "" : `.${group}`}${namespace === undefined ? "" : ` in ${namespace}`}`;
 
 function describeNodes(nodes: readonly NodeView[]): Finding {
   const foreign = nodes.filter(({ machine }) => machine === undefined).map(({ name }) => name);

@@ -15,6 +15,7 @@ import {
 import batteryBack from "#functions/battery-back.ts";
 import batteryOff from "#functions/battery-off.ts";
 import bootstrap from "#functions/bootstrap.ts";
+import check from "#functions/check.ts";
 import coldStart from "#functions/cold-start.ts";
 import { oldPortNames, withImpliedPorts } from "#functions/compat/deprecated.ts";
 import componentUpgrade from "#functions/component-upgrade.ts";
@@ -68,6 +69,7 @@ const builtinFunctions: readonly FunctionSpec[] = [
   powerOff,
   powerCycle,
   drill,
+  check,
   revive,
   coldStart,
   batteryOff,

@@ -27,6 +27,8 @@ export function adviceForQuarantine({ machine, quarantine, want }: LedgerEntry, 
   const [release, why] = [`lightsout release ${machine}`, `lightsout why ${machine}`];
   if (quarantine?.after === "guard")
     return byHand(`Compare ${machine}, its BMC and its Node with lightsout.yaml, and correct what differs`, machine, release);
+  if (quarantine?.failedCheck && want !== "off" && site.isReady(machine))
+    return byHand(`Mend what ${machine} has failed`, machine, `lightsout check ${machine}`, release);
   if (quarantine?.after === "os-restart" && (want === "off" || !site.isReady(machine)) && canBeCut(site.placeOf(machine)))
     return { commands: [release, `lightsout power ${want === "off" ? "off" : "cycle"} ${machine} --hard`, why] };
   return site.isReady(machine) ? { commands: [release, why] } : byHand(lookAt(machine), machine, release);

@@ -61,6 +61,7 @@ export { repairDue, repairRequested } from "./repair.ts";
 export { machineQuarantined, runFinished, runParked, runReleased, runSuperseded } from "./run.ts";
 export { scaleUpRequested, sleepRequested, wakeRequested } from "./scale.ts";
 export {
+  checkRequested,
   componentUpgradeRequested,
   configApplyRequested,
   configRolloutRequested,

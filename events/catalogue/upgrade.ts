@@ -19,6 +19,8 @@ export const upgradeRequested = defineEvent("upgrade-requested", {
       .optional(),
     /** Reboot through the firmware instead of by kexec. This proves that the machine starts from cold. */
     cold: z.boolean().default(false),
+    /** End a reboot that hangs by one power cycle without a question, if the installer has ended. A rollout's plan names that. */
+    cycleIfHung: z.boolean().optional(),
     reason,
     now,
     confirm,
@@ -35,6 +37,8 @@ export const rolloutRequested = defineEvent("rollout-requested", {
   schema: z.strictObject({
     ...scope,
     version: version.optional(),
+    /** Reboot every machine through its firmware, not only the canaries. */
+    cold: z.boolean().optional(),
     /** Ask a person also if only one machine is due. */
     ask: z.boolean().optional(),
     reason,
@@ -66,6 +70,19 @@ export const configApplyRequested = defineEvent("config-apply-requested", {
     /** The approved plan has a drain and a reboot. */
     reboot: z.boolean(),
     now,
+    confirm,
+  }),
+  key: (data) => data.machine,
+});
+
+/** Run the `checks:` of a machine. A Job drains it first. */
+export const checkRequested = defineEvent("check-requested", {
+  origin: "operator",
+  schema: z.strictObject({
+    machine,
+    /** Only the check with this name. */
+    only: z.string().min(1).optional(),
+    reason,
     confirm,
   }),
   key: (data) => data.machine,

@@ -15,6 +15,7 @@ import {
   upgradeRolledBack,
 } from "#events";
 import { targetIn } from "../rules/journals.ts";
+import { readBoots, recentColdBoots } from "./boots.ts";
 
 /** What happened to machines before, as far back as events are kept. */
 export interface History {
@@ -28,6 +29,8 @@ export interface History {
   started(machine: string): Promise<LedgerEntry["anew"]>;
   /** How long ago a run last switched the machine off, in milliseconds; `undefined` if none has. */
   cutAgo(machine: string): Promise<number | undefined>;
+  /** The longest of the machine's recent cold boots, in milliseconds; 0 if none was measured. */
+  coldBootMs?(machine: string): Promise<number>;
   /** The time on the runtime's clock. Use it only inside a step, so that a resumed run sees the same value. */
   now(): number;
   /** The open incident of a machine that Lightsout saw disappear, and when it was opened. */
@@ -71,6 +74,7 @@ export function createHistory(store: EventStore, now: () => number): History {
       const { cut } = await ledger.of(machine);
       return cut && now() - Date.parse(cut.at);
     },
+    coldBootMs: async (machine) => Math.max(0, ...recentColdBoots(await readBoots(store, machine)).map(({ tookMs = 0 }) => tookMs)),
     now,
     async loss(machine) {
       const known = await incidents.of(machine);

@@ -15,7 +15,7 @@ import { type Agents, noteAgents, requireTakingPods } from "./takes-pods.ts";
 type Checking = Pick<Ports, "inventory" | "cluster">;
 
 /** How one check ended. */
-export type CheckResult = { readonly name: string; readonly passed: boolean; readonly seen: string };
+type CheckResult = { readonly name: string; readonly passed: boolean; readonly seen: string };
 
 /**
  * The proof around a change that takes a machine out of service. Conditions are checked while it serves, because what they describe may
@@ -64,7 +64,14 @@ export async function returnRepaired(machine: string, step: Step, ports: Checkin
   await uncordonChecked(machine, await step.read("note its checks", due, { brief: true }), "repair", step, ports);
 }
 
-async function uncordonChecked(machine: string, checks: readonly Check[], when: CheckOccasion, step: Step, ports: Checking): Promise<void> {
+/** Runs the Jobs that are due, uncordons the machine, and checks the conditions that are due. */
+export async function uncordonChecked(
+  machine: string,
+  checks: readonly Check[],
+  when: CheckOccasion | "order",
+  step: Step,
+  ports: Checking,
+): Promise<void> {
   await requireChecks(machine, checks.filter(isJobCheck), when, step, ports);
   await uncordon(machine, step, ports);
   await requireChecks(machine, conditionsOf(checks), when, step, ports);
@@ -72,27 +79,27 @@ async function uncordonChecked(machine: string, checks: readonly Check[], when: 
 
 export const conditionsOf = (checks: readonly Check[]): readonly Check[] => checks.filter((check) => !isJobCheck(check));
 
-/** Runs those of `checks` that are due at this occasion, and throws at the first that fails. It cordons nothing. */
+/** Runs those of `checks` that are due at this occasion, or all for an order, and throws at the first that fails. It cordons nothing. */
 export async function requireChecks(
   machine: string,
   checks: readonly Check[],
-  when: CheckOccasion,
+  when: CheckOccasion | "order",
   step: Step,
   ports: Checking,
 ): Promise<void> {
-  for (const check of checks.filter((one) => one.when.includes(when))) {
+  for (const check of checks.filter((one) => when === "order" || one.when.includes(when))) {
     const isBefore = when === "before";
     const { name, passed, seen } = await runCheck(machine, check, `check ${check.name}${isBefore ? " first" : ""}`, step, ports);
     if (passed) continue;
-    const hint = `When that is mended, try it with: lightsout check ${machine} --only ${name}`;
+    const hint = `When that is mended: lightsout check ${machine}${isBefore ? ` --only ${name}` : ""}`;
     if (isBefore) throw new RefusedError(`${machine} is not changed, because the check ${name} failed: ${seen}`, { hint });
     step.endsAs("check-failed");
-    throw new TerminalError(`${machine} failed the check ${name}: ${seen}`, { hint });
+    throw new TerminalError(`${machine} failed the check ${name}: ${seen}${isJobCheck(check) ? ". It stays cordoned" : ""}`, { hint });
   }
 }
 
 /** Runs one check. `title` names its steps. Whatever keeps it from passing in its time is a failure. */
-export async function runCheck(machine: string, check: Check, title: string, step: Step, { cluster }: Checking): Promise<CheckResult> {
+async function runCheck(machine: string, check: Check, title: string, step: Step, { cluster }: Checking): Promise<CheckResult> {
   const { checks } = cluster;
   if (!checks) return { name: check.name, passed: false, seen: "no cluster is configured" };
   const { is, seen } = await (isJobCheck(check)

@@ -2,6 +2,7 @@ import { type Sequel, upgradeRequested } from "#events";
 import type { Unfinished } from "../define.ts";
 import { bootIdIn, notStartedCold } from "../rules/journals.ts";
 import { noteChecks, returnChecked } from "./checks.ts";
+import { powerOn, stayOff } from "./power.ts";
 import { untaint } from "./service.ts";
 import { planUpgrade } from "./system-question.ts";
 import { agentsIn } from "./takes-pods.ts";
@@ -10,12 +11,17 @@ import { requireServing, runsTarget } from "./upgrade.ts";
 
 type Upgrading = Unfinished<"inventory" | "cluster" | "talos" | "configs" | "history" | "policy" | "power" | "storage" | "capacity">;
 
-/** Ends an interrupted upgrade that has installed its system, if the machine comes up with it. It sends nothing to the machine. */
+/** Ends an interrupted upgrade that has installed its system, if the machine comes up with it. It only completes a power cycle that it has begun. */
 export async function finishUpgrade({ acts, entries, event, machine, ports, step }: Upgrading): Promise<Sequel> {
   const { cold, version } = upgradeRequested.schema.parse(event.data);
   const install = entries.findLastIndex((entry) => entry.is === "intent" && entry.verb === "upgrade");
   const bootBefore = bootIdIn(entries.slice(0, install));
   const isRebooted = acts.some(({ verb }) => verb === "os-reboot");
+  const last = acts.at(-1);
+  if (last?.verb === "force-off") {
+    await stayOff(machine, step, ports, last.step);
+    await step.act("power on", powerOn(machine, ports));
+  }
   const settled = async (signal: AbortSignal) => {
     const now = await runningNow(machine, ports, signal);
     return now.stage === "running" && now.ready && (now.bootId === bootBefore ? now.pending && !isRebooted : !now.pending) && now;

@@ -53,12 +53,13 @@ async function unlessChanged(machine: string, system: NewSystem, again: string, 
     // No hard order takes over during this step. A machine that takes longer hangs while it unmounts.
     const hasEnded = async (signal: AbortSignal) => {
       const status = await answerOrReason(() => ports.talos.of(machine).status(signal));
-      return typeof status === "string" || status.stage !== "upgrading";
+      return typeof status === "string" ? "silent" : status.stage !== "upgrading" && status.stage;
     };
-    await step.until(installerStep, hasEnded, { every: "2s", within: "5m", planned: true });
-    return { from, restart: "ours" };
+    const stage = await step.until<string>(installerStep, hasEnded, { every: "2s", within: "5m", planned: "rebooting" });
+    return { from, restart: "ours", isInstalled: stage === "rebooting" };
   }
+  const isInstalled = seen === installed.seen;
   const restart = await actWhenDrained("restart", reboot(machine, from.bootId, mode, ports), step, ports);
-  if (restart.result === "done" && !restart.seen.endsWith(takenOver)) return { from, restart: "ours" };
-  return { from, restart: seen === installed.seen ? "theirs" : "early" };
+  if (restart.result === "done" && !restart.seen.endsWith(takenOver)) return { from, restart: "ours", isInstalled };
+  return { from, restart: isInstalled ? "theirs" : "early", isInstalled };
 }

@@ -6,6 +6,8 @@ import { dispatch, quietPause, untilItsTurn, untilQuietHoursEnd } from "./dispat
 import { runningAnywhere } from "./moved.ts";
 import { type RolloutPorts, roomFor, type Standing } from "./rollout-room.ts";
 import { scales } from "./sleeper.ts";
+import { prefixed } from "./steps.ts";
+import { noteAgents, whyNoPodsAnyMore } from "./takes-pods.ts";
 
 /** What tells one kind of rollout from another. */
 export interface Rollout {
@@ -93,8 +95,12 @@ async function beginEach(progress: Progress, step: Step, ports: RolloutPorts): P
     noteEnd(next, ended, progress);
     if (ended.status !== "ok" || !isCanary || !progress.hasTested(ended)) continue;
     tested.add(kindOf(next));
-    if (lastOfKind.get(kindOf(next)) !== next && !(await soaked(next, progress, step, ports)))
-      failures.push(`${machine} did not stay healthy after its ${subject.is} to ${next.to}`);
+    if (lastOfKind.get(kindOf(next)) === next) continue;
+    const its = prefixed(step, `the canary ${machine}: `);
+    const agents = await noteAgents(machine, its, ports);
+    const stayed = await soaked(next, progress, step, ports);
+    const why = stayed ? await whyNoPodsAnyMore(machine, agents, its, ports) : null;
+    if (!stayed || why) failures.push(`${machine} did not stay healthy after its ${subject.is} to ${next.to}${why ? `: ${why}` : ""}`);
   }
   return plan.order.length;
 }

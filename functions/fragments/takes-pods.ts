@@ -1,5 +1,5 @@
 import { type PodView, workloadOf } from "#adapters/cluster/port.ts";
-import { type Entry, explain, listed, type Step, TerminalError } from "#events";
+import { type Duration, type Entry, explain, listed, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import { bootTimeout } from "../probes/lost.ts";
 import { startupTaint } from "../rules/diagnosis-facts.ts";
@@ -12,7 +12,7 @@ export type Agents = { readonly [daemonSet: string]: string | null };
 const isReadyAgent = ({ daemonSet, deleting, ready }: PodView): boolean => daemonSet && ready === true && !deleting;
 
 /** Reads the DaemonSets that are ready on a machine. Its pods show that, so no right to DaemonSets is needed. */
-export async function agentsNow(machine: string, { cluster }: Pick<Ports, "cluster">, signal: AbortSignal): Promise<Agents> {
+async function agentsNow(machine: string, { cluster }: Pick<Ports, "cluster">, signal: AbortSignal): Promise<Agents> {
   const pods = await cluster.pods(machine, signal);
   return Object.fromEntries(pods.filter(isReadyAgent).map((pod) => [workloadOf(pod), pod.started ?? null]));
 }
@@ -25,12 +25,18 @@ export function agentsIn(entries: readonly Entry[]): Agents {
   return noted?.is === "done" ? (noted.result as Agents) : {};
 }
 
+/** All DaemonSets with a pod on a machine, for a proof that has nothing to compare with. */
+export async function agentsOn(machine: string, { cluster }: Pick<Ports, "cluster">, signal: AbortSignal): Promise<Agents> {
+  const pods = await cluster.pods(machine, signal);
+  return Object.fromEntries(pods.filter(({ daemonSet, deleting }) => daemonSet && !deleting).map((pod) => [workloadOf(pod), null]));
+}
+
 /** Notes the DaemonSets that must be ready again after a restart. */
 export const noteAgents = (machine: string, step: Step, ports: Pick<Ports, "cluster">): Promise<Agents> =>
   step.read(agentsStep, (signal) => agentsNow(machine, ports, signal), { brief: true });
 
 /** Why a machine that has restarted since `before` was noted takes no pods; `null` if it does. */
-export async function whyNoPods(machine: string, before: Agents, ports: Reading, signal: AbortSignal): Promise<string | null> {
+async function whyNoPods(machine: string, before: Agents, ports: Reading, signal: AbortSignal): Promise<string | null> {
   const expected = Object.entries(before);
   const [node, now] = await Promise.all([
     ports.cluster.node(machine, signal),
@@ -48,19 +54,28 @@ export async function whyNoPods(machine: string, before: Agents, ports: Reading,
   return reasons.filter(Boolean).join(", and ") || null;
 }
 
-/** Waits until a restarted machine takes pods: no startup taint remains, and the DaemonSets of `before` are ready again. */
-export async function requireTakingPods(machine: string, before: Agents, step: Step, ports: Reading): Promise<void> {
+/** Waits until the machine takes pods. Returns why it does not when the time is over, and else `null`. */
+async function untilItTakesPods(machine: string, before: Agents, within: Duration, step: Step, ports: Reading): Promise<string | null> {
   const takesPods = async (signal: AbortSignal) => {
     const why = await whyNoPods(machine, before, ports, signal);
     // Lists show the error as what the run waits for.
     if (why !== null) throw new Error(why);
     return true;
   };
-  if (await step.until("it takes pods", takesPods, { every: "5s", within: bootTimeout(machine, ports), planned: true })) return;
-  const why = await step.read("why it takes no pods", (signal) => whyNoPods(machine, before, ports, signal).catch(explain));
+  if (await step.until("it takes pods", takesPods, { every: "5s", within, planned: true })) return null;
+  return await step.read("why it takes no pods", (signal) => whyNoPods(machine, before, ports, signal).catch(explain));
+}
+
+/** Why a machine has stopped taking pods since `before` was noted, in the same boot; `null` if it still takes them. */
+export const whyNoPodsAnyMore = (machine: string, before: Agents, step: Step, ports: Reading): Promise<string | null> =>
+  untilItTakesPods(machine, Object.fromEntries(Object.keys(before).map((name) => [name, null])), "2m", step, ports);
+
+/** Waits until a restarted machine takes pods: no startup taint remains, and the DaemonSets of `before` are ready again. */
+export async function requireTakingPods(machine: string, before: Agents, step: Step, ports: Reading): Promise<void> {
+  const why = await untilItTakesPods(machine, before, bootTimeout(machine, ports), step, ports);
   if (why === null) return;
   step.endsAs("check-failed");
   throw new TerminalError(`${machine} is up, but takes no pods: ${why}. It stays cordoned`, {
-    hint: `kubectl get pods -A --field-selector spec.nodeName=${ports.inventory.machine(machine).node}`,
+    hint: `Look at \`kubectl get pods -A --field-selector spec.nodeName=${ports.inventory.machine(machine).node}\`. When that is mended: lightsout check ${machine}`,
   });
 }

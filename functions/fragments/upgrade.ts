@@ -1,9 +1,10 @@
-import { DeviceError, explain, RefusedError, type Step, TerminalError, upgradeRolledBack } from "#events";
+import { DeviceError, type Duration, explain, RefusedError, type Step, TerminalError, upgradeRolledBack } from "#events";
 import type { Ports } from "../define.ts";
 import type { Sleep } from "../fleet/records.ts";
 import type { SystemTarget } from "../rules/system-changes.ts";
 import type { SystemPlan } from "../rules/system-target.ts";
 import { gpuObstacle, upgradeObstacle } from "../rules/upgrade-path.ts";
+import { endHungReboot, type Reboot, rebootTime } from "./hung-reboot.ts";
 import { runningAnywhere } from "./moved.ts";
 import { nodeIfReachable } from "./restarted.ts";
 import { untilItServes } from "./service.ts";
@@ -96,6 +97,8 @@ export async function requireFit(
 export interface Started {
   readonly from: Running;
   readonly restart: "ours" | "theirs" | "early";
+  /** Its installer was seen to end. */
+  readonly isInstalled?: boolean;
 }
 
 /** How an upgrade ended, with what the machine ran and its boot id at that time. */
@@ -105,17 +108,36 @@ export type Outcome = {
   readonly bootId: string | null;
   /** The address at which it was found, if that is not the declared one. */
   readonly movedTo?: string;
+  /** Its reboot hung, and this run has cycled its power. */
+  readonly wasCycled?: true;
 };
 
-/** Waits until the machine runs in a new boot, and returns what it runs there. */
-export async function waitForOutcome(machine: string, started: Started, target: Target, step: Step, ports: Upgrading): Promise<Outcome> {
-  const { from: before, restart } = started;
-  const came = await step.until("it runs in a new boot", (signal) => settledIn(machine, before, ports, signal), {
-    every: "5s",
-    within: ports.policy.upgrade.within,
-    planned: { ...before, version: target.version, schematic: target.schematic, bootId: "plan" },
-  });
-  if (!came) return await step.read("why it does not", (signal) => whyNot(machine, before, ports, signal));
+/** Waits until the machine runs in a new boot, and returns what it runs there. A reboot that hangs is ended on the way. */
+export async function waitForOutcome(
+  machine: string,
+  started: Started & Pick<Reboot, "cold" | "isAgreed">,
+  target: Target,
+  step: Step,
+  ports: Upgrading,
+): Promise<Outcome> {
+  const { from } = started;
+  const planned = { ...from, version: target.version, schematic: target.schematic, bootId: "plan" };
+  const wait = (name: string, within: Duration) =>
+    step.until(name, (signal) => settledIn(machine, from, ports, signal), { every: "5s", within, planned });
+  const usual = await step.read("how long its reboot may take", () => rebootTime(machine, ports));
+  const inTime = await wait("it runs in a new boot", usual);
+  if (inTime) return outcomeOf(inTime, started, target);
+  const { cycle, within } = await endHungReboot({ machine, isInstalled: false, ...started }, usual, step, ports);
+  const late = await wait("it runs in a new boot after all", within);
+  // A cut before the installer has ended leaves the old version, which is no rollback.
+  const restart = cycle && !cycle.isInstalled ? "early" : started.restart;
+  const outcome = late
+    ? outcomeOf(late, { from, restart }, target)
+    : await step.read("why it does not", (signal) => whyNot(machine, from, ports, signal));
+  return cycle ? { ...outcome, wasCycled: true } : outcome;
+}
+
+function outcomeOf(came: Running & Pick<Outcome, "movedTo">, { from: before, restart }: Started, target: Target): Outcome {
   const { version, schematic, bootId, movedTo } = came;
   const seen = `${version}, schematic ${schematic?.slice(0, 12) ?? "none"}`;
   // A site's own installer may be made from a Factory's, and then has its schematic.
@@ -172,14 +194,18 @@ export async function requireUpgraded(machine: string, outcome: Outcome, target:
     );
   }
   const cycle = `lightsout power cycle ${machine} --hard`;
-  if (is === "never-restarted" || is === "lost") step.endsAs("not-booted");
+  const cycled = "Its reboot hung, and a power cycle has not helped. It is not cycled again: look at its console";
+  const isDown = is === "never-restarted" || is === "lost";
+  if (isDown) step.endsAs("not-booted");
   const hints = {
     "wrong-image": `Compare the schematic in lightsout.yaml with the installer that was pulled: ${target.image}`,
     "never-restarted": `${target.version} is installed and starts at the next boot. To end a reboot that hangs: ${cycle}`,
     moved: `Give it its old address again, or write the new one in lightsout.yaml. Then: lightsout release ${machine}`,
-    lost: `It is not power-cycled automatically. To do that: ${cycle}. If it does not start then, look at its console`,
+    lost: `To power-cycle it: ${cycle}. If it does not start then, look at its console`,
   } as const;
-  throw new TerminalError(`${machine} is not upgraded (${is}): ${seen}. It stays cordoned`, { hint: hints[is] });
+  throw new TerminalError(`${machine} is not upgraded (${is}): ${seen}. It stays cordoned`, {
+    hint: outcome.wasCycled && isDown ? cycled : hints[is],
+  });
 }
 
 /** Waits until the Node is Ready again, with its GPUs. */

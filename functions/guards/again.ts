@@ -10,21 +10,26 @@ import {
   maxClockSkewMs,
   milliseconds,
   outcomeOf,
+  outcomeOfRun,
+  type RunSummary,
   type Runs,
   readJournal,
   recoveryRequested,
   switchesOff,
   switchesOn,
+  upgradeRequested,
 } from "#events";
 import { bootTimeout } from "../probes/lost.ts";
 import { incidentOf, recovers } from "../rules/acts.ts";
+import { bootIdIn } from "../rules/journals.ts";
 import type { Attempt } from "../rules/repair.ts";
 import { allow, ask, wait } from "../rules/verdict.ts";
 
 /**
  * A lost machine is power-cycled only once per loss. If any earlier run has switched its power since the loss and it did not come back, a
  * person decides whether it is cycled again. A recovery that a person requests after that counts as this decision, but the machine first
- * gets its time to boot. The cut of a repair counts too, until the machine has served for a while.
+ * gets its time to boot. The cut of a repair counts too, until the machine has served for a while, and so does
+ * that of an upgrade whose reboot hung.
  */
 export function againGuard(options: {
   incident: (machine: string) => Promise<Incident | undefined>;
@@ -52,10 +57,16 @@ export function againGuard(options: {
       });
       const cuts = (await options.repairs?.(machine))?.filter(({ byOther, level }) => level === "power-cycle" && !byOther) ?? [];
       const repairs = (await Promise.all(cuts.map((cut) => options.runs.get(cut.run, machine)))).filter((other) => other !== undefined);
-      for (const other of [...others, ...repairs]) {
+      // While an upgrade has the machine, no incident is opened for its silence.
+      const upgrades = open?.bootID === undefined ? [] : (await options.runs.since(0, machine)).filter(isUnfinishedUpgrade);
+      for (const other of [...others, ...repairs, ...upgrades]) {
         const { entries } = await readJournal(options.store, other.subject);
         const at = switchedAt(entries);
-        if (at === undefined || !(repairs.includes(other) || workedOn(entries, ids) || (open !== undefined && at >= open.openedAt)))
+        const hasHung = upgrades.includes(other) && bootEndedByCut(entries) === open?.bootID;
+        if (
+          at === undefined ||
+          !(repairs.includes(other) || hasHung || workedOn(entries, ids) || (open !== undefined && at >= open.openedAt))
+        )
           continue;
         if (intent.function.on === recoveryRequested) {
           // The machine may still be booting. After that time, a recovery that was requested after the switch counts as the person's
@@ -75,6 +86,15 @@ export function againGuard(options: {
       return allow("not switched for this incident before");
     },
   };
+}
+
+const isUnfinishedUpgrade = (run: RunSummary): boolean =>
+  builtinTypeOf(run.event) === upgradeRequested.type && outcomeOfRun(run)?.status !== "ok";
+
+/** The boot in which the run has cut the power; `null` if it has not. */
+function bootEndedByCut(entries: readonly Entry[]): string | null {
+  const cut = entries.findIndex((entry) => entry.is === "intent" && switchesOff(entry.verb));
+  return cut < 0 ? null : bootIdIn(entries.slice(0, cut));
 }
 
 function workedOn(entries: readonly Entry[], incidents: readonly string[]): boolean {

@@ -15,6 +15,7 @@ import {
   wattsKey,
 } from "#events";
 import type { Ports } from "../define.ts";
+import { wakesFirst } from "../rules/acts.ts";
 import { type Answer, allow, wait } from "../rules/verdict.ts";
 import { createWattsBudget, peakWatts, type WattsLimits } from "../rules/watts.ts";
 
@@ -126,7 +127,8 @@ export function wattsGuard(
     name: "watts",
     reserves: true,
     async preview({ function: spec, machine, observed, verb }) {
-      if (!switchesOn(verb) || observed.is === "done" || spec.acts.some(cuts)) return allow("it needs no more watts");
+      const cycles = spec.acts.some(cuts) && !wakesFirst({ function: spec });
+      if (!switchesOn(verb) || observed.is === "done" || cycles) return allow("it needs no more watts");
       const shares = await filterAsync(await stored(), async (share) => share.returns ?? isInUse(share));
       return answer(shares.some((share) => share.machine === machine) ? undefined : (await judgeOf(machine))(shares));
     },

@@ -39,6 +39,7 @@ const phrases: Readonly<Record<string, Phrases>> = {
   wake: ["is waking", "was woken", "was not woken"],
   sleep: ["is going to sleep", "went to sleep", "did not go to sleep"],
   drill: ["is in a drill", "passed its drill", "did not pass its drill"],
+  check: ["is being checked", "passed its checks", "did not pass its checks"],
   upgrade: passive("upgraded"),
   rollout: passive("upgraded"),
   "config-rollout": passive("configured"),

@@ -1,5 +1,5 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import { type ActIntent, type Hold, type LedgerEntry, type NodeHold, personText, switchesOn } from "#events";
+import { type ActIntent, checksWhole, type Hold, type LedgerEntry, type NodeHold, personText, switchesOn } from "#events";
 import { isHardOrder, sleeps, wakes, wakesFirst } from "./acts.ts";
 import { type Answer, allow, refuse } from "./verdict.ts";
 
@@ -39,8 +39,14 @@ export function heldAsLastSeen(machine: string, seen: NodeHold | undefined, now:
   );
 }
 
-const cutsOnOrder = ({ event, function: spec }: Pick<ActIntent, "function"> & Partial<Pick<ActIntent, "event">>): boolean =>
-  event !== undefined && isHardOrder({ event, function: spec });
+/** Whether this is the order that can end the quarantine. */
+function passes(
+  { failedCheck, notBooted }: NonNullable<LedgerEntry["quarantine"]>,
+  { event, function: spec }: Pick<ActIntent, "function"> & Partial<Pick<ActIntent, "event">>,
+): boolean {
+  if (event === undefined) return false;
+  return notBooted ? isHardOrder({ event, function: spec }) : failedCheck === true && checksWhole(event);
+}
 
 /** Judges an act by the machine's entry in the ledger: its quarantine, its sleep, and whether it is meant to be on or off. */
 export function judgeLedger(
@@ -50,10 +56,11 @@ export function judgeLedger(
   const { by, why, quarantine } = entry;
   // A plan is judged before its event has changed the ledger, so use the state that the event asks for.
   const want = (intent.planned ? intent.function.on.intends : undefined) ?? entry.want;
-  if (quarantine && quarantine.run !== intent.run && !(quarantine.notBooted && cutsOnOrder(intent))) {
+  if (quarantine && quarantine.run !== intent.run && !passes(quarantine, intent)) {
     const cut = quarantine.notBooted ? `To cut its power: lightsout power cycle ${intent.machine} --hard. ` : "";
+    const check = quarantine.failedCheck ? `To check it again: lightsout check ${intent.machine}. ` : "";
     return refuse(
-      `quarantined since ${quarantine.since}: ${quarantine.reason}. ${cut}When it is safe: lightsout release ${intent.machine}`,
+      `quarantined since ${quarantine.since}: ${quarantine.reason}. ${cut}${check}When it is safe: lightsout release ${intent.machine}`,
       "quarantined",
     );
   }

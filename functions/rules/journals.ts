@@ -58,6 +58,9 @@ export const wakePrefix = "wake: ";
 /** Whether an entry belongs to such a step. */
 export const isOfWake = (entry: Entry): boolean => "step" in entry && entry.step.startsWith(wakePrefix);
 
+/** How the names of the steps begin with which an upgrade ends a reboot that hangs. */
+export const hungPrefix = "its reboot hangs: ";
+
 /** The steps in which a run sees its machine's Node Ready: after a restart, in a wake, and in a repair. Their names can have a prefix. */
 export const readySteps = {
   returned: "Node Ready and GPUs allocatable",

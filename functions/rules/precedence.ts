@@ -46,6 +46,7 @@ const always: Readonly<Record<string, readonly string[]>> = {
   "component-upgrade": clusterOnly,
   "config-apply": clusterOnly,
   drill: clusterOnly,
+  check: clusterOnly,
   repair: clusterOnly,
   "repair-now": clusterOnly,
   "gpu-repair": clusterOnly,
@@ -67,6 +68,8 @@ const answered: Readonly<Record<string, readonly string[]>> = {
 };
 
 const recoveries = ["node-lost", "recover"];
+/** These cycle the power for another end: to revive a BMC, or to end a reboot that hangs. */
+const cutOnTheirWay = ["revive", "upgrade"];
 
 /**
  * Whether a run may take a machine over from another. An operator's order comes first, and a stronger order before a weaker one: an order
@@ -116,8 +119,8 @@ function yieldsToCut(by: Contender, holder: Contender): boolean {
   // The guard `battery` would refuse the cycle, and the machine would stay on.
   if (name === "battery-off") return by.function === "power-off";
   if (name in answered && strength(by) > strength(holder)) return true;
-  const doesTheSame = name in answered || ([...recoveries, "revive"].includes(name) && hasCut(entries));
-  return !doesTheSame || (name === "revive" && by.function === "power-off") || isAboutItsBoot(by, holder);
+  const doesTheSame = name in answered || ([...recoveries, ...cutOnTheirWay].includes(name) && hasCut(entries));
+  return !doesTheSame || (cutOnTheirWay.includes(name) && by.function === "power-off") || isAboutItsBoot(by, holder);
 }
 
 /** Whether the holder waits for a machine that has had its time to begin a boot when the order is given. */

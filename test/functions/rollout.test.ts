@@ -37,7 +37,9 @@ test("upgrades a canary of each kind first, then control planes, then the others
   const searches = vi.spyOn(rig.runtime.store.log, "subjects");
   const run = await begin(rig);
   const asked = await planOf(rig, run);
-  expect(asked?.ask).toBe("Upgrade 7 machines to Talos v1.14.0 in this order, 3 of them as canaries?");
+  expect(asked?.ask).toBe(
+    "Upgrade 7 machines to Talos v1.14.0 in this order, 3 of them as canaries? A machine whose reboot hangs is power-cycled once.",
+  );
   expect(asked?.plan).toMatchObject({
     order: [
       { machine: "gpu-01", profile: "dgx", canary: true, soaks: true, from, to },

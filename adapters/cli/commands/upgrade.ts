@@ -26,7 +26,7 @@ export function upgradeCommand(program: Command, shell: Shell): void {
     .option("--yes", "do not ask for confirmation of all machines of a rack")
     .option("--all", "every machine")
     .option("--to <version>", "the version, such as v1.13.9 (default: the declared one)")
-    .option("--cold", "for named machines: restart them through the firmware, which proves that they start from cold")
+    .option("--cold", "restart through the firmware instead of by kexec, as canaries always do")
     .option("--now", "do not wait for the end of quiet hours")
     .option("--confirm <machine>", "for one machine: its name again; needed if it runs Lightsout or is the only control plane");
   addSendOptions(command).action(
@@ -46,13 +46,13 @@ export function upgradeCommand(program: Command, shell: Shell): void {
         const data = { machine: readMachine(machine), version, cold, confirm, now };
         return send(shell, `upgrade ${machine}${goal}`, { type: "upgrade-requested", data }, rest);
       }
-      const single = cold ? "--cold" : confirm === undefined ? undefined : "--confirm";
-      if (single) throw new Failure("usage", `${single} is for one machine`, { hint: "Canaries are always restarted cold" });
+      if (confirm !== undefined)
+        throw new Failure("usage", "--confirm is for one machine", { hint: `lightsout upgrade ${confirm} --confirm ${confirm}` });
       const asks = "If several machines are due it asks you, and shows their order";
       return send(
         shell,
         `upgrade of ${pool === undefined ? "all machines" : `the pool ${pool}`}${goal}`,
-        { type: "rollout-requested", data: { pool, version, now } },
+        { type: "rollout-requested", data: { pool, version, cold, now } },
         { ...rest, asks },
       );
     }),

@@ -54,6 +54,16 @@ export const permissions: readonly Permission[] = [
   ...all("longhorn.io", ["nodes"], ["list"], { only: "longhornNodes" }),
 ];
 
+/** The namespace of `deploy/kubernetes/rbac-checks.yaml`. */
+export const usualJobNamespace = "lightsout-checks";
+
+/** What the Jobs of checks need in their namespace. */
+export const jobPermissions = (namespace: string): readonly Permission[] =>
+  all("batch", ["jobs"], ["create", "get", "list", "delete"], { namespace });
+
+export const describePermission = ({ group, namespace, resource, verb }: Permission): string =>
+  `${verb} ${resource}${group === "" ? "" : `.${group}`}${namespace === undefined ? "" : ` in ${namespace}`}`;
+
 /** Full access, as an administrator has. */
 export const everything: Permission = { group: "*", resource: "*", verb: "*" };
 

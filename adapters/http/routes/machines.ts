@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { powerCycle, powerOffRequested, powerOnRequested, repairLevels, repairRequested } from "#events";
+import { checkRequested, powerCycle, powerOffRequested, powerOnRequested, repairLevels, repairRequested } from "#events";
 import { json, jsonList, type Route, route } from "../route.ts";
 import { inventoryEntry, machineRow, why } from "../schema/machine.ts";
 import { timestamp } from "../schema/run.ts";
@@ -28,6 +28,12 @@ const repair = z.strictObject({
   confirm: z.string().optional().describe("the machine's name again; needed for one that runs Lightsout"),
 });
 
+const check = z.strictObject({
+  only: z.string().min(1).optional().describe("only the check with this name"),
+  reason: z.string().optional(),
+  confirm: z.string().optional().describe("the machine's name again; needed to drain one that runs Lightsout"),
+});
+
 const filter = z.strictObject({
   name: z.string().optional().describe("only these machines; separated by commas"),
   pool: z.string().optional(),
@@ -37,7 +43,7 @@ const filter = z.strictObject({
   after: z.string().optional().describe("the last machine of the previous page"),
 });
 
-/** Machines: list, explain, power, repair. */
+/** Machines: list, explain, power, repair, check. */
 export const machineRoutes: readonly Route[] = [
   route({
     id: "listMachines",
@@ -115,5 +121,14 @@ export const machineRoutes: readonly Route[] = [
     notes: "A storm or a used-up budget does not stop it. All other guards apply.",
     ...plannable(repair),
     handle: (request) => submitOrPlan(request, { type: repairRequested.type, data: { machine: request.param("name"), ...request.body } }),
+  }),
+  route({
+    ...sendsEvent("checkMachine", "machines"),
+    method: "POST",
+    path: "/v1/machines/:name/check",
+    summary: "runs its checks",
+    notes: "For a Job the machine is drained, and it stays cordoned if that fails.",
+    ...plannable(check),
+    handle: (request) => submitOrPlan(request, { type: checkRequested.type, data: { machine: request.param("name"), ...request.body } }),
   }),
 ];

@@ -173,6 +173,7 @@ const ledgerEntry = component<LedgerEntry>()(
             .enum(["guard", "os-restart"])
             .exactOptional()
             .describe("a guard has asked for it, or a restart through the operating system has failed"),
+          failedCheck: z.literal(true).exactOptional().describe("it has failed its proof, so an order to check it passes"),
           notBooted: z.literal(true).exactOptional().describe("the run has waited in vain for a boot, so a hard order passes"),
         })
         .exactOptional(),

@@ -5,6 +5,7 @@ import { type Entry, sourceOfRun } from "../../journal.ts";
 import { inheritedRuns, lastStart, openObligations, outcomeOf, unresolvedIntent } from "../../journal-queries.ts";
 import type { Json } from "../../json.ts";
 import { endCut } from "../../ledger.ts";
+import { checksWhole } from "../../repairs.ts";
 import { endRound } from "../../rounds.ts";
 import { isBuiltinThat } from "../../shadowing.ts";
 import { encodeToken } from "../../store.ts";
@@ -68,7 +69,9 @@ export async function recordLeftovers(
   if (finished?.is !== "finished") return;
   await notePower(runtime, name, machine, entries);
   const { code, status } = finished;
-  if (status === "ok" && lastStart(entries)) await endBootQuarantine(runtime, name, machine);
+  if (status === "ok" && lastStart(entries)) await endQuarantine("notBooted", runtime, name, machine);
+  if (status === "ok" && entries[0]?.is === "started" && checksWhole(entries[0].event))
+    await endQuarantine("failedCheck", runtime, name, machine);
   const { aim, keeps = [] } = runtime.specs.find((spec) => spec.id === name.function) ?? {};
   // The run may have found the machine on, before any watcher has. An earlier power-off then explains no later one.
   if (aim === "on" && status === "ok" && finished.code !== "needless")
@@ -94,7 +97,14 @@ export async function recordLeftovers(
       ...(intent && mayShow ? { unsettled: { run: name.run, verb: intent.verb, settleMs: intent.settleMs, ...inFlight } } : {}),
       ...(quarantine
         ? {
-            quarantine: now.quarantine ?? { reason, run: name.run, since, ...(cause && { after: cause }), ...(notBooted && { notBooted }) },
+            quarantine: now.quarantine ?? {
+              reason,
+              run: name.run,
+              since,
+              ...(cause && { after: cause }),
+              ...(notBooted && { notBooted }),
+              ...(code === "check-failed" && { failedCheck: true }),
+            },
           }
         : {}),
     };
@@ -107,11 +117,16 @@ export async function recordLeftovers(
   );
 }
 
-/** A run has started the machine and seen it return, so it no longer hangs in a boot. */
-async function endBootQuarantine({ ledger }: Pick<RuntimeContext, "ledger">, { run }: RunName, machine: string): Promise<void> {
+/** A run has seen the machine return from a start, or pass its checks. So a quarantine for that reason is over. */
+async function endQuarantine(
+  reason: "notBooted" | "failedCheck",
+  { ledger }: Pick<RuntimeContext, "ledger">,
+  { run }: RunName,
+  machine: string,
+): Promise<void> {
   await ledger.change(machine, (now) => {
     const { quarantine, ...rest } = now;
-    return quarantine?.notBooted && now.turn === run ? rest : now;
+    return quarantine?.[reason] && now.turn === run ? rest : now;
   });
 }
 

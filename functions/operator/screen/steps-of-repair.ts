@@ -2,6 +2,7 @@ import type { Machine } from "#adapters/inventory/port.ts";
 import type { StepToCome } from "#adapters/operator/port.ts";
 import { type Entry, hasActed, type RepairLevel, repairDue, repairLevels } from "#events";
 import { allowsRepair, decidedIn, meansOf } from "../../rules/repair.ts";
+import { checksDue, checksToCome } from "./steps-of-checks.ts";
 
 /** A repair tries the level that its diagnosis needs, and stronger ones only until one helps. */
 export function stepsOfRepair(journal: readonly Entry[], machine: Machine | undefined, hasTalos: boolean): StepToCome[] {
@@ -27,12 +28,15 @@ export function stepsOfRepair(journal: readonly Entry[], machine: Machine | unde
   const of = (level: RepairLevel) => act(words[level], level === now?.level);
   const heavy = levels.filter((level) => level !== "restart");
   const goesDown = now !== undefined && now.level !== "restart";
+  const [jobs, conditions] = checksToCome(checksDue(machine, "repair"));
   return [
     ...(levels.includes("restart") ? [of("restart")] : []),
     ...(heavy.length > 0 && !hasActed(journal, "cordon") ? [act("Take it out of scheduling", goesDown)] : []),
     ...(heavy.length > 0 && podsCanEnd ? [act("Evict its pods", false)] : []),
     ...heavy.map(of),
     { is: "look", what: "See it Ready, and the cause gone" },
+    ...(heavy.length > 0 ? jobs.map(({ what }) => act(what, goesDown)) : []),
     act("Put it back into scheduling", goesDown),
+    ...conditions,
   ];
 }

@@ -16,11 +16,13 @@ import {
 import type { Ports } from "../../define.ts";
 import type { Member } from "../../fleet/fleet.ts";
 import { isIndispensable } from "../../probes/etcd-picture.ts";
-import { cutQuestion, isOfWake, sawReady, snapshotStep, storeStep, takesPods } from "../../rules/journals.ts";
-import { allowedLevels, type RestartLevel, restartLevels } from "../../rules/ladder.ts";
+import { cutQuestion, hungPrefix, isOfWake, sawReady, snapshotStep, storeStep, takesPods } from "../../rules/journals.ts";
+import { allowedLevels, hasBmcThatCuts, type RestartLevel, restartLevels } from "../../rules/ladder.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../../rules/mains.ts";
+import { allowsRepair } from "../../rules/repair.ts";
 import { wakesOnly } from "../../rules/ways.ts";
 import { fieldsOf, probeIn } from "./question.ts";
+import { checksDue, checksToCome } from "./steps-of-checks.ts";
 import { stepsOfRepair } from "./steps-of-repair.ts";
 
 /** What each act does, in the order in which runbooks do them. */
@@ -68,7 +70,13 @@ interface Run {
   readonly journal: readonly Entry[];
   readonly member: Member | undefined;
   readonly bootsImage: boolean;
-  readonly order: { readonly hard?: boolean; readonly drain?: boolean; readonly reboot?: boolean };
+  readonly order: {
+    readonly hard?: boolean;
+    readonly drain?: boolean;
+    readonly reboot?: boolean;
+    readonly cycleIfHung?: boolean;
+    readonly only?: string;
+  };
 }
 
 const act = (what: string): StepToCome => ({ is: "act", what });
@@ -111,6 +119,7 @@ export function stepsToCome(name: string, journal: readonly Entry[], member: Mem
   if (isGpuRepair(spec.on.type)) return ofGpuRepair(run, !sources.ports.talos.absent);
   if (isSickRepair(spec.on.type)) return stepsOfRepair(journal, member?.machine, !sources.ports.talos.absent);
   if (name === "config-apply") return [...wake, ...ofConfiguration(run), look("Compare it with what is declared")];
+  if (name === "check") return ofCheck(run);
   if (name === "gpu-release") return [act("Allow GPU pods on it"), act(`${uncordon}, if needed`)];
   if (spec.acts.length === 0) return journal.some(({ is }) => is === "decided") ? [] : [...(ofFleet[name] ?? [])];
   const cordons = spec.acts.includes("cordon");
@@ -119,7 +128,7 @@ export function stepsToCome(name: string, journal: readonly Entry[], member: Mem
     ...wake,
     ...snapshotOf(run, sources),
     ...(cordons ? outOfService(run) : []),
-    ...actsOf(run, (verb) => verb !== "approve-serving"),
+    ...(name === "upgrade" ? ofUpgrade(run) : actsOf(run, (verb) => verb !== "approve-serving")),
     ...lastSteps(run),
   ];
 }
@@ -181,6 +190,24 @@ function actsOf(run: Run, isWanted: (verb: ActVerb) => boolean = () => true): St
   });
 }
 
+/** An upgrade cuts the power only after its restart, if that hangs. */
+function ofUpgrade(run: Run): StepToCome[] {
+  const { journal, member } = run;
+  if (journal.some((entry) => "step" in entry && entry.step.startsWith(hungPrefix)))
+    return (["force-off", "power-on"] as const).flatMap((verb) => (hasActed(journal, verb) ? [] : act(actWords[verb])));
+  const [jobs] = checksToCome(hasActed(journal, "upgrade") ? [] : checksDue(member?.machine, "before"));
+  const acts = [...jobs, ...actsOf(run, (verb) => verb !== "force-off" && verb !== "power-on")];
+  if (!member || !hasBmcThatCuts(member.machine)) return acts;
+  const isAgreed = run.order.cycleIfHung || allowsRepair(member.machine, "power-cycle");
+  return [...acts, act(`Power-cycle it once if its reboot hangs${isAgreed ? "" : ", with a person’s yes"}, if needed`)];
+}
+
+function ofCheck(run: Run): StepToCome[] {
+  const checks = run.member?.machine.checks?.filter(({ name }) => name === (run.order.only ?? name)) ?? [];
+  const [jobs, conditions] = checksToCome(checks);
+  return jobs.length > 0 ? [...outOfService(run), ...jobs, act(uncordon), ...conditions] : [act(`${uncordon}, if needed`), ...conditions];
+}
+
 const levelWords: Readonly<Record<RestartLevel, string>> = {
   reboot: "Reboot it through its firmware",
   "cold-cycle": "Shut it down, cut its power if that hangs, and switch it on",
@@ -201,6 +228,7 @@ function ofGpuRepair(run: Run, hasTalos: boolean): StepToCome[] {
   const emptying = reached >= 0 ? [] : outOfService(run);
   const back = act(uncordon);
   if (isRequest) return [...emptying, ...restarts, look("See it Ready"), act("Remove NVSentinel’s label"), back];
+  const [jobs, conditions] = checksToCome(checksDue(member?.machine, "repair"));
   return [
     ...(journal.some((entry) => entry.is === "outcome") ? [] : [act("Keep new GPU pods off it")]),
     ...(reached >= 0 || journal.some((entry) => "step" in entry && entry.step === "find its GPU jobs")
@@ -209,7 +237,9 @@ function ofGpuRepair(run: Run, hasTalos: boolean): StepToCome[] {
     ...emptying,
     ...restarts,
     look(`See its ${gpus} GPUs without a fault for ${gpuFaults?.soak}, or set the faulty one aside`),
+    ...jobs,
     back,
+    ...conditions,
   ];
 }
 
@@ -223,7 +253,10 @@ function lastSteps(run: Run): StepToCome[] {
   const back = journal.some((entry) => entry.is === "done" && entry.step === "uncordon") ? [] : [act(uncordon)];
   // A kubelet asks for its certificate only when it has joined.
   const certificate = actsOf(run, (verb) => verb === "approve-serving");
-  return spec.id === "wake" ? [...ready, ...back, ...certificate] : [...ready, ...certificate, ...back];
+  if (spec.id === "wake") return [...ready, ...back, ...certificate];
+  const when = spec.id === "upgrade" ? "after" : spec.id === "rebuild" ? "rebuild" : undefined;
+  const [jobs, conditions] = checksToCome(when ? checksDue(member?.machine, when) : []);
+  return [...ready, ...certificate, ...(when ? [look("See that it takes pods")] : []), ...jobs, ...back, ...conditions];
 }
 
 /** The acts that this order and this machine rule out. */

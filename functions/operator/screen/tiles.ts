@@ -56,6 +56,7 @@ const doing: Readonly<Record<string, string>> = {
   sleep: "Going to sleep",
   upgrade: "Upgrading",
   "config-apply": "Configuring",
+  check: "Checking",
   rebuild: "Rebuilding",
   install: "Installing",
   drill: "In a drill",

@@ -57,7 +57,6 @@ describe("what is sent", () => {
     ["upgrade", "Give one of these: a machine, --rack <rack>, --pool <pool> or --all"],
     ["upgrade r740-01 --all", "Give one of these"],
     ["upgrade --pool gpu --all", "Give one of these"],
-    ["upgrade --all --cold", "--cold is for one machine"],
     ["upgrade --pool gpu --confirm r740-01", "--confirm is for one machine"],
     ["upgrade r740-01 --to 1.13", '"1.13" is not a version'],
     ["config apply", "Give one of these: machines, --pool <pool> or --all"],

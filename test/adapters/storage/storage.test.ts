@@ -35,7 +35,23 @@ test.each([
   [undefined, false, "Ceph rook-ceph reads nothing (OSD_DOWN)"],
   [7, false, "Ceph rook-ceph reads nothing (OSD_DOWN)"],
 ])("reads the health of Ceph: %s", async (health, healthy, why) => {
-  expect(await auto({ [ceph]: [cluster(health, { OSD_DOWN: {} })] })).toEqual({ healthy, why });
+  expect(await auto({ [ceph]: [cluster(health, { OSD_DOWN: {} })] })).toEqual({ healthy, why: expect.stringContaining(why) });
+});
+
+// https://github.com/red-hat-storage/ocs-ci/issues/9460
+test.each([
+  ["RECENT_CRASH", "1 daemons have recently crashed", "`ceph crash archive-all`"],
+  ["OSDMAP_FLAGS", "noout,nodeep-scrub flag(s) set", "`ceph osd unset noout`; `ceph osd unset nodeep-scrub`"],
+  ["OSDMAP_FLAGS", "pauserd,pausewr flag(s) set", "that: `ceph osd unset pause`."],
+  ["constructor", "unknown to us", "(constructor). Details: `kubectl -n rook-ceph exec deploy/rook-ceph-tools -- ceph health detail`"],
+])("names what clears %s: %s", async (code, message, remedy) => {
+  expect((await auto({ [ceph]: [cluster("HEALTH_WARN", { [code]: { message } })] })).why).toContain(remedy);
+});
+
+test("names what mends the Longhorn volume that time does not mend", async () => {
+  const status = { state: "attached", robustness: "degraded", conditions: [{ type: "Scheduled", status: "False" }] };
+  const volumes = [volume("a", "attached", "degraded"), { metadata: { name: "b", namespace: "lh" }, status }];
+  expect((await auto({ [longhorn]: volumes })).why).toContain("`kubectl -n lh patch volumes.longhorn.io b --type merge");
 });
 
 test.each([
@@ -57,7 +73,7 @@ test("needs all attached Longhorn volumes to be complete, and none to be attachi
   const broken = [...whole, volume("c", "attached", "degraded"), volume("d", "attaching", "unknown"), volume("e", "detached", "faulted")];
   expect(await auto({ [longhorn]: broken, [engines]: [] })).toEqual({
     healthy: false,
-    why: "Longhorn: c is degraded, d is attaching, e is faulted",
+    why: expect.stringContaining("Longhorn: c is degraded, d is attaching, e is faulted. For e: salvage it"),
   });
 });
 
@@ -77,7 +93,7 @@ test("reports a replica that is being rebuilt, even if its volume reads healthy"
 
 test("needs every kind of storage in the cluster to be healthy", async () => {
   const mixed = await auto({ [ceph]: [cluster("HEALTH_OK")], [longhorn]: [volume("c", "attached", "faulted")] });
-  expect(mixed).toEqual({ healthy: false, why: "Longhorn: c is faulted" });
+  expect(mixed).toEqual({ healthy: false, why: expect.stringMatching(/^Longhorn: c is faulted/) });
 });
 
 test("needs the declared kind of storage to exist", async () => {

@@ -1,5 +1,6 @@
 import { expect } from "vitest";
 import type { FakeMachineOptions, FakeWorld } from "#functions/testing/mod.ts";
+import { load } from "../checks.ts";
 import { serves } from "../mains-site.ts";
 import { scaleOf } from "../scaling/site.ts";
 import { fallSick } from "../sick.ts";
@@ -204,6 +205,14 @@ export const stories = {
     done: runs(to, [machine]),
     parks: /starts at the next boot/,
   },
+  "upgrade whose reboot hangs": {
+    machines: rack({ repair: "power-cycle" }),
+    prepare: async ({ world }) => box(world).sickness.begin("hangs-at-shutdown"),
+    order: ["upgrade-requested", { machine, version: to }],
+    done: runs(to, [machine]),
+    parks: /starts at the next boot|has not come up in a new boot/,
+  },
+  check: { machines: rack({ checks: [load] }), order: ["check-requested", { machine }], done: isServing },
   rollout: {
     machines: ["gpu-01", machine],
     order: ["rollout-requested", { version: to }],

@@ -3,8 +3,9 @@ import { isBuiltin, loadFunctions } from "#config/wire/functions.ts";
 import { type Entry, type FunctionSpec, rebootLabelled, runOfSource } from "#events";
 import { digestOf, readChange } from "#functions/fragments/config-change.ts";
 import { actWords, stepsToCome } from "#functions/operator/screen/steps-to-come.ts";
-import { isOfWake, sawReady, snapshotStep } from "#functions/rules/journals.ts";
+import { hungPrefix, isOfWake, sawReady, snapshotStep } from "#functions/rules/journals.ts";
 import type { Cure, FakeMachineOptions, SicknessKind } from "#functions/testing/mod.ts";
+import { database, load } from "../checks.ts";
 import { type Rig, seenToGo, startRig } from "../rig.ts";
 import { minutes, scaleOf } from "../scaling/site.ts";
 import { fallSick } from "../sick.ts";
@@ -57,6 +58,7 @@ function configured(line: string, reboot: boolean): Story {
   return { data, prepare };
 }
 const battery = { reason: "on battery" };
+const checks = [database, load];
 const asleep = { watch: true, prepare: after("sleep") };
 
 /** One or more runs of each built-in function. `data` is added to `{ machine }`. */
@@ -66,7 +68,7 @@ const stories: Record<string, readonly Story[]> = {
   "recover-each": [{ prepare: lose, data: { ...noMachine, machines: [machine] } }],
   repair: [
     { box: { repair: "restart" }, prepare: sick("dead-kubelet"), data: { reason: "sick" } },
-    { box: { repair: "reboot" }, prepare: sick("hung-runtime"), data: { reason: "sick" } },
+    { box: { repair: "reboot", checks }, prepare: sick("hung-runtime"), data: { reason: "sick" } },
   ],
   "repair-now": [{ prepare: sick("dead-kubelet", "power-cycle") }, { box: { gpus: 2 }, prepare: sick("missing-gpus") }],
   "gpu-repair": [{ box: withGpus, prepare: failGpu, data: { reason: "a fault" } }],
@@ -86,13 +88,19 @@ const stories: Record<string, readonly Story[]> = {
   "scale-up": [{ watch: true }],
   wake: [asleep],
   sleep: [{ watch: true }, { watch: true, data: { drain: true } }],
-  rebuild: [{}, { prepare: ({ world }) => world.netboot.ways.set(machine, { by: "media", uri: "http://10.0.10.2/metal.iso" }) }],
+  rebuild: [
+    { box: { checks } },
+    { prepare: ({ world }) => world.netboot.ways.set(machine, { by: "media", uri: "http://10.0.10.2/metal.iso" }) },
+  ],
   install: [{ box: { blank: true } }],
   bootstrap: [{ data: noMachine, box: { blank: true }, others: [{ name: "cp", ...controlPlane, blank: true }] }],
   "etcd-bootstrap": [{ box: controlPlane, others: [], prepare: withoutEtcd }],
   "etcd-snapshot": [{ data: noMachine }],
   "etcd-restore": [{ box: controlPlane, others: [], prepare: withoutEtcd, data: { snapshot: "old.db" } }],
+  check: [{ box: { checks } }, { box: { checks }, data: { only: "database" } }],
   upgrade: [
+    { data: { version: talos }, box: { checks } },
+    { data: { version: talos }, prepare: (rig) => boxOf(rig).sickness.begin("hangs-at-shutdown") },
     { data: { version: talos } },
     { data: { version: talos }, ...asleep },
     { data: { version: talos, confirm: machine }, box: controlPlane, others: [] },
@@ -134,6 +142,7 @@ async function runOf(rig: Rig, id: string, given?: object): Promise<string> {
 const ofStep: readonly (readonly [RegExp, RegExp])[] = [
   [/^drain$/, /^Evict its pods/],
   [/^it has loaded what wipes it$/, /^Wipe its system disk/],
+  [/: start its Job$/, /^Run the Job/],
   [/^uncordon$/, /^Put it back/],
   [/^delete its Node$/, /^Delete its Node/],
   [/^remove the label$/, /^Remove NVSentinel/],
@@ -163,6 +172,7 @@ function wordsFor(entry: Entry): RegExp[] {
   if (sawReady(entry)) return [/^See it/];
   if (entry.is === "done") return ofStep.flatMap(([step, words]) => (step.test(entry.step) ? words : []));
   if (entry.is !== "intent") return [];
+  if (entry.step.startsWith(hungPrefix)) return [/^Power-cycle it|^Cut its power|^Switch it on/];
   if (entry.step === "keep new GPU pods off") return [/^Keep new GPU pods/];
   return [ofLevel[entry.step.split(":")[0] ?? ""] ?? new RegExp(`^${actWords[entry.verb]}`)];
 }

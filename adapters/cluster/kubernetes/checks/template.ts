@@ -2,9 +2,7 @@ import { readFileSync } from "node:fs";
 import { parse } from "yaml";
 import { messageOf } from "#events";
 import { field, items, text } from "../json.ts";
-
-/** The namespace of `deploy/kubernetes/rbac-checks.yaml`. */
-const usualNamespace = "lightsout-checks";
+import { usualJobNamespace } from "../permissions.ts";
 
 export interface JobTemplate {
   readonly namespace: string;
@@ -21,5 +19,5 @@ export function readJobTemplate(file: string): JobTemplate | string {
   }
   if (field(manifest, "apiVersion") !== "batch/v1" || field(manifest, "kind") !== "Job") return `${file} is not a Job of batch/v1`;
   if (items(field(manifest, "spec", "template", "spec", "containers")).length === 0) return `${file} has no spec.template.spec.containers`;
-  return { namespace: text(field(manifest, "metadata", "namespace")) || usualNamespace, manifest };
+  return { namespace: text(field(manifest, "metadata", "namespace")) || usualJobNamespace, manifest };
 }

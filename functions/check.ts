@@ -1,0 +1,54 @@
+import { isJobCheck } from "#adapters/cluster/checks.ts";
+import { checkRequested, listed, RefusedError } from "#events";
+import { defineFunction, type Ports } from "./define.ts";
+import { requireChecks, uncordonChecked } from "./fragments/checks.ts";
+import { drain } from "./fragments/drain.ts";
+import { cordon } from "./fragments/service.ts";
+import { agentsOn, requireTakingPods } from "./fragments/takes-pods.ts";
+
+/**
+ * Run a machine's checks on a person's order, whatever their `when` says. For a Job the machine is drained, and it stays cordoned if that
+ * fails. A machine that is out of service because of a failed check serves again when it passes them all.
+ */
+export default defineFunction(
+  {
+    id: "check",
+    revision: 1,
+    on: checkRequested,
+    uses: ["inventory", "cluster"],
+    acts: ["cordon"],
+    aim: "on",
+    timeout: "24h",
+  },
+  async ({ event, step, ports }) => {
+    const { machine, only } = event.data;
+    const wasOut = step.self.marks.includes("cordon");
+    const checks = await step.read("note its checks", (signal) => checksOf(machine, { only, wasOut }, ports, signal), { brief: true });
+    const hasJobs = checks.some(isJobCheck);
+    if (hasJobs || wasOut) await cordon(machine, step, ports);
+    if (hasJobs) await drain(machine, step, ports);
+    if (wasOut) {
+      const agents = await step.read("find its DaemonSets", (signal) => agentsOn(machine, ports, signal), { brief: true });
+      await requireTakingPods(machine, agents, step, ports);
+    }
+    await (hasJobs || wasOut ? uncordonChecked : requireChecks)(machine, checks, "order", step, ports);
+    step.endsAs(undefined, checks.length > 0 ? `it has passed ${listed(checks.map(({ name }) => name))}` : "it takes pods");
+  },
+);
+
+async function checksOf(
+  machine: string,
+  { only, wasOut }: { readonly only: string | undefined; readonly wasOut: boolean },
+  { cluster, inventory }: Pick<Ports, "inventory" | "cluster">,
+  signal: AbortSignal,
+) {
+  const { checks = [], pool } = inventory.machine(machine);
+  const names = checks.map(({ name }) => name);
+  if (checks.length === 0 && (!wasOut || only !== undefined))
+    throw new RefusedError(`${machine} has no checks`, { hint: `Write checks: in the pool ${pool} of lightsout.yaml` });
+  if (only !== undefined && !names.includes(only))
+    throw new RefusedError(`${machine} has no check ${only}`, { hint: `It has: ${names.join(", ")}` });
+  if ((await cluster.node(machine, signal))?.ready !== "true")
+    throw new RefusedError(`${machine} cannot be checked, because its Node is not Ready`, { hint: `lightsout why ${machine}` });
+  return checks.filter(({ name }) => name === (only ?? name));
+}

@@ -1,0 +1,125 @@
+import { DeniedError, type Duration, humanDuration, isDecidedByPerson, milliseconds, type Step } from "#events";
+import type { Ports } from "../define.ts";
+import { answerOrReason } from "../probes/lost.ts";
+import { hungPrefix, notNeeded } from "../rules/journals.ts";
+import { hasBmcThatCuts } from "../rules/ladder.ts";
+import { patienceFor, shutdownMs } from "../rules/patience.ts";
+import { allowsRepair } from "../rules/repair.ts";
+import { restartsByItself } from "../rules/upgrade-path.ts";
+import { actWhenDrained } from "./drained.ts";
+import { forceOff, powerOn, stayOff } from "./power.ts";
+import { nodeIfReachable } from "./restarted.ts";
+import { prefixed, unlessNeedless } from "./steps.ts";
+import { askIfSwitchedOff } from "./switch-off.ts";
+import { type Running, runningNow } from "./talos.ts";
+
+type Cycling = Pick<Ports, "inventory" | "cluster" | "talos" | "power" | "history" | "policy" | "storage">;
+
+/** The restart that ends an upgrade. */
+export interface Reboot {
+  readonly machine: string;
+  readonly from: Running;
+  /** It goes through the firmware. */
+  readonly cold: boolean;
+  /** Its installer was seen to end. */
+  readonly isInstalled: boolean;
+  /** A person has approved a plan that names the power cycle. */
+  readonly isAgreed: boolean;
+}
+
+/** What was done about a reboot that is overdue. */
+interface Rebooted {
+  /** How long the machine may still take until it is ready. */
+  readonly within: Duration;
+  /** Set if its power was cycled. */
+  readonly cycle?: { readonly isInstalled: boolean };
+}
+
+type Hang = { readonly hangs: boolean; readonly seen: string; readonly isInstalled?: boolean };
+
+const seconds = (ms: number): Duration => `${Math.ceil(ms / 1000)}s`;
+
+/** How long a reboot may take: a shutdown and the longest cold boot that is known or declared, with the margin that a lost machine gets. */
+export async function rebootTime(machine: string, { history, inventory }: Cycling): Promise<Duration> {
+  const bootMs = Math.max((await history.coldBootMs?.(machine)) ?? 0, milliseconds(inventory.machine(machine).bootTime));
+  return seconds(shutdownMs + Math.max(patienceFor(bootMs), milliseconds(inventory.patience(machine))));
+}
+
+/**
+ * For a machine that is not back after its `rebootTime`. If its reboot hangs, one power cycle ends that: at once if the installer has ended
+ * and the site has consented, and otherwise if a person agrees.
+ */
+export async function endHungReboot(reboot: Reboot, waited: Duration, step: Step, ports: Cycling): Promise<Rebooted> {
+  const { machine } = reboot;
+  const waitMs = milliseconds(waited);
+  const within = seconds(Math.max(milliseconds(ports.policy.upgrade.within), waitMs));
+  const its = prefixed(step, hungPrefix);
+  const leftAlone = { within: seconds(Math.max(milliseconds(within) - waitMs, 10_000)) };
+  const look = (signal: AbortSignal) => hangOf(reboot, ports, signal);
+  const found = await its.read("see whether it hangs", async (signal) => ({
+    ...(await look(signal)),
+    isAllowed: reboot.isAgreed || allowsRepair(ports.inventory.machine(machine), "power-cycle"),
+  }));
+  if (!found.hangs) return leftAlone;
+  const isInstalled = reboot.isInstalled || found.isInstalled === true;
+  const whyNot = (signal: AbortSignal) => look(signal).then(({ hangs, seen }) => (hangs ? null : seen));
+  if (!(isInstalled && found.isAllowed)) {
+    const answer = await askAboutCycle(machine, { ...found, isInstalled, waitMs }, whyNot, its);
+    if (answer !== "yes") return answer === "no" ? leftAlone : { within };
+  }
+  const cut = await actWhenDrained("power off", unlessNeedless(whyNot, forceOff(machine, ports)), its, ports);
+  if (cut.seen.startsWith(notNeeded)) return { within };
+  if (cut.result === "already") await askIfSwitchedOff(machine, its);
+  await stayOff(machine, its, ports, `${hungPrefix}power off`);
+  await its.act("power on", powerOn(machine, ports));
+  return { within, cycle: { isInstalled } };
+}
+
+/** Whether the machine hangs in a way that a power cycle ends. One that is off does not: somebody may have their hands in it. */
+async function hangOf({ cold, from, machine }: Reboot, ports: Cycling, signal: AbortSignal): Promise<Hang> {
+  const no = (seen: string): Hang => ({ hangs: false, seen });
+  if (!hasBmcThatCuts(ports.inventory.machine(machine))) return no("no BMC can cut its power");
+  const bmc = ports.power.of(machine);
+  const [now, node, power, activity] = await Promise.all([
+    answerOrReason(() => runningNow(machine, ports, signal)),
+    nodeIfReachable(machine, ports, signal),
+    answerOrReason(() => bmc.state(signal)),
+    answerOrReason(() => bmc.activity(signal)),
+  ]);
+  if (typeof power === "string") return no(power);
+  if (power.state !== "on") return no(`power ${power.raw}`);
+  if (typeof activity !== "string" && (activity.firmwareUpdate || activity.busy !== undefined)) return no(activity.busy ?? activity.raw);
+  if (!node) return no("its Node cannot be read, so the guards cannot judge a cut");
+  if (typeof now !== "string") {
+    if (now.bootId !== from.bootId) return no("it answers in a new boot");
+    if (now.stage === "running") return no("it is not going down");
+    // Below 1.13 the installer runs after the unmount. It notes the upgrade when it ends, and only then does the reboot begin.
+    const isInstalled = restartsByItself(from.version) && (now.stage === "rebooting" || (now.pending && !from.pending));
+    return { hangs: true, seen: `Talos is still ${now.stage}`, isInstalled };
+  }
+  if (node.ready !== "unknown" || node.bootID !== from.bootId) return no("its kubelet reports, or has done so in a new boot");
+  if (typeof activity !== "string" && activity.booting) return no(`it is booting: ${activity.raw}`);
+  // Its firmware has just had its chance, so a cycle would only repeat this boot.
+  return cold ? no("it has not come up from its firmware") : { hangs: true, seen: "it is on, and has not answered since its kexec" };
+}
+
+async function askAboutCycle(
+  machine: string,
+  { isInstalled, seen, waitMs }: Required<Hang> & { readonly waitMs: number },
+  needless: (signal: AbortSignal) => Promise<unknown>,
+  step: Step,
+): Promise<"yes" | "no" | "needless"> {
+  const installer = isInstalled
+    ? "The new system is installed."
+    : "Its installer was not seen to end, so it may start its old version, or not at all.";
+  const ask = `${machine} hangs in its reboot: after ${humanDuration(waitMs)}, ${seen}. ${installer} Power-cycle it once through its BMC, as \`lightsout power cycle ${machine} --hard\` would, and go on with the upgrade?`;
+  const question = { ask, plan: { machine, seen, isInstalled }, within: "2h", needless, doneWhenOvertaken: true } as const;
+  try {
+    const { by } = await step.approve("agree to a power cycle", question);
+    return isDecidedByPerson({ who: by }) ? "yes" : "needless";
+  } catch (error) {
+    // The upgrade then fails with what it has found, and the machine is quarantined.
+    if (error instanceof DeniedError) return "no";
+    throw error;
+  }
+}

@@ -1,0 +1,60 @@
+import { expect, test } from "vitest";
+import check from "#functions/check.ts";
+import { crashEverywhere, createFakeWorld, type FakeWorld, type Point } from "#functions/testing/mod.ts";
+import upgrade from "#functions/upgrade.ts";
+import { load } from "./checks.ts";
+import { devices, machine, notTheSameLookAgain } from "./everywhere.ts";
+import { guardsOf } from "./rig.ts";
+
+function everywhere(spec: typeof check, data: object, prepare: (world: FakeWorld) => unknown, at: (point: Point) => boolean) {
+  const scene = {
+    world(clock: Parameters<typeof createFakeWorld>[0]) {
+      const box = { name: machine, repair: "power-cycle", checks: spec === check ? [load] : [] } as const;
+      const world = createFakeWorld(clock, { machines: [box], patience: "60s" });
+      world.api.drainMs = 2000;
+      prepare(world);
+      return world;
+    },
+    ports: (world: FakeWorld) => ({ ...world.ports }),
+    guards: guardsOf,
+    data: { machine, ...data },
+  };
+  return crashEverywhere<FakeWorld>(spec, scene, () => undefined, { how: "crash", at });
+}
+
+test("a check's Job is created once and removed, wherever its worker is killed", { timeout: 120_000 }, async () => {
+  const histories = await everywhere(check, {}, () => undefined, notTheSameLookAgain(2));
+  expect(histories.filter(({ hit }) => hit?.label.includes("startJob")).length).toBeGreaterThan(1);
+  for (const { hit, status, world } of histories) {
+    expect(status, hit?.label).toBe("ok");
+    expect(world.api.checks?.jobs, hit?.label).toMatchObject([{ wasCordoned: true, isRemoved: true }]);
+    expect(world.machine(machine).node.unschedulable, hit?.label).toBe(false);
+  }
+});
+
+test.each(["honest", "answer-losing"] as const)(
+  "a reboot that hangs is cut once through an %s BMC, wherever the worker is killed",
+  { timeout: 120_000 },
+  async (device) => {
+    const hang = (world: FakeWorld) => {
+      Object.assign(world.machine(machine).bmc, devices[device]);
+      world.machine(machine).sickness.begin("hangs-at-shutdown");
+    };
+    // The points before the hang are those of any upgrade.
+    const isNew = notTheSameLookAgain(2);
+    let hasHung = false;
+    const at = (point: Point) => {
+      hasHung ||= point.label.includes("activity");
+      return hasHung && isNew(point);
+    };
+    const histories = await everywhere(upgrade, { version: "v1.13.10" }, hang, at);
+    expect(histories.length).toBeGreaterThan(20);
+    for (const { hit, status, world } of histories) {
+      const { system, writes } = world.machine(machine);
+      const sent = writes.map(({ verb }) => verb);
+      expect([status, sent, system.running?.version], hit?.label).toEqual(["ok", ["force-off", "power-on"], "v1.13.10"]);
+      expect((writes[1]?.at ?? 0) - (writes[0]?.at ?? 0), hit?.label).toBeGreaterThanOrEqual(10_000);
+      expect(world.violations(), hit?.label).toEqual([]);
+    }
+  },
+);
