@@ -10,6 +10,7 @@ import { systemClock } from "#events";
 import { createHost } from "#test/lab/host.ts";
 import { deviceClass, gpu, judged, resourceClaim } from "#test/lab/kube-devices.ts";
 import { hasKubernetes, type Kubernetes, startKubernetes } from "./kubernetes.ts";
+import { testChecks } from "./kubernetes-checks.ts";
 import { peer } from "./peer.ts";
 import { play } from "./planner.ts";
 import { type Case, cases, randomCase } from "./planner-cases.ts";
@@ -163,6 +164,8 @@ describe.skipIf(!hasKubernetes)("a real Kubernetes control plane", () => {
     await soon(() => cluster.pods("w2")).toEqual([]);
     await soon(() => load("w2")?.pods).toEqual([]);
   });
+
+  testChecks(() => ({ kube, cluster }), "w2");
 
   test("with the shipped policy, only new GPU pods stay off a machine with a faulty GPU; without it, all new pods do", async () => {
     const tolerations = [{ operator: "Exists" }];

@@ -13,6 +13,7 @@ import { byPeople } from "./people.ts";
 import { gpuMachines } from "./pool.ts";
 import { atTheConsole } from "./poweroffs.ts";
 import { machineNames } from "./process.ts";
+import { againstProof } from "./proof.ts";
 import { byThemselves } from "./restarts.ts";
 import { sideBySide } from "./rollouts.ts";
 import type { Scene } from "./scene.ts";
@@ -59,6 +60,7 @@ const kinds = {
   ...byThemselves,
   ...inSickness,
   ...onBadDays,
+  ...againstProof,
   ...whenRefused,
   ...withHiddenDemands,
   ...sideBySide,
@@ -194,6 +196,16 @@ export function withBadDays(history: History): History {
   const names = outlets ? workers.flatMap((name) => (fed[name]?.bmc === false ? [name, name, name] : name)) : workers;
   const more = draw(createDice(seed + 19_000_000), days, names, onBadDays).filter((_, index) => index % 12 === 0);
   return { ...history, happenings: [...happenings, ...more].toSorted((one, other) => one.at - other.at) };
+}
+
+/** Gives every seed with sickness checks, and a few upgrades whose reboots hang or whose checks fail, with their own dice. */
+export function withProofs(history: History): History {
+  const { days, happenings, machines, seed } = history;
+  if (seed < firstWithSickness) return history;
+  const more = draw(createDice(seed + 53_000_000), days, machineNames(machines).slice(3), againstProof).filter(
+    (_, index) => index % 12 === 0,
+  );
+  return { ...history, checks: true, happenings: [...happenings, ...more].toSorted((one, other) => one.at - other.at) };
 }
 
 /** Gives every seed with sickness slow servers, and machines that panic and restart by themselves, with their own dice. */

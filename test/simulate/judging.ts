@@ -12,6 +12,7 @@ import type { Down, Observed } from "./observed.ts";
 import type { Operator } from "./operator.ts";
 import type { Process } from "./process.ts";
 import { createSystemJudge, keepsItsSystem } from "./systems.ts";
+import { jobInvariants } from "./proof.ts";
 import { createWaitJudge } from "./waiting.ts";
 
 const judgeMs = 60_000;
@@ -118,7 +119,8 @@ export async function keepJudging(judging: Judging): Promise<void> {
     wrong("no version goes backwards", judgeVersions({ world, observed }));
     wrong(keepsItsSystem, judgeSystems({ world, observed }));
     wrong("what needs a person is on the list, and nothing stays there", judgeList(shown, { world, observed }));
-    for (const [name, judge] of Object.entries(periodicInvariants)) wrong(name, judge(shown, [...down.values()], { world, observed }));
+    for (const [name, judge] of Object.entries({ ...periodicInvariants, ...jobInvariants }))
+      wrong(name, judge(shown, [...down.values()], { world, observed }));
   }
   await unfollow();
 }

@@ -21,6 +21,7 @@ import type { Accepted, EventStore, FunctionSpec, Guard, Incoming, RuntimeLog, S
 import type { Ports } from "#functions/define.ts";
 import { createOperatorApi } from "#functions/operator/operator.ts";
 import { createIncarnation, type FakeTime, type Incarnation } from "#functions/testing/mod.ts";
+import { withChecks } from "./proof.ts";
 // Loaded now, because fake time would run on while a process loads it.
 import "#functions/ups/watcher.ts";
 import { alertmanager } from "./alerts.ts";
@@ -56,6 +57,7 @@ type Shape = {
   readonly outlets?: boolean;
   readonly gpus?: boolean;
   readonly repair?: Repairs;
+  readonly checks?: boolean;
 };
 
 const known = new Map<string, Config>();
@@ -67,8 +69,8 @@ const known = new Map<string, Config>();
 export function configOf(site: Shape, changes = 0): Config {
   const { capacity, gpus, machines, outlets, wol } = site;
   const soak = `${10 + (changes % 2)}m`;
-  const key = JSON.stringify([machines, soak, capacity, wol, outlets, gpus, site.repair, site.maxUnavailable]);
-  const config = known.get(key) ?? parse(site, soak);
+  const key = JSON.stringify([machines, soak, capacity, wol, outlets, gpus, site.repair, site.maxUnavailable, site.checks]);
+  const config = known.get(key) ?? (site.checks ? withChecks(parse(site, soak)) : parse(site, soak));
   known.set(key, config);
   return config;
 }

@@ -5,6 +5,7 @@ import {
   withMistakes,
   withOddSigns,
   withPoweroffs,
+  withProofs,
   withRefusals,
   withRestarts,
   withSickGpus,
@@ -31,6 +32,7 @@ const additions: readonly ((history: History) => History)[] = [
   withWrongGuesses,
   withRollouts,
   withSystems,
+  withProofs,
 ];
 
 /** The history that `npm run simulate` plays for a seed. */

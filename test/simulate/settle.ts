@@ -71,6 +71,7 @@ function repair(scene: Scene): void {
   for (const process of processes) process.thaw();
   world.api.reachable = true;
   world.configs.mistaken.clear();
+  world.api.checks?.failing.clear();
   observed.pool.setMains(true);
   repairOutlets(world);
   for (const machine of world.machines()) mendGpus(machine);

@@ -25,6 +25,7 @@ import { fed } from "./outlets.ts";
 import { type Capacity, preparePool } from "./pool.ts";
 import { poweroffInvariants } from "./poweroffs.ts";
 import { configOf, inventoryOf, type Process, paces, type Sabotage, startProcess, stopFile } from "./process.ts";
+import { proofInvariants } from "./proof.ts";
 import { prepareRestarts, restartInvariants } from "./restarts.ts";
 import { createRolloutJudge, withinMaxUnavailable } from "./rollouts.ts";
 import type { Scene } from "./scene.ts";
@@ -63,6 +64,8 @@ export interface History {
   readonly maxUnavailable?: number;
   /** Some machines have Secure Boot, an extension or an installer that lightsout.yaml does not know. */
   readonly systems?: boolean;
+  /** Its ordinary workers have a condition and a Job as `checks`. */
+  readonly checks?: boolean;
   /** Two people are told on their phones. */
   readonly phones?: boolean;
   /** How often its processes look at the site. Default `quick`. */
@@ -139,6 +142,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
         ...poweroffInvariants,
         ...restartInvariants,
         ...badDayInvariants,
+        ...proofInvariants,
         ...budgetInvariants,
         ...(history.repair && repairInvariants),
         ...maintenanceInvariants,
