@@ -35,7 +35,7 @@ pools:
     coldUpgrade: true
     checks:
       web:
-        objects: { apiVersion: v1, kind: Node, name: <name> }
+        objects: { apiVersion: v1, kind: Node, labels: host=<name> }
         condition: 0 < status.a && status.b > 1
         when: [rebuild]
 machines: { a: { pool: gpu } }`;
@@ -43,7 +43,7 @@ machines: { a: { pool: gpu } }`;
   expect(machine).toMatchObject({
     coldUpgrade: true,
     checks: [
-      { name: "web", objects: { name: "a" }, condition: "0 < status.a && status.b > 1", when: ["rebuild"], within: "10m" },
+      { name: "web", objects: { labels: "host=a" }, condition: "0 < status.a && status.b > 1", when: ["rebuild"], within: "10m" },
       { name: "load", job: join(folder, "job.yaml"), when: ["after", "rebuild", "repair"], within: "30m" },
     ],
   });

@@ -144,9 +144,10 @@ function ofConfiguration(run: Run): StepToCome[] {
   // A trial is followed by a second change, which makes it permanent.
   const isStored = run.journal.some((entry) => entry.is === "outcome" && entry.step === storeStep);
   const change = isStored ? [] : [act(actWords["apply-config"])];
-  if (!run.order.reboot) return change;
+  if (!run.order.reboot) return [...change, ...checksToCome(checksDue(run.member?.machine, "after"))[1]];
+  const [jobs] = checksToCome(isStored ? [] : checksDue(run.member?.machine, "before"));
   const only = (wanted: ActVerb) => actsOf(run, (verb) => verb === wanted);
-  return [...outOfService(run), ...only("boot-once"), ...change, ...only("os-reboot"), ...lastSteps(run)];
+  return [...outOfService(run), ...jobs, ...only("boot-once"), ...change, ...only("os-reboot"), ...lastSteps(run)];
 }
 
 function bootsFromImage(machine: string, { netboot }: PlanSources["ports"]): boolean {
@@ -254,7 +255,7 @@ function lastSteps(run: Run): StepToCome[] {
   // A kubelet asks for its certificate only when it has joined.
   const certificate = actsOf(run, (verb) => verb === "approve-serving");
   if (spec.id === "wake") return [...ready, ...back, ...certificate];
-  const when = spec.id === "upgrade" ? "after" : spec.id === "rebuild" ? "rebuild" : undefined;
+  const when = ["upgrade", "config-apply"].includes(spec.id) ? "after" : spec.id === "rebuild" ? "rebuild" : undefined;
   const [jobs, conditions] = checksToCome(when ? checksDue(member?.machine, when) : []);
   return [...ready, ...certificate, ...(when ? [look("See that it takes pods")] : []), ...jobs, ...back, ...conditions];
 }
