@@ -1,0 +1,44 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, it, onTestFinished } from "vitest";
+import { createCli } from "#adapters/cli/mod.ts";
+import { startLab } from "#config/demo/lab.ts";
+
+it("config apply shows a difference without secrets, tries it on Talos, and keeps it", { timeout: 120_000 }, async () => {
+  const folder = mkdtempSync(join(tmpdir(), "lightsout-patch-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const file = join(folder, "patch.yaml");
+  const patch = (text: string) => writeFileSync(file, `machine: ${text}\n`, { mode: 0o600 });
+  patch("{ sysctls: { vm.swappiness: '7' }, registries: { config: { r.example: { auth: { username: u, password: hunter2 } } } } }");
+  const lab = await startLab({
+    log: { fact: () => undefined, note: () => undefined },
+    machines: [
+      { name: "cp-01", bmc: "dell", model: "Box", role: "control-plane" },
+      { name: "worker-01", bmc: "dell", model: "Box" },
+    ],
+    more: { pools: { worker: { talos: { patches: [file] }, upgrade: { maxUnavailable: "50%" } } } },
+  });
+  onTestFinished(() => lab.close());
+  const run = async (line: string) => {
+    const lines: string[] = [];
+    const say = (text: string) => void lines.push(text);
+    const exit = await createCli({ out: say, err: say, env: { LIGHTSOUT_URL: lab.lightsout.url } }).run(line.split(" "));
+    return { exit, out: lines.join("\n") };
+  };
+
+  const asked = await run("config apply --pool worker --wait");
+  expect(asked.out).toMatch(/worker-01 +\w{12} +\w{12} +planned +canary\n/);
+  expect(asked.out).toContain('machine.sysctls: declared {"vm.swappiness":"7"}');
+  const id = /lightsout approve (\w+)/.exec(asked.out)?.[1];
+  expect((await run(`approve ${id} --yes`)).out).toMatch(/MACHINE +FROM +TO +STATE[\s\S]*If you approve/);
+  const followed = await run(`show ${id} --follow`);
+  expect(followed).toEqual({ exit: 0, out: expect.stringMatching(/worker-01 done \(1 of 1 done\)[\s\S]*The pool worker was configured/) });
+  expect(JSON.stringify([asked, await run(`show ${id} --all --json`)])).not.toContain("hunter2");
+  expect((await run("config apply worker-01 --plan")).out).toContain("worker-01 already runs the declared configuration");
+
+  patch("{ env: { GRPC_GO_LOG_VERBOSITY_LEVEL: '2' } }");
+  expect((await run("config apply worker-01 --plan")).out).toMatch(/planned +canary, reboots/);
+  patch("{ token: zzzzzz.0123456789abcdef }");
+  expect(await run("config apply worker-01 --plan")).toEqual({ exit: 1, out: expect.stringContaining("secrets of the cluster (machine.token)") });
+});
