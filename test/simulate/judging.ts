@@ -11,8 +11,8 @@ import type { MessageJudge, StoredEvent } from "./messages.ts";
 import type { Down, Observed } from "./observed.ts";
 import type { Operator } from "./operator.ts";
 import type { Process } from "./process.ts";
-import { createSystemJudge, keepsItsSystem } from "./systems.ts";
 import { jobInvariants } from "./proof.ts";
+import { createSystemJudge, keepsItsSystem } from "./systems.ts";
 import { createWaitJudge } from "./waiting.ts";
 
 const judgeMs = 60_000;
