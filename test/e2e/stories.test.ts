@@ -7,7 +7,7 @@ import { blank, playStory, type Story } from "#config/demo/ordered.ts";
 /** One story of the demo, from its request to its end. */
 async function told(story: Story, options: { rollback?: boolean } = {}) {
   const log = { fact: () => undefined, note: () => undefined };
-  const lab = await startLab({ log, ...(story === "bootstrap" && { machines: blank }) });
+  const lab = await startLab({ log, withStorage: true, ...(story === "bootstrap" && { machines: blank }) });
   onTestFinished(() => lab.close());
   if (story !== "bootstrap") await healthy(lab);
   const result = await playStory(story, lab, { say: () => undefined, ...options });
@@ -71,7 +71,7 @@ test("a bootstrap creates a cluster from machines that are off, and starts etcd 
 });
 
 test("a lost machine of each kind is proven back, or a person is asked before anything is switched", { timeout: 600_000 }, async () => {
-  const lab = await startLab({ log: { fact: () => undefined, note: () => undefined }, ...closetRack });
+  const lab = await startLab({ log: { fact: () => undefined, note: () => undefined }, withStorage: true, ...closetRack });
   onTestFinished(() => lab.close());
   await healthy(lab);
   // Other tests recover servers over Redfish and IPMI.
