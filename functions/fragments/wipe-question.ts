@@ -80,10 +80,7 @@ export async function lookBeforeWiping(machine: string, ports: Looking, signal: 
     answers: (await ports.talos.of(machine).presence(signal)).is === "ours",
     disks,
     ...(system && { system }),
-    pods: pods
-      .filter((pod) => !pod.daemonSet && !pod.mirror)
-      .toSorted(byLoss)
-      .map(podLine),
+    pods: lossFirst(pods.filter((pod) => !pod.daemonSet && !pod.mirror)).map(podLine),
     member: await findMember(machine, ports, signal),
     ...(runs !== undefined && isOlder(disks.version ?? runs, runs) && { newer: runs }),
     ...((await ports.restrictions.hasOldEtcd(machine)) && { oldEtcd: true }),
@@ -93,8 +90,9 @@ export async function lookBeforeWiping(machine: string, ports: Looking, signal: 
 
 const lossOf = ({ hostPath, irreplaceable }: PodView) => irreplaceable ?? (hostPath && "local-volume");
 const podLine = (pod: PodView) => `${pod.namespace}/${pod.name}${lossOf(pod) ? ` (${lossOf(pod)})` : ""}`;
-/** The question names only the first pods, so those that may lose something come first. */
 const byLoss = (a: PodView, b: PodView) => Number(!a.irreplaceable) - Number(!b.irreplaceable) || Number(!a.hostPath) - Number(!b.hostPath);
+/** If the question cannot name all pods, it names those that may lose something. */
+const lossFirst = (pods: readonly PodView[]) => (pods.length > podsNamed ? pods.toSorted(byLoss) : pods);
 
 /** An upgrade of Kubernetes changes the running configuration, and people forget to declare its version too. */
 async function requireNoOlderKubernetes(

@@ -212,3 +212,11 @@ test("a rebuild that was ordered for a lost machine keeps it while it waits for 
   healthy.hang();
   await rig.until("it is recovered", () => healthy.did.on === 1);
 });
+
+test("among many pods, the question names the one with a hostPath", async () => {
+  const rig = await cluster();
+  rig.box.pods = [...Array.from({ length: 9 }, (_, at) => ({ name: `web-${at}` })), { name: "files", hostPath: true }];
+  const run = await rig.say("rebuild-requested", { machine: "gpu-02" });
+  await rig.until("it asks", async () => (await rig.summary(run))?.status === "asking");
+  expect((await rig.summary(run))?.reason).toContain("Pods on it: default/files (local-volume), default/web-0");
+});
