@@ -42,17 +42,23 @@ const matches = ({ labels, namespaces }: PodTerm, pod: Neighbour): boolean =>
 /** Finds the terms that a pod matches by its labels, without trying each. */
 function createTermIndex<Value>() {
   type Entry = { readonly terms: readonly PodTerm[]; readonly value: Value };
-  const byLabel = new Map<string, Map<string, Entry[]>>();
+  /** By the label and its value; under `undefined` those that take any value. */
+  const byLabel = new Map<string, Map<string | undefined, Entry[]>>();
   const others: Entry[] = [];
   return {
     add(terms: readonly PodTerm[], value: Value): void {
       // Of several labels, the one that the fewest terms name so far tells most.
       const load = ({ key, values }: PodTerm["labels"][number]) => byLabel.get(key)?.get(values[0] ?? "")?.length ?? 0;
-      const [first] = terms.flatMap(({ labels }) => labels.filter(({ operator }) => operator === "In")).sort((a, b) => load(a) - load(b));
+      const all = terms.flatMap(({ labels }) => labels);
+      const [listing] = all.filter(({ operator }) => operator === "In").sort((a, b) => load(a) - load(b));
+      const first = listing ?? all.find(({ operator }) => operator === "Exists");
       if (!first) return void others.push({ terms, value });
-      const byValue = byLabel.get(first.key) ?? new Map<string, Entry[]>();
+      const byValue = byLabel.get(first.key) ?? new Map<string | undefined, Entry[]>();
       byLabel.set(first.key, byValue);
-      for (const one of new Set(first.values)) byValue.set(one, [...(byValue.get(one) ?? []), { terms, value }]);
+      for (const one of new Set(listing?.values ?? [undefined])) {
+        if (!byValue.has(one)) byValue.set(one, []);
+        byValue.get(one)?.push({ terms, value });
+      }
     },
     find(pod: Neighbour): Value[] {
       const found: Value[] = [];
@@ -60,7 +66,10 @@ function createTermIndex<Value>() {
         for (const { terms, value } of entries) if (terms.every((term) => matches(term, pod))) found.push(value);
       };
       test(others);
-      for (const key in pod.labels) test(byLabel.get(key)?.get(pod.labels[key] ?? ""));
+      for (const key in pod.labels) {
+        const byValue = byLabel.get(key);
+        if (byValue) for (const value of [pod.labels[key] ?? "", undefined]) test(byValue.get(value));
+      }
       return found;
     },
   };

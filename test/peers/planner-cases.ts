@@ -56,6 +56,14 @@ export const apart = (app: string, key = host, more = {}) => ({
   affinity: { podAntiAffinity: { [required]: [{ ...term(app, key), ...more }] } },
 });
 export const near = (app: string, key = host) => ({ affinity: { podAffinity: { [required]: [term(app, key)] } } });
+/** As JobSet writes it. */
+function exclusive(app: string) {
+  const matchExpressions = [
+    { key: "app", operator: "Exists" },
+    { key: "app", operator: "NotIn", values: [app] },
+  ];
+  return { affinity: { ...near(app).affinity, ...apart(app, host, { labelSelector: { matchExpressions } }).affinity } };
+}
 const spread = (app: string, key: string, more: object = {}) => ({
   topologySpreadConstraints: [{ ...term(app, key), maxSkew: 1, whenUnsatisfiable: "DoNotSchedule", ...more }],
 });
@@ -124,6 +132,7 @@ export const cases: Readonly<Record<string, Case>> = {
     beside(),
   ),
   "replicas that avoid each other get one machine in each zone": wakes("s l", pods("a", 3, apart("a", zone))),
+  "jobs that each want a Node to themselves": wakes("s m", [...pods("a", 2, exclusive("a")), ...pods("b", 2, exclusive("b"))]),
   "a pod that needs a full Node wakes nothing": wakes("", pods("a", 1, near("db")), beside({ cpu: 4 })),
   "a pod follows another into its zone": wakes("l", pods("a", 1, near("db", zone)), {
     ...beside({ cpu: 4 }),

@@ -47,8 +47,16 @@ export const capacitySabotages: readonly {
   {
     does: "forgets that a wake did not help",
     invariant: "no cause wakes more machines than its pods need",
-    sabotage: miswritten("capacity/demand.", () => ({ stopped: undefined })),
+    sabotage: miswritten("capacity/demand.", () => ({ stopped: undefined, tried: undefined })),
     happenings: [happening(1200, "a workload never schedules", "gpu-1", 900)],
+  },
+  {
+    does: "gives a workload up after one wrong guess",
+    invariant: "a workload that one kind of machine did not help gets the next",
+    sabotage: miswritten<{ tried?: object[] }>("capacity/demand.", ({ tried }) =>
+      tried ? { stopped: { ...tried[0], why: "the scheduler refuses it" }, tried: undefined } : {},
+    ),
+    happenings: [happening(1200, "a workload needs a larger kind of machine", "gpu-1", 1800)],
   },
   {
     does: "lets all machines sleep at once",
