@@ -5,10 +5,10 @@ import { findDuplicates } from "./schema/duplicates.ts";
 import { readTrusted } from "./schema/file-access.ts";
 import { findings } from "./schema/findings.ts";
 import type { MachineConfig } from "./schema/merge.ts";
-import { fileProblems, withPaths } from "./schema/paths.ts";
+import { contentProblems, fileProblems, withPaths } from "./schema/paths.ts";
 import { ConfigError, type Finding, type Problem } from "./schema/problem.ts";
 import { type Config, configSchema } from "./schema/schema.ts";
-import { absolute, type Environment, readReference, referredFile, Secret } from "./schema/secret.ts";
+import { absolute, type Environment, isReference, readReference, referredFile, Secret } from "./schema/secret.ts";
 import { createTexts } from "./schema/texts.ts";
 
 export { ConfigError } from "./schema/problem.ts";
@@ -18,6 +18,9 @@ const most = 200;
 
 /** The value of a missing environment variable, if that is allowed with `unset`. */
 export const notSetHere = "not set here";
+
+/** Stands for every secret in an offline check. Its length and form suit all devices, also as the password of Wake-on-LAN. */
+const anySecret = "00:00:00:00";
 
 /** A valid configuration. */
 export interface LoadedConfig {
@@ -35,6 +38,8 @@ interface LoadOptions {
   readonly env: Environment;
   /** Whether environment variables may be missing, because they are only set where Lightsout is started. */
   readonly unset?: boolean;
+  /** Only to check the text on another host: no reference is read, named files may be absent, and anybody may own the files. */
+  readonly offline?: { onReference(text: string): void };
   /** Called with each file that the configuration consists of, before it is read. */
   readonly onFile?: (file: string) => void;
   /** Replaces the machines in the file. The file's own pools take precedence over the pools given here. */
@@ -52,6 +57,7 @@ export function loadConfig(path: string, options: LoadOptions): LoadedConfig {
   options.onFile?.(file);
   const read = readTrusted(file, {
     name: path,
+    anyOwner: options.offline !== undefined,
     whenAbsent: "Create it with: lightsout init; or name yours with --config",
   });
   if ("message" in read) throw new ConfigError(path, [{ file: path, line: 1, column: 1, path: "", ...read }]);
@@ -75,6 +81,10 @@ function parse(bytes: Uint8Array, from: LoadOptions & { file: string; folder: st
   const found: Finding[] = [];
   const secretFiles = new Set<string>();
   const refer = (text: string) => {
+    if (from.offline && isReference(text)) {
+      from.offline.onReference(text.trim());
+      return { secret: new Secret(anySecret) };
+    }
     const file = referredFile(text, from);
     if (file !== undefined) secretFiles.add(file);
     const secret = readReference(text, from);
@@ -99,7 +109,7 @@ function parse(bytes: Uint8Array, from: LoadOptions & { file: string; folder: st
         kept: (path) => absolute(path, { ...from, folder: stateFolder(from) }),
       })
     : undefined;
-  if (config) found.push(...fileProblems(config));
+  if (config) found.push(...(from.offline ? contentProblems : fileProblems)(config));
 
   const problems = [...document.problems, ...inMachines];
   const taken = new Set(problems.map(place));

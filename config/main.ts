@@ -55,6 +55,10 @@ const cli = createCli({
     const { doctor } = await import("./doctor/doctor.ts");
     return doctor({ ...asked, env: process.env, listen: process.env.LIGHTSOUT_LISTEN });
   },
+  async checkFile(asked) {
+    const { checkFile } = await import("./check/check.ts");
+    return checkFile(asked, process.env);
+  },
   async record(asked) {
     const { record } = await import("./doctor/record.ts");
     return record(asked, process.env);

@@ -1,4 +1,5 @@
 import type { Link } from "#adapters/http/routes/session.ts";
+import type { MachineProblems, NotChecked } from "#adapters/operator/port.ts";
 import type { Recording, RecordingOptions } from "#adapters/power/port.ts";
 import type { Clock } from "#events";
 import type { Client } from "./client.ts";
@@ -21,6 +22,8 @@ export interface CliHooks {
     readonly pool?: string;
     readonly rack?: string;
   }): Promise<readonly Check[]>;
+  /** Checks a configuration without a server, a network or secrets. `machine` limits the machine configurations to that one. */
+  checkFile?(asked: { readonly config: string; readonly machine?: string }): Promise<FileCheck>;
   /** Saves what a machine's BMC answers to reads. */
   record?(options: RecordOptions): Promise<RecordResult>;
   /** Creates a first configuration from what BMCs report. */
@@ -67,6 +70,25 @@ export interface Check {
   readonly seen: string;
   /** The next thing to do. */
   readonly todo?: string;
+}
+
+/** What a configuration file shows by itself. */
+export interface FileCheck {
+  /** No error was found. */
+  readonly ok: boolean;
+  readonly file: string;
+  /** Why Lightsout would not use the file. */
+  readonly problems: readonly {
+    readonly file: string;
+    readonly line: number;
+    readonly column: number;
+    readonly path: string;
+    readonly message: string;
+    readonly fix: string;
+  }[];
+  /** The machines whose configuration was checked as a whole, and all others that have a problem. */
+  readonly machines: readonly MachineProblems[];
+  readonly notChecked: readonly NotChecked[];
 }
 
 export interface RecordOptions extends Pick<RecordingOptions, "onProgress"> {

@@ -180,12 +180,22 @@ export interface DeclaredApi {
   show(machine: string): Promise<string>;
   /** What is wrong with the configuration of one machine, or of all machines that have one. */
   problems(machine?: string): Promise<readonly MachineProblems[]>;
+  /** The machines that `problems` leaves out, by reason. */
+  notChecked?(): readonly NotChecked[];
   /** Why the newest `lightsout.yaml` is not in force; `undefined` if it is. */
   refused(): string | undefined;
   /** The id of a new machine list that lacks many known machines, and waits for a person to accept it. */
   unaccepted(): string | undefined;
   /** The differences between what a machine runs and what is declared, one per line. Asks the machine. */
   diff(machine: string): Promise<readonly string[]>;
+}
+
+/** What a check has left out. */
+export interface NotChecked {
+  readonly what: string;
+  readonly why: string;
+  /** Empty unless it is about machines. */
+  readonly machines: readonly string[];
 }
 
 export interface MachineProblems {

@@ -23,12 +23,16 @@ export interface Accounts {
  * Reads a file that configures Lightsout. Returns the reason if it cannot be read, or if another user could change it.
  *
  * @param about.name the file as the user named it; @param about.whenAbsent what to do if there is no such file
+ * @param about.anyOwner for a file that is only checked, and controls nothing
  */
-export function readTrusted(file: string, about: { name: string; whenAbsent: string }): { readonly bytes: Uint8Array } | AccessTrouble {
+export function readTrusted(
+  file: string,
+  about: { name: string; whenAbsent: string; anyOwner?: boolean },
+): { readonly bytes: Uint8Array } | AccessTrouble {
   const { name, whenAbsent } = about;
   try {
     const bytes = readFileSync(file);
-    return writableByOthers(file) ?? { bytes };
+    return about.anyOwner ? { bytes } : (writableByOthers(file) ?? { bytes });
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code;
     const message =

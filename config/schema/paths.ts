@@ -185,6 +185,14 @@ export function fileProblems(config: Config): readonly Finding[] {
   });
 }
 
+/** Reports only what is wrong inside the named files that are here. */
+export function contentProblems(config: Config): readonly Finding[] {
+  return namedFiles(config).flatMap(({ at, flaw, kind, path, what }): Finding[] => {
+    const trouble = flaw && isThere(path, kind) && flaw(path);
+    return trouble ? [{ path: at, message: `${what}: ${trouble.message}`, fix: trouble.fix }] : [];
+  });
+}
+
 function flawOfJob(path: string): AccessTrouble | undefined {
   const template = readJobTemplate(path);
   return typeof template === "string" ? { message: template, fix: "Compare it with deploy/checks/gpu-load.yaml" } : undefined;

@@ -38,6 +38,11 @@ export function createDeclared(options: {
             : [known(machine)];
         return await Promise.all(asked.map(async (name) => ({ machine: name, problems: await configs.problems(name) })));
       },
+      notChecked() {
+        const left = config.machines.filter(({ name }) => !configs.has(name));
+        const byReason = Map.groupBy(left, ({ talos }) => (talos ? "talos.version is not declared" : "Talos is not declared"));
+        return [...byReason].map(([why, some]) => ({ what: "the machine configuration", why, machines: some.map(({ name }) => name) }));
+      },
       refused: () => refused()?.why,
       unaccepted: () => refused()?.accept,
       async diff(machine) {

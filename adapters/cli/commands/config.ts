@@ -1,9 +1,9 @@
 import type { Command } from "commander";
-import type { MachineProblems } from "#adapters/operator/port.ts";
+import type { MachineProblems, NotChecked } from "#adapters/operator/port.ts";
 import { listed } from "#plain";
 import type { Accepted } from "../accepted.ts";
 import { segment } from "../client.ts";
-import { Failure } from "../failure.ts";
+import { type Exit, Failure } from "../failure.ts";
 import { asIs, withHashes } from "../layout.ts";
 import { addSendOptions, type SendOptions, send } from "../orders.ts";
 import { readMachine } from "../scope.ts";
@@ -34,16 +34,21 @@ export function configCommand(program: Command, shell: Shell): void {
     .command("check")
     .description("list the problems in the configuration of one machine or of all, and in a new lightsout.yaml that is not in use")
     .argument("[machine]")
+    .option("--config <file>", "check this file instead, without a server, a network or secrets, as for a pull request")
     .action(
-      shell.action(async (machine: string | undefined) => {
+      shell.action(async (machine: string | undefined, { config: file }: { config?: string }) => {
+        if (file !== undefined) return checkFile(shell, file, machine);
         const query = machine === undefined ? "" : `?machine=${segment(readMachine(machine))}`;
-        const answer = await shell.client.get<{ refused?: string; machines: MachineProblems[] }>(`/v1/config/check${query}`);
-        const { machines, refused } = answer;
+        const answer = await shell.client.get<{ refused?: string; machines: MachineProblems[]; notChecked?: NotChecked[] }>(
+          `/v1/config/check${query}`,
+        );
+        const { machines, notChecked = [], refused } = answer;
         shell.show(answer, () => [
           ...(refused === undefined ? [] : ["The newest lightsout.yaml is not in use:", ...refused.split("\n").map((line) => `  ${line}`)]),
           ...(machines.length === 0
             ? ["No machine has a declared configuration: add talos to lightsout.yaml"]
             : machines.flatMap(problemLines).map(withHashes)),
+          ...notCheckedLines(notChecked),
         ]);
         const wrong = refused !== undefined || machines.some(({ problems }) => problems.some(({ level }) => level === "error"));
         return wrong ? "failed" : "ok";
@@ -116,6 +121,31 @@ function addApply(config: Command, shell: Shell): void {
     }),
   );
 }
+
+async function checkFile(shell: Shell, config: string, machine: string | undefined): Promise<Exit> {
+  if (!shell.hooks.checkFile) throw new Failure("usage", "This program cannot check a file", { hint: "Use the lightsout command" });
+  const found = await shell.hooks.checkFile({ config, ...(machine !== undefined && { machine: readMachine(machine) }) });
+  const alike = Map.groupBy(found.machines, ({ problems }) => JSON.stringify(problems));
+  const groups = [...alike.values()].map((some) => ({
+    machine: listed(some.map((one) => one.machine)),
+    problems: some[0]?.problems ?? [],
+  }));
+  shell.show(found, () => [
+    ...found.problems.flatMap(({ column, file, fix, line, message, path }) => [
+      `${file}:${line}:${column}: ${paint("red", "error")}: ${path === "" ? "" : `${path}: `}${message}`,
+      `  → ${fix}`,
+    ]),
+    ...groups.flatMap(problemLines).map(withHashes),
+    ...notCheckedLines(found.notChecked),
+    found.ok ? paint("green", `${config}: no errors in what was checked`) : paint("red", `${config} has errors`),
+  ]);
+  return found.ok ? "ok" : "failed";
+}
+
+const notCheckedLines = (gaps: readonly NotChecked[]): string[] => [
+  ...(gaps.length > 0 ? ["Not checked:"] : []),
+  ...gaps.map(({ machines, what, why }) => `  ${what}${machines.length > 0 ? ` of ${machines.join(", ")}` : ""}: ${why}`),
+];
 
 const problemLines = ({ machine, problems }: MachineProblems): string[] =>
   problems.length === 0

@@ -23,12 +23,18 @@ export const configRoutes: readonly Route[] = [
       200: z.strictObject({
         refused: z.string().optional().describe("Why the newest lightsout.yaml is not in use."),
         machines: z.array(machineProblems),
+        notChecked: z
+          .array(z.strictObject({ what: z.string(), why: z.string(), machines: z.array(machine).readonly() }))
+          .optional()
+          .describe("The machines that are left out, by reason."),
       }),
     },
     errors: ["machine", "declared"],
     handle: async ({ operator, query }) => {
       const refused = operator.configs.refused();
-      return json({ ...(refused !== undefined && { refused }), machines: await operator.configs.problems(query.machine) });
+      const machines = await operator.configs.problems(query.machine);
+      const notChecked = (query.machine === undefined && operator.configs.notChecked?.()) || [];
+      return json({ ...(refused !== undefined && { refused }), machines, ...(notChecked.length > 0 && { notChecked }) });
     },
   }),
   route({

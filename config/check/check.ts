@@ -1,0 +1,81 @@
+import { existsSync } from "node:fs";
+import { dirname, relative, sep } from "node:path";
+import type { FileCheck } from "#adapters/cli/shell.ts";
+import { nearest } from "#adapters/inventory/mod.ts";
+import { createOfflineCheck } from "#adapters/machineconfig/offline.ts";
+import type { MachineProblems, NotChecked } from "#adapters/operator/port.ts";
+import { LightsoutError, listed } from "#events";
+import { ConfigError, type LoadedConfig, loadConfig } from "../load.ts";
+import { namedFiles } from "../schema/paths.ts";
+import type { MachineConfig } from "../schema/schema.ts";
+import type { Environment } from "../schema/secret.ts";
+import { declarationsOf } from "../wire/machines.ts";
+import { createVersionCheck } from "./versions.ts";
+
+/** Checks a configuration as in a checkout of its repository: it reads no reference, opens no connection and runs none of the site's code. */
+export async function checkFile(asked: { readonly config: string; readonly machine?: string }, env: Environment): Promise<FileCheck> {
+  const file = asked.config;
+  const references = new Set<string>();
+  let loaded: LoadedConfig;
+  try {
+    loaded = loadConfig(file, { env, offline: { onReference: (text) => references.add(text) } });
+  } catch (error) {
+    if (!(error instanceof ConfigError)) throw error;
+    const notChecked = [{ what: "versions and machine configurations", why: "the file has problems", machines: [] }];
+    return { ok: false, file, problems: error.problems, machines: [], notChecked };
+  }
+  const { machines, notChecked } = await checkMachines(loaded, chosen(loaded.config.machines, asked.machine));
+  const ok = !machines.some(({ problems }) => problems.some(({ level }) => level === "error"));
+  return { ok, file, problems: [], machines, notChecked: [...notChecked, ...beyondTheFile(loaded, [...references])] };
+}
+
+function chosen(machines: readonly MachineConfig[], name: string | undefined): readonly MachineConfig[] {
+  const found = machines.filter((machine) => name === undefined || machine.name === name);
+  if (name === undefined || found.length > 0) return found;
+  const [near] = nearest(name, new Set(machines.map((machine) => machine.name)), 1);
+  throw new LightsoutError("LO_UNKNOWN_MACHINE", `The file has no machine ${name}`, {
+    hint: near ? `Did you mean ${near}?` : "Leave the name out to check all machines",
+  });
+}
+
+async function checkMachines({ config, file }: LoadedConfig, asked: readonly MachineConfig[]) {
+  const declarationOf = declarationsOf(config);
+  const checkVersions = createVersionCheck(config.machines);
+  const checkConfiguration = createOfflineCheck((patch) => !patch.startsWith(`${dirname(file)}${sep}`) || hasEncryptedTwin(patch));
+  const machines: MachineProblems[] = [];
+  const gaps: { readonly what: string; readonly why: string; readonly machine: string }[] = [];
+  for (const machine of asked) {
+    const { name } = machine;
+    const declaration = declarationOf(name);
+    const verdict = declaration ? await checkConfiguration(name, declaration) : { problems: [], incomplete: "Talos is not declared" };
+    const ofVersions = checkVersions(machine);
+    // The same mistake would show again in each image of the configuration.
+    const problems = [...ofVersions, ...verdict.problems.filter(({ code }) => !ofVersions.some((one) => one.code === code))];
+    if (verdict.incomplete === undefined || problems.length > 0)
+      machines.push({ machine: name, problems: problems.toSorted((a, b) => a.level.localeCompare(b.level)) });
+    if (verdict.incomplete !== undefined) gaps.push({ what: "the machine configuration", why: verdict.incomplete, machine: name });
+    if (verdict.lacksSecrets) gaps.push({ what: "the cluster's secrets", why: "the base lacks them, or has placeholders", machine: name });
+  }
+  const notChecked = [...Map.groupBy(gaps, ({ why }) => why)].map(
+    ([why, alike]): NotChecked => ({ what: alike[0]?.what ?? "", why, machines: alike.map(({ machine }) => machine) }),
+  );
+  return { machines, notChecked };
+}
+
+/** Whether the repository has the file only encrypted, such as `patch.sops.yaml` for `patch.yaml`. */
+const hasEncryptedTwin = (file: string): boolean =>
+  ["sops", "enc", "age"].some((mark) => existsSync(`${file}.${mark}`) || existsSync(file.replace(/(\.\w+)?$/, `.${mark}$1`)));
+
+function beyondTheFile({ config, file }: LoadedConfig, references: readonly string[]): NotChecked[] {
+  const ofMachines = new Set(config.machines.flatMap(({ talos }) => (talos ? [talos.base, ...talos.patches] : [])));
+  const absent = namedFiles(config).filter(({ needed, path }) => needed !== "made" && !ofMachines.has(path) && !existsSync(path));
+  const names = absent.map(({ path }) => (path.startsWith(`${dirname(file)}${sep}`) ? relative(dirname(file), path) : path));
+  const gap = (what: string, why: string): NotChecked => ({ what, why, machines: [] });
+  return [
+    ...(references.length > 0 ? [gap(`the secrets ${listed(references)}`, "this check reads none")] : []),
+    ...(names.length > 0 ? [gap(`the files ${listed(names)}`, "they are not here")] : []),
+    ...(config.functions === undefined ? [] : [gap("your own functions and their events", "this check runs no code")]),
+    gap("logins, devices and the permissions of files", "lightsout doctor checks them where Lightsout runs"),
+    gap("whether machines can get there from what they run", "the plan of the rollout shows that"),
+  ];
+}

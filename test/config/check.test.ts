@@ -1,0 +1,89 @@
+import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { createCli } from "#adapters/cli/cli.ts";
+import { checkFile } from "#config/check/check.ts";
+import { generated } from "#test/lab/generated-config.ts";
+
+const site = `
+talos: { version: v1.13.9, kubernetes: v1.36.3, talosconfig: ./talosconfig, base: { worker: ./worker.yaml } }
+defaults: { talos: { patches: [./all.yaml] } }
+machines:
+  w-1: { serial: A1, talos: { disk: { serial: S1 } }, bmc: { kind: ipmi, address: 10.0.0.1, user: "\${env:USER_1}", password: "\${file:./w-1}" } }
+  w-2: { macs: ["3c:ec:ef:00:00:02"], talos: { disk: { serial: S2 } }, bmc: { kind: wol, password: "\${env:SECURE_ON}" } }
+`;
+const sops = "machine:\n  token: ENC[AES256_GCM,data:abc,iv:d,tag:e,type:str]\nsops:\n  version: 3.9.0\n";
+
+/** Runs the command on a checkout that everybody may write to, without variables, and without a way to a server. */
+async function check(files: Record<string, string | undefined>, ...more: string[]) {
+  const folder = mkdtempSync(join(tmpdir(), "lightsout-check-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  for (const [name, text] of Object.entries({ "lightsout.yaml": site, "all.yaml": "machine: { sysctls: { a.b: '1' } }", ...files })) {
+    if (text === undefined) continue;
+    writeFileSync(join(folder, name), text);
+    chmodSync(join(folder, name), 0o666);
+  }
+  const lines: string[] = [];
+  const print = (line: string) => void lines.push(line.replaceAll(`${folder}/`, ""));
+  const fetch = () => expect.fail("it has asked a server");
+  const cli = createCli({ out: print, err: print, env: {}, fetch, checkFile: (asked) => checkFile(asked, {}) });
+  const code = await cli.run(["config", "check", "--config", join(folder, "lightsout.yaml"), ...more]);
+  return { code, text: lines.join("\n") };
+}
+
+test.each([
+  [undefined, "not here"],
+  [sops, "encrypted"],
+])("passes without secrets, and names the machines whose base it lacks (%#)", async (base, why) => {
+  const { code, text } = await check({ "worker.yaml": base });
+  expect(text).toContain(`the machine configuration of w-1, w-2: the base is ${why}`);
+  expect(text).toMatch(/the secrets .*SECURE_ON.*w-1.*: this check reads none\n {2}the files talosconfig/);
+  expect(text).not.toContain("no known problems");
+  expect(code).toBe(0);
+});
+
+test("checks whole configurations if the base is there, also with placeholders for its secrets", async () => {
+  const base = generated("worker").replace("abcdef.0123456789abcdef", `\${TOKEN}`);
+  const { code, text } = await check({ "worker.yaml": base }, "--json");
+  expect(JSON.parse(text)).toMatchObject({ ok: true, machines: [{ machine: "w-1" }, { machine: "w-2" }] });
+  expect(JSON.parse(text).notChecked[0]).toMatchObject({ what: "the cluster's secrets", machines: ["w-1", "w-2"] });
+  expect(code).toBe(0);
+  expect(await check({ "worker.yaml": generated("control-plane") })).toEqual({
+    code: 1,
+    text: expect.stringContaining("Use the other base"),
+  });
+});
+
+const changed = (from: string, to: string) => ({ "lightsout.yaml": site.replace(from, to) });
+const oldServer = "machines:\n  cp-1: { role: control-plane, serial: C1, talos: { kubernetes: v1.35.1 } }";
+
+test.each([
+  [{ "lightsout.yaml": undefined }, "The file does not exist"],
+  [changed("machines:", "machines: ["), "lightsout.yaml:"],
+  [changed("version:", "versoin:"), "lightsout.yaml:2:10: error: talos.versoin"],
+  [changed("w-2: {", "w-2: { serial: A1,"), "machines.w-2.serial"],
+  [changed("v1.13.9", `"\${env:TALOS}"`), "References are allowed for secrets only"],
+  [changed("v1.36.3", "v1.37.0"), "Talos v1.13.9 runs Kubernetes 1.31 to 1.36, and v1.37.0 is declared"],
+  [changed("machines:", oldServer), "Kubernetes v1.36.3 is newer than v1.35.1"],
+  [{ "all.yaml": "machine: { sysctl: {} }" }, "machine.sysctl"],
+  [{ "all.yaml": "machine: {" }, "all.yaml"],
+  [{ "all.yaml": undefined }, "The patch all.yaml is not here"],
+])("fails for a mistake, also without a base (%#)", async (files, message) => {
+  expect(await check(files)).toEqual({ code: 1, text: expect.stringContaining(message) });
+  const { code, text } = await check(files, "--json");
+  expect([code, JSON.parse(text).ok]).toEqual([1, false]);
+});
+
+test.each([{ "all.yaml": sops }, { "all.yaml": undefined, "all.sops.yaml": sops }])("leaves out an encrypted patch (%#)", async (files) => {
+  const found = await check({ ...files, "worker.yaml": generated("worker") });
+  expect(found).toEqual({ code: 0, text: expect.stringContaining("of w-1, w-2: the patch all.yaml is") });
+});
+
+test("checks one machine, a CSV file, and the example", async () => {
+  expect((await check({}, "w-2")).text).toContain("the machine configuration of w-2:");
+  expect(await check({}, "w-3")).toEqual({ code: 1, text: expect.stringContaining("The file has no machine w-3") });
+  const csv = await check({ "lightsout.yaml": "machines: ./m.csv", "m.csv": "name,serial\nowl,A1\n" });
+  expect(csv).toEqual({ code: 0, text: expect.stringContaining("of owl: Talos is not declared") });
+  expect((await check({ "lightsout.yaml": readFileSync("config/example.yaml", "utf8") })).code).toBe(0);
+});
