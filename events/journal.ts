@@ -12,6 +12,9 @@ export const runIdOf = (site: string, functionId: string, source: string, id: st
 const runSource = (site: string) => `lightsout/${site}/run/`;
 /** The source of the events that a run emits. */
 export const sourceOfRun = (site: string, run: string): string => `${runSource(site)}${run}`;
+
+/** The source of the rollouts that Lightsout proposes, and that no person has ordered. */
+export const proposalSource = (site: string): string => `lightsout/${site}/proposals`;
 /** The run that emitted an event with this source; `undefined` if no run did. */
 export const runOfSource = (site: string, source: string): string | undefined =>
   source.startsWith(runSource(site)) ? source.slice(runSource(site).length) : undefined;

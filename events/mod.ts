@@ -1,6 +1,6 @@
 export { type Advice, byHand } from "./attention/advice.ts";
 export { type AmendEntries, keepAttention, type Source } from "./attention/keeper.ts";
-export type { Attention, AttentionEntry, NewEntry } from "./attention/list.ts";
+export type { Attention, AttentionEntry, NewEntry, StoredEntry } from "./attention/list.ts";
 export { createAttention } from "./attention/list.ts";
 export { byPlace, type Found, type Place, patienceMs } from "./attention/site.ts";
 export { orderInstead } from "./attention/waits.ts";
@@ -72,7 +72,7 @@ export {
 export type { PastAct } from "./interruptions.ts";
 export { interruptionOf, isCommitted, pastActs, revisionOf, whyNotReplayed, withValidApprovals } from "./interruptions.ts";
 export type { Entry, Fact, Obligation, OutcomeCode, ResumeDecision, RunStatus, Verdict } from "./journal.ts";
-export { isFinished, journalSubject, readJournal, runIdOf, runOfSource, sourceOfRun } from "./journal.ts";
+export { isFinished, journalSubject, proposalSource, readJournal, runIdOf, runOfSource, sourceOfRun } from "./journal.ts";
 export { hasActed, hasCut, lastAct, lastDisruption, lastStart, openObligations, outcomeOf, waitsFor } from "./journal-queries.ts";
 export type { Json, StepResult } from "./json.ts";
 export { canonical, isObject, isSameJson, jsonOf, present } from "./json.ts";

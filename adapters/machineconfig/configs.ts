@@ -3,6 +3,7 @@ import { LightsoutError, present } from "#events";
 import { checkMachineConfig } from "./check.ts";
 import { type ComposedConfig, composeMachineConfig, type InstallerImage, installerImage } from "./compose.ts";
 import { type ConfigDifference, diffConfig, fingerprint } from "./diff.ts";
+import { createDigests } from "./digests.ts";
 import { type Document, printDocuments } from "./documents.ts";
 import { kubernetesComponents, kubernetesImage, kubernetesVersion, withImage, withKubernetes } from "./kubernetes.ts";
 import type { ConfigProblem, Declared, MachineConfigs, Stated, Target } from "./port.ts";
@@ -88,6 +89,7 @@ export function createMachineConfigs(
 
   return {
     versions: declarationOf,
+    digests: createDigests(declarationOf),
     has(machine) {
       const declaration = declarationOf(machine);
       return declaration?.version !== undefined && declaration.schematic !== undefined;

@@ -10,6 +10,8 @@ export interface MachineConfigs {
   has(machine: string): boolean;
   /** Only the declared versions, for lists of thousands; `undefined` if nothing is declared. */
   versions?(machine: string): { readonly version?: string | undefined; readonly kubernetes?: string | undefined } | undefined;
+  /** For each machine a digest of what its configuration is made of, apart from versions and image. Composes nothing. */
+  digests?(machines: readonly string[]): Promise<ReadonlyMap<string, string>>;
   /**
    * The whole machine configuration. It is a secret: never journal, log or show it. Files are read again for every call. Throws
    * `LO_MACHINE_CONFIG` and `LO_CONFIG_PATCH` if the configuration cannot be composed.

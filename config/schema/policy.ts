@@ -1,6 +1,6 @@
 import { z } from "zod";
 import type { Role } from "#adapters/http/mod.ts";
-import { choice, duration, path, Refused, section, text, value, whole, word } from "#adapters/values.ts";
+import { choice, duration, flag, path, Refused, section, text, value, whole, word } from "#adapters/values.ts";
 import type { ApprovalKind, Approvals } from "#events";
 import { cron, quiet } from "./schedule.ts";
 import { storage } from "./storage.ts";
@@ -20,6 +20,9 @@ export const policies = {
   upgrade: section({
     soak: duration("7d").prefault("10m").describe("How long the first machine of a rollout must stay healthy."),
     within: duration("4h").prefault("30m").describe("How long one machine may take."),
+    propose: flag
+      .optional()
+      .describe("A declared version, schematic or configuration that differs from what runs proposes its rollout, and asks; default false."),
     maxUnavailable: maxUnavailable
       .optional()
       .describe("How many workers a rollout lets be unavailable after its canaries: a number, or a share such as 10%; default 1."),

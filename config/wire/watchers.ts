@@ -25,6 +25,8 @@ import {
 import type { Ports } from "#functions/define.ts";
 import { findSick } from "#functions/diagnosis/attention.ts";
 import { watchHealth } from "#functions/diagnosis/watcher.ts";
+import { driftSource } from "#functions/drift/attention.ts";
+import { watchDrift } from "#functions/drift/watcher.ts";
 import { findInGpus } from "#functions/gpus/attention.ts";
 import { findSetAside } from "#functions/gpus/repair-needs.ts";
 import { watchGpus } from "#functions/gpus/watcher.ts";
@@ -90,6 +92,9 @@ export async function startWatchers(config: Config, options: WatcherOptions): Pr
     stopAfterWorker(watchGpus(runtime, ports));
     sources.gpus = () => findInGpus(runtime, ports);
   }
+  const drift = watchDrift(worker, ports, { hasCluster: watchesCluster, everyMs: intervalsMs && 3 * intervalsMs.nodes });
+  started(drift.stop);
+  sources[driftSource] = drift.find;
   if (arms) started(await watchArms({ arms, runtime, runs }));
   const isCovered = watchesCluster ? createIsCovered(ports, runtime) : undefined;
   // A stopping worker may wait minutes for its runs, and keeps its lease meanwhile. While that lease exists, other workers may rely on this

@@ -1,4 +1,5 @@
-import type { NodeView } from "#adapters/cluster/port.ts";
+import { readBuild } from "#adapters/os/port.ts";
+import { inLabels, inTaints } from "../rules/node-drift.ts";
 import type { Declared } from "#adapters/machineconfig/port.ts";
 import { DeviceError, explain, LightsoutError, listed as named, UnsupportedError } from "#events";
 import type { Ports } from "../define.ts";
@@ -90,10 +91,7 @@ function looks(machine: string, ports: Comparing, signal: AbortSignal): Record<A
         declared,
         (await (await talos()).extensions(signal)).map(({ name }) => name),
       ),
-    configuration: async () =>
-      inConfiguration(
-        await ports.configs.diff(machine, await (await talos()).configuration(signal), await keptTarget(machine, ports, signal)),
-      ),
+    configuration: () => inConfiguration(machine, ports, signal),
     labels: async () => inLabels(declared, await node()),
     taints: async () => inTaints(declared, await node()),
     "boot-order": () => inBootOrder(machine, ports, signal),
@@ -122,37 +120,15 @@ function missing({ extensions = [] }: Declared, running: readonly string[]): Dif
 /** How many differences are written out. */
 const most = 20;
 
-function inConfiguration(lines: readonly string[]): Difference | undefined {
+async function inConfiguration(machine: string, ports: Comparing, signal: AbortSignal): Promise<Difference | undefined> {
+  const talos = ports.talos.of(machine);
+  const running = await talos.configuration(signal);
+  const lines = await ports.configs.diff(machine, running, await keptTarget(machine, ports, signal));
   if (lines.length === 0) return undefined;
   const more = lines.length > most ? `; and ${lines.length - most} more` : "";
-  return { declared: "as it is composed", running: `${lines.slice(0, most).join("; ")}${more}` };
-}
-
-/** Declared labels that the Node lacks or has with another value. */
-export function inLabels({ labels }: Pick<Declared, "labels">, node: NodeView): Difference | undefined {
-  const wrong = Object.entries(labels).filter(([key, value]) => node.labels[key] !== value);
-  return listed(wrong.map(([key, value]) => [`${key}=${value}`, `${key}=${node.labels[key] ?? ""}`]));
-}
-
-/**
- * Declared taints that the Node lacks or has with another value or effect. The Node writes them as `key=value:Effect`, or `key:Effect`
- * without a value.
- */
-export function inTaints({ taints }: Pick<Declared, "taints">, node: NodeView): Difference | undefined {
-  const wrong = Object.entries(taints)
-    .map(([key, taint]) => [key, taint.startsWith(":") ? `${key}${taint}` : `${key}=${taint}`] as const)
-    .filter(([, taint]) => !node.taints.includes(taint));
-  return listed(
-    wrong.map(([key, taint]) => [
-      taint,
-      node.taints.filter((one) => one.startsWith(`${key}=`) || one.startsWith(`${key}:`)).join(", ") || "none",
-    ]),
-  );
-}
-
-function listed(pairs: readonly (readonly [declared: string, running: string])[]): Difference | undefined {
-  if (pairs.length === 0) return undefined;
-  return { declared: pairs.map(([declared]) => declared).join(", "), running: pairs.map(([, running]) => running).join(", ") };
+  const { installer: image } = await readBuild(talos, signal);
+  const onlyInstaller = image !== undefined && (await ports.configs.diff(machine, running, { image })).length === 0;
+  return { declared: "as it is composed", running: `${lines.slice(0, most).join("; ")}${more}`, ...(onlyInstaller && { onlyInstaller }) };
 }
 
 /**

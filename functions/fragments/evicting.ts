@@ -2,7 +2,7 @@ import type { PodView } from "#adapters/cluster/port.ts";
 import type { Act, Step } from "#events";
 import type { Ports } from "../define.ts";
 import { evictsMore } from "../rules/journals.ts";
-import { inTaints } from "./drift.ts";
+import { inTaints } from "../rules/node-drift.ts";
 
 type Reading = Pick<Ports, "cluster" | "configs">;
 

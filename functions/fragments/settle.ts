@@ -1,7 +1,7 @@
 import type { NodeSettings } from "#adapters/cluster/port.ts";
 import type { Act } from "#events";
 import type { Ports } from "../define.ts";
-import { inLabels, inTaints } from "./drift.ts";
+import { inLabels, inTaints } from "../rules/node-drift.ts";
 import { asRefusal } from "./steps.ts";
 
 type Settling = Pick<Ports, "inventory" | "cluster" | "configs">;

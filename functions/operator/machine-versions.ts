@@ -4,7 +4,7 @@ import type { Ports } from "../define.ts";
 import { type Learned, learnedKey } from "../fleet/records.ts";
 import type { MachineFacts } from "../fleet/status.ts";
 
-export type VersionsOf = (facts: Pick<MachineFacts, "machine" | "node">, status: MachineStatus) => MachineVersions;
+export type VersionsOf = (facts: Pick<MachineFacts, "machine" | "node">, status: Pick<MachineStatus, "node" | "states">) => MachineVersions;
 
 /** What the watcher of Talos has last noted of a machine. */
 type Seen = { readonly boot?: { readonly version: string } };

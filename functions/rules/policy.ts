@@ -11,6 +11,8 @@ export interface Policy {
     readonly within: Duration;
     /** How many workers of a rollout may be unavailable at a time. Default 1. */
     readonly maxUnavailable?: MaxUnavailable | undefined;
+    /** Whether a declared change proposes its rollout. */
+    readonly propose?: boolean | undefined;
     /** What pools say for their own machines. */
     readonly pools?: ReadonlyMap<string, PoolUpgrade>;
   };

@@ -105,6 +105,7 @@ export function createFakeConfigs(machines: readonly { readonly name: string; re
         installerOf: (version) => installerOf(stated, version),
       };
     },
+    digests: async (names) => new Map(names.map((name) => [name, JSON.stringify([configs.patches.get(name), configs.differs.get(name)])])),
     has: (machine) => declarations.has(machine),
     async render(machine, options) {
       const { labels, taints } = of(machine);

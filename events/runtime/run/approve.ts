@@ -4,7 +4,7 @@ import { type CloudEvent, senderOf, stableId } from "../../define-event.ts";
 import { milliseconds } from "../../duration.ts";
 import { DeniedError, RefusedError } from "../../errors.ts";
 import { replayable } from "../../interruptions.ts";
-import { type Entry, type Fact, sourceOfRun } from "../../journal.ts";
+import { type Entry, type Fact, proposalSource, sourceOfRun } from "../../journal.ts";
 import { canonical, type Json } from "../../json.ts";
 import type { RunContext, RuntimeContext } from "../context.ts";
 import type { Approval } from "../function.ts";
@@ -68,7 +68,10 @@ export async function approveStep(memory: StepMemory, step: string, approval: Ap
   }
   const { ask, kinds = [], needless, outlastsEvent, plan, within } = approval;
   const wipes = kinds.includes("wipes");
-  const decided = await decide(context, step, { ask, plan, ...asked, wipes, needless, outlastsEvent, withinMs: milliseconds(within) });
+  const question = { ask, plan, ...asked, wipes, needless, outlastsEvent, withinMs: milliseconds(within) };
+  const { approvals, site } = context.runtime;
+  const lacksOrderer = context.event.source === proposalSource(site) && kinds.some((kind) => approvals[kind] === "somebody-else");
+  const decided = await (lacksOrderer ? decideByTwo : decide)(context, step, question);
   if (decided.who === overtaken && !approval.doneWhenOvertaken)
     throw new RefusedError(
       `${step}: ${needless ? "the question ended" : `${context.spec.overtakenBy?.type} arrived`} before somebody answered`,
@@ -110,6 +113,14 @@ export async function decide(context: RunContext, step: string, question: Questi
   const decided = await answer(context, asked, question);
   await journal.append(decided);
   return decided;
+}
+
+/** Nobody knows who has merged what Lightsout proposes. So whoever agrees first has ordered it, and somebody else must approve. */
+async function decideByTwo(context: RunContext, step: string, question: Question): Promise<Decided> {
+  const { ask, from } = question;
+  const first = await decide(context, `${step}: order it`, { ...question, ask: `${ask} Your yes orders it, and a second person is asked.` });
+  if (!first.approved) return first;
+  return await decide(context, step, { ...question, from: `${from} other than ${first.who}`, except: first.who });
 }
 
 async function ask(context: RunContext, step: string, digest: string, question: Question): Promise<Asked> {

@@ -1,0 +1,142 @@
+import { endingText, type Found, listed, type RunOutcome, type RuntimeContext, type Source, type StoredEntry } from "#events";
+import type { Difference } from "../rules/differences.ts";
+import { type Proposal, readProposals, standingOf } from "./standing.ts";
+import { changing, differs, type Survey, type Surveyed, type Surveying } from "./survey.ts";
+import { type Kind, kinds, targetsOf } from "./targets.ts";
+
+/** The name under which these entries are kept. */
+export const driftSource = "drift";
+
+type Aspect = Difference["of"];
+
+/** A difference of one machine, and the proposal that has not ended it. */
+interface Case {
+  readonly of: Surveyed;
+  readonly difference: Difference;
+  readonly proposal: Proposal | undefined;
+}
+
+const kindOf: Partial<Record<Aspect, Kind>> = { talos: "talos", image: "talos", kubernetes: "kubernetes", configuration: "configuration" };
+
+/** The picture shows the versions at once. All else may lag behind the run that has mended it. */
+const lagMs = 60_000;
+const maxNamed = 20;
+
+/** Lists the drift that no run and no proposal is about: one entry for the machines that lack the same. */
+export function findDrift(survey: () => Promise<Survey | undefined>, runtime: RuntimeContext, ports: Surveying): Source {
+  return async () => {
+    const found = await survey();
+    if (!found) {
+      const entries = [...(await runtime.picture.records<StoredEntry>("attention")).values()];
+      return entries.flatMap(({ value: { source, ...entry } }) => (source === driftSource ? entry : []));
+    }
+    if (found.machines.every(({ differences }) => differences.length === 0)) return [];
+    const proposals = ports.policy.upgrade.propose ? await readProposals(runtime) : undefined;
+    const byCause = Map.groupBy(unattended(found, proposals), ({ difference: { declared, of } }) =>
+      /^(talos|kubernetes|image)/.test(of) ? `drift/${of}/${declared}` : `drift/${of}`,
+    );
+    return [...byCause].map(([id, cases]) => entryOf(id, cases as [Case, ...Case[]], found));
+  };
+}
+
+function unattended({ machines, openRuns }: Survey, proposals: readonly Proposal[] | undefined): Case[] {
+  const keysOf = (functions: readonly string[]) => new Set(openRuns.flatMap((run) => (functions.includes(run.function) ? run.key : [])));
+  const busy = keysOf([...changing.one, "drift-repair"]);
+  const [talos, kubernetes] = [keysOf(["rollout", "bootstrap"]), keysOf(["kubernetes-upgrade", "bootstrap"])];
+  const rolling: Partial<Record<Aspect, ReadonlySet<string>>> = {
+    talos,
+    "talos-ahead": talos,
+    image: talos,
+    kubernetes,
+    "kubernetes-ahead": kubernetes,
+    configuration: keysOf(changing.many),
+  };
+  const targets = targetsOf(proposals ? machines : []);
+  const { proposalOf, waiting } = standingOf(targets, proposals ?? []);
+  const coming = new Set(waiting.flatMap((next) => next.targets.map(({ of }) => `${next.kind} ${of.machine.name}`)));
+  const proposed = new Map(kinds.flatMap((kind) => targets[kind].map((one) => [`${kind} ${one.of.machine.name}`, proposalOf(one)])));
+  return machines.flatMap((of) =>
+    of.differences.flatMap((difference) => {
+      const { name, pool } = of.machine;
+      const [key, rollouts] = [`${kindOf[difference.of]} ${name}`, rolling[difference.of]];
+      const proposal = proposed.get(key);
+      const isProposed = coming.has(key) || (proposal && !proposal.outcome);
+      return isProposed || busy.has(name) || rollouts?.has("cluster") || rollouts?.has(pool) ? [] : [{ of, difference, proposal }];
+    }),
+  );
+}
+
+function entryOf(id: string, cases: readonly [Case, ...Case[]], survey: Survey): Found {
+  const { declared, of: aspect } = cases[0].difference;
+  const machines = cases.map(({ of }) => of.machine.name).toSorted();
+  const running = listed([...new Set(cases.map(({ difference }) => difference.running))]);
+  const subject = (one: string, many: string) => `${listed(machines)} ${machines.length === 1 ? one : many}`;
+  const runs = subject("runs", "run");
+  const some = machines.slice(0, maxNamed).join(" ");
+  const proposal = cases.findLast((one) => one.proposal)?.proposal;
+  const entry = (what: string, commands: readonly string[], more: Partial<Found> = {}): Found => ({
+    id,
+    severity: "normal",
+    what,
+    machines,
+    commands: proposal ? [...commands, `lightsout show ${proposal.run}`] : commands,
+    afterMs: /^(talos|kubernetes)/.test(aspect) ? 0 : lagMs,
+    ...more,
+    ...(proposal?.outcome && { why: whyNotRolledOut(proposal.outcome) }),
+  });
+  switch (aspect) {
+    case "talos":
+      return entry(`${runs} Talos ${running}, but ${declared} is declared`, upgradeCommands(cases, survey));
+    case "image":
+      return entry(`${runs} ${running}, but ${declared} is declared`, upgradeCommands(cases, survey));
+    case "kubernetes":
+      return entry(`${runs} Kubernetes ${running}, but ${declared} is declared`, [`lightsout kubernetes-upgrade --to ${declared}`]);
+    case "talos-ahead":
+    case "kubernetes-ahead": {
+      const [name, key] = aspect === "talos-ahead" ? ["Talos", "talos.version"] : ["Kubernetes", "talos.kubernetes"];
+      const hands = `Update ${key} in lightsout.yaml to ${running}: nothing is downgraded, but a rebuild would install ${declared}`;
+      return entry(`${runs} ${name} ${running}, newer than the declared ${declared}`, ["lightsout config check"], { hands });
+    }
+    case "configuration": {
+      const apply = `lightsout config apply ${machines.length > maxNamed ? "--all" : some}`;
+      return entry(`${runs} another configuration than the declared one`, [apply, `lightsout config diff ${machines[0]}`]);
+    }
+    default: {
+      const what = `${subject("differs", "differ")} from the declaration in ${aspect === "boot-order" ? "the boot device" : `the ${aspect}`}`;
+      const why = `${cases[0].of.machine.name} has ${cases[0].difference.running}; declared: ${declared}`;
+      return entry(what, [`lightsout drift ${some} --wait`], { why, hands: handsFor(aspect) });
+    }
+  }
+}
+
+function handsFor(aspect: Aspect): string {
+  if (aspect === "boot-order") return "Remove the boot override in the BMC";
+  if (aspect === "extensions") return "List the extensions that the schematic has in lightsout.yaml, or declare another schematic";
+  return `Set them with kubectl, or add ${aspect} to drift.repair in lightsout.yaml and compare again`;
+}
+
+function whyNotRolledOut(outcome: RunOutcome): string {
+  const ended = outcome.status === "ok" ? "has not changed this" : `ended as ${outcome.status}`;
+  return [`The proposed rollout ${ended}, and is not proposed again`, endingText(outcome)].filter(Boolean).join(": ");
+}
+
+/** A rollout leaves out machines that need their name repeated, and does not start with one that is ahead or has rolled back. */
+function upgradeCommands(cases: readonly Case[], { machines }: Survey): string[] {
+  const fewControlPlanes = machines.filter(({ machine }) => machine.role === "control-plane").length <= 2;
+  const needsName = ({ hasRolledBack, machine }: Surveyed) =>
+    hasRolledBack || machine.carriesLightsout || (fewControlPlanes && machine.role === "control-plane");
+  const all = cases.map(({ of }) => of);
+  const confirmed = (some: readonly Surveyed[]) =>
+    some.slice(0, 3).map(({ machine: { name } }) => `lightsout upgrade ${name} --confirm ${name}`);
+  const others = all.filter((one) => !needsName(one)).map(({ machine }) => machine);
+  const [pool, ...morePools] = new Set(others.map((machine) => machine.pool));
+  const scope = morePools.length > 0 ? machines : machines.filter(({ machine }) => machine.pool === pool);
+  const byName = others.length === 1 || scope.some((one) => differs(one, "talos-ahead"));
+  const names = others.slice(0, maxNamed).map(({ name }) => name);
+  const whom = byName ? names.join(" ") : morePools.length > 0 ? "--all" : `--pool ${pool}`;
+  return [
+    ...confirmed(all.filter(({ hasRolledBack }) => hasRolledBack)),
+    ...(others.length > 0 ? [`lightsout upgrade ${whom}`] : []),
+    ...confirmed(all.filter((one) => needsName(one) && !one.hasRolledBack)),
+  ];
+}

@@ -1,0 +1,53 @@
+import { createRecords, driftCheckRequested, stableId, type Worker } from "#events";
+import { differs, type Survey, type Surveyed } from "./survey.ts";
+import { tokenOf, tokensIn } from "./tokens.ts";
+
+/** The states in which machines were last compared, and the run that did it. */
+interface Compared {
+  readonly tokens: string;
+  readonly run: string | undefined;
+  readonly at: number;
+}
+
+const key = "drift.compared";
+const hourMs = 3_600_000;
+/** An event whose run has not begun after this long will get none. */
+export const beginsWithinMs = 600_000;
+
+/**
+ * Has those machines compared whose declared or running configuration has changed since their last comparison: all of them if rollouts are
+ * proposed, and otherwise those with a reported difference, so that it ends with its cause. Returns whether the reports are up to date.
+ */
+export async function compareChanged({ machines }: Survey, proposes: boolean, { accept, runs, runtime }: Worker): Promise<boolean> {
+  const { clock, site, store } = runtime;
+  const now = clock.now();
+  const watched = machines.filter((one) => proposes || differs(one, "configuration", "extensions", "boot-order"));
+  if (watched.length === 0) return true;
+  const records = createRecords<Compared>(store.kv, "seen");
+  const last = await records.get(key);
+  const run = last?.value.run === undefined ? undefined : await runs.get(last.value.run, "fleet");
+  if (run ? run.status !== "finished" : last && now - last.value.at < beginsWithinMs) return false;
+  const known = new Set(tokensIn(last?.value.tokens ?? ""));
+  const states = watched.map((one) => ({ name: one.machine.name, token: stateOf(one, now), serves: one.seen.node?.ready === "true" }));
+  const due = states.filter(({ serves, token }) => serves && !known.has(token)).map(({ name }) => name);
+  if (due.length === 0) return true;
+  const tokens = states.flatMap(({ serves, token }) => (serves || known.has(token) ? token : [])).join("");
+  const accepted = await accept({
+    type: driftCheckRequested.type,
+    lsowner: "lightsout",
+    data: due.length === machines.length ? {} : { machines: due },
+    origin: "operator",
+    source: `lightsout/${site}/drift`,
+    id: stableId("compare", last?.value.run ?? "", tokens),
+  });
+  await records.change(key, () => ({ tokens, run: accepted.runs[0], at: now }));
+  return false;
+}
+
+/** All that a comparison depends on. Nothing tells of a changed boot device, so a wrong one is read again every hour. */
+function stateOf(one: Surveyed, now: number): string {
+  const { configuration, declared, machine, seen } = one;
+  const hour = differs(one, "boot-order") && Math.floor(now / hourMs);
+  const versions = [declared.installer, declared.extensions, declared.kubernetes, seen.talos, seen.kubernetes, seen.build?.schematic];
+  return tokenOf(machine.name, configuration, versions, hour);
+}

@@ -1,0 +1,104 @@
+import {
+  approvalDecided,
+  createRecords,
+  type Json,
+  outcomeOfRun,
+  proposalSource,
+  type RunSummary,
+  readJournal,
+  runIdOf,
+  stableId,
+  type Worker,
+} from "#events";
+import { beginsWithinMs } from "./comparisons.ts";
+import { type Proposal, proposalKey, readProposals, type Standing, standingOf } from "./standing.ts";
+import { isChanging, type Survey } from "./survey.ts";
+import { dataOf, eventOf, kinds, type Target, type Targets, targetsOf } from "./targets.ts";
+import { tokensIn } from "./tokens.ts";
+
+/** How many proposals are remembered whose targets are no longer declared. */
+const maxRemembered = 20;
+
+/**
+ * Does the next thing for the proposals: follows the open one, or makes a new one. Each step may be repeated after a crash, or be done by
+ * two workers at once.
+ *
+ * @param given.proposes without it, an open question is only withdrawn; @param given.isCompared the reports of drift are up to date
+ */
+export async function propose(survey: Survey, given: { proposes: boolean; isCompared: boolean }, worker: Worker): Promise<void> {
+  const proposals = await readProposals(worker.runtime);
+  const last = proposals.at(-1);
+  const open = last?.outcome ? undefined : last;
+  if (!given.proposes && !open) return;
+  const targets = targetsOf(given.proposes ? survey.machines : []);
+  const standing = standingOf(targets, proposals);
+  if (open) return follow(open, { survey, standing, its: targets[open.kind].filter((one) => standing.proposalOf(one) === open) }, worker);
+  await forgetOld(proposals, targets, worker);
+  const [next] = standing.waiting;
+  if (!next || isChanging(survey) || (next.kind === "configuration" && !given.isCompared)) return;
+  const { clock, site, specs, store } = worker.runtime;
+  const spec = specs.find(({ on }) => on === eventOf[next.kind]);
+  if (!spec) return;
+  const made = { number: (last?.number ?? 0) + 1, kind: next.kind, covers: joined(next.targets), at: clock.now() };
+  const proposal: Proposal = { ...made, run: runIdOf(site, spec.id, proposalSource(site), eventIdOf(made)) };
+  if ((await store.kv.put("seen", proposalKey(made.number), proposal as unknown as Json, 0)) !== undefined)
+    await send(proposal, next.targets, survey, worker);
+}
+
+const joined = (targets: readonly Target[]): string => [...new Set(targets.map(({ token }) => token))].join("");
+
+const eventIdOf = ({ at, number }: Pick<Proposal, "at" | "number">): string => stableId("proposal", number, at);
+
+const order = ({ accept, runtime }: Worker, type: string, data: object, id: string) =>
+  accept({ type, lsowner: "lightsout", data, origin: "operator", source: proposalSource(runtime.site), id });
+
+async function send(proposal: Proposal, targets: readonly Target[], { machines }: Survey, worker: Worker): Promise<void> {
+  await order(worker, eventOf[proposal.kind].type, dataOf(proposal.kind, targets, machines), eventIdOf(proposal));
+}
+
+const change = ({ runtime }: Worker, { number }: Proposal, to: (now: Proposal) => Proposal | null) =>
+  createRecords<Proposal>(runtime.store.kv, "seen").change(proposalKey(number), (now) => now && to(now));
+
+async function follow(open: Proposal, now: { survey: Survey; standing: Standing; its: readonly Target[] }, worker: Worker): Promise<void> {
+  const { its, standing, survey } = now;
+  const isDeclared = joined(its).length === open.covers.length;
+  const run = await worker.runs.get(open.run, "cluster");
+  if (!run) {
+    if (isDeclared) await send(open, its, survey, worker);
+    else if (worker.runtime.clock.now() - open.at > beginsWithinMs)
+      await change(worker, open, (stored) => ({ ...stored, covers: "", outcome: { status: "cancelled" } }));
+    return;
+  }
+  const outcome = outcomeOfRun(run);
+  if (outcome) {
+    // Nobody has decided about the targets of a withdrawn question.
+    const isUnanswered = ({ withdrawn }: Proposal) => withdrawn && outcome.status === "denied";
+    await change(worker, open, (stored) => ({ ...stored, outcome, ...(isUnanswered(stored) && { covers: "" }) }));
+    return;
+  }
+  if (run.status !== "asking") return;
+  const hasNewer = standing.waiting.some(({ kind }) => kinds.indexOf(kind) <= kinds.indexOf(open.kind));
+  if (!isDeclared || hasNewer) await withdraw(open, run, "the declared target has changed", worker);
+  else if (!its.some(({ isDue }) => isDue)) await withdraw(open, run, "no machine needs it any more", worker);
+}
+
+/** Refuses the question instead of cancelling the run: the first answer counts, so a rollout that was just approved goes on. */
+async function withdraw(open: Proposal, { run, subject }: RunSummary, note: string, worker: Worker): Promise<void> {
+  const asked = (await readJournal(worker.runtime.store, subject)).entries.findLast((entry) => entry.is === "asked");
+  if (asked?.is !== "asked") return;
+  const { digest, nonce, step } = asked;
+  await change(worker, open, (stored) => ({ ...stored, withdrawn: true }));
+  await order(worker, approvalDecided.type, { run, step, nonce, digest, approve: false, note }, stableId("withdraw", run, nonce));
+}
+
+/** A target that was rolled out and then replaced may be declared and proposed again. One that was refused, or has failed, may not. */
+async function forgetOld(proposals: readonly Proposal[], targets: Targets, worker: Worker): Promise<void> {
+  const declared = new Set(kinds.flatMap((kind) => targets[kind].map(({ token }) => token)));
+  for (const [age, proposal] of proposals.toReversed().entries()) {
+    const current = tokensIn(proposal.covers).filter((token) => declared.has(token));
+    const covers = proposal.outcome?.status === "ok" || age >= maxRemembered ? current.join("") : proposal.covers;
+    // The newest stays for its number.
+    if (covers === "" && age > 0) await change(worker, proposal, () => null);
+    else if (covers !== proposal.covers) await change(worker, proposal, (stored) => ({ ...stored, covers }));
+  }
+}

@@ -1,0 +1,82 @@
+import type { Machine } from "#adapters/inventory/port.ts";
+import type { Declared } from "#adapters/machineconfig/port.ts";
+import type { Build } from "#adapters/os/port.ts";
+import { completeKey, encodeToken, type RunSummary, type RuntimeContext } from "#events";
+import type { Ports } from "../define.ts";
+import { readVersions } from "../operator/machine-versions.ts";
+import { type Difference, differencesOf, type LastSeen } from "../rules/differences.ts";
+import { followReports } from "./reports.ts";
+
+export type Surveying = Pick<Ports, "inventory" | "cluster" | "configs" | "policy">;
+
+/** A machine with a declaration, beside what was last seen of it. */
+export interface Surveyed {
+  readonly machine: Machine;
+  readonly declared: Declared;
+  readonly seen: LastSeen;
+  readonly differences: readonly Difference[];
+  /** Digests of its declared configuration, and of the running one. The first is read only where something depends on it. */
+  readonly configuration: { readonly declared: string | undefined; readonly running: string | undefined };
+  /** It has not come up with the declared version before. */
+  readonly hasRolledBack: boolean;
+}
+
+export interface Survey {
+  readonly machines: readonly Surveyed[];
+  readonly openRuns: readonly RunSummary[];
+}
+
+/** What the watcher of Talos has last noted of a machine. */
+type Noted = { readonly boot?: { readonly schematic?: string }; readonly build?: Build; readonly configuration?: string };
+
+/** Returns a function that compares the declarations with the fleet picture. It asks no device. `undefined`: the Nodes are not known now. */
+export function createSurvey(runtime: RuntimeContext, ports: Surveying, hasCluster = true): () => Promise<Survey | undefined> {
+  const { cluster, configs, inventory, policy } = ports;
+  const readReports = followReports(runtime);
+  return async () => {
+    const declaring = inventory.machines().filter(({ name }) => configs.has(name));
+    if (declaring.length === 0) return { machines: [], openRuns: [] };
+    const { nodes = [], reachable = false } = cluster.seen() ?? {};
+    if (hasCluster && !reachable) return undefined;
+    // Runs are read first: what a run that has ended has changed is then in the other records.
+    const runs = [...(await runtime.picture.records<RunSummary>("runs")).values()];
+    const [noted, versionsOf, reports] = await Promise.all([
+      runtime.picture.records<Noted>("seen"),
+      readVersions({ runtime, ports }),
+      readReports(),
+    ]);
+    const names = declaring.map(({ name }) => name);
+    const digests = await configs.digests?.(names.filter((name) => policy.upgrade.propose || reports.drift.has(name)));
+    const nodeOf = new Map(nodes.map((node) => [node.machine, node]));
+    const machines = declaring.map((machine): Surveyed => {
+      const { name } = machine;
+      const [declared, node] = [configs.declared(name), nodeOf.get(name)];
+      const { boot, build = boot && { schematic: boot.schematic ?? null }, configuration } = noted.get(encodeToken(name))?.value ?? {};
+      const { kubernetes, talos } = versionsOf({ machine, node }, { node: node?.ready === "true" ? "ready" : "not-ready", states: [] });
+      const seen = { talos: talos.running, kubernetes: kubernetes.running, build, node, reported: reports.drift.get(name) ?? [] };
+      return {
+        machine,
+        declared,
+        seen,
+        differences: differencesOf(declared, seen),
+        configuration: { declared: digests?.get(name), running: configuration },
+        hasRolledBack: reports.rolledBack.get(name) === declared.version,
+      };
+    });
+    const openRuns = runs.flatMap(({ key, value }) => (key === completeKey || value.status === "finished" ? [] : value));
+    return { machines, openRuns };
+  };
+}
+
+export const differs = ({ differences }: Surveyed, ...aspects: readonly Difference["of"][]): boolean =>
+  differences.some(({ of }) => aspects.includes(of));
+
+/** The functions that change what machines run: for a pool or the cluster, and for one machine. */
+export const changing = {
+  many: ["rollout", "kubernetes-upgrade", "config-rollout", "bootstrap"],
+  one: ["upgrade", "component-upgrade", "config-apply", "rebuild", "install"],
+};
+
+/** Whether any run changes what machines run, or asks whether it may. */
+export const isChanging = ({ openRuns }: Survey): boolean =>
+  openRuns.some((run) => changing.many.includes(run.function) || changing.one.includes(run.function));
