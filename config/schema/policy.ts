@@ -22,7 +22,9 @@ export const policies = {
     within: duration("4h").prefault("30m").describe("How long one machine may take."),
     propose: flag
       .optional()
-      .describe("A declared version, schematic or configuration that differs from what runs proposes its rollout, and asks; default false."),
+      .describe(
+        "A declared version, schematic or configuration that differs from what runs proposes its rollout, and asks; default false.",
+      ),
     maxUnavailable: maxUnavailable
       .optional()
       .describe("How many workers a rollout lets be unavailable after its canaries: a number, or a share such as 10%; default 1."),

@@ -60,8 +60,8 @@ export const driftFound = defineEvent("drift-found", {
         of: z.enum(["version", "schematic", "extensions", "configuration", "labels", "taints", "boot-order", "kubernetes"]),
         declared: z.string(),
         running: z.string(),
-        /** The configuration differs only in its installer, as after an upgrade. */
-        onlyInstaller: z.boolean().optional(),
+        /** The configuration differs only in its installer and its versions of Kubernetes, which upgrades are about. */
+        onlyVersions: z.boolean().optional(),
       }),
     ),
   }),

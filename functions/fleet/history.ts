@@ -54,8 +54,8 @@ export type Drift = {
   readonly of: "version" | "schematic" | "extensions" | "configuration" | "labels" | "taints" | "boot-order" | "kubernetes";
   readonly declared: string;
   readonly running: string;
-  /** The configuration differs only in its installer, as after an upgrade. */
-  readonly onlyInstaller?: boolean | undefined;
+  /** The configuration differs only in its installer and its versions of Kubernetes, which upgrades are about. */
+  readonly onlyVersions?: boolean | undefined;
 };
 
 export function createHistory(store: EventStore, now: () => number): History {

@@ -41,10 +41,14 @@ const components: readonly KubernetesComponent[] = ["kube-apiserver", "kube-cont
 
 /** The declared configuration, with the versions of Kubernetes that run: only an upgrade of Kubernetes changes them in a safe order. */
 export async function wantedFor(machine: string, running: string, ports: Comparing, signal: AbortSignal): Promise<string> {
-  const { configs } = ports;
-  const { text } = await configs.render(machine, await keptTarget(machine, ports, signal));
+  const { text } = await ports.configs.render(machine, await keptTarget(machine, ports, signal));
+  return withKubernetesOf(running, text, ports);
+}
+
+/** A configuration with the versions of Kubernetes that `other` has. */
+export function withKubernetesOf(other: string, text: string, { configs }: Pick<Ports, "configs">): string {
   return components.reduce((wanted, component) => {
-    const version = configs.kubernetesVersion(running, component);
+    const version = configs.kubernetesVersion(other, component);
     return (version === undefined ? undefined : configs.withKubernetes(wanted, component, version)) ?? wanted;
   }, text);
 }

@@ -1,11 +1,12 @@
-import { readBuild } from "#adapters/os/port.ts";
-import { inLabels, inTaints } from "../rules/node-drift.ts";
 import type { Declared } from "#adapters/machineconfig/port.ts";
+import { readBuild } from "#adapters/os/port.ts";
 import { DeviceError, explain, LightsoutError, listed as named, UnsupportedError } from "#events";
 import type { Ports } from "../define.ts";
 import type { Drift } from "../fleet/history.ts";
 import { keptTarget } from "../probes/system.ts";
+import { inLabels, inTaints } from "../rules/node-drift.ts";
 import { planSystem } from "../rules/system-target.ts";
+import { withKubernetesOf } from "./config-change.ts";
 
 type Comparing = Pick<Ports, "inventory" | "cluster" | "talos" | "configs" | "power" | "netboot" | "history">;
 type Aspect = Drift["of"];
@@ -127,8 +128,10 @@ async function inConfiguration(machine: string, ports: Comparing, signal: AbortS
   if (lines.length === 0) return undefined;
   const more = lines.length > most ? `; and ${lines.length - most} more` : "";
   const { installer: image } = await readBuild(talos, signal);
-  const onlyInstaller = image !== undefined && (await ports.configs.diff(machine, running, { image })).length === 0;
-  return { declared: "as it is composed", running: `${lines.slice(0, most).join("; ")}${more}`, ...(onlyInstaller && { onlyInstaller }) };
+  const target = image === undefined ? {} : { image };
+  const upgraded = withKubernetesOf((await ports.configs.render(machine, target)).text, running, ports);
+  const onlyVersions = (await ports.configs.diff(machine, upgraded, target)).length === 0;
+  return { declared: "as it is composed", running: `${lines.slice(0, most).join("; ")}${more}`, ...(onlyVersions && { onlyVersions }) };
 }
 
 /**

@@ -17,7 +17,7 @@ interface Reported {
   readonly of: "version" | "schematic" | "extensions" | "configuration" | "labels" | "taints" | "boot-order" | "kubernetes";
   readonly declared: string;
   readonly running: string;
-  readonly onlyInstaller?: boolean | undefined;
+  readonly onlyVersions?: boolean | undefined;
 }
 
 /** What was last seen of a machine. */
@@ -40,7 +40,7 @@ export function differencesOf(declared: Declared, seen: LastSeen): Difference[] 
       return now ? [{ of, ...now }] : [];
     }
     // The configuration names the versions too. An upgrade leaves the old installer in it, which a running machine does not use.
-    if (of === "configuration") return versions.length === 0 && !one.onlyInstaller ? [one] : [];
+    if (of === "configuration") return versions.length === 0 && !one.onlyVersions ? [one] : [];
     return of === "boot-order" || (of === "extensions" && !system) ? [one] : [];
   };
   return [...versions, ...seen.reported.flatMap(stillTrue)];

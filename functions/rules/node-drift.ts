@@ -32,4 +32,3 @@ function listed(pairs: readonly (readonly [declared: string, running: string])[]
   if (pairs.length === 0) return undefined;
   return { declared: pairs.map(([declared]) => declared).join(", "), running: pairs.map(([, running]) => running).join(", ") };
 }
-

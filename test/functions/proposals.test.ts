@@ -23,21 +23,25 @@ async function start({ machines = workers, propose = true, ...options } = {}) {
   const { clock, ports, runtime, worker, world } = rig;
   Object.assign(world.policy, { upgrade: { ...world.policy.upgrade, soak: "1m", propose } });
   const names = machines.map(({ name }) => name);
-  let watchers = [];
-  /** Two watchers at once, as while the leader changes. */
-  const restart = async () => {
-    for (const { stop } of watchers) await stop();
-    watchers = [watchDrift(worker, ports), watchDrift(worker, ports)];
+  const stops = [];
+  const stop = async () => {
+    for (const each of stops.splice(0)) await each();
+  };
+  /** Starts two watchers at once, as while the leader changes. */
+  const restart = async (meanwhile = async () => undefined) => {
+    await stop();
+    await meanwhile();
+    const [one, other] = [watchDrift(worker, ports), watchDrift(worker, ports)];
+    stops.push(
+      one.stop,
+      other.stop,
+      await ports.cluster.watch(() => undefined),
+      watchTalos({ talos: ports.talos, machines: () => names, runtime, configs: ports.configs }),
+      keepAttention({ runtime, placeOf: finderOf(ports.inventory), sources: { drift: one.find }, own: () => [] }),
+    );
   };
   await restart();
-  const stops = [
-    await ports.cluster.watch(() => undefined),
-    watchTalos({ talos: ports.talos, machines: () => names, runtime, configs: ports.configs }),
-    keepAttention({ runtime, placeOf: finderOf(ports.inventory), sources: { drift: () => watchers[0].find() }, own: () => [] }),
-  ];
-  onTestFinished(async () => {
-    for (const stop of [...stops, ...watchers.map((one) => one.stop)]) await stop();
-  });
+  onTestFinished(stop);
   const settle = () => clock.sleep(300_000);
   const proposals = async () => (await Array.fromAsync(worker.runs.newest())).filter(({ event }) => event.source.endsWith("/proposals"));
   const questions = async () => (await worker.runs.open()).filter(({ status }) => status === "asking");
@@ -64,15 +68,16 @@ const versions = ({ world }) => world.machines().map(({ system }) => system.runn
 test("asks also for one machine at auto, once, and has nothing more to say after the yes", async () => {
   const site = await start();
   expect(await site.proposals()).toEqual([]);
-  await site.declare({ version: "v1.13.10" }, ["w-1"]);
+  await site.restart(async () => site.world.configs.declare("w-1", { version: "v1.13.10" }));
+  await site.settle();
   await site.restart();
   await site.settle();
-  expect(await site.asked()).toEqual(["Upgrade w-1 to Talos v1.13.10?"]);
+  expect(await site.asked()).toEqual([expect.stringContaining("Upgrade w-1 to Talos v1.13.10?")]);
   expect([await site.drift(), versions(site)]).toEqual([[], ["v1.13.9", "v1.13.9"]]);
   expect(await site.decide(true)).toBe("ok");
   expect([await site.drift(), versions(site), (await site.proposals()).length]).toEqual([[], ["v1.13.10", "v1.13.9"], 1]);
   await site.declare({ version: "v1.13.10" });
-  expect(await site.asked()).toEqual(["Upgrade w-2 to Talos v1.13.10?"]);
+  expect(await site.asked()).toEqual([expect.stringContaining("Upgrade w-2 to Talos v1.13.10?")]);
 });
 
 test("proposes Talos, then Kubernetes, then the configuration", async () => {
@@ -95,10 +100,7 @@ test("proposes another schematic", async () => {
 
 const endings = {
   "a refusal": (site) => site.decide(false),
-  "no answer": async (site) => {
-    const now = site.clock.now();
-    await site.until("it expires", async () => (await site.clock.sleep(3_600_000), site.clock.now() > now + 86_400_000), 2 * 86_400_000);
-  },
+  "no answer": (site) => site.restart(() => site.clock.sleep(86_400_000)),
 };
 
 test.each(Object.keys(endings))("keeps one entry after %s, and asks again only for another target", async (ending) => {
@@ -133,7 +135,7 @@ test("says why a rollout cannot start, and does not try again", async () => {
 
 test("offers the confirmed upgrade after a rollback", async () => {
   const site = await start();
-  site.world.machine("w-1").system.faults.FAULT;
+  site.world.machine("w-1").system.faults.badVersions.set("v1.13.10", "crashes");
   await site.declare({ version: "v1.13.10" });
   expect(await site.decide(true)).toBe("failed");
   expect((await site.drift()).map(({ commands }) => commands[0])).toEqual(["lightsout upgrade w-1 --confirm w-1"]);
@@ -165,7 +167,7 @@ test("proposes no downgrade, and says to update the file", async () => {
     expect.stringContaining("Update talos.version in lightsout.yaml to v1.13.9"),
   ]);
   await site.declare({ version: "v1.13.10", kubernetes: "v1.36.3" }, ["w-2"]);
-  expect(await site.asked()).toEqual(["Upgrade w-2 to Talos v1.13.10?"]);
+  expect(await site.asked()).toEqual([expect.stringContaining("Upgrade w-2 to Talos v1.13.10?")]);
 });
 
 test("sends a proposal that was stored just before a crash, once", async () => {

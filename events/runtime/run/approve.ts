@@ -118,7 +118,10 @@ export async function decide(context: RunContext, step: string, question: Questi
 /** Nobody knows who has merged what Lightsout proposes. So whoever agrees first has ordered it, and somebody else must approve. */
 async function decideByTwo(context: RunContext, step: string, question: Question): Promise<Decided> {
   const { ask, from } = question;
-  const first = await decide(context, `${step}: order it`, { ...question, ask: `${ask} Your yes orders it, and a second person is asked.` });
+  const first = await decide(context, `${step}: order it`, {
+    ...question,
+    ask: `${ask} Your yes orders it, and a second person is asked.`,
+  });
   if (!first.approved) return first;
   return await decide(context, step, { ...question, from: `${from} other than ${first.who}`, except: first.who });
 }
