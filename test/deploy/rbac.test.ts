@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import { parseAllDocuments } from "yaml";
 import { createKubernetesCluster, manifestOf, permissions } from "#adapters/cluster/kubernetes/mod.ts";
+import { jobPermissions, usualJobNamespace } from "#adapters/cluster/kubernetes/permissions.ts";
 import { createStorage } from "#adapters/storage/mod.ts";
 import { scaledClock, systemClock } from "#events";
 import { mintPermit } from "#events/runtime/permit.ts";
@@ -53,6 +54,10 @@ test.each([base, approving, "deploy/kubernetes/rbac-scale.yaml"])("%s grants exa
       .map(spelled)
       .toSorted(),
   ).toEqual(grantedBy(file));
+});
+
+test("rbac-checks.yaml grants exactly what the Jobs of checks need, in their namespace", () => {
+  expect(jobPermissions(usualJobNamespace).map(spelled).toSorted()).toEqual(grantedBy("deploy/kubernetes/rbac-checks.yaml"));
 });
 
 /** A simulated cluster that judges by the roles in it, and the adapter with the account that they are for. */

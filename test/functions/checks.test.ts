@@ -1,10 +1,11 @@
 import { describe, expect, test } from "vitest";
 import { loadFunctions } from "#config/wire/functions.ts";
+import { createAttention } from "#events";
 import { passingChecks } from "#functions/testing/checks.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
 import { database, load } from "./checks.ts";
 import { cluster, controlPlanes, endOf, inService, rebuilt, wasUntouched } from "./clusters.ts";
-import { shows } from "./rig.ts";
+import { shows, startRig } from "./rig.ts";
 import { fallSick } from "./sick.ts";
 
 const functions = await loadFunctions(undefined);
@@ -170,6 +171,17 @@ describe("lightsout check", () => {
     checks.failing.clear();
     expect((await order("check-requested")).status).toBe("ok");
     await inService(rig);
+  });
+
+  test("is what a person is told to do about a machine that has failed its Job", async () => {
+    const rig = await startRig({ machines: [{ name: machine, checks: [load] }], functions, watch: true });
+    rig.world.api.checks = { ...passingChecks(), failing: new Map([["load", "too hot"]]) };
+    await rig.ended(await rig.say("upgrade-requested", { machine, version }));
+    await rig.clock.sleep(60_000);
+    const entries = await createAttention(rig.runtime.store, rig.clock).all();
+    expect(entries).toMatchObject([
+      { why: expect.stringContaining("too hot"), commands: expect.arrayContaining([`lightsout check ${machine}`]) },
+    ]);
   });
 
   test("does not disturb a machine for a condition, and refuses what it does not know", async () => {
