@@ -74,8 +74,11 @@ storage:
   replicated: auto               # checked before a machine is taken out of service: auto, ceph, longhorn or none
   # No machine is shut down while it holds an iSCSI session (docs/draining.md):
   # truenas: { address: 10.0.10.2, user: lightsout, key: "${env:TRUENAS_KEY}" }
-upgrade: { soak: 10m, within: 30m }               # how long a canary must stay healthy; how long a machine may take
-                                                  # with propose: true, a changed version asks for its rollout (docs/upgrades.md)
+upgrade:
+  soak: 10m                      # how long a canary must stay healthy
+  within: 30m                    # how long a machine may take
+  maxUnavailable: 1              # workers away at a time, or a share such as 10%; a pool may have its own
+  # With propose: true, a changed version asks for its rollout (docs/upgrades.md).
 coldStart: { pools: [], stagger: 15s }            # the order of pools after a power failure; the time between machines limits inrush current
 # ups:                           # shuts pools down on battery, and brings them back: docs/ups.md
 #   eaton: { server: 10.0.10.2, off: [{ pools: [general], after: 2m }], back: { after: 5m, charge: 50% } }

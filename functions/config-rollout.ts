@@ -2,7 +2,7 @@ import { configRolloutRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { digestOf, readChange, runningFingerprint } from "./fragments/config-change.ts";
 import { rollOut } from "./fragments/rollout.ts";
-import { type Finding, namedOnly, paceText, planRollout } from "./fragments/rollout-plan.ts";
+import { canariesText, type Finding, namedOnly, paceText, planRollout } from "./fragments/rollout-plan.ts";
 import type { RolloutPorts } from "./fragments/rollout-room.ts";
 import { sleepNow } from "./fragments/sleeper.ts";
 import { alreadyConfigured } from "./rules/journals.ts";
@@ -48,12 +48,12 @@ export default defineFunction(
 
 function question(plan: RolloutPlan, pool: string | undefined): string {
   const { order } = plan;
-  const [reboots, canaries] = [order.filter((one) => one.reboots).length, order.filter((one) => one.canary).length];
+  const reboots = order.filter((one) => one.reboots).length;
   if (order.length === 1)
     return `Apply the declared configuration to ${order[0]?.machine}? It is ${reboots ? "drained and" : "not"} rebooted.`;
   const machines = `${order.length} machines${pool === undefined ? "" : ` of the pool ${pool}`}`;
   const down = reboots === 0 ? "None is rebooted" : `${reboots} of them ${reboots === 1 ? "is" : "are"} drained and rebooted`;
-  return `Apply the declared configuration to ${machines} in this order, ${canaries} of them as canaries? ${down}.${paceText(plan)}`;
+  return `Apply the declared configuration to ${machines} in this order, ${canariesText(plan)}? ${down}.${paceText(plan)}`;
 }
 
 const waitsForBoot =

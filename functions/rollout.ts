@@ -2,7 +2,7 @@ import { listed, rolloutRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { runningAnywhere } from "./fragments/moved.ts";
 import { rollOut } from "./fragments/rollout.ts";
-import { type Finding, namedOnly, paceText, planRollout } from "./fragments/rollout-plan.ts";
+import { canariesText, type Finding, namedOnly, paceText, planRollout } from "./fragments/rollout-plan.ts";
 import type { RolloutPorts } from "./fragments/rollout-room.ts";
 import { sleepNow, systemBeforeSleep } from "./fragments/sleeper.ts";
 import { changesText, planUpgrade, toAgreeTo } from "./fragments/system-question.ts";
@@ -34,10 +34,8 @@ export default defineFunction(
     const isAsked = length > (event.data.ask ? 0 : 1);
     const consent = isAsked && plan.cycleIfHung && { cycleIfHung: true };
     if (isAsked) {
-      const canaries = plan.order.filter(({ canary }) => canary).length;
       const target = `${pool === undefined ? "" : ` of the pool ${pool}`} to Talos ${listed([...new Set(plan.order.map(({ to }) => to))])}`;
-      const what =
-        length === 1 ? `${plan.order[0]?.machine}${target}` : `${length} machines${target} in this order, ${canaries} of them as canaries`;
+      const what = length === 1 ? `${plan.order[0]?.machine}${target}` : `${length} machines${target} in this order, ${canariesText(plan)}`;
       await step.approve("agree to the order", {
         ask: `Upgrade ${what}?${paceText(plan)}${consent ? " A machine whose reboot hangs is power-cycled once." : ""}${changesText(plan)}`,
         plan,

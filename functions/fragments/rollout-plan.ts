@@ -112,6 +112,11 @@ export function namedOnly(machine: string, { inventory }: Pick<Ports, "inventory
   return { 1: "it is the only control plane", 2: "it is one of only two control planes" }[count];
 }
 
+export function canariesText({ order }: RolloutPlan): string {
+  const { length } = order.filter(({ canary }) => canary);
+  return length === 1 ? "the first as a canary" : `${length} of them as canaries`;
+}
+
 /** What the question of every rollout says of its order. */
 export function paceText({ asleep, maxUnavailable = {} }: RolloutPlan): string {
   const most = Math.max(1, ...Object.values(maxUnavailable));

@@ -51,9 +51,13 @@ export async function rollOut(rollout: Rollout, step: Step, ports: RolloutPorts)
   const { done, failures } = progress;
   if (failures.length > 0) {
     const changed = `${subject.done.replace(/^./, (first) => first.toUpperCase())}: ${list(done)}`;
-    throw new TerminalError(`${failures.join("; ")}. ${changed}. Not started: ${list(plan.order.slice(reached))}`, {
-      hint: "Fix this, then start the rollout again: it continues from there",
-    });
+    const more = failures.length > maxFailures ? `; and ${failures.length - maxFailures} more` : "";
+    throw new TerminalError(
+      `${failures.slice(0, maxFailures).join("; ")}${more}. ${changed}. Not started: ${list(plan.order.slice(reached))}`,
+      {
+        hint: "Fix this, then start the rollout again: it continues from there",
+      },
+    );
   }
   const result = rolloutResult(subject, plan, done);
   if (done.length === 0) step.endsAs("needless");
@@ -61,6 +65,8 @@ export async function rollOut(rollout: Rollout, step: Step, ports: RolloutPorts)
   return done.length === 0 ? result : undefined;
 }
 
+/** A reason must stay short enough for the journal. The table has every machine. */
+const maxFailures = 3;
 const maxNamed = 20;
 
 function list(machines: readonly Planned[]): string {

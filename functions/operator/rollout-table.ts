@@ -6,6 +6,7 @@ import { limitOf, type Planned, type RolloutPlan, type Subject } from "../rules/
 export interface Turn extends Pick<RolloutRow, "state" | "note" | "run"> {
   readonly begunAt?: number;
   readonly endedAt?: number;
+  readonly hasSoaked?: true;
 }
 
 /** What a rollout's table is made of. */
@@ -61,7 +62,7 @@ function timeLeft({ guessMs, now, plan, soakMs, turns }: Course): number {
   for (const one of plan.order) {
     const { begunAt = now, endedAt, state } = turns.get(one.machine) ?? {};
     if (state === "done" || state === "left-alone") continue;
-    const own = endedAt === undefined ? Math.max(0, (usualMs ?? guessMs(one)) - (now - begunAt)) : 0;
+    const own = state !== "soaking" ? Math.max(0, (usualMs ?? guessMs(one)) - (now - begunAt)) : 0;
     if (one.canary) alone += own + (one.soaks ? Math.max(0, soakMs - (now - (endedAt ?? now))) : 0);
     else if (limitOf(plan, one) === 1) alone += own;
     else {

@@ -52,7 +52,7 @@ function take(read: Read, entry: Entry, subject: Subject): void {
   else if (is === "child") turns.set(machine, { begunAt: at, ...turns.get(machine), state: "under-way" });
   else if (is === "against") typeof result === "string" && change(machine, { state: "left-alone", note: result });
   else if (timedOut) change(machine, { state: "failed", note: "it did not stay healthy" });
-  else change(machine, { state: is === "healthy" ? "soaking" : "done" });
+  else change(machine, is === "healthy" ? { state: "soaking" } : { state: "done", hasSoaked: true });
 }
 
 /** Reads the tables of rollouts from their journals, and from the runs that they have started. */
@@ -82,7 +82,7 @@ export function createRollouts({ ports, runs, runtime }: Sources): Required<Pick
     if (end) return ended(end);
     const summary = await runs.unfinished(ports.childRuns.idOf(...child));
     if (!summary) return { state: "under-way" };
-    const isHeld = summary.guard !== undefined || summary.status === "queued";
+    const isHeld = summary.guard !== undefined || summary.behind !== undefined;
     return { state: summary.status === "asking" ? "asking" : isHeld ? "waiting" : "under-way", run: summary.run, note: summary.reason };
   };
 
@@ -99,11 +99,14 @@ export function createRollouts({ ports, runs, runtime }: Sources): Required<Pick
       if (!subject || !read?.plan) return undefined;
       const turns = new Map(read.turns);
       const isOver = summary.status === "finished";
-      const refresh = async ([machine, turn]: [string, Turn]) => {
-        if (turn.state === "soaking" && isOver) turns.set(machine, { ...turn, state: "done" });
-        if (turn.state === "under-way") turns.set(machine, { ...turn, ...(await turnNow(summary.run, subject, machine)) });
-      };
-      await Promise.all([...turns].filter(([, { state }]) => state !== "done").map(refresh));
+      const refresh = async ([machine, turn]: [string, Turn]) =>
+        turns.set(machine, { ...turn, ...(await turnNow(summary.run, subject, machine)) });
+      await Promise.all([...turns].filter(([, { state }]) => state === "under-way").map(refresh));
+      // A canary soaks from the end of its run, which is some seconds before its rollout says so.
+      const last = read.plan.order.findLast(({ machine }) => turns.has(machine));
+      const turn = last && turns.get(last.machine);
+      if (last && (turn?.state === "soaking" || (turn?.state === "done" && last.soaks && !turn.hasSoaked)))
+        turns.set(last.machine, { ...turn, state: isOver ? "done" : "soaking" });
       return table({ subject, plan: read.plan, turns, rest: isOver ? "not-started" : summary.status === "asking" ? "planned" : "queued" });
     },
     async queued() {

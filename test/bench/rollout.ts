@@ -8,7 +8,8 @@ import { assemble } from "#test/functions/assemble.ts";
 /** Upgrades this many fake workers in fake time, with every guard. Returns how long that took, and the real time for each machine. */
 async function measure(count: number, maxUnavailable: MaxUnavailable) {
   const clock = createFakeTime({ turns: 0 }).clock();
-  const world = createFakeWorld(clock, { machines: Array.from({ length: count }, (_, at) => `worker-${at}`) });
+  const uuid = (at: number) => `4c4c4544-0033-4a10-8051-c7c04f${at.toString(16).padStart(6, "0")}`;
+  const world = createFakeWorld(clock, { machines: Array.from({ length: count }, (_, at) => ({ name: `worker-${at}`, uuid: uuid(at) })) });
   world.policy.upgrade = { ...world.policy.upgrade, maxUnavailable };
   const store = createMemoryStore({ clock });
   const { worker } = assemble({ functions: [rolloutFunction, upgrade], store, clock, world, stopFile: () => undefined });
@@ -25,9 +26,11 @@ async function measure(count: number, maxUnavailable: MaxUnavailable) {
   while (await worker.runs.unfinished(run));
   const [minutes, cpuMs] = [(clock.now() - begun) / 60_000, process.cpuUsage(cpu).user / 1000 / count];
   const upgraded = world.machines().filter(({ did }) => did.upgrade === 1).length;
+  const reason = (await worker.runs.get(run))?.reason;
   await worker.stop();
   clock.kill();
-  if (upgraded !== count || world.violations().length > 0) throw new Error(`${upgraded} of ${count} were upgraded: ${world.violations()}`);
+  if (upgraded !== count || world.violations().length > 0)
+    throw new Error(`${upgraded} of ${count} were upgraded: ${reason} ${world.violations()}`);
   const pace = typeof maxUnavailable === "number" ? maxUnavailable : `${maxUnavailable.percent} %`;
   process.stdout.write(`${count} workers, ${pace} at a time: ${Math.round(minutes)} min, ${cpuMs.toFixed(1)} ms of CPU for each\n`);
   return { minutes, cpuMs };

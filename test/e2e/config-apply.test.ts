@@ -40,5 +40,8 @@ it("config apply shows a difference without secrets, tries it on Talos, and keep
   patch("{ env: { GRPC_GO_LOG_VERBOSITY_LEVEL: '2' } }");
   expect((await run("config apply worker-01 --plan")).out).toMatch(/planned +canary, reboots/);
   patch("{ token: zzzzzz.0123456789abcdef }");
-  expect(await run("config apply worker-01 --plan")).toEqual({ exit: 1, out: expect.stringContaining("secrets of the cluster (machine.token)") });
+  expect(await run("config apply worker-01 --plan")).toEqual({
+    exit: 1,
+    out: expect.stringContaining("secrets of the cluster (machine.token)"),
+  });
 });

@@ -32,6 +32,44 @@ const childRunsOf = (world: FakeWorld, store: EventStore): ChildRuns => ({
   },
 });
 
+test("rollout side by side, worker killed at every point: each machine is ordered once, and two at a time at most", {
+  timeout: 120_000,
+}, async () => {
+  const workers = ["w-1", "w-2", "w-3", "w-4"];
+  const takesMs = 12_000;
+  const histories = await crashEverywhere<Scene>(
+    rollout,
+    {
+      world(clock, store) {
+        const world = createFakeWorld(clock, { machines: workers });
+        world.policy.upgrade = { ...world.policy.upgrade, soak: "1s", maxUnavailable: 2 };
+        const quick = childRunsOf(world, store);
+        const ended: ChildRuns["ended"] = async (by, emitted, event) => {
+          const [order] = await createBus(store, [upgradeRequested]).since(upgradeRequested, emitted.replace("upgrade ", ""), 0);
+          return order && clock.now() >= order.received + takesMs ? quick.ended(by, emitted, event) : undefined;
+        };
+        return { world, store, childRuns: { ...quick, ended } };
+      },
+      ports: ({ world, childRuns }) => ({ ...world.ports, childRuns }),
+      data: { version: to },
+      meanwhile: agreeing,
+    },
+    ({ status }) => expect(status).toBe("ok"),
+    { how: "crash", at: notTheSameLookAgain(1) },
+  );
+  const atOnce = new Set<number>();
+  for (const { hit, world } of histories) {
+    const orders = await Promise.all(workers.map((name) => createBus(world.store, [upgradeRequested]).since(upgradeRequested, name, 0)));
+    expect(
+      orders.map((events) => new Set(events.map(({ event }) => event.id)).size),
+      hit?.label,
+    ).toEqual([1, 1, 1, 1]);
+    const times = orders.map(([first]) => first.received);
+    for (const time of times) atOnce.add(times.filter((other) => other <= time && time < other + takesMs).length);
+  }
+  expect(Math.max(...atOnce)).toBe(2);
+});
+
 test.each(["crash", "stop"] as const)(
   "rollout, worker hit at every point by a %s: every machine is upgraded once, in order, after one approval",
   {

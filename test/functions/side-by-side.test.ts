@@ -86,7 +86,7 @@ test("with replicated storage one machine goes at a time, and the question does 
   const run = await approved(rig);
   expect(most(await awayDuring(rig, run))).toBe(1);
   expect(await rig.ended(run)).toBe("ok");
-  expect((await rig.journal(run)).find(({ is }) => is === "asked")).toMatchObject({ ask: expect.stringMatching(/canaries\?$/) });
+  expect((await rig.journal(run)).find(({ is }) => is === "asked")).toMatchObject({ ask: expect.stringMatching(/canary\?$/) });
 });
 
 test.each([
