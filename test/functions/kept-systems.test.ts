@@ -118,7 +118,7 @@ describe("one of at most two control planes", () => {
       expect([did.off, did.taint]).toEqual([0, 0]);
       expect((await rig.runsOf(name)).map((one) => one.function)).not.toContain("node-lost");
     }
-    expect((await rig.runtime.attention.all()).filter(({ kind }) => kind !== "drift")).toEqual([]);
+    expect((await rig.runtime.attention.all()).filter(({ id }) => !id.startsWith("drift/"))).toEqual([]);
   });
 
   test("stays as it is if the snapshot breaks off", async () => {
