@@ -65,9 +65,9 @@ type Order = { fields: Field[]; request(target: string, values: object, asOf: st
 export async function everyOrder(): Promise<Call[]> {
   // The page is checked with a browser's types, so the compiler must not follow this import.
   const all = await import(new URL("../../adapters/dashboard/page/orders.ts", import.meta.url).pathname);
-  const samples: Record<string, unknown> = { for: "2m", version: "v1.2.3", to: 2 };
+  const samples: Record<string, unknown> = { at: "2027-06-30T20:00:00.000Z", for: "2m", version: "v1.2.3", to: 2 };
   const filled = ({ choices, name, type }: Field) => [name, type === "checkbox" || (choices?.[0] ?? samples[name] ?? "x")];
-  const others = [all.stop({ id: "x" }), ...all.resumptions("x", "x"), all.retry, all.freeze, all.unfreeze];
+  const others = [all.stop({ id: "x" }), ...all.resumptions("x", "x"), all.retry, all.cancelWake(samples.at), all.freeze, all.unfreeze];
   const orders: Order[] = [...Object.values(all.orders), ...Object.values(all.poolOrders), ...others];
   return orders.map(({ fields, request }) => request("x", Object.fromEntries(fields.map(filled)), new Date().toISOString()));
 }

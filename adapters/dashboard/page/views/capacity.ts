@@ -9,7 +9,7 @@ import { type Line, lines } from "../parts/lines.ts";
 import { html, type Mark, problem, say, section, type View } from "../parts/marks.ts";
 import { orderButton } from "../parts/order.ts";
 import { toMachine } from "../route.ts";
-import { age, count, energy, figure, joined, readable, some, span, watts, when } from "../words.ts";
+import { age, count, energy, figure, joined, some, span, watts, when } from "../words.ts";
 import { power } from "./now.ts";
 
 /** Pending pods, which machines wake and why, which sleep next, and what that saves. */
@@ -98,7 +98,7 @@ function Candidates({ pod, version }: { pod: string; version: string }): View {
   if (!data) return problem(error);
   const { answer, machine, others, why } = data;
   return lines(`Who could wake for ${pod}`, [
-    { key: "answer", is: machine ? "wake" : "wait", what: readable(answer), below: why, more: machine && bootOf(machine) },
+    { key: "answer", is: machine ? "wake" : "wait", what: answer, below: why, more: machine && bootOf(machine) },
     ...others.map(({ machines, why }): Line => ({ key: why, is: "refuse", subject: `${some(machines)}:`, what: why })),
   ]);
 }
@@ -108,7 +108,7 @@ const causeLine = ({ at, cause, detail, machine, since, state, until }: CauseRow
   at: Date.parse(since),
   is: ({ waking: "work", met: "check", waiting: "wait", stopped: "fault" } as const)[state],
   subject: cause,
-  what: `${state}: ${readable(detail)}`,
+  what: `${state}: ${detail}`,
   more: until && `until ${when(Date.parse(until))}`,
   action: state === "stopped" ? orderButton(retry, [cause]) : at && machine && orderButton(cancelWake(at), [machine]),
 });
