@@ -116,6 +116,9 @@ export type Tried = {
   readonly kind?: { readonly digest: string; readonly amounts: Amounts };
 };
 
+/** Of a timed wake: the time that was ordered, when the machine is started for it, and until when it stays awake. */
+export type Times = { readonly at: number; readonly from: number; readonly until: number };
+
 /** The requests that have not expired, and have begun or will within `aheadMs`; each with its cause. */
 export const openRequests = (demands: ReadonlyMap<string, Demand>, now: number, aheadMs = 0) =>
   [...demands.values()].flatMap(({ cause, request }) =>

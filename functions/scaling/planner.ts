@@ -12,8 +12,7 @@ import {
 import type { ChildRuns } from "../fleet/child-runs.ts";
 import { type Fleet, isAwake, type Member, whyNotWoken } from "../fleet/fleet.ts";
 import { readFleet, type ScalingSources } from "../fleet/read-fleet.ts";
-import { airingCause, type Demand, isAnonymous, isSameSize, type PlannedWake, type ScaleRecords } from "../fleet/records.ts";
-import type { Times } from "./timed-wakes.ts";
+import { airingCause, type Demand, isAnonymous, isSameSize, type PlannedWake, type ScaleRecords, type Times } from "../fleet/records.ts";
 import { heldCauses, planWakes, type Wake } from "./up.ts";
 
 export interface Planner {

@@ -1,12 +1,10 @@
 import { byPlace, type Found, humanDuration, patienceMs } from "#events";
 import { type Fleet, isAwake, type Member, waitsForPerson, whyNotWoken } from "../fleet/fleet.ts";
-import { type Demand, openRequests } from "../fleet/records.ts";
+import { type Demand, openRequests, type Times } from "../fleet/records.ts";
 import { isBootMeasured } from "./arrival.ts";
 
 // A timed wake is a request for one machine that begins later. It is only a record, so it holds nothing and needs no worker meanwhile.
 
-/** The time that was ordered, when the machine is started for it, and until when it stays awake. */
-export type Times = { readonly at: number; readonly from: number; readonly until: number };
 type TimedWake = Times & { readonly cause: string; readonly machine: string };
 
 /** For the steps before the power comes on, and for a boot that is slower than the last. */
