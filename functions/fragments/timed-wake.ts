@@ -55,5 +55,5 @@ export async function cancelTimedWakes(
   await step.run("remove them", async () => {
     for (const { cause } of found) await capacity.request(cause, step.self.run, { machine, forMs: 0, cancel: true });
   });
-  return `${machine} is no longer wanted at ${timesOf(found)}`;
+  return `called off: ${machine} is no longer wanted at ${timesOf(found)}`;
 }

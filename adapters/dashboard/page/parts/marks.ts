@@ -5,6 +5,8 @@ import { count, joined, readable } from "../words.ts";
 
 /** Commands and files stay as they are, to be copied. No text may reverse the words that follow it, such as a machine's name. */
 function shown(tag: string, child: View): View {
+  // Markup with several roots is a list, and its texts have passed no element yet.
+  if (Array.isArray(child)) return child.map((one: View) => shown(tag, one));
   if (typeof child !== "string") return child;
   return (tag === "code" || tag === "pre" ? child : readable(child)).replace(/[\u202a-\u202e\u2066-\u2069]/g, "\ufffd");
 }
