@@ -31,7 +31,7 @@ const gates = isAll ? ["DRAPartitionableDevices", "DRAConsumableCapacity", "DRAD
 
 /** The cases for the planner: a few, or with `PLANNER_ALL` all of ours and all in the folder `PLANNER_CASES`. */
 function plannerCases(): (readonly [string, Case])[] {
-  const few = /^(a spread over zones|a DaemonSet holds|anti-self-zone|dra-shared-claim)/;
+  const few = /^(a spread over zones|dra-shared-claim)/;
   const files = (folder ? readdirSync(folder) : []).filter((name) => name.endsWith(".yaml") && (isAll || few.test(name)));
   const read = (name: string) => parse(readFileSync(join(folder ?? "", name), "utf8"), { maxAliasCount: -1 }) as Case;
   return [
