@@ -1,5 +1,16 @@
-import { endingText, type Found, listed, type RunOutcome, type RuntimeContext, type Source, type StoredEntry } from "#events";
+import {
+  type Advice,
+  byHand,
+  endingText,
+  type Found,
+  listed,
+  type RunOutcome,
+  type RuntimeContext,
+  type Source,
+  type StoredEntry,
+} from "#events";
 import type { Difference } from "../rules/differences.ts";
+import { upgradeObstacle } from "../rules/upgrade-path.ts";
 import { type Proposal, readProposals, standingOf } from "./standing.ts";
 import { changing, differs, type Survey, type Surveyed, type Surveying } from "./survey.ts";
 import { type Kind, kinds, targetsOf } from "./targets.ts";
@@ -86,9 +97,10 @@ function entryOf(id: string, cases: readonly [Case, ...Case[]], survey: Survey):
   });
   switch (aspect) {
     case "talos":
-      return entry(`${runs} Talos ${running}, but ${declared} is declared`, upgradeCommands(cases, survey));
-    case "image":
-      return entry(`${runs} ${running}, but ${declared} is declared`, upgradeCommands(cases, survey));
+    case "image": {
+      const { commands, ...hands } = upgradeAdvice(cases, survey);
+      return entry(`${runs} ${aspect === "talos" ? "Talos " : ""}${running}, but ${declared} is declared`, commands, hands);
+    }
     case "kubernetes":
       return entry(`${runs} Kubernetes ${running}, but ${declared} is declared`, [`lightsout kubernetes-upgrade --to ${declared}`]);
     case "talos-ahead":
@@ -121,22 +133,26 @@ function whyNotRolledOut(outcome: RunOutcome): string {
 }
 
 /** A rollout leaves out machines that need their name repeated, and does not start with one that is ahead or has rolled back. */
-function upgradeCommands(cases: readonly Case[], { machines }: Survey): string[] {
-  const fewControlPlanes = machines.filter(({ machine }) => machine.role === "control-plane").length <= 2;
-  const needsName = ({ hasRolledBack, machine }: Surveyed) =>
-    hasRolledBack || machine.carriesLightsout || (fewControlPlanes && machine.role === "control-plane");
+function upgradeAdvice(cases: readonly Case[], { machines }: Survey): Advice {
   const all = cases.map(({ of }) => of);
-  const confirmed = (some: readonly Surveyed[]) =>
-    some.slice(0, 3).map(({ machine: { name } }) => `lightsout upgrade ${name} --confirm ${name}`);
+  const confirmed = ({ machine: { name } }: Surveyed) => `lightsout upgrade ${name} --confirm ${name}`;
+  for (const one of all) {
+    const { declared, hasRolledBack, machine, seen } = one;
+    const step = { from: seen.talos ?? declared.version, to: declared.version, kubernetes: seen.kubernetes, gpus: 0 };
+    const obstacle = upgradeObstacle(step);
+    if (obstacle) return byHand(`Declare a version that ${machine.name} can be upgraded to: ${obstacle}`, machine.name);
+    if (hasRolledBack) return byHand(`Find out why ${machine.name} has rolled back, before you try again`, machine.name, confirmed(one));
+  }
+  const fewControlPlanes = machines.filter(({ machine }) => machine.role === "control-plane").length <= 2;
+  const needsName = ({ machine }: Surveyed) => machine.carriesLightsout || (fewControlPlanes && machine.role === "control-plane");
+  const named = all.filter(needsName);
   const others = all.filter((one) => !needsName(one)).map(({ machine }) => machine);
+  if (named[0] && others.length === 0)
+    return byHand("Choose a time: the cluster or Lightsout is away during this upgrade", named[0].machine.name, ...named.map(confirmed));
   const [pool, ...morePools] = new Set(others.map((machine) => machine.pool));
   const scope = morePools.length > 0 ? machines : machines.filter(({ machine }) => machine.pool === pool);
   const byName = others.length === 1 || scope.some((one) => differs(one, "talos-ahead"));
   const names = others.slice(0, maxNamed).map(({ name }) => name);
   const whom = byName ? names.join(" ") : morePools.length > 0 ? "--all" : `--pool ${pool}`;
-  return [
-    ...confirmed(all.filter(({ hasRolledBack }) => hasRolledBack)),
-    ...(others.length > 0 ? [`lightsout upgrade ${whom}`] : []),
-    ...confirmed(all.filter((one) => needsName(one) && !one.hasRolledBack)),
-  ];
+  return { commands: [`lightsout upgrade ${whom}`, ...named.map(confirmed)] };
 }

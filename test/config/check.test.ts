@@ -4,7 +4,9 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { createCli } from "#adapters/cli/cli.ts";
 import { checkFile } from "#config/check/check.ts";
+import { compose } from "#config/wire/compose.ts";
 import { generated } from "#test/lab/generated-config.ts";
+import { declaredSite } from "./declared.ts";
 
 const site = `
 talos: { version: v1.13.9, kubernetes: v1.36.3, talosconfig: ./talosconfig, base: { worker: ./worker.yaml } }
@@ -86,4 +88,15 @@ test("checks one machine, a CSV file, and the example", async () => {
   const csv = await check({ "lightsout.yaml": "machines: ./m.csv", "m.csv": "name,serial\nowl,A1\n" });
   expect(csv).toEqual({ code: 0, text: expect.stringContaining("of owl: Talos is not declared") });
   expect((await check({ "lightsout.yaml": readFileSync("config/example.yaml", "utf8") })).code).toBe(0);
+});
+
+test("without --config, the server names the machines that it leaves out", async () => {
+  const machines = [{ name: "owl", serial: "A1" }];
+  const { config } = await declaredSite({ machines, pools: {}, talos: { kubernetes: "v1.36.3" } });
+  const lightsout = await compose(config, { log: { fact: () => undefined, note: () => undefined } });
+  onTestFinished(() => lightsout.close());
+  const lines: string[] = [];
+  const cli = createCli({ out: (line) => lines.push(line), err: expect.fail, env: { LIGHTSOUT_URL: lightsout.url } });
+  expect(await cli.run(["config", "check"])).toBe(0);
+  expect(lines.join("\n")).toContain("Not checked:\n  the machine configuration of owl: talos.version is not declared");
 });

@@ -129,7 +129,9 @@ test("says why a rollout cannot start, and does not try again", async () => {
   const site = await start({ machines: [{ name: "w-1", talos: "v1.12.5" }], propose: false });
   site.world.policy.upgrade.propose = true;
   await site.declare({ version: "v1.14.0" });
-  expect(await site.drift()).toMatchObject([{ why: expect.stringContaining("skip minor versions") }]);
+  expect(await site.drift()).toMatchObject([
+    { why: expect.stringContaining("does not start"), hands: expect.stringContaining("1.13 first") },
+  ]);
   expect(await site.proposals()).toHaveLength(1);
 });
 
@@ -138,7 +140,9 @@ test("offers the confirmed upgrade after a rollback", async () => {
   site.world.machine("w-1").system.faults.badVersions.set("v1.13.10", "crashes");
   await site.declare({ version: "v1.13.10" });
   expect(await site.decide(true)).toBe("failed");
-  expect((await site.drift()).map(({ commands }) => commands[0])).toEqual(["lightsout upgrade w-1 --confirm w-1"]);
+  expect((await site.drift()).map(({ commands }) => commands.slice(0, 2))).toEqual([
+    ["lightsout why w-1", "lightsout upgrade w-1 --confirm w-1"],
+  ]);
   expect(await site.proposals()).toHaveLength(1);
 });
 

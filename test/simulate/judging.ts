@@ -104,7 +104,8 @@ export async function keepJudging(judging: Judging): Promise<void> {
       incidents: new Map((await incidents.all()).map((incident) => [incident.machine, incident])),
       holds: new Set((await settings.holds(clock.now())).map(({ name }) => name)),
       freeze: await settings.freeze(),
-      attention: await attention.all(),
+      // Drift says nothing about why a machine is down, so it must not count as telling a person.
+      attention: (await attention.all()).filter(({ id }) => !id.startsWith("drift/")),
       begunAt: clock.now() - now,
       attendedSince,
     };
