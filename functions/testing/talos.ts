@@ -4,7 +4,7 @@ import { wipeSystem } from "./boot.ts";
 import { lineOf } from "./configs.ts";
 import type { FakeMachine } from "./machine.ts";
 import { addressesOf, missingGpusOf, servicesOf, statusOf } from "./symptoms.ts";
-import { type FakeDisk, type FakeSystem } from "./system.ts";
+import type { FakeDisk, FakeSystem } from "./system.ts";
 import { createFakeConfiguration } from "./talos-configuration.ts";
 import type { TalosContext } from "./talos-context.ts";
 import { createFakeTalosEtcd } from "./talos-etcd.ts";
