@@ -3,7 +3,7 @@ import { readFile, stat } from "node:fs/promises";
 import { forEachConcurrently } from "#events";
 import type { MachineFacts } from "./compose.ts";
 
-type Declaration = MachineFacts & { readonly base?: string; readonly patches: readonly string[] };
+type Declaration = Omit<MachineFacts, "installer"> & { readonly base?: string; readonly patches: readonly string[] };
 
 /** Implements `digests` of the port. A file is read again only after it was written or replaced, also by a swapped link. */
 export function createDigests(declarationOf: (machine: string) => Declaration | undefined) {

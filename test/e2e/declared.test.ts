@@ -3,7 +3,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { createCli } from "#adapters/cli/mod.ts";
 import { type ComposeOptions, compose } from "#config/wire/compose.ts";
 import { scaledClock } from "#events";
-import { declaredSite, secrets } from "#test/config/wire/declared.ts";
+import { declaredSite, secrets } from "#test/config/declared.ts";
 import { createHost } from "#test/lab/host.ts";
 import { createTalosApi } from "#test/lab/talos-api.ts";
 import { createTalosAuthority } from "#test/lab/talos-cert.ts";
