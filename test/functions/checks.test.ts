@@ -180,7 +180,7 @@ describe("lightsout check", () => {
     await rig.clock.sleep(60_000);
     const entries = await createAttention(rig.runtime.store, rig.clock).all();
     expect(entries).toMatchObject([
-      { why: expect.stringContaining("too hot"), commands: expect.arrayContaining([`lightsout check ${machine}`]) },
+      { what: expect.stringContaining("too hot"), commands: expect.arrayContaining([`lightsout check ${machine}`]) },
     ]);
   });
 
