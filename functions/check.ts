@@ -1,4 +1,4 @@
-import { isJobCheck } from "#adapters/cluster/checks.ts";
+import { isJobCheck } from "#adapters/checks/port.ts";
 import { checkRequested, listed, RefusedError } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
 import { requireChecks, uncordonChecked } from "./fragments/checks.ts";

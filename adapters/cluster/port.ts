@@ -1,6 +1,6 @@
 import type { Claim, GpuSign, Incident, LedgerEntry, Permit } from "#events";
+import type { ClusterChecks } from "../checks/port.ts";
 import type { Load } from "../scheduling/port.ts";
-import type { ClusterChecks } from "./checks.ts";
 
 /**
  * The cluster that the machines belong to. Machines are named as in the inventory; the adapter maps them to Node names. Failures are

@@ -1,5 +1,5 @@
 import type { Duration, Rate, RepairLevel } from "#events";
-import type { Check } from "../cluster/checks.ts";
+import type { Check } from "../checks/port.ts";
 import type { Capability } from "../power/port.ts";
 
 /** The machines in `lightsout.yaml`. Read-only: a reload replaces the whole inventory. */

@@ -1,4 +1,4 @@
-import { type Check, isJobCheck } from "#adapters/cluster/checks.ts";
+import { type Check, isJobCheck } from "#adapters/checks/port.ts";
 import { readJobTemplate } from "#adapters/cluster/kubernetes/checks/template.ts";
 import type { KubernetesCluster, Permission } from "#adapters/cluster/kubernetes/mod.ts";
 import { describePermission, jobPermissions, usualJobNamespace } from "#adapters/cluster/kubernetes/permissions.ts";

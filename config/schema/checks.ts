@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { type Check, checkOccasions } from "#adapters/cluster/checks.ts";
+import { type Check, checkOccasions } from "#adapters/checks/port.ts";
 import { compileCondition } from "#adapters/cluster/kubernetes/checks/cel.ts";
 import { choice, duration, like, named, path, Refused, section, text, value, word } from "#adapters/values.ts";
 import { present } from "#events";

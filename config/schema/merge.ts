@@ -1,4 +1,4 @@
-import type { Check } from "#adapters/cluster/checks.ts";
+import type { Check } from "#adapters/checks/port.ts";
 import type { Role, Trust } from "#adapters/inventory/mod.ts";
 import type { GpuFaults } from "#adapters/inventory/port.ts";
 import type { PowerDriver } from "#adapters/power/driver.ts";

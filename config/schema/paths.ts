@@ -1,6 +1,6 @@
 import { accessSync, constants, existsSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { isJobCheck } from "#adapters/cluster/checks.ts";
+import { isJobCheck } from "#adapters/checks/port.ts";
 import { readJobTemplate } from "#adapters/cluster/kubernetes/checks/template.ts";
 import type { AnyBmc } from "#adapters/power/drivers.ts";
 import type { AnyOutlet } from "#adapters/power/mains/drivers.ts";

@@ -6,7 +6,7 @@ import {
   type ConditionCheck,
   isJobCheck,
   type JobCheck,
-} from "#adapters/cluster/checks.ts";
+} from "#adapters/checks/port.ts";
 import { DeviceError, explain, LightsoutError, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import { orBackInService, uncordon } from "./service.ts";

@@ -1,29 +1,7 @@
-import type { CheckState, ClusterChecks } from "#adapters/cluster/checks.ts";
+import type { CheckState, ClusterChecks } from "#adapters/checks/port.ts";
 import { type Clock, DeviceError } from "#events";
-import type { FakeApi } from "./faults.ts";
+import type { FakeApi, FakeChecks } from "./faults.ts";
 import type { FakeMachine } from "./machine.ts";
-
-/** How the checks of the fake cluster end, and the Jobs that they have created. Without an entry a check passes. */
-export interface FakeChecks {
-  /** What is wrong, by the name of a check, or by `<check> <machine>` for one machine. */
-  readonly failing: Map<string, string>;
-  /** How long a Job runs. Default 30 s. */
-  jobMs: number;
-  /** Creating a Job is refused, as without the right. */
-  refusesJobs?: boolean;
-  /** Every Job that was ever created. */
-  readonly jobs: FakeJob[];
-}
-
-export interface FakeJob {
-  readonly name: string;
-  readonly check: string;
-  readonly machine: string;
-  /** When it was created, on the monotonic clock, and whether its Node was cordoned then. */
-  readonly at: number;
-  readonly wasCordoned: boolean;
-  isRemoved: boolean;
-}
 
 export const passingChecks = (): FakeChecks => ({ failing: new Map(), jobMs: 30_000, jobs: [] });
 

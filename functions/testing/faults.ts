@@ -3,7 +3,6 @@ import type { Activity, BmcIdentity, LogEntry, PowerStatus } from "#adapters/pow
 import type { Load } from "#adapters/scheduling/port.ts";
 import type { ActVerb } from "#events";
 import type { OldFakeApi } from "../compat/deprecated.ts";
-import type { FakeChecks } from "./checks.ts";
 
 /** The API of the fake cluster. Everything may be changed at any time. */
 export interface FakeApi extends OldFakeApi {
@@ -31,6 +30,28 @@ export interface FakeApi extends OldFakeApi {
   /** Pending requests for kubelet serving certificates. `approved` holds the names of the approved ones. */
   requests: ServingRequest[];
   readonly approved: string[];
+}
+
+/** How the checks of the fake cluster end, and the Jobs that they have created. Without an entry a check passes. */
+export interface FakeChecks {
+  /** What is wrong, by the name of a check, or by `<check> <machine>` for one machine. */
+  readonly failing: Map<string, string>;
+  /** How long a Job runs. Default 30 s. */
+  jobMs: number;
+  /** Creating a Job is refused, as without the right. */
+  refusesJobs?: boolean;
+  /** Every Job that was ever created. */
+  readonly jobs: FakeJob[];
+}
+
+interface FakeJob {
+  readonly name: string;
+  readonly check: string;
+  readonly machine: string;
+  /** When it was created, on the monotonic clock, and whether its Node was cordoned then. */
+  readonly at: number;
+  readonly wasCordoned: boolean;
+  isRemoved: boolean;
 }
 
 /** How a fake BMC behaves. Everything may be changed at any time. */

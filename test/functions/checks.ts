@@ -1,4 +1,4 @@
-import type { Check } from "#adapters/cluster/checks.ts";
+import type { Check } from "#adapters/checks/port.ts";
 
 /** One check of each kind, with the defaults of `checks:`. */
 export const database: Check = {

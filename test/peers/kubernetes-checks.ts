@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { parse, parseAllDocuments } from "yaml";
-import type { ClusterChecks, ConditionCheck, JobCheck } from "#adapters/cluster/checks.ts";
+import type { ClusterChecks, ConditionCheck, JobCheck } from "#adapters/checks/port.ts";
 import { items } from "#adapters/cluster/kubernetes/json.ts";
 import type { KubernetesCluster } from "#adapters/cluster/kubernetes/mod.ts";
 import { checkRightsOfChecks } from "#config/doctor/checks.ts";

@@ -20,7 +20,7 @@ describe("whoever follows the advice after an upgrade", () => {
 
   test.for(["will hang at shutdown", "will hang in kexec"])("gets a machine back that %s, with one cut", { timeout }, async (what) => {
     const story = await storyOf(upgrade(what));
-    expect(story.match(/intent "power on"/g)).toHaveLength(1);
+    expect(story.match(/intent "[^"]*power on"/g)).toHaveLength(1);
     expect(story).toMatch(/worker-1 upgrade \w+: finished ok/);
     expect(story).not.toMatch(/lightsout rebuild|talosctl .*reboot/);
   });

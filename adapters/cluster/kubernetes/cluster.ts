@@ -1,6 +1,6 @@
 import type { Clock } from "#events";
+import type { ObjectQuery } from "../../checks/port.ts";
 import type { Scheduling } from "../../scheduling/port.ts";
-import type { ObjectQuery } from "../checks.ts";
 import type { Cluster, NodeView, Picture } from "../port.ts";
 import { applyManifests } from "./apply.ts";
 import { createAttachments } from "./attachments.ts";

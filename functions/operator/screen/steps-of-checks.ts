@@ -1,4 +1,4 @@
-import { type Check, type CheckOccasion, isJobCheck } from "#adapters/cluster/checks.ts";
+import { type Check, type CheckOccasion, isJobCheck } from "#adapters/checks/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { StepToCome } from "#adapters/operator/port.ts";
 

@@ -1,5 +1,5 @@
 import { explain, listed, present } from "#events";
-import type { CheckState, ConditionCheck, ObjectQuery } from "../../checks.ts";
+import type { CheckState, ConditionCheck, ObjectQuery } from "../../../checks/port.ts";
 import { baseOf, discover } from "../apply.ts";
 import type { KubeClient } from "../client.ts";
 import { refusal } from "../failures.ts";

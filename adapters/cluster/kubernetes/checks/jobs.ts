@@ -1,5 +1,5 @@
 import { LightsoutError } from "#events";
-import type { CheckState, ClusterChecks, JobName } from "../../checks.ts";
+import type { CheckState, ClusterChecks, JobName } from "../../../checks/port.ts";
 import { type ApiCall, refusal } from "../failures.ts";
 import { field, items, textAt } from "../json.ts";
 import type { NodeAccess } from "../nodes.ts";

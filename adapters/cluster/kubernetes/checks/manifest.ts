@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { milliseconds } from "#events";
-import type { JobCheck } from "../../checks.ts";
+import type { JobCheck } from "../../../checks/port.ts";
 import { entries, field, items } from "../json.ts";
 
 /** Marks the Jobs of one machine of one site, and their pods. */
