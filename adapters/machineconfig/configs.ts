@@ -92,7 +92,8 @@ export function createMachineConfigs(
     digests: createDigests(declarationOf),
     has(machine) {
       const declaration = declarationOf(machine);
-      return declaration?.version !== undefined && declaration.schematic !== undefined;
+      const { installer, schematic } = declaration?.stated ?? declaration ?? {};
+      return declaration?.version !== undefined && (schematic ?? installer) !== undefined;
     },
     declared(machine) {
       const { disk, extensions, kubernetes, labels, profile, schematic, taints, version, ...rest } = of(machine);

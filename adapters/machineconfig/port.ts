@@ -6,7 +6,7 @@ export type { ConfigProblem };
 export interface MachineConfigs {
   /** What is declared for a machine. Throws `LO_NOT_DECLARED`, which names what is missing, if the declaration is absent or incomplete. */
   declared(machine: string): Declared;
-  /** Whether `declared` returns a result for this machine. Check this first when you go through all machines. */
+  /** Whether its version and its image are declared, so that `declared` returns a result. Check this first when you go through all machines. */
   has(machine: string): boolean;
   /** Only the declared versions, for lists of thousands; `undefined` if nothing is declared. */
   versions?(machine: string): { readonly version?: string | undefined; readonly kubernetes?: string | undefined } | undefined;

@@ -67,7 +67,7 @@ export function watchTalos(options: {
     // The build changes only with a boot or a configuration. One that cannot be read is tried again with the configuration.
     const isRetried = read !== undefined && (!kept || unreadBuilds.has(machine));
     const isDue = isRetried || !isSameJson(before?.boot, boot) || configuration !== before?.configuration;
-    const build = (isDue && configs?.has(machine) ? await buildOf(machine, os, signal) : undefined) ?? kept;
+    const build = (isDue && configs ? await buildOf(machine, os, signal) : undefined) ?? kept;
     return {
       presence: "ours",
       boot,

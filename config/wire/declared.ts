@@ -1,4 +1,5 @@
 import { parseDocuments, printDocuments, shownDocuments } from "#adapters/machineconfig/mod.ts";
+import type { ConfigProblem } from "#adapters/machineconfig/port.ts";
 import { createDnsmasqConfig } from "#adapters/netboot/mod.ts";
 import type { Arm, Arms } from "#adapters/netboot/port.ts";
 import type { ArmRow, OperatorApi } from "#adapters/operator/port.ts";
@@ -21,11 +22,23 @@ export function createDeclared(options: {
   const { arms, config, ports, refused } = options;
   const { configs, inventory, snapshots, talos } = ports;
   const known = (machine: string) => inventory.machine(machine).name;
+  /** Its installer follows from what it runs, so the file alone gives no whole configuration. */
+  const withoutImage = (machine: string): ConfigProblem | undefined => {
+    if (configs.has(machine) || configs.versions?.(machine)?.version === undefined) return undefined;
+    const fix = "Write talos.schematic, talos.extensions or talos.installer in lightsout.yaml, for the machine, its pool or all";
+    return { level: "error", code: "not-declared", path: "", message: `The schematic of ${machine} is not declared`, fix };
+  };
+  const problemsOf = async (machine: string): Promise<readonly ConfigProblem[]> => {
+    const missing = withoutImage(machine);
+    return missing ? [missing] : await configs.problems(machine);
+  };
 
   return {
     configs: {
       async show(machine) {
-        const { text } = await configs.render(known(machine));
+        const missing = withoutImage(known(machine));
+        if (missing) throw new LightsoutError("LO_NOT_DECLARED", missing.message, { hint: missing.fix });
+        const { text } = await configs.render(machine);
         return printDocuments(shownDocuments(parseDocuments(text)));
       },
       async problems(machine) {
@@ -36,7 +49,7 @@ export function createDeclared(options: {
                 .map(({ name }) => name)
                 .filter(configs.has)
             : [known(machine)];
-        return await Promise.all(asked.map(async (name) => ({ machine: name, problems: await configs.problems(name) })));
+        return await Promise.all(asked.map(async (name) => ({ machine: name, problems: await problemsOf(name) })));
       },
       notChecked() {
         const left = config.machines.filter(({ name }) => !configs.has(name));
@@ -47,7 +60,11 @@ export function createDeclared(options: {
       unaccepted: () => refused()?.accept,
       async diff(machine) {
         const signal = AbortSignal.timeout(20_000);
-        return await configs.diff(known(machine), await talos.of(machine).configuration(signal), await keptTarget(machine, ports, signal));
+        return await configs.diff(
+          known(machine),
+          await talos.of(machine).configuration(signal),
+          await keptTarget(machine, ports, signal).catch(() => ({})),
+        );
       },
     },
     netboot: {

@@ -5,7 +5,7 @@ import { controlPlanesOf } from "../probes/etcd-picture.ts";
 import { countOf, groupOf, otherPools, type Planned, type RolloutPlan } from "../rules/rollout-plan.ts";
 import { wavesOf } from "../rules/waves.ts";
 
-type Planning = Pick<Ports, "inventory" | "configs" | "restrictions" | "policy" | "storage">;
+type Planning = Pick<Ports, "inventory" | "configs" | "history" | "restrictions" | "policy" | "storage">;
 
 /** The machines of a rollout: those that are named, those of a pool, or else all. */
 export interface Scope {
@@ -42,7 +42,7 @@ export async function planRollout(
   const findings = new Map<string, Finding>();
   const unfit = new Map<string, string>();
   const look = async ({ name }: Machine) => {
-    const why = configs.has(name) ? await restrictions.whyLeftAlone(name) : "its Talos is not declared";
+    const why = (await runsTalos(name, ports)) ? await restrictions.whyLeftAlone(name) : "its Talos is not declared";
     if (why !== undefined) findings.set(name, { is: "left", why });
     else
       await examine(name).then(
@@ -84,6 +84,10 @@ export async function planRollout(
     left: Object.fromEntries(all("left").map(({ machine, why }) => [machine, why])),
   };
 }
+
+/** A machine without a declared image may run another system, and inherit only the site's version. It counts once its Talos was seen. */
+const runsTalos = async (machine: string, { configs, history }: Planning): Promise<boolean> =>
+  configs.has(machine) || (configs.versions?.(machine)?.version !== undefined && (await history.lastBuild?.(machine)) !== undefined);
 
 function alike(due: readonly (Due & { readonly machine: string })[]): NonNullable<RolloutPlan["changes"]> {
   const changed = due.filter(({ changes = [] }) => changes.length > 0);

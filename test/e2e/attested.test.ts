@@ -1,7 +1,7 @@
 import { createServer, type Server } from "node:net";
 import { expect, it, onTestFinished } from "vitest";
 import { compose } from "#config/wire/compose.ts";
-import { declaredSite } from "#test/config/wire/declared.ts";
+import { declaredSite } from "#test/config/declared.ts";
 
 const silent = { fact: () => undefined, note: () => undefined };
 

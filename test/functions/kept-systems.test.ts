@@ -69,6 +69,12 @@ describe("an upgrade", () => {
     expect([[...box.system.pulled], box.did.upgrade]).toEqual([[`registry.example/rk1:${version}`], 1]);
   });
 
+  test("of all machines includes one without a declared image only if its Talos has been seen", async () => {
+    const { rig } = await startSite({}, ["w-02", { name: "desk", off: true }]);
+    Object.assign(rig.world.configs, { has: () => false, versions: () => ({ version }) });
+    expect(await question(rig, await rig.say("rollout-requested", { version }))).toContain("Upgrade 2 machines");
+  });
+
   test("is covered by the yes to its rollout for what that has listed, and for no more", async () => {
     const { box, rig } = await startSite();
     const other = rig.world.machine("w-03");
