@@ -53,7 +53,10 @@ export function createDeclared(options: {
       },
       notChecked() {
         const left = config.machines.filter(({ name }) => !configs.has(name));
-        const byReason = Map.groupBy(left, ({ talos }) => (talos ? "talos.version is not declared" : "Talos is not declared"));
+        const byReason = Map.groupBy(left, ({ talos }) => {
+          if (!talos) return "Talos is not declared";
+          return talos.version === undefined ? "talos.version is not declared" : "no schematic or installer is declared";
+        });
         return [...byReason].map(([why, some]) => ({ what: "the machine configuration", why, machines: some.map(({ name }) => name) }));
       },
       refused: () => refused()?.why,
