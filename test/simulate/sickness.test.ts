@@ -16,7 +16,7 @@ async function storyOf(history) {
 }
 
 describe("whoever follows the advice after an upgrade", () => {
-  const upgrade = (what, nth) => withSick([sick(what, nth), happening(660, "upgrade", "worker-1")], { days: 0.12 });
+  const upgrade = (what, nth) => withSick([sick(what, nth), happening(660, "upgrade", "worker-1")], { days: 0.07 });
 
   test.for(["will hang at shutdown", "will hang in kexec"])("gets a machine back that %s, with one cut", { timeout }, async (what) => {
     const story = await storyOf(upgrade(what));
