@@ -123,7 +123,7 @@ function addApply(config: Command, shell: Shell): void {
 }
 
 async function checkFile(shell: Shell, config: string, machine: string | undefined): Promise<Exit> {
-  if (!shell.hooks.checkFile) throw new Failure("usage", "This program cannot check a file", { hint: "Use the lightsout command" });
+  if (!shell.hooks.checkFile) throw new Failure("failed", "This program cannot check a file", { hint: "Use the lightsout command" });
   const found = await shell.hooks.checkFile({ config, ...(machine !== undefined && { machine: readMachine(machine) }) });
   const alike = Map.groupBy(found.machines, ({ problems }) => JSON.stringify(problems));
   const groups = [...alike.values()].map((some) => ({
