@@ -34,8 +34,8 @@ export function createSurvey(runtime: RuntimeContext, ports: Surveying, hasClust
   const { cluster, configs, inventory, policy } = ports;
   const readReports = followReports(runtime);
   return async () => {
-    const declaring = inventory.machines().filter(({ name }) => configs.has(name));
-    if (declaring.length === 0) return { machines: [], openRuns: [] };
+    const versioned = inventory.machines().filter(({ name }) => configs.has(name) || configs.versions?.(name)?.version !== undefined);
+    if (versioned.length === 0) return { machines: [], openRuns: [] };
     const { nodes = [], reachable = false } = cluster.seen() ?? {};
     if (hasCluster && !reachable) return undefined;
     // Runs are read first: what a run that has ended has changed is then in the other records.
@@ -45,6 +45,8 @@ export function createSurvey(runtime: RuntimeContext, ports: Surveying, hasClust
       readVersions({ runtime, ports }),
       readReports(),
     ]);
+    // One without a declared image may run another system, and counts once its Talos was seen.
+    const declaring = versioned.filter(({ name }) => configs.has(name) || noted.get(encodeToken(name))?.value.boot !== undefined);
     const names = declaring.map(({ name }) => name);
     const digests = await configs.digests?.(names.filter((name) => policy.upgrade.propose || reports.drift.has(name)));
     const nodeOf = new Map(nodes.map((node) => [node.machine, node]));
