@@ -12,7 +12,7 @@ import { switchOn } from "./fragments/switch-on.ts";
 export default defineFunction(
   {
     id: "battery-back",
-    revision: 1,
+    revision: 2,
     ifInterrupted: beginningAnew,
     on: batteryBackRequested,
     uses: ["inventory", "power", "cluster", "os", "netboot", "history", "shed", "mains", "drills"],

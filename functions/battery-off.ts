@@ -19,7 +19,7 @@ import { needsAgent, wakesOnly } from "./rules/ways.ts";
 export default defineFunction(
   {
     id: "battery-off",
-    revision: 1,
+    revision: 2,
     ifInterrupted: beginningAnew,
     on: batteryOffRequested,
     uses: ["inventory", "power", "os", "talos", "shed", "capacity", "policy", "mains", "drills"],

@@ -11,7 +11,7 @@ import { wakeFirst } from "./fragments/wake-first.ts";
 export default defineFunction(
   {
     id: "component-upgrade",
-    revision: 1,
+    revision: 2,
     ifInterrupted: beginningAnew,
     on: componentUpgradeRequested,
     uses: [

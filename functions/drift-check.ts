@@ -16,7 +16,7 @@ const atOnce = 16;
 export default defineFunction(
   {
     id: "drift-check",
-    revision: 1,
+    revision: 2,
     on: driftCheckRequested,
     uses: ["inventory", "cluster", "talos", "configs", "power", "netboot", "history", "policy", "capacity"],
     timeout: "12h",

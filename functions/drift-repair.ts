@@ -11,7 +11,7 @@ import { evictsMore } from "./rules/journals.ts";
 export default defineFunction(
   {
     id: "drift-repair",
-    revision: 1,
+    revision: 2,
     ifInterrupted: beginningAnew,
     on: driftFound,
     uses: ["inventory", "cluster", "configs", "history", "policy", "capacity"],

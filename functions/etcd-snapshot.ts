@@ -4,7 +4,7 @@ import { takeSnapshot } from "./fragments/snapshot.ts";
 
 /** Store a verified copy of etcd, and delete old copies that the retention does not keep. */
 export default defineFunction(
-  { id: "etcd-snapshot", revision: 1, on: etcdSnapshotRequested, uses: ["inventory", "talos", "snapshots", "history"], timeout: "2h" },
+  { id: "etcd-snapshot", revision: 2, on: etcdSnapshotRequested, uses: ["inventory", "talos", "snapshots", "history"], timeout: "2h" },
   async ({ step, ports }) => {
     const { name, from, bytes, sha256, where } = await takeSnapshot(step, ports);
     await step.emit("tell of it", etcdSnapshotTaken, { name, from, bytes, sha256, where });

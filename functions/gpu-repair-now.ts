@@ -9,7 +9,7 @@ import { setAside } from "./rules/gpu-repair.ts";
 export default defineFunction(
   {
     id: "gpu-repair-now",
-    revision: 1,
+    revision: 2,
     ifInterrupted: anewWhenBack,
     on: gpuRepairRequested,
     uses: repairPorts,

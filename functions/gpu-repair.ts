@@ -29,7 +29,7 @@ const needsRestart = ({ next }: State) => restartLevels.some((level) => level ==
 export default defineFunction(
   {
     id: "gpu-repair",
-    revision: 1,
+    revision: 2,
     ifInterrupted: anewWhenBack,
     on: gpuRepairDue,
     uses: repairPorts,

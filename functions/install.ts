@@ -15,7 +15,7 @@ import { requireUnused } from "./fragments/unused.ts";
 export default defineFunction(
   {
     id: "install",
-    revision: 1,
+    revision: 2,
     ifInterrupted: { after: ["power-on", "configure"] },
     on: installRequested,
     uses: ["inventory", "power", "cluster", "talos", "configs", "netboot", "childRuns", "policy", "restrictions", "capacity"],

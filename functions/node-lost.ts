@@ -19,7 +19,7 @@ import { wakeLost } from "./fragments/wake-only.ts";
 export default defineFunction(
   {
     id: "node-lost",
-    revision: 1,
+    revision: 2,
     ifInterrupted: finishingRecovery,
     on: nodeLost,
     uses: ["inventory", "power", "cluster", "os", "netboot", "restrictions", "policy", "capacity", "mains", "drills", "history"],

@@ -23,7 +23,7 @@ import { isFulfilled } from "./rules/journals.ts";
 export default defineFunction(
   {
     id: "power-cycle",
-    revision: 1,
+    revision: 2,
     ifInterrupted: finishingRestart,
     on: powerCycle,
     uses: [

@@ -14,7 +14,7 @@ import { requireWayToSwitchOff } from "./fragments/wake-only.ts";
 export default defineFunction(
   {
     id: "power-off",
-    revision: 1,
+    revision: 2,
     ifInterrupted: beginningAnew,
     on: powerOffRequested,
     uses: ["inventory", "power", "cluster", "os", "storage", "talos", "mains", "drills", "restrictions"],

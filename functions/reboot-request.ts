@@ -19,7 +19,7 @@ import { allowedLevels } from "./rules/ladder.ts";
 export default defineFunction(
   {
     id: "reboot-request",
-    revision: 1,
+    revision: 2,
     ifInterrupted: {
       after: takingDown,
       async finish(run) {

@@ -13,7 +13,7 @@ import { agreeToWipe } from "./fragments/wipe-question.ts";
 export default defineFunction(
   {
     id: "rebuild",
-    revision: 1,
+    revision: 2,
     ifInterrupted: { after: ["etcd-remove-member", "os-reset", "force-off", "boot-once", "power-on", "configure"] },
     on: rebuildRequested,
     uses: [

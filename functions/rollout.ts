@@ -17,7 +17,7 @@ const subject = subjects.rollout;
 export default defineFunction(
   {
     id: "rollout",
-    revision: 1,
+    revision: 2,
     on: rolloutRequested,
     uses: ["inventory", "cluster", "talos", "configs", "storage", "restrictions", "childRuns", "history", "policy", "capacity"],
     timeout: "30d",

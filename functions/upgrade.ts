@@ -23,7 +23,7 @@ import type { SystemPlan } from "./rules/system-target.ts";
 export default defineFunction(
   {
     id: "upgrade",
-    revision: 1,
+    revision: 2,
     ifInterrupted: { after: ["upgrade", "os-reboot"], finish: finishUpgrade },
     on: upgradeRequested,
     uses: [

@@ -13,7 +13,7 @@ import { unneeded } from "./rules/journals.ts";
 export default defineFunction(
   {
     id: "wake",
-    revision: 1,
+    revision: 2,
     ifInterrupted: beginningAnew,
     on: wakeRequested,
     uses: [

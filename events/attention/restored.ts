@@ -1,6 +1,6 @@
 import { isAsleep, type LedgerEntry } from "../ledger.ts";
 import { listed } from "../listed.ts";
-import { type Found, type SiteRecords } from "./site.ts";
+import type { Found, SiteRecords } from "./site.ts";
 
 /**
  * Machines that are on although a restored backup wants them off. The order that switched them on may be lost, and nothing recovers or
