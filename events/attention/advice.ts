@@ -99,6 +99,13 @@ function adviceBefore(verb: string, machine: string, site: SiteRecords): Advice 
   // Nothing is mended on a machine that is meant to be off, and the GPUs of a lost one cannot be read.
   if (entry?.want === "off" ? /recover|repair/.test(verb) : verb === "gpus repair" && site.incidents.has(machine))
     return { commands: [`lightsout why ${machine}`] };
+  const isControlPlane = (name: string) => site.placeOf(name)?.role === "control-plane";
+  if (/repair|cycle/.test(verb) && isControlPlane(machine)) {
+    const away = [...site.incidents.keys(), ...site.offOrSilent.flatMap(({ machine: name, state }) => (state === "off" ? name : []))];
+    const other = away.find((name) => name !== machine && isControlPlane(name));
+    if (other !== undefined && !site.incidents.has(machine))
+      return byHand(`Bring ${other} back first: etcd could lose its majority`, machine);
+  }
   const lacksBmc = site.power.get(machine)?.silent !== undefined && !site.placeOf(machine)?.mains;
   return lacksBmc && !verb.endsWith("repair") ? byHand(`Check the network and the power of the BMC of ${machine}`, machine) : undefined;
 }

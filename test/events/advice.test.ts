@@ -36,6 +36,11 @@ test.for([
   expect(firstOf(adviceForLoss({ machine: "w", last: status && { status } }, siteWith()))).toEqual(expected);
 });
 
+test("the repair of a control plane waits for another that is lost", () => {
+  const site = { ...siteWith({ place: { role: "control-plane" } }), incidents: new Map([["cp-2", {}]]), offOrSilent: [] };
+  expect(withObstacles({ commands: ["lightsout repair w"] }, site)).toMatchObject({ hands: expect.stringContaining("cp-2") });
+});
+
 test("a quarantined machine that is down gets a power cycle only if none was tried, and something can cut its power", () => {
   const advise = (after, site) => adviceForQuarantine({ machine: "w", quarantine: { after } }, siteWith(site));
   expect(advise("os-restart").commands).toEqual(["lightsout release w", "lightsout power cycle w --hard", why]);

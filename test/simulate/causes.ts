@@ -1,5 +1,6 @@
 import type { AttentionEntry } from "#events";
 import type { FakeMachine, Sickness, SicknessKind } from "#functions/testing/mod.ts";
+import { hasMoved } from "#functions/testing/symptoms.ts";
 import type { Shown } from "./attention.ts";
 import type { Site } from "./invariants.ts";
 import { ago } from "./story.ts";
@@ -46,7 +47,8 @@ export function causesOf(box: FakeMachine): Cause[] {
     const repeats = sickness.kind === "flapping" || sickness.kind === "keeps-restarting";
     return words ? [{ is: sickness.kind, words, ...(repeats && { showsMs: 4 * sickness.everyMs }) }] : [];
   });
-  if (box.up()) return ofSickness;
+  // At an address that no Node reports, a machine cannot be told from a silent one.
+  if (box.up() && (box.reports() || !hasMoved(box))) return ofSickness;
   // Only a BMC or an outlet tells a machine that is off from one that is silent.
   const isOff = box.power() === "off" && hasBmcHealth(box);
   return [...ofSickness, isOff ? { is: "off", words: /\boff\b/ } : { is: "silent", words: new RegExp(`${silence.source}|\\boff\\b`) }];
