@@ -35,6 +35,7 @@ test("power on does not hide a pending upgrade", async () => {
 
 test("a pending upgrade that a person has started with a restart is no longer listed as pending", async () => {
   const rig = await startRig({ machines: ["gpu-01", "gpu-02", "gpu-03"], functions: [...functions, nodeLost], watch: true });
+  onTestFinished(watchPendingUpgrades(rig.world.ports.talos, rig.runtime));
   const box = await leaveUpgradePending(rig);
   box.press("off");
   box.press("on", 60_000);
