@@ -86,6 +86,8 @@ export interface FileCheck {
     readonly message: string;
     readonly fix: string;
   }[];
+  /** Values that Lightsout accepts, and does not use as they are written. */
+  readonly warnings?: readonly { readonly message: string; readonly fix: string }[];
   /** The machines whose configuration was checked as a whole, and all others that have a problem. */
   readonly machines: readonly MachineProblems[];
   readonly notChecked: readonly NotChecked[];

@@ -4,7 +4,8 @@ import type { FileCheck } from "#adapters/cli/shell.ts";
 import { nearest } from "#adapters/inventory/mod.ts";
 import { createOfflineCheck } from "#adapters/machineconfig/offline.ts";
 import type { MachineProblems, NotChecked } from "#adapters/operator/port.ts";
-import { LightsoutError, listed } from "#events";
+import { LightsoutError, listed, milliseconds } from "#events";
+import { shortGrace } from "#functions/recovery/grace.ts";
 import { ConfigError, type LoadedConfig, loadConfig } from "../load.ts";
 import { namedFiles } from "../schema/paths.ts";
 import type { MachineConfig } from "../schema/schema.ts";
@@ -26,7 +27,9 @@ export async function checkFile(asked: { readonly config: string; readonly machi
   }
   const { machines, notChecked } = await checkMachines(loaded, chosen(loaded.config.machines, asked.machine));
   const ok = !machines.some(({ problems }) => problems.some(({ level }) => level === "error"));
-  return { ok, file, problems: [], machines, notChecked: [...notChecked, ...beyondTheFile(loaded, [...references])] };
+  const tooShort = shortGrace(milliseconds(loaded.config.grace));
+  const warnings = tooShort ? [{ message: tooShort.seen, fix: tooShort.todo }] : [];
+  return { ok, file, problems: [], warnings, machines, notChecked: [...notChecked, ...beyondTheFile(loaded, [...references])] };
 }
 
 function chosen(machines: readonly MachineConfig[], name: string | undefined): readonly MachineConfig[] {

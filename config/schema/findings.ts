@@ -1,6 +1,7 @@
 import type { z } from "zod";
 import { nearest } from "#adapters/inventory/mod.ts";
 import { shown } from "#adapters/values.ts";
+import { machineDefaults } from "./machine.ts";
 import type { Finding } from "./problem.ts";
 
 const forms: Readonly<Record<string, string>> = {
@@ -15,7 +16,12 @@ export function findings(error: Pick<z.ZodError, "issues">): readonly Finding[] 
     const path = issue.path.filter((segment) => typeof segment !== "symbol");
     switch (issue.code) {
       case "unrecognized_keys":
-        return issue.keys.map((key) => ({ path: [...path, key], on: "key", ...unknownKey(key, issue.message.split(" ")) }));
+        return issue.keys.map((key) => ({
+          path: [...path, key],
+          on: "key",
+          message: `${shown(key)} is not a known key`,
+          fix: fixOfKey(key, issue.message.split(" ")),
+        }));
       case "invalid_type":
         return [
           {
@@ -42,10 +48,8 @@ export function findings(error: Pick<z.ZodError, "issues">): readonly Finding[] 
   });
 }
 
-function unknownKey(key: string, known: readonly string[]): { message: string; fix: string } {
+function fixOfKey(key: string, known: readonly string[]): string {
+  if (known.includes("defaults") && Object.hasOwn(machineDefaults.shape, key)) return "Write it in defaults, a pool or a machine";
   const near = nearest(key, known, 1)[0];
-  return {
-    message: `${shown(key)} is not a known key`,
-    fix: near === undefined ? `Known here: ${known.join(", ")}` : `Did you mean ${near}?`,
-  };
+  return near === undefined ? `Known here: ${known.join(", ")}` : `Did you mean ${near}?`;
 }

@@ -100,3 +100,16 @@ test("without --config, the server names the machines that it leaves out", async
   expect(await cli.run(["config", "check"])).toBe(0);
   expect(lines.join("\n")).toContain("Not checked:\n  the machine configuration of owl: talos.version is not declared");
 });
+
+test("warns of a grace that is too short to work, and passes", async () => {
+  const { code, text } = await check({ "lightsout.yaml": `${site}grace: 1s\n` });
+  expect(text).toMatch(/warning: grace is 1s, .* uses 15s\n {2}→ Write grace: 15s or more/);
+  expect(code).toBe(0);
+  expect((await check({ "lightsout.yaml": `${site}grace: 15s\n` })).text).not.toContain("warning");
+});
+
+test.each(["repair: reboot", "gpuFaults: reboot", "offFor: 20s"])("says where a key of machines belongs: %s", async (line) => {
+  const { code, text } = await check({ "lightsout.yaml": `${site}${line}\n` });
+  expect(text).toContain("is not a known key\n  → Write it in defaults, a pool or a machine");
+  expect(code).toBe(1);
+});

@@ -135,6 +135,7 @@ async function checkFile(shell: Shell, config: string, machine: string | undefin
       `${file}:${line}:${column}: ${paint("red", "error")}: ${path === "" ? "" : `${path}: `}${message}`,
       `  → ${fix}`,
     ]),
+    ...(found.warnings ?? []).flatMap(({ fix, message }) => [`${found.file}: ${paint("yellow", "warning")}: ${message}`, `  → ${fix}`]),
     ...groups.flatMap(problemLines).map(withHashes),
     ...notCheckedLines(found.notChecked),
     found.ok ? paint("green", `${config}: no errors in what was checked`) : paint("red", `${config} has errors`),
