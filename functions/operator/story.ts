@@ -19,16 +19,17 @@ import { subjects } from "../rules/rollout-plan.ts";
 type Phrases = readonly [doing: string, done: string, notDone: string];
 
 const passive = (done: string): Phrases => [`is being ${done}`, `was ${done}`, `was not ${done}`];
-const recovery: Phrases = ["is being recovered", "was lost, and is back in service", "was not recovered"];
+const repair: Phrases = ["is being repaired", "was sick, and is back in service", "was not repaired"];
 const gpuRepair: Phrases = ["has its GPUs repaired", "had its GPU faults handled", "was not repaired"];
 
 /** What a function does to its subject. Others, such as a site's own, are told by their id. */
 const phrases: Readonly<Record<string, Phrases>> = {
-  "node-lost": recovery,
-  recover: recovery,
+  "node-lost": ["is being recovered", "was lost, and is back in service", "was not recovered"],
+  // An order also ends well for a machine that was never lost.
+  recover: ["is being recovered", "is in service", "was not recovered"],
   "recover-each": passive("recovered, one machine at a time"),
-  repair: passive("repaired"),
-  "repair-now": passive("repaired"),
+  repair,
+  "repair-now": repair,
   "gpu-repair": gpuRepair,
   "gpu-repair-now": gpuRepair,
   "gpu-release": passive("opened to GPU pods"),
@@ -93,6 +94,7 @@ const parts: Readonly<Record<string, string>> = {
   schedule: "a schedule",
   ups: "its UPS",
   gpus: "a GPU fault",
+  repair: "its diagnosis",
   bmc: "its BMC",
   talos: "a change in its Talos",
   serving: "its kubelet's request for a certificate",

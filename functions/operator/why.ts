@@ -13,6 +13,7 @@ import { type Claim, humanDuration, outcomeOfEnd, outcomeText, personText, type 
 import { readFacts } from "../fleet/read-facts.ts";
 import { demandsIn } from "../fleet/records.ts";
 import { statusOf } from "../fleet/status.ts";
+import { nothingAnswers } from "../rules/journals.ts";
 import { timedText, timedWakes } from "../scaling/timed-wakes.ts";
 import { type FleetSources, viewFleet } from "./fleet-view.ts";
 import { drillOf, holdsOn, leftOn, trustedNow, waysNow } from "./machine-state.ts";
@@ -129,10 +130,15 @@ function answerTo(found: Found, status: MachineStatus): string {
   const silent = silenceText(found);
   if (silent !== undefined) return silent;
   const [latest] = found.runs;
-  if (latest && latest.summary.status !== "finished") return workOf(latest.summary);
+  if (latest && latest.summary.status !== "finished")
+    return (waitsInVain(latest.summary, status) && sickness(status)) || workOf(latest.summary);
   if (found.frozen !== undefined) return `Everything is frozen: ${found.frozen}`;
   return wordFor(status, answers)?.(found) ?? sickness(status) ?? lastNews(found);
 }
+
+/** A recovery does nothing for a machine that is sick and answers: it only waits for it to fall silent. */
+const waitsInVain = (run: RunSummary, { diagnosis }: MachineStatus): boolean =>
+  run.status === "waiting" && run.step?.startsWith(nothingAnswers) === true && diagnosis?.remedy !== undefined;
 
 /** A loss has an answer of its own. */
 function sickness({ diagnosis, states }: MachineStatus): string | undefined {
@@ -168,7 +174,11 @@ function lastNews({ incident, left, now, runs, trust }: Found): string {
     return `It has been lost for ${humanDuration(Date.parse(now) - incident.openedAt)}: ${incident.reason}`;
   // A run that only looked, such as a comparison with what is declared, must not hide why the machine was restarted.
   const told = runs.find(({ act, summary }) => act !== undefined || summary.outcome?.status !== "ok") ?? latest;
-  return told ? `${told.says} (${told.cause?.text})` : "Nothing has happened to it that Lightsout knows of";
+  if (!told) return "Nothing has happened to it that Lightsout knows of";
+  const { cause, says } = told;
+  // The result of a repair names the diagnosis that has started it.
+  const isSaid = cause?.is === "lightsout" && cause.reason !== undefined && says?.includes(cause.reason);
+  return isSaid ? `${says}` : `${says} (${cause?.text})`;
 }
 
 /** What a run is doing now. A step's name says what the run looks for, not what it has found. */

@@ -8,12 +8,13 @@ import { viewFleet } from "#functions/operator/fleet-view.ts";
 import { readVersions } from "#functions/operator/machine-versions.ts";
 import { createStories } from "#functions/operator/story.ts";
 import powerCycle from "#functions/power-cycle.ts";
+import recover from "#functions/recover.ts";
 import rollout from "#functions/rollout.ts";
 import upgrade from "#functions/upgrade.ts";
 import { lost, rack, startRig } from "#test/functions/rig.ts";
 
 async function site() {
-  const rig = await startRig({ machines: rack, functions: [nodeLost, powerCycle, upgrade, rollout, driftCheck, driftRepair] });
+  const rig = await startRig({ machines: rack, functions: [nodeLost, recover, powerCycle, upgrade, rollout, driftCheck, driftRepair] });
   const { runtime, runs } = rig.worker;
   const sources = { runtime, runs, ports: rig.world.ports };
   const tell = createStories(runtime, runs);
@@ -37,6 +38,11 @@ test("an order is told with who gave it and why, and a loss with what was seen",
   const { cause, says } = await rig.ended(await lost(rig));
   expect(cause.text).toMatch(/lost/);
   expect(says).toBe("gpu-02 was lost, and is back in service");
+});
+
+test("a machine that serves is not said to have been lost because somebody has ordered its recovery", async () => {
+  const rig = await site();
+  expect((await rig.ended(await rig.say("recovery-requested", { machine: "gpu-02" }))).says).toBe("gpu-02 is in service");
 });
 
 test("an upgrade names its versions, and one that touched nothing says so", async () => {

@@ -56,3 +56,19 @@ test("the most specific key repair counts, and report is the default", () => {
   expect(read({ defaults: { repair: "restart" }, pools: { p: { repair: "power-cycle" } } })).toEqual(["restart", "power-cycle", undefined]);
   expect(() => read({ defaults: { repair: "cold-cycle" } })).toThrow("Write power-cycle");
 });
+
+test("`why` begins with the sickness of a machine whose recovery only waits for it to fall silent", async () => {
+  const { cli, pass } = await startServed();
+  await pass(4);
+  expect((await cli("why", machine)).out).toMatch(/^It does not serve: .*the kubelet is down.*Next: lightsout repair w-01\n/);
+});
+
+test("`why` names the cause of a repair once in its first line", async () => {
+  const { box, pass, rig } = await startSite({ repair: "power-cycle" });
+  box.sickness.begin("hung-runtime");
+  await pass(16);
+  const { answer, runs } = await operatorOf(rig).why(machine);
+  const cause = "the container runtime is down (NotReady: container runtime is down)";
+  expect(answer).toBe(`w-01 was sick, and is back in service: repaired by a power cycle: ${cause}`);
+  expect(runs[0]?.cause?.text).toBe(`started by its diagnosis: ${cause}`);
+});
