@@ -119,6 +119,8 @@ export interface LostMachine {
   readonly state: string;
   /** The run that has claimed the machine. */
   readonly run?: string;
+  /** The cause, if the machine is sick and not silent. A recovery does nothing for it. */
+  readonly sick?: string;
 }
 
 /** The trust level that was set, and the one in force now. */

@@ -1,10 +1,16 @@
-import type { LostMachine, Outage } from "#adapters/operator/port.ts";
-import { createRuns, createStorms } from "#events";
+import type { Diagnosis, LostMachine, Outage } from "#adapters/operator/port.ts";
+import { createRuns, createStorms, type RunSummary } from "#events";
+import { readDiagnosed } from "../diagnosis/diagnoses.ts";
 import { fromPicture, readCutOff, readOutage } from "../recovery/outage.ts";
+import { nothingAnswers } from "../rules/journals.ts";
 import { inCommon, nextStorms, type StormLimits, stormsIn } from "../rules/storms.ts";
 import type { FleetSources } from "./fleet-view.ts";
 
 const clusterMs = 10_000;
+
+/** A recovery does nothing for a machine that is sick and answers: it only waits for it to fall silent. */
+export const waitsInVain = (run: RunSummary, diagnosis: Diagnosis | undefined): boolean =>
+  run.status === "waiting" && run.step?.startsWith(nothingAnswers) === true && diagnosis?.remedy !== undefined;
 
 /**
  * Which machines are lost now, what they have in common, and what is being done about each. Reads the watched Nodes and the fleet picture.
@@ -17,13 +23,16 @@ export async function readLosses({ limits, runtime, ports }: FleetSources & { re
   const runs = createRuns(sources.store);
   const [outage, cutOff] = await Promise.all([readOutage(nodes, sources), readCutOff(nodes, sources)]);
   const storms = nextStorms(await createStorms(sources.store).all(), stormsIn(cutOff, limits), runtime.clock.now(), limits.cooldownMs);
+  const diagnosed = await readDiagnosed({ runtime, ports });
   const lost = outage.lost.map(async ({ name }): Promise<LostMachine> => {
     const [incident, holder] = await Promise.all([sources.incidents.of(name), sources.claims.holder(name)]);
     const run = holder && (await runs.get(holder.run, name));
+    const diagnosis = diagnosed.get(name)?.diagnosis;
     return {
       machine: name,
       ...(incident?.state === "open" ? { since: new Date(incident.openedAt).toISOString() } : {}),
       ...(run ? { state: `${run.function} is ${run.status}: ${run.reason}`, run: run.run } : { state: "nothing is being done about it" }),
+      ...(run && diagnosis && waitsInVain(run, diagnosis) && { sick: diagnosis.summary }),
     };
   });
   return {

@@ -13,9 +13,9 @@ import { type Claim, humanDuration, outcomeOfEnd, outcomeText, personText, type 
 import { readFacts } from "../fleet/read-facts.ts";
 import { demandsIn } from "../fleet/records.ts";
 import { statusOf } from "../fleet/status.ts";
-import { nothingAnswers } from "../rules/journals.ts";
 import { timedText, timedWakes } from "../scaling/timed-wakes.ts";
 import { type FleetSources, viewFleet } from "./fleet-view.ts";
+import { waitsInVain } from "./losses.ts";
 import { drillOf, holdsOn, leftOn, trustedNow, waysNow } from "./machine-state.ts";
 import { readVersions } from "./machine-versions.ts";
 import { silenceOf, silenceText } from "./silence.ts";
@@ -131,14 +131,10 @@ function answerTo(found: Found, status: MachineStatus): string {
   if (silent !== undefined) return silent;
   const [latest] = found.runs;
   if (latest && latest.summary.status !== "finished")
-    return (waitsInVain(latest.summary, status) && sickness(status)) || workOf(latest.summary);
+    return (waitsInVain(latest.summary, status.diagnosis) && sickness(status)) || workOf(latest.summary);
   if (found.frozen !== undefined) return `Everything is frozen: ${found.frozen}`;
   return wordFor(status, answers)?.(found) ?? sickness(status) ?? lastNews(found);
 }
-
-/** A recovery does nothing for a machine that is sick and answers: it only waits for it to fall silent. */
-const waitsInVain = (run: RunSummary, { diagnosis }: MachineStatus): boolean =>
-  run.status === "waiting" && run.step?.startsWith(nothingAnswers) === true && diagnosis?.remedy !== undefined;
 
 /** A loss has an answer of its own. */
 function sickness({ diagnosis, states }: MachineStatus): string | undefined {

@@ -53,6 +53,8 @@ function linesOf({ common, lost, now, of, storms }: Outage): Line[] {
   );
   const [first] = lost;
   if (!first) return [...stormy, `None of the ${of} machines that should be on is lost`];
+  const silent = lost.find(({ sick }) => sick === undefined);
+  const answering = lost.find(({ sick }) => sick !== undefined);
   return [
     ...stormy,
     `${lost.length} of ${of} machines that should be on are lost`,
@@ -60,11 +62,12 @@ function linesOf({ common, lost, now, of, storms }: Outage): Line[] {
     "",
     ...table(
       ["MACHINE", "LOST FOR", "STATE"],
-      lost.map(({ machine, since, state }) => [machine, since && between(since, now), state]),
+      lost.map(({ machine, sick, since, state }) => [machine, since && between(since, now), sick === undefined ? state : `sick: ${sick}`]),
     ),
     "",
-    `To recover one anyway: lightsout recover ${first.machine}`,
+    ...(silent ? [`To recover one anyway: lightsout recover ${silent.machine}`] : []),
+    ...(answering ? [`No recovery helps a sick machine. To see what does: lightsout why ${answering.machine}`] : []),
     `To leave one alone, so that it no longer counts: lightsout hold ${first.machine} --reason "out of service"`,
-    ...(lost.length > 1 ? ["To recover all, one at a time, until one fails: lightsout recover --all"] : []),
+    ...(lost.length > 1 && !answering ? ["To recover all, one at a time, until one fails: lightsout recover --all"] : []),
   ];
 }

@@ -87,6 +87,7 @@ export const outage = component<Outage>()(
           since: timestamp.exactOptional().describe("absent if the machine has no open incident"),
           state: z.string().describe("what is being done about it, or what prevents that"),
           run: z.string().exactOptional(),
+          sick: z.string().exactOptional().describe("the cause, if it is sick and not silent: a recovery does nothing for it"),
         }),
       ),
       of: z.int().describe("how many machines should be on"),

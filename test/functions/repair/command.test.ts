@@ -72,3 +72,13 @@ test("`why` names the cause of a repair once in its first line", async () => {
   expect(answer).toBe(`w-01 was sick, and is back in service: repaired by a power cycle: ${cause}`);
   expect(runs[0]?.cause?.text).toBe(`started by its diagnosis: ${cause}`);
 });
+
+test("`recover` offers a recovery for a silent machine, and none for a sick one", async () => {
+  const { cli, pass, rig } = await startServed();
+  const { out } = await cli("recover");
+  expect(out).toMatch(/w-01 .* sick: .*the kubelet is down[\s\S]*lightsout why w-01/);
+  expect(out).not.toContain("lightsout recover");
+  rig.world.machine("w-02").hang();
+  await pass(1.5);
+  expect((await cli("recover")).out.match(/lightsout recover \S+/g)).toEqual(["lightsout recover w-02"]);
+});
