@@ -45,8 +45,9 @@ test.skipIf(!promtool)("promtool accepts every metric of a large fleet, and the 
   const part = { kind: "fan", health: "failed", name: 'Fan "1"\\', raw: "Critical" } as const;
   const parts = { supply: "ok", fan: "failed", memory: "unknown", drive: "ok" } as const;
   const hardware = { health: "failed", system: "ok", parts, faults: [part, part, part], firmware: { bios: '"} 1' }, readAt: "2026-01-01" };
+  const diagnosis = { code: "not-ready", since: "2026-01-01T00:00:00Z" } as const;
   const fleet: FleetFigures = {
-    machines: Array.from({ length: 1001 }, (_, index) => ({ machine: `m${index}`, ...one, hardware })),
+    machines: Array.from({ length: 1001 }, (_, index) => ({ machine: `m${index}`, ...one, hardware, diagnosis })),
     attention: [{ id: "parked/1f2e", severity: "normal", what: "", machines: [], commands: [], since: "" }],
     gpus: [{ machine: "m0", pool: "a", state: "faulty", faults: [{ ...fault, cause: "Xid 79", code: "Xid 79", remedy: "cold-cycle" }] }],
     ups: [{ name: "eaton", on: "mains", charge: 80, runtimeMs: 1, watts: 1 }],
