@@ -86,6 +86,8 @@ export type Demand = {
     /** Of a timed wake: the time that was ordered, and when the machine is started for it. The request does nothing before `from`. */
     readonly at?: number;
     readonly from?: number;
+    /** When it was found that the machine has slept through the whole period. It is then kept only to tell a person. */
+    readonly missedAt?: number;
     readonly machine?: string;
     readonly pool?: string;
     readonly awake?: number;

@@ -146,7 +146,8 @@ function causesOf(fleet: Fleet, only: readonly string[] | undefined): CauseRow[]
     return { state: length < wanted ? "waiting" : "met", detail: `${wanted} wanted, ${length} serving` };
   };
   return [...demands.values()]
-    .filter((demand) => demand.request?.awake !== 0 && (only?.some((pool) => (poolOf(demand) ?? pool) === pool) ?? true))
+    .filter(({ request }) => request?.awake !== 0 && request?.missedAt === undefined)
+    .filter((demand) => only?.some((pool) => (poolOf(demand) ?? pool) === pool) ?? true)
     .map((demand) => ({
       cause: demand.cause,
       since: iso(demand.since),

@@ -84,6 +84,8 @@ export function sentenceOf(summary: RunSummary): string {
   const { guard, reason, status } = summary;
   const isHeldUp = guard !== undefined || status === "asking" || status === "parked";
   const detail = status === "finished" ? endingText(outcomeOfRun(summary) ?? {}) : isHeldUp && reason;
+  // The results of a scale-up name their machines themselves, and its key says nothing.
+  if (detail && summary.function === "scale-up" && outcomeOfRun(summary)?.status === "ok") return detail;
   return detail ? `${headlineOf(summary)}: ${detail}` : headlineOf(summary);
 }
 

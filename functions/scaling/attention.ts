@@ -3,7 +3,7 @@ import type { Ports } from "../define.ts";
 import { type Fleet, isAwake, whyNotWoken } from "../fleet/fleet.ts";
 import { isRecent, wornBy } from "../fleet/records.ts";
 import { whyNot } from "../rules/fit.ts";
-import { findMissedWakes } from "./timed-wakes.ts";
+import { findMissedWakes, findSleptThrough } from "./timed-wakes.ts";
 import { heldCauses, wattsBudgetOf } from "./up.ts";
 
 type Judging = Pick<Ports, "policy" | "scheduling">;
@@ -72,6 +72,7 @@ export function findInCapacity(fleet: Fleet, ports: Judging): Found[] {
     ...stoppedPools(fleet),
     ...sleepless(fleet),
     ...findMissedWakes(fleet),
+    ...findSleptThrough(fleet),
     ...blockedPods(fleet, ports),
   ];
 }

@@ -2,6 +2,7 @@ import type { Load, PendingPod, Scheduling } from "#adapters/scheduling/port.ts"
 import { type Ages, type Clock, createAges, forEachConcurrently, isSameJson } from "#events";
 import { type Fleet, isAwake, waitsForPerson } from "../fleet/fleet.ts";
 import { airingCause, type Demand, dayMs, minimumCause, type ScaleRecords } from "../fleet/records.ts";
+import { afterPeriod } from "./timed-wakes.ts";
 import { createJudge, type Judge, withTried } from "./tried.ts";
 import { airingAt, type Plan } from "./up.ts";
 
@@ -35,7 +36,7 @@ export function createDemandKeeper(records: ScaleRecords, clock: Clock, { select
     const nextOf = (cause: string, demand: Demand | undefined): Demand | undefined => {
       const hasSettled = (settlesIn.get(cause) ?? 1) <= 0;
       if (!demand) return hasSettled ? { cause, since: now } : undefined;
-      if (demand.request && demand.request.until <= now) return undefined;
+      if (demand.request && demand.request.until <= now) return afterPeriod(demand, fleet);
       if (demand.dormant && hasSettled) return { ...demand, since: now, dormant: undefined };
       const judged = judge.demand(demand);
       if (judged !== demand) return judged;

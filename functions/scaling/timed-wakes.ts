@@ -1,6 +1,6 @@
 import { byPlace, type Found, humanDuration, patienceMs } from "#events";
 import { type Fleet, isAwake, type Member, waitsForPerson, whyNotWoken } from "../fleet/fleet.ts";
-import { type Demand, openRequests, type Times } from "../fleet/records.ts";
+import { type Demand, dayMs, openRequests, type Times } from "../fleet/records.ts";
 import { isBootMeasured } from "./arrival.ts";
 
 // A timed wake is a request for one machine that begins later. It is only a record, so it holds nothing and needs no worker meanwhile.
@@ -66,6 +66,33 @@ export function findMissedWakes({ demands, members, now }: Fleet): Found[] {
       why: `${machine} is wanted from ${iso(at)}${why === undefined ? "" : `, but ${why}`}`,
       commands: ["lightsout capacity", `lightsout wake ${machine} --cancel`],
       afterMs: patienceMs,
+    }),
+  );
+}
+
+/** What is left of a request that has ended: nothing, unless it is a timed wake that its machine has slept through. That stays for a day. */
+export function afterPeriod(demand: Demand, { members, now }: Fleet): Demand | undefined {
+  const { cause, request, since } = demand;
+  const member = members.get(request?.machine ?? "");
+  if (!request?.from || member?.state !== "asleep" || member.entry.quarantine) return undefined;
+  if (!(Date.parse(member.entry.since ?? "") <= Math.max(request.from, since))) return undefined;
+  if (request.missedAt === undefined) return { cause, since, request: { ...request, missedAt: now } };
+  return now - request.missedAt < dayMs ? demand : undefined;
+}
+
+/** The timed wakes whose whole period has passed while their machine slept. */
+export function findSleptThrough({ demands, members }: Fleet): Found[] {
+  const missed = [...demands.values()].flatMap(({ request }) =>
+    request?.missedAt && request.at && request.machine ? { machine: request.machine, at: request.at, until: request.until } : [],
+  );
+  const latest = new Map(missed.toSorted((a, b) => a.at - b.at).map((one) => [one.machine, one]));
+  return byPlace("slept-through", "rack", [...latest.values()], (name) => members.get(name)?.machine).map(
+    ({ first: { at, machine, until }, who, ...rest }) => ({
+      ...rest,
+      severity: "news",
+      what: `${who} still asleep after a timed wake`,
+      why: `${machine} was wanted from ${iso(at)} until ${iso(until)}, but Lightsout was down or could not wake it`,
+      commands: [`lightsout why ${machine}`],
     }),
   );
 }

@@ -1,11 +1,14 @@
 import { expect, onTestFinished, test } from "vitest";
 import { createMemoryStore } from "#events";
+import { sentenceOf } from "#functions/operator/story.ts";
 import scaleUp from "#functions/scale-up.ts";
+import { findInCapacity } from "#functions/scaling/attention.ts";
 import { startScaler } from "#functions/scaling/scaler.ts";
 import sleep from "#functions/sleep.ts";
 import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
 import wake from "#functions/wake.ts";
 import { assemble } from "../assemble.ts";
+import { operatorOf } from "./operator.ts";
 import { alike, minutes, type Site, scaleOf, startAsleep } from "./site.ts";
 
 const iso = (at: number) => new Date(at).toISOString();
@@ -79,6 +82,28 @@ test("a person is told if a hold keeps the machine off, and it wakes for the res
   expect([await serving(site), await site.attention()]).toEqual([["gpu-1"], []]);
 });
 
+test("a period that a hold has outlasted is listed until the machine wakes, and is no cause", async () => {
+  const site = await startAsleep({ machines: alike(1) });
+  const hold = { scope: "machine", name: "gpu-1" };
+  await site.say("hold-requested", { ...hold, reason: "new fans" });
+  await order(site, { at: iso(site.clock.now() + 5 * minutes), for: "10m" });
+  await site.clock.sleep(20 * minutes);
+  await site.say("hold-released", hold);
+  await site.clock.sleep(5 * minutes);
+  expect([site.on(), await site.attention()]).toEqual([[], ["gpu-1 is still asleep after a timed wake"]]);
+  expect((await operatorOf(site).capacity({})).causes).toEqual([]);
+  await site.ended(await site.say("wake-requested", { machine: "gpu-1" }));
+  await site.clock.sleep(3 * minutes);
+  expect(await site.attention()).toEqual([]);
+});
+
+test("the answer to an order is its result, without a headline about planning", async () => {
+  const site = await startAsleep({ machines: alike(1) });
+  const run = await site.say("scale-up-requested", { machine: "gpu-1", at: iso(site.clock.now() + 10 * minutes) });
+  await site.ended(run);
+  expect(sentenceOf(await site.summary(run))).toMatch(/^ordered: gpu-1 starts at/);
+});
+
 test.each([
   ["before the time", 5, 1],
   ["within the period", 25, 1],
@@ -92,7 +117,7 @@ test.each([
     const { ports, worker } = assemble({ functions: [scaleUp, sleep, wake], store, clock, world, stopFile: () => undefined });
     await worker.start();
     const stopScaler = await startScaler(worker.runtime, ports);
-    return { worker, stop: () => Promise.all([stopScaler?.(), worker.stop()]) };
+    return { worker, ports, stop: () => Promise.all([stopScaler?.(), worker.stop()]) };
   };
   const first = await start();
   await clock.sleep(15 * minutes);
@@ -109,5 +134,10 @@ test.each([
   expect(power()).toBe(wakes === 1 ? "on" : "off");
   await clock.sleep(10 * minutes);
   expect([power(), did.on]).toEqual(["off", wakes]);
+  const { ports } = workers[0];
+  const told = async () => findInCapacity(await ports.capacity.fleet(), ports).map(({ why }) => why);
+  expect(await told()).toEqual(wakes === 1 ? [] : [expect.stringContaining(`gpu-1 was wanted from ${iso(at)} until`)]);
+  if (wakes === 0) await clock.sleep(25 * 60 * minutes);
+  expect([await told(), (await ports.capacity.fleet()).demands.size, did.on]).toEqual([[], 0, wakes]);
   await Promise.all(workers.map(({ stop }) => stop()));
 });
