@@ -127,6 +127,18 @@ test("why pod names the wake that did not help, and what is not evaluated", asyn
   });
 });
 
+test.each([
+  [{ schedulerName: "volcano" }, {}, "gang sizes of the scheduler volcano"],
+  [{}, { "scheduling.x-k8s.io/pod-group": "train" }, "does not evaluate the size of its gang"],
+  [{ schedulingGroup: { podGroupName: "train" } }, {}, "does not evaluate the size of its gang"],
+  [{ workloadRef: { name: "train", podGroup: "workers" } }, {}, "does not evaluate the size of its gang"],
+])("why pod says that the size of a gang is not read: %j %j", async (spec, labels, said) => {
+  const members = pods("a", 1).map((pod) => ({ ...pod, metadata: { ...pod.metadata, labels }, spec: { ...pod.spec, ...spec } }));
+  const site = start({ asleep: sized(4), pods: members });
+  await site.after(3);
+  expect(site.why("a-0")?.answer).toContain(said);
+});
+
 const withoutDaemons = ({ daemons: _, ...template }: Template) => template;
 const agents = (port: object, ...on: string[]) =>
   pods("agent", on.length, { owner: "DaemonSet", port }).map((pod, at) => ({ ...pod, spec: { ...pod.spec, nodeName: on[at] } }));

@@ -68,12 +68,15 @@ function beyondShape(pod: unknown): Pick<PendingPod, "gang" | "unmodelled"> {
   const has = (key: string) => ["annotations", "labels"].some((part) => field(pod, "metadata", part, key) !== undefined);
   const scheduler = textAt(pod, "spec", "schedulerName");
   const isOther = scheduler !== "" && scheduler !== "default-scheduler";
+  // Kubernetes names its own gangs in `workloadRef` (1.35) or `schedulingGroup` (from 1.36 on).
+  const isMember = gangMarks.some(has) || ["schedulingGroup", "workloadRef"].some((key) => field(pod, "spec", key));
   const unmodelled = [
     ...(has("gpu-fraction") || has("gpu-memory") ? ["its fraction of a GPU"] : []),
     ...(isOther ? [`the queues, quotas and gang sizes of the scheduler ${scheduler}`] : []),
+    ...(isMember && !isOther ? ["the size of its gang"] : []),
     ...(selectsNamespaces(pod) ? ["the labels of namespaces that its affinity selects"] : []),
   ];
-  return { ...((isOther || gangMarks.some(has)) && { gang: true }), ...(unmodelled.length > 0 && { unmodelled }) };
+  return { ...((isOther || isMember) && { gang: true }), ...(unmodelled.length > 0 && { unmodelled }) };
 }
 
 function whyNotWaiting(pod: unknown, { daemonSet, deleting, ofMachine }: PodRead): string | undefined {
