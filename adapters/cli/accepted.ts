@@ -119,7 +119,7 @@ function planLines({ fails, function: name, machine, needless, rollout, steps, s
     ...(stops === undefined ? [] : reasons.length === 0 ? [stops] : reasons).map(
       (why) => `${about}${paint("yellow", "It would stop:")} ${why}`,
     ),
-    paint("bold", `${head} would:`),
+    ...(steps.length === 0 && stops !== undefined ? [] : [paint("bold", `${head} would:`)]),
     ...steps.flatMap(({ assumed, found, step, verdicts = [], what }, index) => [
       ...withValue(`${`${index + 1}.`.padStart(4)} ${step}`, assumed ? undefined : found === undefined ? what : found, { all, indent: 7 }),
       ...(all ? guardLines(verdicts, true) : []).map((line) => `       ${line}`),

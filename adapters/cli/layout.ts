@@ -42,8 +42,8 @@ export const firstOf = <Item>(
     ? show(items)
     : [...show(items.slice(0, most)), paint("dim", `${items.length - most} more lines: ${option} shows them`)];
 
-/** A command within prose, up to the punctuation that ends it. */
-const command = /((?<![\w/.-])(?:lightsout|kubectl|talosctl)(?: (?:"[^"]*"|'[^']*'|\S*[^\s;,.:)`]))+)/;
+/** A command within prose, up to the punctuation or the bracket that ends it. */
+const command = /((?<![\w/.-])(?:lightsout|kubectl|talosctl)(?: (?!\()(?:"[^"]*"|'[^']*'|\S*[^\s;,.:)`]))+)/;
 
 const plainly = (text: string, { now }: Page): string =>
   text

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { layOut, table } from "#adapters/cli/layout.ts";
+import { layOut, table, wrapped } from "#adapters/cli/layout.ts";
 import { createCli, printable } from "#adapters/cli/mod.ts";
 import { valueLines, valueText } from "#adapters/cli/values.ts";
 import { loadFunctions } from "#config/wire/functions.ts";
@@ -107,6 +107,18 @@ test("an order says that it waits for an approval, that it is refused, or that t
   expect(await cli("upgrade --pool gpu --plan")).toBe("rollout would do nothing: All 3 already run v1.13.9");
   await site.say("hold-requested", { scope: "machine", name: "gpu-02", reason: "fans" });
   expect(await cli("power cycle gpu-02 --plan")).toMatch(/^It would stop: hold refuses: [^\n]*fans\npower-cycle would:/);
+});
+
+test("a plan that stops before its first step announces no steps", async () => {
+  const { cli } = await start();
+  expect(unwrapped(await cli("wake gpu-01 --cancel --plan"))).toMatch(/^It would stop: gpu-01 has no timed wake.* lists them$/);
+});
+
+test("a remark in brackets is no part of the command before it", () => {
+  expect(wrapped("When that is mended: lightsout check worker-01 (lightsout show a7994d31451d)", 50)).toEqual([
+    "When that is mended: lightsout check worker-01",
+    "  (lightsout show a7994d31451d)",
+  ]);
 });
 
 test("machines and drift say which machine runs another version than the declared one", async () => {
