@@ -1,5 +1,6 @@
 import { existsSync } from "node:fs";
 import { dirname, relative, sep } from "node:path";
+import { isJobCheck } from "#adapters/checks/port.ts";
 import type { FileCheck } from "#adapters/cli/shell.ts";
 import { nearest } from "#adapters/inventory/mod.ts";
 import { createOfflineCheck } from "#adapters/machineconfig/offline.ts";
@@ -44,7 +45,9 @@ function chosen(machines: readonly MachineConfig[], name: string | undefined): r
 async function checkMachines({ config, file }: LoadedConfig, asked: readonly MachineConfig[]) {
   const declarationOf = declarationsOf(config);
   const checkVersions = createVersionCheck(config.machines);
-  const checkConfiguration = createOfflineCheck((patch) => !patch.startsWith(`${dirname(file)}${sep}`) || hasEncryptedTwin(patch));
+  const mayBeAbsent = (path: string) => !path.startsWith(`${dirname(file)}${sep}`) || hasEncryptedTwin(path);
+  const checkConfiguration = createOfflineCheck(mayBeAbsent);
+  const missing = new Set([...new Set(asked.flatMap(jobsOf))].filter((job) => !existsSync(job) && !mayBeAbsent(job)));
   const machines: MachineProblems[] = [];
   const gaps: { readonly what: string; readonly why: string; readonly machine: string }[] = [];
   for (const machine of asked) {
@@ -53,7 +56,8 @@ async function checkMachines({ config, file }: LoadedConfig, asked: readonly Mac
     const verdict = declaration ? await checkConfiguration(name, declaration) : { problems: [], incomplete: "Talos is not declared" };
     const ofVersions = checkVersions(machine);
     // The same mistake would show again in each image of the configuration.
-    const problems = [...ofVersions, ...verdict.problems.filter(({ code }) => !ofVersions.some((one) => one.code === code))];
+    const ofConfiguration = verdict.problems.filter(({ code }) => !ofVersions.some((one) => one.code === code));
+    const problems = [...ofVersions, ...ofConfiguration, ...jobsOf(machine).flatMap((job) => (missing.has(job) ? missingJob(job) : []))];
     if (verdict.incomplete === undefined || problems.length > 0)
       machines.push({ machine: name, problems: problems.toSorted((a, b) => a.level.localeCompare(b.level)) });
     if (verdict.incomplete !== undefined) gaps.push({ what: "the machine configuration", why: verdict.incomplete, machine: name });
@@ -64,6 +68,16 @@ async function checkMachines({ config, file }: LoadedConfig, asked: readonly Mac
   );
   return { machines, notChecked };
 }
+
+const jobsOf = ({ checks = [] }: MachineConfig): string[] => checks.filter(isJobCheck).map(({ job }) => job);
+
+const missingJob = (job: string): MachineProblems["problems"][number] => ({
+  code: "unreadable",
+  level: "error",
+  path: "",
+  message: `The Job ${job} is not here, so Lightsout would not start`,
+  fix: "Commit it, or correct its path",
+});
 
 /** Whether the repository has the file only encrypted, such as `patch.sops.yaml` for `patch.yaml`. */
 const hasEncryptedTwin = (file: string): boolean =>

@@ -71,6 +71,7 @@ test.each([
   [{ "all.yaml": "machine: { sysctl: {} }" }, "machine.sysctl"],
   [{ "all.yaml": "machine: {" }, "all.yaml"],
   [{ "all.yaml": undefined }, "The patch all.yaml is not here"],
+  [changed("defaults: {", "defaults: { checks: { load: { job: ./load.yaml } },"), "The Job load.yaml is not here"],
 ])("fails for a mistake, also without a base (%#)", async (files, message) => {
   expect(await check(files)).toEqual({ code: 1, text: expect.stringContaining(message) });
   const { code, text } = await check(files, "--json");
