@@ -55,6 +55,8 @@ export function findSick(sources: DiagnosisSources, isCovered?: (machine: string
     const told = new Set<Diagnosed>();
     const about = (entry: NewEntry) => {
       const kind = kindOf(entry);
+      // News reaches nobody, and offers no repair.
+      if (entry.severity === "news" && aboutGpus.has(kind)) return [];
       const all =
         sick.size > 0 && (aboutOutages.has(kind) || aboutGpus.has(kind)) ? entry.machines.flatMap((name) => sick.get(name) ?? []) : [];
       return aboutGpus.has(kind) ? all.filter(({ diagnosis }) => diagnosis.code === "gpus-missing") : all;
@@ -67,7 +69,11 @@ export function findSick(sources: DiagnosisSources, isCovered?: (machine: string
       );
       const causes = [...Map.groupBy(known, idOf).values()].slice(0, maxCauses);
       for (const one of [...all.filter(isPlain), ...causes.flat()]) told.add(one);
-      if (all.length > 0 && !aboutGpus.has(kindOf(entry))) amended.set(entry.id, withCauses(entry, all, causes));
+      if (all.length === 0 || aboutGpus.has(kindOf(entry))) continue;
+      // The question of a repair takes the place of its machine's entry, and is no less urgent.
+      const asksAbout = kindOf(entry) === "question" ? causes.flat().filter((one) => !isPlain(one)) : [];
+      const severity = (await isMissed(asksAbout, isCovered)) ? "urgent" : entry.severity;
+      amended.set(entry.id, withCauses({ ...entry, severity }, all, causes));
     }
     for (const one of raised.flatMap(about)) if (isPlain(one)) told.add(one);
     for (const one of pending.flatMap(about)) if (!isOverdue(one.facts)) told.add(one);

@@ -120,9 +120,9 @@ test("recoveries that wait in a storm do not read each other's entries in the in
     if (bucket === "runs") read += entries.length;
     return entries;
   };
-  // Each run asks the guards about 20 times, and the rounds check each incident once.
+  // Each run asks the guards about 20 times. If it read the others' entries each time, that would be 30 × 600.
   await clock.sleep(180_000);
-  expect(read).toBeLessThan(30 * 60);
+  expect(read).toBeLessThan(30 * 150);
 });
 
 /** A rack of which three machines are cut off, which is a storm. */

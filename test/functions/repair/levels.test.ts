@@ -10,6 +10,13 @@ describe("by itself", () => {
     expect((await entries())[0]?.commands[0]).toBe(`lightsout repair ${machine}`);
   });
 
+  test("the question of a repair is as urgent as its machine's entry was", async () => {
+    const { box, entries, pass } = await startSite({ repair: "reboot" });
+    box.sickness.begin("hung-runtime");
+    await pass(20);
+    expect(await entries()).toMatchObject([{ id: expect.stringMatching(/^question/), severity: "urgent" }]);
+  });
+
   test("a dead kubelet is restarted, without a cordon", async () => {
     const { box, done, entries, pass, rests, rig, serves } = await startSite({ repair: "power-cycle" });
     box.sickness.begin("dead-kubelet");
