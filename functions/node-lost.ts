@@ -45,7 +45,11 @@ export default defineFunction(
     const evidence = await step.read("collect evidence", (signal) => collectEvidence(machine, ports, signal));
     const before = await noteBefore(machine, step, ports);
     const cutting = loss === "reachable" ? buttonFirst(machine, step, ports) : step;
-    const { isRevival } = await fence(machine, cutting, ports, () => askIfFoundOff(machine, openedAt, evidence, step, ports));
+    let result = "its power was cycled";
+    const { isRevival } = await fence(machine, cutting, ports, () => {
+      result = "it was found off, and was switched on";
+      return askIfFoundOff(machine, openedAt, evidence, step, ports);
+    });
     await clearNextStart(machine, step, ports);
     await stayOff(machine, step, ports);
     await switchOn(machine, step, ports);
@@ -55,5 +59,6 @@ export default defineFunction(
     const message = `brought back and verified by run ${step.self.run}`;
     await step.run("report", () => ports.cluster.report(machine, { reason: "LightsoutRecovered", message, type: "Normal" }));
     if (isRevival) await untilBmcAnswers(machine, step, ports);
+    step.endsAs(undefined, result);
   },
 );
