@@ -1,7 +1,7 @@
 import { isJobCheck } from "#adapters/checks/port.ts";
 import { checkRequested, listed, RefusedError } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
-import { requireChecks, uncordonChecked } from "./fragments/checks.ts";
+import { requireChecks, requireJobsAllowed, uncordonChecked } from "./fragments/checks.ts";
 import { drain } from "./fragments/drain.ts";
 import { cordon } from "./fragments/service.ts";
 import { agentsOn, requireTakingPods } from "./fragments/takes-pods.ts";
@@ -24,6 +24,7 @@ export default defineFunction(
     const { machine, only } = event.data;
     const wasOut = step.self.marks.includes("cordon");
     const checks = await step.read("note its checks", (signal) => checksOf(machine, { only, wasOut }, ports, signal), { brief: true });
+    await requireJobsAllowed(machine, checks, step, ports);
     const hasJobs = checks.some(isJobCheck);
     if (hasJobs || wasOut) await cordon(machine, step, ports);
     if (hasJobs) await drain(machine, step, ports);

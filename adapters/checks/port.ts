@@ -45,6 +45,8 @@ export interface ClusterChecks {
    * Job ends by itself soon after the check's time is over.
    */
   startJob(machine: string, check: JobCheck, id: string, signal?: AbortSignal): Promise<JobName>;
+  /** Throws what `startJob` would, and creates nothing. */
+  tryJob?(machine: string, check: JobCheck, signal?: AbortSignal): Promise<void>;
   /** A Job that is gone has failed. */
   jobState(machine: string, job: JobName, signal?: AbortSignal): Promise<CheckState>;
   /** Removes the Job with its pods. Idempotent. */

@@ -41,8 +41,25 @@ export const noteChecks = (machine: string, step: Step, { inventory }: Pick<Port
 /** Notes what runs on a machine, and refuses the change unless the conditions for `before` hold. */
 export async function checkBeforeChange(machine: string, step: Step, ports: Checking): Promise<Proof> {
   const checks = await noteChecks(machine, step, ports);
+  const due = checks.filter(({ when }) => when.includes("before") || when.includes("after"));
+  await requireJobsAllowed(machine, due, step, ports);
   await requireChecks(machine, conditionsOf(checks), "before", step, ports);
   return { machine, checks, agents: await noteAgents(machine, step, ports) };
+}
+
+/** A missing right or a wrong template says nothing about the machine, so it must show before the machine is drained. */
+export async function requireJobsAllowed(machine: string, checks: readonly Check[], step: Step, { cluster }: Checking): Promise<void> {
+  for (const check of checks.filter(isJobCheck)) {
+    const tried = async (signal: AbortSignal) => (await cluster.checks?.tryJob?.(machine, check, signal).catch(whyNotCreated)) ?? null;
+    const why = await step.read(`see that the Job of ${check.name} may be created`, tried);
+    if (why !== null) throw new RefusedError(`The check ${check.name} cannot run: ${why}`, { hint: "lightsout doctor" });
+  }
+}
+
+/** Rethrows what may pass. */
+function whyNotCreated(error: unknown): string {
+  if (error instanceof DeviceError ? error.code !== "LO_CLUSTER_REFUSED" : !(error instanceof LightsoutError)) throw error;
+  return `its Job cannot be created: ${explain(error)}`;
 }
 
 /** Refuses the change unless the Jobs for `before` succeed. The machine then serves again. */
@@ -115,11 +132,7 @@ const awaitCondition = (machine: string, check: ConditionCheck, title: string, s
 
 async function runJob(machine: string, check: JobCheck, title: string, step: Step, checks: ClusterChecks): Promise<CheckState> {
   const id = `${step.self.run} ${step.self.restarts ?? 0} ${title}`;
-  const start = (signal: AbortSignal) =>
-    checks.startJob(machine, check, id, signal).catch((error: unknown) => {
-      if (error instanceof DeviceError ? error.code !== "LO_CLUSTER_REFUSED" : !(error instanceof LightsoutError)) throw error;
-      return `its Job cannot be created: ${explain(error)}`;
-    });
+  const start = (signal: AbortSignal) => checks.startJob(machine, check, id, signal).catch(whyNotCreated);
   const job = await step.run(`${title}: start its Job`, start, { planned: { namespace: "", name: check.name } });
   if (typeof job === "string") return { is: "failed", seen: job };
   const state = await untilDecided(title, check, step, (signal) => checks.jobState(machine, job, signal));

@@ -9,17 +9,24 @@ export const passingChecks = (): FakeChecks => ({ failing: new Map(), jobMs: 30_
 export function createFakeChecks(api: FakeApi, clock: Clock, of: (name: string, operation: string) => FakeMachine): ClusterChecks {
   const faultOf = (check: string, machine: string) => api.checks?.failing.get(`${check} ${machine}`) ?? api.checks?.failing.get(check);
   const find = (name: string) => api.checks?.jobs.find((job) => job.name === name && !job.isRemoved);
+  const admit = (machine: string) => {
+    const box = of(machine, "create Job");
+    if (api.checks?.refusesJobs)
+      throw new DeviceError("LO_CLUSTER_REFUSED", { target: machine, operation: "create Job", effect: "none" }, "HTTP 403 Forbidden");
+    return box;
+  };
   return {
+    async tryJob(machine) {
+      admit(machine);
+    },
     async evaluate(machine, { name }) {
       of(machine, "list");
       const fault = faultOf(name, machine);
       return fault === undefined ? { is: "passed", seen: "it is true" } : { is: "not-yet", seen: fault };
     },
     async startJob(machine, check, id) {
-      const { node } = of(machine, "create Job");
+      const { node } = admit(machine);
       api.checks ??= passingChecks();
-      if (api.checks.refusesJobs)
-        throw new DeviceError("LO_CLUSTER_REFUSED", { target: machine, operation: "create Job", effect: "none" }, "HTTP 403 Forbidden");
       const name = `${check.name} ${id}`;
       for (const job of api.checks.jobs) if (job.machine === machine && job.name !== name) job.isRemoved = true;
       if (!find(name))

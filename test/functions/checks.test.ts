@@ -122,7 +122,6 @@ describe("the checks of a pool", () => {
   test.each([
     ["fails", { failing: new Map([["load", "GPU 3: Fail"]]) }, "its Job failed: GPU 3: Fail"],
     ["never ends", { jobMs: 86_400_000 }, "after 30m, its pod is Running"],
-    ["may not be created", { refusesJobs: true }, "its Job cannot be created"],
   ])("a Job that %s stops a rollout at its canary, which stays cordoned", async (_, fault, reason) => {
     const { rig, checks, rollOut, upgraded } = await site({}, workers({ checks: [load] }));
     Object.assign(checks, fault);
@@ -130,6 +129,14 @@ describe("the checks of a pool", () => {
     expect([ended, ended]).toEqual([failed("gpu-01 failed the check load"), failed(reason)]);
     expect([upgraded(), rig.world.machine("gpu-01").node.unschedulable]).toEqual([["gpu-01"], true]);
     expect(checks.jobs.filter(({ isRemoved }) => !isRemoved)).toEqual([]);
+  });
+
+  test("a Job that may not be created refuses an upgrade and an ordered check before the machine is cordoned", async () => {
+    const { rig, box, checks, upgrade } = await site({ checks: [load] });
+    Object.assign(checks, { refusesJobs: true });
+    expect(await upgrade()).toMatchObject({ status: "refused", reason: expect.stringContaining("its Job cannot be created") });
+    expect(await rig.ended(await rig.say("check-requested", { machine: box.name }))).toBe("refused");
+    expect([box.did.cordon, box.did.upgrade]).toEqual([0, 0]);
   });
 
   test("a Job that fails before the upgrade leaves the machine as it was found", async () => {

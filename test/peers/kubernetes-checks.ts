@@ -77,6 +77,7 @@ export function testChecks(site: () => { kube: Kubernetes; cluster: KubernetesCl
     const { kube, cluster, checks, doctor, grant, ...example } = exampleIn("checks/gpu-load.yaml");
     const check = example.check as JobCheck;
     await expect(checks.startJob(machine, check, "run 1")).rejects.toMatchObject({ code: "LO_CLUSTER_REFUSED" });
+    await expect(checks.tryJob?.(machine, check)).rejects.toMatchObject({ code: "LO_CLUSTER_REFUSED" });
     expect(await doctor()).toContain("create jobs.batch in lightsout-checks");
     await grant("kubernetes/rbac-checks.yaml");
     await soon(doctor).not.toContain("not granted");
@@ -88,6 +89,8 @@ export function testChecks(site: () => { kube: Kubernetes; cluster: KubernetesCl
 
     const jobs = async () =>
       items(Reflect.get((await kube.call("GET", "/apis/batch/v1/namespaces/lightsout-checks/jobs")) as object, "items"));
+    await checks.tryJob?.(machine, check);
+    expect(await jobs()).toEqual([]);
     const pods = async () => (await cluster.pods(machine)).filter(({ namespace }) => namespace === "lightsout-checks");
     async function runUntil(id: string, phase: string, terminated: object) {
       const [job] = await Promise.all([checks.startJob(machine, check, id), checks.startJob(machine, check, id)]);

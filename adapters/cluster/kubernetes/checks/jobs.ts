@@ -1,5 +1,5 @@
 import { LightsoutError } from "#events";
-import type { CheckState, ClusterChecks, JobName } from "../../../checks/port.ts";
+import type { CheckState, ClusterChecks, JobCheck, JobName } from "../../../checks/port.ts";
 import { type ApiCall, refusal } from "../failures.ts";
 import { field, items, textAt } from "../json.ts";
 import type { NodeAccess } from "../nodes.ts";
@@ -22,29 +22,36 @@ export function createJobs({ client, nodeOf, site }: NodeAccess): Omit<ClusterCh
     const body = { apiVersion: "v1", kind: "DeleteOptions", propagationPolicy: "Background" };
     await callUnless(404, { method: "DELETE", path: `${jobsIn(namespace)}/${name}`, target: name, operation: "remove Job", body, signal });
   };
+  /** The Job of a check, and the request that creates it. */
+  const prepare = (machine: string, check: JobCheck, id: string, signal?: AbortSignal) => {
+    const template = readJobTemplate(check.job);
+    if (typeof template === "string") throw new LightsoutError("LO_CONFIG", template);
+    const { namespace } = template;
+    const name = `${check.name}-${digest(site, id)}`;
+    const mark = digest(site, machine);
+    const body = jobOf(template.manifest, check, { name, namespace, node: nodeOf(machine), mark });
+    // Strict, because a misspelt key in the template could leave a Job that tests nothing.
+    const path = `${jobsIn(namespace)}?fieldValidation=Strict`;
+    const create: ApiCall = { method: "POST", path, target: machine, operation: "create Job", body, signal };
+    return { namespace, name, mark, create };
+  };
   return {
     removeJob,
+    async tryJob(machine, check, signal) {
+      const { create } = prepare(machine, check, "dry run", signal);
+      await client.call({ ...create, path: `${create.path}&dryRun=All` });
+    },
     async startJob(machine, check, id, signal) {
-      const template = readJobTemplate(check.job);
-      if (typeof template === "string") throw new LightsoutError("LO_CONFIG", template);
-      const { namespace } = template;
-      const name = `${check.name}-${digest(site, id)}`;
-      const mark = digest(site, machine);
-      const path = jobsIn(namespace);
+      const { create, mark, name, namespace } = prepare(machine, check, id, signal);
       const query = new URLSearchParams({ labelSelector: `${checkedLabel}=${mark}` });
-      const { items: there } = await client.list({ path: `${path}?${query}`, target: machine, operation: "list Jobs", signal });
+      const { items: there } = await client.list({
+        path: `${jobsIn(namespace)}?${query}`,
+        target: machine,
+        operation: "list Jobs",
+        signal,
+      });
       const names = there.map((job) => textAt(job, "metadata", "name"));
       for (const other of names) if (other !== name) await removeJob({ namespace, name: other }, signal);
-      const body = jobOf(template.manifest, check, { name, namespace, node: nodeOf(machine), mark });
-      // Strict, because a misspelt key in the template could leave a Job that tests nothing.
-      const create = {
-        method: "POST",
-        path: `${path}?fieldValidation=Strict`,
-        target: machine,
-        operation: "create Job",
-        body,
-        signal,
-      } as const;
       if (!names.includes(name)) await callUnless(409, create);
       return { namespace, name };
     },
