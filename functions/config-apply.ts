@@ -7,6 +7,7 @@ import { type ConfigChange, digestOf, readChange, runningFingerprint } from "./f
 import { cordonAndDrain } from "./fragments/drain.ts";
 import { actWhenDrained } from "./fragments/drained.ts";
 import { forfeitLeadership } from "./fragments/etcd.ts";
+import { finishOwnChange } from "./fragments/finish-upgrade.ts";
 import { orBackInService, uncordon, untaint } from "./fragments/service.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
 import { reboot, runningNow } from "./fragments/talos.ts";
@@ -52,6 +53,7 @@ export default defineFunction(
     const step = await wakeFirst(event, await noteSleep(machine, first, ports), first, ports);
     const change = await step.read("see what differs", (signal) => readChange(machine, ports, signal), { timeout: "2m" });
     if (!change) {
+      await finishOwnChange(machine, step, ports);
       step.endsAs("needless");
       return alreadyConfigured;
     }

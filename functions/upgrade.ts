@@ -4,7 +4,7 @@ import { clearNextStart } from "./fragments/boot.ts";
 import { checkBeforeChange, checkWhenDrained, returnChecked } from "./fragments/checks.ts";
 import { cordonAndDrain } from "./fragments/drain.ts";
 import { forfeitLeadership } from "./fragments/etcd.ts";
-import { finishUpgrade } from "./fragments/finish-upgrade.ts";
+import { finishOwnChange, finishUpgrade } from "./fragments/finish-upgrade.ts";
 import { movedText } from "./fragments/moved.ts";
 import { startNewSystem } from "./fragments/new-system.ts";
 import { uncordon, untaint } from "./fragments/service.ts";
@@ -73,7 +73,10 @@ export default defineFunction(
     const before = await step.read("what it runs", (signal) => runningNow(machine, ports, signal), { planned: saved ?? undefined });
     const plan = (signal: AbortSignal) => planUpgrade(machine, { version }, ports, signal);
     const found = await step.read("what the upgrade changes", plan, { planned: asleep ?? undefined });
-    if (isNeedless(before, found)) return already();
+    if (isNeedless(before, found)) {
+      await finishOwnChange(machine, step, ports);
+      return already();
+    }
     const check = async (one: SystemPlan, signal: AbortSignal) => {
       const may = await requireUpgradable(machine, before, { ...request, ...one }, ports, signal);
       await requireConsent({ machine, version, confirm }, ports);

@@ -1,11 +1,11 @@
-import { type Sequel, upgradeRequested } from "#events";
+import { type Sequel, type Step, upgradeRequested } from "#events";
 import type { Unfinished } from "../define.ts";
 import { bootIdIn, notStartedCold } from "../rules/journals.ts";
 import { noteChecks, returnChecked } from "./checks.ts";
 import { powerOn, stayOff } from "./power.ts";
 import { untaint } from "./service.ts";
 import { planUpgrade } from "./system-question.ts";
-import { agentsIn } from "./takes-pods.ts";
+import { agentsIn, agentsOn } from "./takes-pods.ts";
 import { runningNow } from "./talos.ts";
 import { requireServing, runsTarget } from "./upgrade.ts";
 
@@ -40,4 +40,18 @@ export async function finishUpgrade({ acts, entries, event, machine, ports, step
   if (ports.policy.scale.size > 0) await step.run("sleepers may wake with this system", () => ports.capacity.noteProven(proven()));
   step.endsAs(undefined, `it runs Talos ${target.version}`);
   return { is: "done", reason: cold && !isRebooted ? notStartedCold : undefined };
+}
+
+/**
+ * For a run that finds nothing to change. If it has begun anew, the change may be its own: the machine then still has its marks, and has
+ * yet to pass its checks.
+ */
+export async function finishOwnChange(machine: string, step: Step, ports: Upgrading["ports"]): Promise<void> {
+  const hasOwnMark = () => step.self.marks.map(step.left).some((mark) => mark !== undefined && mark.run === undefined);
+  if (!step.self.restarts || !(await step.read("see whether the change is its own", hasOwnMark))) return;
+  await step.run("it has restarted", () => undefined, { clears: "pending-upgrade" });
+  await requireServing(machine, step, ports);
+  await untaint(machine, step, ports);
+  const agents = await step.read("see which DaemonSets it has", (signal) => agentsOn(machine, ports, signal), { brief: true });
+  await returnChecked({ machine, checks: await noteChecks(machine, step, ports), agents }, "after", step, ports);
 }

@@ -274,6 +274,21 @@ describe("a recovery from a backup that has none of its acts, which a person rep
   });
 });
 
+test("an upgrade that begins anew after somebody has started its system returns the machine to service", async () => {
+  const { box, clock, first, resume, verbs } = await hit(stories.upgrade, once('outcome "install beside what runs" done'));
+  expect((await first()).reason).toContain("starts at the next boot");
+  box.press("off");
+  box.press("on", 20_000);
+  await clock.sleep(300_000);
+  const { lines } = await resume("did-not-happen");
+  expect(since(lines, "restarted").filter((one) => /^(cleared|finished)/.test(one))).toEqual([
+    "cleared pending-upgrade",
+    "cleared cordon",
+    expect.stringMatching(/^finished ok/),
+  ]);
+  expect([serves(box), verbs().filter((verb) => verb !== "cordon")]).toEqual([true, ["upgrade"]]);
+});
+
 describe("a rollout", () => {
   test("does not go past a machine that has failed while it was interrupted", async () => {
     const story: Story = {
