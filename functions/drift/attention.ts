@@ -3,6 +3,8 @@ import {
   byHand,
   endingText,
   type Found,
+  isAsleep,
+  type LedgerEntry,
   listed,
   type RunOutcome,
   type RuntimeContext,
@@ -46,9 +48,24 @@ export function findDrift(survey: () => Promise<Survey | undefined>, runtime: Ru
     const byCause = Map.groupBy(unattended(found, proposals), ({ difference: { declared, of } }) =>
       /^(talos|kubernetes|image)/.test(of) ? `drift/${of}/${declared}` : `drift/${of}`,
     );
-    return [...byCause].map(([id, cases]) => entryOf(id, cases as [Case, ...Case[]], found));
+    const unfit = await unfitOf(found, runtime);
+    return [...byCause].map(([id, cases]) => entryOf(id, cases as [Case, ...Case[]], found, unfit));
   };
 }
+
+/** The machines whose change would be refused: they neither serve nor sleep, or another entry is about them. */
+async function unfitOf({ machines }: Survey, { picture }: RuntimeContext): Promise<ReadonlySet<string>> {
+  const [entries, ledger] = await Promise.all([picture.records<StoredEntry>("attention"), picture.records<LedgerEntry>("ledger")]);
+  const troubled = [...entries.values()].flatMap(({ value }) =>
+    value.source === driftSource || value.severity === "news" ? [] : value.machines,
+  );
+  const asleep = new Set([...ledger.values()].flatMap(({ value }) => (isAsleep(value) ? value.machine : [])));
+  const away = machines.flatMap(({ machine: { name }, seen }) => (seen.node?.ready === "true" || asleep.has(name) ? [] : name));
+  return new Set([...troubled, ...away]);
+}
+
+const onceHealthy = (machine: string, command: string): Advice =>
+  byHand(`See first that ${machine} serves and needs nothing else`, machine, command);
 
 function unattended({ machines, openRuns }: Survey, proposals: readonly Proposal[] | undefined): Case[] {
   const keysOf = (functions: readonly string[]) => new Set(openRuns.flatMap((run) => (functions.includes(run.function) ? run.key : [])));
@@ -77,7 +94,7 @@ function unattended({ machines, openRuns }: Survey, proposals: readonly Proposal
   );
 }
 
-function entryOf(id: string, cases: readonly [Case, ...Case[]], survey: Survey): Found {
+function entryOf(id: string, cases: readonly [Case, ...Case[]], survey: Survey, unfit: ReadonlySet<string>): Found {
   const { declared, of: aspect } = cases[0].difference;
   const machines = cases.map(({ of }) => of.machine.name).toSorted();
   const running = listed([...new Set(cases.map(({ difference }) => difference.running))]);
@@ -95,14 +112,23 @@ function entryOf(id: string, cases: readonly [Case, ...Case[]], survey: Survey):
     ...more,
     ...(proposal?.outcome && { why: whyNotRolledOut(proposal.outcome) }),
   });
+  const advised = (what: string, { commands, ...hands }: Advice): Found => entry(what, commands, hands);
+  const whenFit = (command: string): Advice => {
+    const first = machines.find((name) => unfit.has(name));
+    return first === undefined ? { commands: [command] } : onceHealthy(first, command);
+  };
   switch (aspect) {
     case "talos":
-    case "image": {
-      const { commands, ...hands } = upgradeAdvice(cases, survey);
-      return entry(`${runs} ${aspect === "talos" ? "Talos " : ""}${running}, but ${declared} is declared`, commands, hands);
-    }
+    case "image":
+      return advised(
+        `${runs} ${aspect === "talos" ? "Talos " : ""}${running}, but ${declared} is declared`,
+        upgradeAdvice(cases, survey, unfit),
+      );
     case "kubernetes":
-      return entry(`${runs} Kubernetes ${running}, but ${declared} is declared`, [`lightsout kubernetes-upgrade --to ${declared}`]);
+      return advised(
+        `${runs} Kubernetes ${running}, but ${declared} is declared`,
+        whenFit(`lightsout kubernetes-upgrade --to ${declared}`),
+      );
     case "talos-ahead":
     case "kubernetes-ahead": {
       const [name, key] = aspect === "talos-ahead" ? ["Talos", "talos.version"] : ["Kubernetes", "talos.kubernetes"];
@@ -110,8 +136,8 @@ function entryOf(id: string, cases: readonly [Case, ...Case[]], survey: Survey):
       return entry(`${runs} ${name} ${running}, newer than the declared ${declared}`, ["lightsout config check"], { hands });
     }
     case "configuration": {
-      const apply = `lightsout config apply ${machines.length > maxNamed ? "--all" : some}`;
-      return entry(`${runs} another configuration than the declared one`, [apply, `lightsout config diff ${machines[0]}`]);
+      const { commands, ...hands } = whenFit(`lightsout config apply ${machines.length > maxNamed ? "--all" : some}`);
+      return entry(`${runs} another configuration than the declared one`, [...commands, `lightsout config diff ${machines[0]}`], hands);
     }
     default: {
       const what = `${subject("differs", "differ")} from the declaration in ${aspect === "boot-order" ? "the boot device" : `the ${aspect}`}`;
@@ -132,8 +158,8 @@ function whyNotRolledOut(outcome: RunOutcome): string {
   return [`The proposed rollout ${ended}, and is not proposed again`, endingText(outcome)].filter(Boolean).join(": ");
 }
 
-/** A rollout leaves out machines that need their name repeated, and does not start with one that is ahead or has rolled back. */
-function upgradeAdvice(cases: readonly Case[], { machines }: Survey): Advice {
+/** A rollout leaves out machines that need their name repeated, and does not start with one that is ahead, unfit or has rolled back. */
+function upgradeAdvice(cases: readonly Case[], { machines }: Survey, unfit: ReadonlySet<string>): Advice {
   const all = cases.map(({ of }) => of);
   const confirmed = ({ machine: { name } }: Surveyed) => `lightsout upgrade ${name} --confirm ${name}`;
   for (const one of all) {
@@ -145,13 +171,17 @@ function upgradeAdvice(cases: readonly Case[], { machines }: Survey): Advice {
   }
   const fewControlPlanes = machines.filter(({ machine }) => machine.role === "control-plane").length <= 2;
   const needsName = ({ machine }: Surveyed) => machine.carriesLightsout || (fewControlPlanes && machine.role === "control-plane");
-  const named = all.filter(needsName);
-  const others = all.filter((one) => !needsName(one)).map(({ machine }) => machine);
+  const fit = all.filter(({ machine }) => !unfit.has(machine.name));
+  const [first] = all;
+  if (first && fit.length === 0)
+    return onceHealthy(first.machine.name, needsName(first) ? confirmed(first) : `lightsout upgrade ${first.machine.name}`);
+  const named = fit.filter(needsName);
+  const others = fit.filter((one) => !needsName(one)).map(({ machine }) => machine);
   if (named[0] && others.length === 0)
     return byHand("Choose a time: the cluster or Lightsout is away during this upgrade", named[0].machine.name, ...named.map(confirmed));
   const [pool, ...morePools] = new Set(others.map((machine) => machine.pool));
   const scope = morePools.length > 0 ? machines : machines.filter(({ machine }) => machine.pool === pool);
-  const byName = others.length === 1 || scope.some((one) => differs(one, "talos-ahead"));
+  const byName = others.length === 1 || scope.some((one) => differs(one, "talos-ahead") || unfit.has(one.machine.name));
   const names = others.slice(0, maxNamed).map(({ name }) => name);
   const whom = byName ? names.join(" ") : morePools.length > 0 ? "--all" : `--pool ${pool}`;
   return { commands: [`lightsout upgrade ${whom}`, ...named.map(confirmed)] };

@@ -222,6 +222,18 @@ test("without propose, lists drift until its cause is gone, and is quiet during 
   expect([await site.drift(), await site.proposals()]).toEqual([[], []]);
 });
 
+test("offers no upgrade of a machine that is down", async () => {
+  const site = await start({ propose: false });
+  await site.declare({ version: "v1.13.10" });
+  const offersWithout = async (name) => {
+    site.world.machine(name).press("off");
+    await site.settle();
+    return (await site.drift()).flatMap(({ commands }) => commands);
+  };
+  expect(await offersWithout("w-1")).toEqual(["lightsout upgrade w-2"]);
+  expect(await offersWithout("w-2")).toEqual(["lightsout why w-1", "lightsout upgrade w-1"]);
+});
+
 test("ten thousand machines are one proposal, whose record stays small", () => {
   const declared = { version: "v1.13.10", stated: {} };
   const one = (_, index) => ({ machine: { name: `w-${index}` }, declared, configuration: {}, differences: [{ of: "talos" }] });

@@ -11,8 +11,10 @@ export interface Shown {
   readonly holds: ReadonlySet<string>;
   /** Why everything is frozen, if it is. */
   readonly freeze: { readonly reason: string; readonly since: string } | undefined;
-  /** The list of what needs a person. */
+  /** The list of what needs a person, without drift. That says nothing about why a machine is down, so it must not count as telling. */
   readonly attention: readonly AttentionEntry[];
+  /** The rest of the list. */
+  readonly drift: readonly AttentionEntry[];
   /** When the history began, on the wall clock. */
   readonly begunAt: number;
   /** Since when at least one process of Lightsout has run without a break. The list cannot change while none runs. */

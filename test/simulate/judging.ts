@@ -98,14 +98,15 @@ export async function keepJudging(judging: Judging): Promise<void> {
       });
     }
     if (look % checksPerStoreRead !== 0) continue;
+    const { drift = [], other = [] } = Object.groupBy(await attention.all(), ({ id }) => (id.startsWith("drift/") ? "drift" : "other"));
     const shown: Shown = {
       runs: await allRuns(),
       ledger: new Map((await ledger.all()).map((entry) => [entry.machine, entry])),
       incidents: new Map((await incidents.all()).map((incident) => [incident.machine, incident])),
       holds: new Set((await settings.holds(clock.now())).map(({ name }) => name)),
       freeze: await settings.freeze(),
-      // Drift says nothing about why a machine is down, so it must not count as telling a person.
-      attention: (await attention.all()).filter(({ id }) => !id.startsWith("drift/")),
+      attention: other,
+      drift,
       begunAt: clock.now() - now,
       attendedSince,
     };

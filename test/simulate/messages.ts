@@ -127,6 +127,6 @@ function tooMany({ at, of: { person } }: Version, { versions }: OnCall): string 
 }
 
 /** An entry without machines, and a run that asks for many, may belong to any message. */
-const hasCause = ({ machines }: Message, { attention, runs }: Shown): boolean =>
-  attention.some((entry) => entry.machines.length === 0 || entry.machines.some((name) => machines.includes(name))) ||
+const hasCause = ({ machines }: Message, { attention, drift, runs }: Shown): boolean =>
+  [...attention, ...drift].some((entry) => entry.machines.length === 0 || entry.machines.some((name) => machines.includes(name))) ||
   runs.some(({ key, status }) => status !== "finished" && (machines.includes(key) || !/-\d+$/.test(key)));

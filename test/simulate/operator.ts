@@ -131,15 +131,17 @@ export function createOperator(scene: Scene, happenings: readonly Happening[], s
       if (!canSee || observed.stopped !== undefined) calmSince = observed.now();
     },
     /** Called whenever the store is read. */
-    read({ attention }: Shown) {
+    read({ attention, drift }: Shown) {
       if (scene.isRepaired) return;
-      listedSince = new Map(attention.map((entry) => [keyOf(entry), listedSince.get(keyOf(entry)) ?? observed.now()]));
+      // What hands do about drift mends no sickness.
+      const all = [...attention, ...drift.map(({ hands: _, ...entry }) => entry)];
+      listedSince = new Map(all.map((entry) => [keyOf(entry), listedSince.get(keyOf(entry)) ?? observed.now()]));
       for (const key of attempts.keys()) if (!listedSince.has(key)) attempts.delete(key);
-      for (const entry of attention) wrong(judgeOffer(entry));
+      for (const entry of all) wrong(judgeOffer(entry));
       for (const box of world.machines()) wrong(judgeEnd(box, attention));
       if (isTyping || !isOnDuty(observed.now())) return;
       isTyping = true;
-      void follow(attention.filter(({ severity }) => severity !== "news")).finally(() => {
+      void follow(all.filter(({ severity }) => severity !== "news")).finally(() => {
         isTyping = false;
       });
     },
