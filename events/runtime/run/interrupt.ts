@@ -21,6 +21,7 @@ import type { Observation, Step } from "../function.ts";
 import type { Interrupted } from "../interruption.ts";
 import { switchesOff, switchesOn } from "../permit.ts";
 import { outcome, park, positionWithRetry, sleepUninterrupted } from "./act-journal.ts";
+import { isDecidedByPerson } from "./approve.ts";
 import { persist, withinTime } from "./waits.ts";
 
 /** `isWhole`: the journal has every act that the run did. If not, nothing follows from it without a person. */
@@ -139,8 +140,17 @@ export async function goOn(context: RunContext, step: Step): Promise<End> {
   if (sequel.is === "done") return { kind: "finish", status: "ok", reason: sequel.reason ?? "" };
   control.boundary();
   if (sequel.is === "park") return parkWithCommands(context, "why" in sequel ? sequel.why : undefined);
+  const refusal = word ? undefined : refusalOf(run);
+  if (refusal !== undefined) return { kind: "finish", status: "denied", reason: refusal };
   await journal.append({ is: "restarted", revision: spec.revision ?? 0, position: await positionWithRetry(context) });
   return { kind: "anew" };
+}
+
+/** A person's no to a run that had at most cordoned its machine. That run was about to end, so it must not ask again. */
+function refusalOf({ acts, entries }: Interrupted): string | undefined {
+  const last = entries.findLast((entry) => entry.is === "decided");
+  if (!last || last.approved || !isDecidedByPerson(last) || acts.some(({ verb }) => verb !== "cordon")) return undefined;
+  return `${last.step}: refused by ${last.who}${last.note ? `: ${last.note}` : ""}`;
 }
 
 function parkWithCommands(context: RunContext, why: string | undefined): Promise<never> {

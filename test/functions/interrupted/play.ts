@@ -27,6 +27,8 @@ export interface Stage {
 export interface Story extends FakeWorldOptions {
   readonly order: readonly [type: string, data: unknown];
   readonly own?: readonly FunctionSpec[];
+  /** Every question gets a no instead of a yes. */
+  readonly isRefused?: boolean;
   prepare?(stage: Stage): unknown;
 }
 
@@ -130,7 +132,7 @@ export async function play(story: Story, { freezes, hits = [], meanwhile, revise
         const asked = waitsFor((await readJournal(store, subject)).entries);
         if (asked?.is !== "asked" || agreed.has(asked.nonce)) continue;
         agreed.add(asked.nonce);
-        await say("approval-decided", { run, step: asked.step, nonce: asked.nonce, digest: asked.digest, approve: true });
+        await say("approval-decided", { run, step: asked.step, nonce: asked.nonce, digest: asked.digest, approve: !story.isRefused });
       }
     }
   };

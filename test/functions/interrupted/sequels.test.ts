@@ -54,6 +54,15 @@ describe("a run that has not acted", () => {
     expect(reason).toBe("ok");
   });
 
+  test("ends as denied if it had been told no, and leaves no cordon", async () => {
+    const story: Story = { ...stories["node-lost with trust ask"], isRefused: true };
+    const { box, first, verbs } = await hit(story, once("decided"));
+    const { entries, lines, reason } = await first();
+    expect(lines).toContainEqual(expect.stringMatching(/^interrupted/));
+    expect([questions(entries).length, reason]).toEqual([1, expect.stringMatching(/^denied: .*refused by/)]);
+    expect([box.node.unschedulable, verbs().filter((verb) => verb !== "cordon")]).toEqual([false, []]);
+  });
+
   test("does not keep an approval, and its machine serves while it asks again", async () => {
     const { first } = await hit(stories.rebuild, once('outcome "cordon" done'));
     const { entries, lines } = await first();
