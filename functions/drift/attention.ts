@@ -6,13 +6,16 @@ import {
   isAsleep,
   type LedgerEntry,
   listed,
+  outcomeOfRun,
   type RunOutcome,
+  type RunSummary,
   type RuntimeContext,
   type Source,
   type StoredEntry,
 } from "#events";
 import type { Difference } from "../rules/differences.ts";
 import { upgradeObstacle } from "../rules/upgrade-path.ts";
+import { followRefusals } from "./refusals.ts";
 import { type Proposal, readProposals, standingOf } from "./standing.ts";
 import { changing, differs, type Survey, type Surveyed, type Surveying } from "./survey.ts";
 import { type Kind, kinds, targetsOf } from "./targets.ts";
@@ -37,6 +40,7 @@ const maxNamed = 20;
 
 /** Lists the drift that no run and no proposal is about: one entry for the machines that lack the same. */
 export function findDrift(survey: () => Promise<Survey | undefined>, runtime: RuntimeContext, ports: Surveying): Source {
+  const readRefusals = followRefusals(runtime);
   return async () => {
     const found = await survey();
     if (!found) {
@@ -48,9 +52,27 @@ export function findDrift(survey: () => Promise<Survey | undefined>, runtime: Ru
     const byCause = Map.groupBy(unattended(found, proposals), ({ difference: { declared, of } }) =>
       /^(talos|kubernetes|image)/.test(of) ? `drift/${of}/${declared}` : `drift/${of}`,
     );
-    const unfit = await unfitOf(found, runtime);
-    return [...byCause].map(([id, cases]) => entryOf(id, cases as [Case, ...Case[]], found, unfit));
+    const [unfit, refusals] = await Promise.all([unfitOf(found, runtime), readRefusals()]);
+    return [...byCause].map(([id, cases]) => afterRefusal(entryOf(id, cases as [Case, ...Case[]], found, unfit), cases, refusals));
   };
+}
+
+const mendedBy: Readonly<Record<Kind, readonly string[]>> = {
+  talos: ["upgrade", "rollout"],
+  kubernetes: ["component-upgrade", "kubernetes-upgrade"],
+  configuration: ["config-apply", "config-rollout"],
+};
+
+/** The picture does not show all that refuses a change, such as storage or a check. So a command that was just refused is not put first. */
+function afterRefusal(entry: Found, cases: readonly Case[], refusals: readonly RunSummary[]): Found {
+  const kind = cases[0] && kindOf[cases[0].difference.of];
+  if (!kind || entry.hands !== undefined || refusals.length === 0) return entry;
+  const keys = new Set(["cluster", ...cases.flatMap(({ of: { machine } }) => [machine.name, machine.pool])]);
+  const last = refusals.findLast((run) => keys.has(run.key) && mendedBy[kind].includes(run.function));
+  const outcome = last && outcomeOfRun(last);
+  if (!last || !outcome) return entry;
+  const commands = [...new Set([`lightsout show ${last.run}`, ...entry.commands])];
+  return { why: `The last try was refused: ${endingText(outcome)}`, ...entry, hands: "Mend what has refused it, and try again", commands };
 }
 
 /** The machines whose change would be refused: they neither serve nor sleep, or another entry is about them. */

@@ -234,6 +234,23 @@ test("offers no upgrade of a machine that is down", async () => {
   expect(await offersWithout("w-2")).toEqual(["lightsout why w-1", "lightsout upgrade w-1"]);
 });
 
+test("points to the reason of a refusal for an hour, before it offers the upgrade again", async () => {
+  const site = await start({ propose: false });
+  await site.declare({ version: "v1.13.10" }, ["w-1"]);
+  site.world.storage.healthy = false;
+  await site.say("upgrade-requested", { machine: "w-1" });
+  await site.restart();
+  await site.settle();
+  expect(await site.drift()).toMatchObject([
+    {
+      why: expect.stringContaining("storage is not healthy"),
+      commands: [expect.stringMatching(/^lightsout show/), "lightsout upgrade w-1"],
+    },
+  ]);
+  await site.clock.sleep(3_600_000);
+  expect(await site.drift()).toMatchObject([{ commands: ["lightsout upgrade w-1"] }]);
+});
+
 test("ten thousand machines are one proposal, whose record stays small", () => {
   const declared = { version: "v1.13.10", stated: {} };
   const one = (_, index) => ({ machine: { name: `w-${index}` }, declared, configuration: {}, differences: [{ of: "talos" }] });
