@@ -56,7 +56,7 @@ export function findSick(sources: DiagnosisSources, isCovered?: (machine: string
     const about = (entry: NewEntry) => {
       const kind = kindOf(entry);
       // News reaches nobody, and offers no repair.
-      if (entry.severity === "news" && aboutGpus.has(kind)) return [];
+      if (entry.severity === "news" && (aboutGpus.has(kind) || aboutWaits.has(kind))) return [];
       const all =
         sick.size > 0 && (aboutOutages.has(kind) || aboutGpus.has(kind)) ? entry.machines.flatMap((name) => sick.get(name) ?? []) : [];
       return aboutGpus.has(kind) ? all.filter(({ diagnosis }) => diagnosis.code === "gpus-missing") : all;

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { exposition } from "#adapters/http/metrics.ts";
 import { holdRequested } from "#events";
+import { findSick } from "#functions/diagnosis/attention.ts";
 import powerOff from "#functions/power-off.ts";
 import { operatorOf, screenOf } from "../scaling/operator.ts";
 import { startSite } from "./site.ts";
@@ -40,6 +41,17 @@ test("a held machine has a diagnosis and no entry; one that is meant to be off h
   await site.pass(20);
   expect(await site.entries()).toEqual([]);
   expect([...(await site.ports.diagnoses.all())]).toMatchObject([["a", { next: { hands: expect.stringContaining("on hold") } }]]);
+});
+
+test("a wait that is only news does not stand for a sick machine", async () => {
+  const site = await startSite({ machines });
+  site.box("a").sickness.begin("full-disk");
+  await site.pass(8);
+  const foundBeside = async (severity) => {
+    const due = [{ id: "behind/1", severity, what: "repair of a waits for the end of upgrade of b", machines: ["a"], commands: [] }];
+    return (await findSick(site)({ due, pending: [], raised: [] })).found.map(({ what }) => what);
+  };
+  expect([await foundBeside("normal"), await foundBeside("news")]).toEqual([[], ["a is sick: the disk is full"]]);
 });
 
 test("where trust is observe, no command is offered that would do nothing", async () => {
