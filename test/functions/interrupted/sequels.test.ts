@@ -298,6 +298,15 @@ test("an upgrade that begins anew after somebody has started its system returns 
   expect([serves(box), verbs().filter((verb) => verb !== "cordon")]).toEqual([true, ["upgrade"]]);
 });
 
+test("a change of configuration that begins anew after its reboot returns the machine to service", async () => {
+  const { box, clock, rest, runs, say } = await hit(stories["config-rollout, with config-apply"], once('outcome "restart" done'));
+  const { run } = (await runs()).find((one) => one.function === "config-apply");
+  await clock.sleep(300_000);
+  await say("run-resume-requested", { run, step: "the rest of its work", word: "did-not-happen" });
+  await rest();
+  expect([serves(box), box.did.reboot, (await runs()).map(({ outcome }) => outcome?.status)]).toEqual([true, 1, ["ok", "ok"]]);
+});
+
 describe("a rollout", () => {
   test("does not go past a machine that has failed while it was interrupted", async () => {
     const story: Story = {

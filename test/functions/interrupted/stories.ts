@@ -219,6 +219,13 @@ export const stories = {
     done: runs(to, ["gpu-01", machine]),
     parks: /starts at the next boot/,
   },
+  "config-rollout, with config-apply": {
+    machines: [machine],
+    prepare: ({ world }) => world.configs.patches.set(machine, ["files: motd"]),
+    order: ["config-rollout-requested", {}],
+    done: (world) => expect([serves(box(world)), box(world).system.configuration]).toEqual([true, world.configs.text(machine)]),
+    parks: rest,
+  },
   "kubernetes-upgrade, with component-upgrade": {
     machines: [
       { name: "cp-01", role: "control-plane", talos: to },
