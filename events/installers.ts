@@ -1,3 +1,5 @@
+import { memoize } from "./memoize.ts";
+
 /** The public Image Factory. */
 export const publicFactory = "factory.talos.dev";
 
@@ -14,12 +16,15 @@ export interface FactoryInstaller {
 }
 
 /** Reads a name such as `factory.talos.dev/nocloud-installer-secureboot/<schematic>:v1.13.9`; `undefined` for any other image. */
-export function factoryInstallerIn(image = ""): FactoryInstaller | undefined {
+export const factoryInstallerIn = (image = ""): FactoryInstaller | undefined => readName(image) ?? undefined;
+
+// A fleet has few names, and each is read for every machine.
+const readName = memoize((image: string): FactoryInstaller | null => {
   const [, registry, platform, secureBoot, schematic] =
     /^(.{1,255})\/(?:([A-Za-z0-9-]{1,40})-)?installer(-secureboot)?\/([0-9a-f]{64})(?:[:@]|$)/.exec(image) ?? [];
-  if (registry === undefined || schematic === undefined) return undefined;
+  if (registry === undefined || schematic === undefined) return null;
   return { registry, platform, secureBoot: secureBoot !== undefined, schematic };
-}
+}, 1000);
 
 /** The name of an Image Factory's installer. */
 export const factoryInstaller = ({ platform = "metal", registry, schematic, secureBoot }: FactoryInstaller, version: string): string =>

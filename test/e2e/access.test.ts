@@ -80,7 +80,7 @@ test("two people log in over TLS with Lightsout's own certificate, and neither c
   expect((await asAlice(["machines", "--url", url])).err).toContain("is not trusted");
   const login = ["login", url, "--token-file", "-", "--fingerprint", fingerprint];
   expect(await asAlice(login, alice.token)).toMatchObject({ exit: 0, out: expect.stringContaining("as alice (admin)") });
-  expect(await asBob(login, `${bob.token}\n`)).toMatchObject({ exit: 0, out: expect.stringContaining("until 2100-01-01T00:00:00.000Z") });
+  expect(await asBob(login, `${bob.token}\n`)).toMatchObject({ exit: 0, out: expect.stringContaining("until 2100-01-01 00:00") });
 
   const asked = await asAlice(["cold-start", "--wait"]);
   expect(asked).toMatchObject({ exit: 5 });
@@ -93,7 +93,7 @@ test("two people log in over TLS with Lightsout's own certificate, and neither c
   expect((await following).out).toContain("bob");
 
   const listed = await asAlice(["token", "list"]);
-  expect(listed.out).toMatch(/alice +admin +never +\d{4}-\S+ +127\.0\.0\.1\n[\s\S]*bob +operator +2100-01-01/);
+  expect(listed.out).toMatch(/alice +admin +never +\d{4}-\S+ \S+ +127\.0\.0\.1\n[\s\S]*bob +operator +2100-01-01/);
   expect(listed.out).not.toContain(bob.sha256);
   expect((await asBob(["token", "list"])).exit).toBe(4);
 

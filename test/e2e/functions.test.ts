@@ -104,7 +104,7 @@ describe.concurrent("a user's functions in their own folder", { timeout: 300_000
       {
         ...(plan[0] as object),
         function: "gpu-fault",
-        steps: [{ step: "count its GPUs", what: context.expect.stringMatching(/^reads /) }],
+        steps: [{ step: "count its GPUs", what: context.expect.stringMatching(/^reads /), found: context.expect.anything() }],
       },
     ]);
     await worker.call("POST", "/v1/events", event);

@@ -109,7 +109,8 @@ test.skipIf(!hasKubernetes || !nginx)(
     expect(sleepers.map((name) => lab.rack.host(name).count.on)).toEqual([1, 0, 0]);
     expect((await worker.runs.since(0, "gpu-01")).filter((run) => run.function !== "sleep")).toMatchObject([{ function: "wake" }]);
     expect(await worker.runtime.incidents.all()).toEqual([]);
-    expect(await worker.runtime.attention.all()).toEqual([]);
+    // The real API server has another version than the lab declares.
+    expect((await worker.runtime.attention.all()).filter(({ id }) => !id.startsWith("drift/kubernetes"))).toEqual([]);
     expect(warnings.filter((text) => /forbidden/i.test(text))).toEqual([]);
   },
 );

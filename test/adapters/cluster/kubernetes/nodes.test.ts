@@ -163,6 +163,7 @@ test("lists the pods and volume attachments of the Node, before and after the fe
       daemonSet: false,
       mirror: false,
       phase: "Running",
+      since: expect.any(String),
       toleratesOutOfService: false,
     },
     {
@@ -172,9 +173,18 @@ test("lists the pods and volume attachments of the Node, before and after the fe
       daemonSet: true,
       mirror: false,
       phase: "Running",
+      since: expect.any(String),
       toleratesOutOfService: true,
     },
-    { name: "etcd-w1", namespace: "kube-system", daemonSet: false, mirror: true, phase: "Running", toleratesOutOfService: true },
+    {
+      name: "etcd-w1",
+      namespace: "kube-system",
+      daemonSet: false,
+      mirror: true,
+      phase: "Running",
+      since: expect.any(String),
+      toleratesOutOfService: true,
+    },
   ]);
   expect(await cluster.attachments("m1")).toEqual(["pv-db"]);
 
