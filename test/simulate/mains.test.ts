@@ -94,7 +94,12 @@ const sabotages = [
     sabotage: misled("node-lost", ({ ports }) => ({
       ports: {
         ...ports,
-        mains: { outlets: (name) => ports.mains.outlets(name).map((outlet) => ({ ...outlet, watts: async () => undefined })) },
+        mains: {
+          outlets: (name) =>
+            ports.mains
+              .outlets(name)
+              .map((outlet) => ({ ...outlet, watts: async () => ((await outlet.state()).state === "on" ? 100 : 0) })),
+        },
       },
     })),
     happenings: [happening(500, "its relay is welded", "worker-1", 3000), happening(600, "hangs", "worker-1")],
