@@ -50,7 +50,8 @@ export function createLearner(records: ScaleRecords, clock: Clock, ports: Pick<P
   return async (fleet: Fleet, verdicts: ReadonlyMap<string, IdleVerdict>): Promise<void> => {
     const members = [...fleet.members.values()].filter(({ learned, scale }) => scale ?? learned.sleep);
     // Time does not count while a run works on a machine: its Node may have a label that ends with the run, such as a request to reboot.
-    const steadyFor = templates(members.map(({ node, run }) => (run ? undefined : node?.template)));
+    // Nor while it is meant to sleep: if it has started by itself, its new Node lacks the labels that the wake restores.
+    const steadyFor = templates(members.map(({ learned, node, run }) => (run || learned.sleep ? undefined : node?.template)));
     await forEachConcurrently(members, 16, async (member) => {
       await noteFoundOn(member);
       await restoreIfStarted(member);
