@@ -85,7 +85,7 @@ test("a file that everybody may write to is not used until its mode is corrected
   expect((mode & 0o777).toString(8)).toBe("600");
   const url = /serves at (http:\/\/[\d.:]+)/.exec(said())?.[1] ?? "";
   const check = async () => (await (await fetch(`${url}/v1/config/check`)).json()) as { refused?: string };
-  expect(await check()).toEqual({ machines: [] });
+  expect(await check()).toMatchObject({ machines: [] });
 
   chmodSync(file, 0o666);
   await says(`changed: ${file} is not used, and the previous configuration stays in use`);
@@ -94,7 +94,7 @@ test("a file that everybody may write to is not used until its mode is corrected
 
   chmodSync(file, 0o600);
   await says(`changed: ${file} is in use, and changes nothing`);
-  expect(await check()).toEqual({ machines: [] });
+  expect(await check()).toMatchObject({ machines: [] });
 });
 
 test("a configuration that came too early is tried again automatically, and logged once", async () => {

@@ -86,7 +86,9 @@ test("with replicated storage one machine goes at a time, and the question does 
   const run = await approved(rig);
   expect(most(await awayDuring(rig, run))).toBe(1);
   expect(await rig.ended(run)).toBe("ok");
-  expect((await rig.journal(run)).find(({ is }) => is === "asked")).toMatchObject({ ask: expect.stringMatching(/canary\?$/) });
+  expect((await rig.journal(run)).find(({ is }) => is === "asked")).toMatchObject({
+    ask: expect.stringMatching(/canary\? A machine whose/),
+  });
 });
 
 test.each([
@@ -118,7 +120,7 @@ test("a rollout that must ask does so for one machine too", async () => {
   const rig = await start(workers(3), {});
   const run = await rig.say("rollout-requested", { machines: ["w-2"], version: to, ask: true });
   await rig.until("it asks", async () => (await rig.summary(run))?.status === "asking");
-  expect((await rig.summary(run))?.reason).toBe("Upgrade w-2 to Talos v1.14.0?");
+  expect((await rig.summary(run))?.reason).toBe("Upgrade w-2 to Talos v1.14.0? A machine whose reboot hangs is power-cycled once.");
   await rig.answer(run, true);
   await rig.ended(run);
   expect(upgraded(rig)).toEqual(["w-2"]);
