@@ -26,7 +26,7 @@ export interface Boot {
 }
 
 /** The key of a machine's boots in the bucket `seen`. */
-export const bootsKey = (machine: string): string => `boots.${encodeToken(machine)}`;
+const bootsKey = (machine: string): string => `boots.${encodeToken(machine)}`;
 
 /** The newest boots are kept, and besides the newest cold ones, so that a series of restarts does not displace those. */
 const kept = { all: 10, cold: 5 };

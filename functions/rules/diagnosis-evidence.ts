@@ -57,7 +57,7 @@ export function ofGpus(symptoms: Symptoms): Clue[] {
 }
 
 /** Which ports of a machine answer while its kubelet does not report. */
-export function ofPorts(symptoms: Symptoms): Clue[] {
+function ofPorts(symptoms: Symptoms): Clue[] {
   const { answering, at } = symptoms.record?.os ?? {};
   if (!answering || symptoms.node?.ready === "true" || symptoms.node?.ready === "false") return [];
   const text =

@@ -21,7 +21,7 @@ export const pressuresOf = ({ sickness }: FakeMachine): { type: string; reason: 
   sickness.of("full-disk") ? [{ type: "DiskPressure", reason: "KubeletHasDiskPressure", message: "kubelet has disk pressure" }] : [];
 
 /** The services of Talos that do not run, or run and fail their health check. */
-export function failingServicesOf(machine: FakeMachine): { id: string; running: boolean }[] {
+function failingServicesOf(machine: FakeMachine): { id: string; running: boolean }[] {
   const extension = machine.sickness.of("failed-extension");
   return [
     ...(hasDeadRuntime(machine) ? [{ id: "cri", running: true }] : []),

@@ -52,7 +52,7 @@ export function pods(app: string, length: number, { cpu = 1, gpu: count, owner =
 }
 
 const term = (app: string, topologyKey: string) => ({ labelSelector: { matchLabels: { app } }, topologyKey });
-export const apart = (app: string, key = host, more = {}) => ({
+const apart = (app: string, key = host, more = {}) => ({
   affinity: { podAntiAffinity: { [required]: [{ ...term(app, key), ...more }] } },
 });
 export const near = (app: string, key = host) => ({ affinity: { podAffinity: { [required]: [term(app, key)] } } });

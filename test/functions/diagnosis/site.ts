@@ -6,7 +6,7 @@ import { watchHealth } from "#functions/diagnosis/watcher.ts";
 import { watchCluster } from "#functions/recovery/watcher.ts";
 import { startRig } from "../rig.ts";
 
-export const minutes = 60_000;
+const minutes = 60_000;
 
 /** A site that watches the health of its machines. With `recovers`, it also notices losses. */
 export async function startSite({ recovers = false, ...options }: Parameters<typeof startRig>[0] & { recovers?: boolean }) {
