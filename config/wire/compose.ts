@@ -116,7 +116,9 @@ async function openParts(config: Config, options: ComposeOptions, { opened }: St
   const functions = withBudgets(await loadFunctions(config.functions), config);
   const configs = createMachineConfigs(declarationsOf(config), { writers: writableByOthers });
 
-  const store = shared?.store ?? opened(await openStore(config.store, site, clock, log, config.keep));
+  // A store waits in real time, also in the lab. The embedded one dates its records as the journals do.
+  const storeClock = config.store.kind === "embedded" ? { ...systemClock, now: () => clock.now() } : systemClock;
+  const store = shared?.store ?? opened(await openStore(config.store, site, storeClock, log, config.keep));
   const listeners = shared?.listeners ?? createListeners();
   const tally = shared?.tally ?? createTally();
   const refused = shared?.refused ?? (() => undefined);

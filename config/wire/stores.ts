@@ -9,7 +9,6 @@ import {
   type RuntimeLog,
   type StoreFiller,
   type StoreReader,
-  systemClock,
 } from "#events";
 import { type KeepConfig, keptMs } from "../schema/keep.ts";
 import type { Config, StoreConfig } from "../schema/schema.ts";
@@ -46,14 +45,9 @@ export async function openStore(
   log?: Pick<RuntimeLog, "note">,
   keep?: KeepConfig,
 ): Promise<ReadableStore> {
-  // A store waits in real time, also in the lab. The embedded one dates its records as the journals do.
-  const options = { site, clock: systemClock, note: (text: string) => log?.note("warn", text), ...keptEvents(keep) };
+  const options = { site, clock, note: (text: string) => log?.note("warn", text), ...keptEvents(keep) };
   if (store.kind === "embedded") {
-    const opened = await createEmbeddedStore({
-      ...options,
-      clock: { ...systemClock, now: () => clock.now() },
-      path: store.path,
-    });
+    const opened = await createEmbeddedStore({ ...options, path: store.path });
     await clearLeases(opened);
     return opened;
   }
