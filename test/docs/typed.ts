@@ -14,7 +14,7 @@ const { scripts } = JSON.parse(read("package.json")) as { scripts: Record<string
 /** A command that only reads is repeated until its output matches the page. */
 const looks = /^lightsout (machines|runs|show|why|questions|shadow)\b/;
 /** This limit only ends a test that would wait for ever. */
-const patienceMs = 240_000;
+const patienceMs = 150_000;
 
 type Ending = Pick<TestContext, "onTestFinished">;
 

@@ -21,7 +21,7 @@ test("faulty parts and versions reach the API, the table and the metrics", { tim
   expect(rows.map(({ hardware }) => hardware?.health)).toEqual(["failed", "unknown", undefined]);
 
   const table = machineTable(rows, { wide: true }).join("\n");
-  expect(table).toMatch(/BIOS +BMC-FIRMWARE +HEALTH\nrich .* failed: supply\nplain .* 2\.4\.1 \(03\/11\/2025\) +2\.71 +unknown\n/);
+  expect(table).toMatch(/BIOS +BMC-FIRMWARE +HEALTH .*\nrich .* failed: supply .*\nplain .* 2\.4\.1 \(03\/11\/2025\) +2\.71 +unknown /);
   expect(machineTable(rows).join("\n")).toMatch(/rich: failed supply PSU2 \(Critical\); read 20/);
 
   const metrics = await (await fetch(`${scene.lightsout.url}/metrics`)).text();

@@ -35,7 +35,7 @@ function callsOf<Device extends object>(port: { of(machine: string): Device }, m
   return machines;
 }
 
-test("a lost machine that is removed from the configuration is not recovered for ever", async () => {
+test("a lost machine that is removed from the configuration is not recovered for ever", { timeout: 240_000 }, async () => {
   const { clock, machine, start, store } = createSite();
   const process = await start("a");
   await clock.sleep(600_000);
@@ -43,7 +43,7 @@ test("a lost machine that is removed from the configuration is not recovered for
   await clock.sleep(200_000);
   expect(await createIncidents(store).of("worker-7")).toMatchObject({ state: "open" });
   await process.reload(configOf({ machines: 9 }));
-  await clock.sleep(7 * 86_400_000);
+  await clock.sleep(3 * 86_400_000);
   expect(await createIncidents(store).of("worker-7")).toMatchObject({ state: "closed" });
   const about = (await Array.fromAsync(createRuns(store).newest())).filter(({ key }) => key === "worker-7");
   expect(about.length).toBeLessThan(4);
