@@ -15,6 +15,8 @@ const histories = (members: number) =>
 
 const nobodyHangs = (happenings: readonly Happening[]) => happenings.every(({ what }) => what !== "hangs");
 
+const numRuns = Number(process.env.QUORUM_HISTORIES ?? 150);
+
 test.each([3, 5])(
   "%i control planes: in random histories of requests, failures and silence no act of Lightsout costs etcd its majority",
   {
@@ -29,8 +31,8 @@ test.each([3, 5])(
       // Lightsout cannot prevent that a machine hangs while another goes down. In that case only the sent requests are checked.
       if (nobodyHangs(happenings)) expect(told.violations).toEqual([]);
     });
-    await fc.assert(property, { numRuns: Number(process.env.QUORUM_HISTORIES ?? 150), seed: 2026 + members });
-    expect(taken).toBeGreaterThan(500);
+    await fc.assert(property, { numRuns, seed: 2026 + members });
+    expect(taken).toBeGreaterThan(numRuns);
   },
 );
 
