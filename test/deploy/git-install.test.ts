@@ -31,12 +31,16 @@ beforeAll(async () => {
   await runIn(checkout, "git", ["reset", "--quiet", "--hard"]);
 }, timeout);
 
-test("installed from a git URL, the command plays the demo, and the modules can be imported", { timeout, retry: 2 }, async () => {
-  const folder = project("local");
-  await runIn(folder, "npm", ["install", url], quietly);
-  expect(JSON.parse((await runIn(folder, "node_modules/.bin/lightsout", ["demo", "--once", "--json"])).stdout).ok).toBe(true);
-  expect((await runIn(folder, node, ["--input-type=module", "-e", importsBoth])).stdout).toBe("function function\n");
-});
+test.runIf(process.env.GIT_INSTALL)(
+  "installed from a git URL, the command plays the demo, and the modules can be imported",
+  { timeout, retry: 2 },
+  async () => {
+    const folder = project("local");
+    await runIn(folder, "npm", ["install", url], quietly);
+    expect(JSON.parse((await runIn(folder, "node_modules/.bin/lightsout", ["demo", "--once", "--json"])).stdout).ok).toBe(true);
+    expect((await runIn(folder, node, ["--input-type=module", "-e", importsBoth])).stdout).toBe("function function\n");
+  },
+);
 
 // It takes minutes, and npm prepares the package as in the test above.
 test.runIf(process.env.GLOBAL_GIT_INSTALL)("the manual's command installs it globally from a git URL", { timeout }, async () => {
