@@ -27,6 +27,8 @@ export interface DemoResult {
   readonly wasteMs: number;
 }
 
+type ByStory<Value> = Partial<Record<NonNullable<DemoOptions["story"]>, Value>>;
+
 const machine = "gpu-02";
 const pod = "db-0";
 
@@ -87,8 +89,14 @@ export async function demo(options: DemoOptions & { log: RuntimeLog; out: (line:
   };
   const stopping = once ? undefined : stopSignal();
   const phone = story === "people" ? await startPhone() : undefined;
-  const racks = { closet: closetRack, bootstrap: { machines: blank }, scale: scalingRack, gpu: gpuRack, people: phone?.lab };
-  const own: Partial<LabOptions> = Object.entries(racks).find(([name]) => name === story)?.[1] ?? {};
+  const racks: ByStory<Partial<LabOptions> | undefined> = {
+    closet: closetRack,
+    bootstrap: { machines: blank },
+    scale: scalingRack,
+    gpu: gpuRack,
+    people: phone?.lab,
+  };
+  const own = (story && racks[story]) ?? {};
   const lab = await startLab({
     log,
     machines: closet,
@@ -136,7 +144,7 @@ export async function demo(options: DemoOptions & { log: RuntimeLog; out: (line:
 /** What to type next. After a start with npm in the checkout there may be no `lightsout` on the path. */
 function next(story: DemoOptions["story"]): string[] {
   const isCheckout = process.env.npm_package_name === "lightsout";
-  const tries = {
+  const tries: ByStory<readonly string[]> = {
     scale: ["capacity", "scale pool gpu +1", `why ${machine}`],
     gpu: ["gpus", "why gpu-01"],
     rebuild: ["machines", "why gpu-01"],
@@ -146,7 +154,7 @@ function next(story: DemoOptions["story"]): string[] {
   return [
     `It keeps running until you press Ctrl+C. In another terminal${isCheckout ? " in this folder" : ""}, try:`,
     ...(isCheckout ? ['  alias lightsout="$PWD/config/bin.js"'] : []),
-    ...(Object.entries(tries).find(([name]) => name === story)?.[1] ?? usual).map((one) => `  lightsout ${one}`),
+    ...((story && tries[story]) ?? usual).map((one) => `  lightsout ${one}`),
   ];
 }
 
