@@ -34,9 +34,9 @@ export function machineLines(machines: readonly MachineRow[], { live = false, wi
   ];
 }
 
-const narrowHeads = ["MACHINE", "NODE", "BMC", "POWER", "IDENT", "FENCE", "DRILL", "TRUST", "TALOS", "K8S"];
+const narrowHeads = ["MACHINE", "NODE", "BMC", "POWER", "IDENTITY", "OFF?", "DRILL", "TRUST", "TALOS", "K8S"];
 /** What is wrong in these columns is also said beneath the table. */
-const spare = ["IDENT", "FENCE", "DRILL", "BMC"];
+const spare = ["IDENTITY", "OFF?", "DRILL", "BMC"];
 const narrowCells = (machine: MachineRow) => [
   machine.name,
   readiness(machine),
@@ -52,7 +52,7 @@ const narrowCells = (machine: MachineRow) => [
 
 const wideHeads = [
   ...["MACHINE", "POOL", "RACK", "ROLE", "NODE", "READY", "BMC", "POWER", "WANT", "IDENTITY"],
-  ...["FENCE", "DRILL", "MEASURED", "GPUS", "TRUST", "RUN", "BIOS", "BMC-FIRMWARE", "HEALTH"],
+  ...["OFF?", "DRILL", "MEASURED", "GPUS", "TRUST", "RUN", "BIOS", "BMC-FIRMWARE", "HEALTH"],
   ...["TALOS", "TALOS-DECLARED", "K8S", "K8S-DECLARED"],
 ];
 const wideCells = (machine: MachineRow) => [

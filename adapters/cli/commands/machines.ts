@@ -25,8 +25,8 @@ const columnsHelp = `
 Columns:
   NODE      whether Kubernetes reports it Ready, and whether a run has left it cordoned; asleep: see lightsout capacity
   POWER     as its BMC last reported it; Lightsout asks every BMC once a minute
-  IDENT     identity: how many of BMC, Node and inventory agree on which machine it is: ✔ no contradiction, ✘ a contradiction, ? not known
-  FENCE     whether its BMC, or its outlets after a drill, can prove that it is off; without that it is never fenced
+  IDENTITY  how many of BMC, Node and inventory agree on which machine it is: ✔ no contradiction, ✘ a contradiction, ? not known
+  OFF?      whether its BMC, or its outlets after a drill, can prove that it is off; without that it is never fenced
   DRILL     when it last passed a drill; lapsed: the machine, its BMC's firmware or its address has changed since
   TRUST     the level in force, and the level that was set if that is higher
   TALOS     the version that it runs, or ran when it was last seen; ! marks one that is not the declared one

@@ -248,8 +248,8 @@ describe("what is shown", () => {
     operator.ask({ run: "0123456789abcdef01234567" });
     const shown = async (command: string) => (await run(command, ...(command === "why" ? ["r740-01"] : []))).out;
     expect(await shown("machines")).toMatchInlineSnapshot(`
-      "MACHINE  NODE   BMC      POWER  IDENT  FENCE  DRILL  TRUST
-      r740-01  Ready  redfish  on     ✔ 3/3  ✔      never  ask"
+      "MACHINE  NODE   BMC      POWER  IDENTITY  OFF?  DRILL  TRUST
+      r740-01  Ready  redfish  on     ✔ 3/3     ✔     never  ask"
     `);
     expect(await shown("questions")).toMatchInlineSnapshot(`
       "RUN           FUNCTION     MACHINE  ASKS            WHOM       UNTIL

@@ -52,11 +52,11 @@ const rack: readonly MachineRow[] = [
 
 test("shows a line for each machine, then each reason not to act on them once", () => {
   expect(machineTable(rack).join("\n")).toMatchInlineSnapshot(`
-    "MACHINE  NODE   BMC      POWER   IDENT  FENCE  DRILL       TRUST
-    gpu-01   Ready  redfish  on      ✔ 3/3  ✔      2026-01-31  auto
-    gpu-02   Ready  redfish  on      ✔ 3/3  ✔      lapsed      ask (set: auto)
-    gpu-03   Ready  redfish  on      ✘ 2/3  ✔      never       auto
-    desk-01  ?      none     no BMC  ? 0/3  ✘      never       observe
+    "MACHINE  NODE   BMC      POWER   IDENTITY  OFF?  DRILL       TRUST
+    gpu-01   Ready  redfish  on      ✔ 3/3     ✔     2026-01-31  auto
+    gpu-02   Ready  redfish  on      ✔ 3/3     ✔     lapsed      ask (set: auto)
+    gpu-03   Ready  redfish  on      ✘ 2/3     ✔     never       auto
+    desk-01  ?      none     no BMC  ? 0/3     ✘     never       observe
 
     Reasons not to act on them now:
       gpu-02: its drill no longer counts: its firmware was 6.10 at its drill, but is 7.00 now: lightsout drill gpu-02
@@ -68,9 +68,9 @@ test("shows a line for each machine, then each reason not to act on them once", 
 
 test("the wide table shows all details of a machine in its line", () => {
   expect(machineTable(rack.slice(0, 2), { wide: true }).slice(0, 3).join("\n")).toMatchInlineSnapshot(`
-    "MACHINE  POOL  ROLE    NODE          READY  BMC                 POWER  IDENTITY  FENCE  DRILL       MEASURED                     GPUS  TRUST
-    gpu-01   gpu   worker  talos-gpu-01  Ready  redfish 10.0.10.31  On     ✔ 3/3     ✔      2026-01-31  off 21s, back 2m 7s, 2 GPUs  2/2   auto
-    gpu-02   gpu   worker  talos-gpu-02  Ready  redfish 10.0.10.31  On     ✔ 3/3     ✔      lapsed      off 21s, back 2m 7s, 2 GPUs  2/2   ask (set: auto)"
+    "MACHINE  POOL  ROLE    NODE          READY  BMC                 POWER  IDENTITY  OFF?  DRILL       MEASURED                     GPUS  TRUST
+    gpu-01   gpu   worker  talos-gpu-01  Ready  redfish 10.0.10.31  On     ✔ 3/3     ✔     2026-01-31  off 21s, back 2m 7s, 2 GPUs  2/2   auto
+    gpu-02   gpu   worker  talos-gpu-02  Ready  redfish 10.0.10.31  On     ✔ 3/3     ✔     lapsed      off 21s, back 2m 7s, 2 GPUs  2/2   ask (set: auto)"
   `);
 });
 
