@@ -168,6 +168,7 @@ export type { Attestation, Drill, Hold, HoldScope, NodeHold, Settings, Trust } f
 export { activeSettings, covers, createSettings, frozenByLightsout, holdsCovering, settingsOf } from "./settings.ts";
 export type { BuiltinType } from "./shadowing.ts";
 export { builtinEvents, builtinTypeOf, byName, definitionOf, isBuiltinThat, isEventOf, shadowsBuiltin } from "./shadowing.ts";
+export { shellWord } from "./shell-word.ts";
 export { agreeOnKey, checkEventKey, createSigner, eventKeySetting } from "./signature.ts";
 export type { Appended, Bucket, EventStore, Kv, KvEntry, Log, LogRecord, Stop, StoreHealth, Stream, Subject } from "./store.ts";
 export { allBuckets, allStreams, checkName, decodeToken, encodeToken, hasWildcard, isName, matches, type Signer } from "./store.ts";

@@ -11,4 +11,5 @@ export { listed } from "./listed.ts";
 export { forEachConcurrently } from "./loops.ts";
 export { personText } from "./person-text.ts";
 export { repairLevels } from "./repair-levels.ts";
+export { shellWord } from "./shell-word.ts";
 export { fullVersion } from "./versions.ts";
