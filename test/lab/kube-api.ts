@@ -14,6 +14,7 @@ import { mayByRoles } from "./kube-rbac.ts";
 import { createRook } from "./kube-rook.ts";
 import { type ApiMode, type ApiState, createKubeServer } from "./kube-server.ts";
 import { createKubeStore } from "./kube-store.ts";
+import { createKubeTokens } from "./kube-tokens.ts";
 import { createKubeWatches } from "./kube-watch.ts";
 import type { EtcdContent } from "./talos-etcd.ts";
 
@@ -93,6 +94,7 @@ const networks = /cni|flannel|cilium|calico/;
  * @param state what stands behind it; default always up
  * @param cni Nodes are Ready only while there is a DaemonSet with the name of a CNI, and whether there is one at the start; default neither
  * @param granted files of `deploy/kubernetes` that were applied; default all of them
+ * @param maxTokenSeconds as `--service-account-max-token-expiration`; default none
  * @param graceMs from the last lease renewal to Ready=Unknown; default 40 s, as the node controller
  * @param gcMs from the out-of-service taint to PodGC and force detach; default 3 s
  */
@@ -104,6 +106,7 @@ export async function createKubeApi(options: {
   state?: () => ApiState;
   cni?: "needed" | "installed";
   granted?: readonly string[];
+  maxTokenSeconds?: number;
 }): Promise<KubeApi> {
   const { clock, graceMs = 40_000, gcMs = 3000, state = () => "up" as const, cni } = options;
   const { granted = ["rbac.yaml", "rbac-approve.yaml", "rbac-scale.yaml"] } = options;
@@ -119,6 +122,7 @@ export async function createKubeApi(options: {
   const pods = createKubePods({ store, clock, nodes, gcMs });
   for (const [resource, object] of granted.flatMap(readManifests)) store.put(resource, object);
   const [token, accountToken] = [randomBytes(12).toString("hex"), randomBytes(12).toString("hex")];
+  const tokens = createKubeTokens(store, clock, options.maxTokenSeconds);
   const certificate = createLabCertificate("lab kube-apiserver");
   const requests: KubeRequest[] = [];
   const operators: Operator[] = [];
@@ -135,8 +139,10 @@ export async function createKubeApi(options: {
       nodes,
       may: (given, asked) => {
         if (given === token) return true;
-        return given === accountToken ? mayByRoles(store, account, asked) : undefined;
+        const whose = given === accountToken ? account : tokens.accountOf(given);
+        return whose && mayByRoles(store, whose, asked);
       },
+      issue: tokens.issue,
       custom: (path) => operators.find(({ lists }) => Object.hasOwn(lists, path))?.lists[path]?.(),
       forbid: (what) => void forbidden.push(what),
       seen: (request) => {

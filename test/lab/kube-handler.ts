@@ -8,6 +8,7 @@ import { type Attributes, attributesOf } from "./kube-rbac.ts";
 import { discovery, type Route, resources, route, status } from "./kube-resources.ts";
 import { createSelector } from "./kube-selectors.ts";
 import type { KubeStore } from "./kube-store.ts";
+import type { KubeTokens } from "./kube-tokens.ts";
 import type { KubeWatches } from "./kube-watch.ts";
 
 export interface KubeRequest {
@@ -24,6 +25,8 @@ interface World {
   readonly nodes: KubeNodes;
   /** Whether the account of a token may do something; `undefined` where nobody has that token. */
   readonly may: (token: string, asked: Attributes) => boolean | undefined;
+  /** Answers a TokenRequest for a service account. */
+  readonly issue: KubeTokens["issue"];
   /** The items of an operator's collection; `undefined` for any other path. */
   readonly custom: (pathname: string) => readonly object[] | undefined;
   /** Called for each forbidden request. */
@@ -145,6 +148,7 @@ function onResource(world: World, where: Route, { method, path, body }: KubeRequ
     return { code: 200, body: world.pods.terminate(found as SimPod, grace) };
   }
   if (method === "DELETE") return { code: 200, body: store.remove(where.resource, found.metadata.name, found.metadata.namespace) };
+  if (method === "POST" && where.sub === "token") return world.issue(found, parse(body));
   if (method === "POST" && where.sub === "eviction") return evict(world, found as SimPod, parse(body));
   return refusal(405, "MethodNotAllowed", "the server does not allow this method on the requested resource");
 }

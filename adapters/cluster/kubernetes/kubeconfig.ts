@@ -209,6 +209,9 @@ function expiry(read: () => number): { expiresAt?: number } {
 
 /** Tokens of service accounts and of OpenID Connect are JWTs, with the expiry in their middle part (RFC 7519 §4.1.4). `NaN` for others. */
 export function expiryOfToken(token: string): number {
-  const claims = jsonOf(Buffer.from(token.split(".")[1] ?? "", "base64url").toString("utf8"));
+  const claims = claimsOfToken(token);
   return isObject(claims) ? Number(claims.exp) * 1000 : Number.NaN;
 }
+
+/** What a JWT says of itself. Nothing is verified. */
+export const claimsOfToken = (token: string): unknown => jsonOf(Buffer.from(token.split(".")[1] ?? "", "base64url").toString("utf8"));
