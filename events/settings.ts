@@ -1,5 +1,6 @@
 import { isSameJson } from "./json.ts";
 import { createRecords } from "./records.ts";
+import { shellWord } from "./shell-word.ts";
 import { decodeToken, type EventStore, encodeToken } from "./store.ts";
 
 export type HoldScope = "machine" | "pool" | "rack" | "all";
@@ -261,3 +262,7 @@ export function activeSettings(records: ReadonlyMap<string, { readonly value: un
   }
   return { freeze: records.get("freeze")?.value as ActiveSettings["freeze"], holds: holds.filter(isInForce), attested };
 }
+
+/** The command that ends a hold. */
+export const releaseCommand = ({ name, scope }: Pick<Hold, "name" | "scope">): string =>
+  `lightsout release ${scope === "machine" ? "" : `${scope} `}${shellWord(name, "last")}`;

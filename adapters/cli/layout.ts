@@ -43,7 +43,8 @@ export const firstOf = <Item>(
     : [...show(items.slice(0, most)), paint("dim", `${items.length - most} more lines: ${option} shows them`)];
 
 /** A command within prose, up to the punctuation or the bracket that ends it. */
-const command = /((?<![\w/.-])(?:lightsout|kubectl|talosctl)(?: (?!\()(?:"[^"]*"|'[^']*'|\S*[^\s;,.:)`]))+)/;
+const command =
+  /((?<![\w/.-])(?:lightsout|kubectl|talosctl|chmod|chown|chgrp|rm|ssh|sqlite3)(?: (?!\()(?:"[^"]*"|(?:'[^']*'|\\['\\])+|\S*[^\s;,.:)`]))+)/;
 
 const plainly = (text: string, { now }: Page): string =>
   text

@@ -1,5 +1,6 @@
 import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { shellWord } from "#plain";
 import { writePrivate } from "../private-file.ts";
 import { checkUrl } from "./client.ts";
 import { Failure } from "./failure.ts";
@@ -33,7 +34,9 @@ export function readLogins(env: Environment): Logins {
   const found = file === undefined ? undefined : statSync(file, { throwIfNoEntry: false });
   if (file === undefined || !found) return { sites: {} };
   if ((found.mode & 0o077) !== 0)
-    throw new Failure("usage", `Other users of this computer can open ${file}, which contains tokens`, { hint: `chmod 600 ${file}` });
+    throw new Failure("usage", `Other users of this computer can open ${file}, which contains tokens`, {
+      hint: `chmod 600 ${shellWord(file, "path")}`,
+    });
   try {
     const read = JSON.parse(readFileSync(file, "utf8")) as Logins;
     if (typeof read.sites === "object" && read.sites !== null) return read;

@@ -1,3 +1,4 @@
+import { shellWord } from "#plain";
 import { Failure } from "./failure.ts";
 import type { GroupOptions } from "./scope.ts";
 import type { RecordResult, Shell } from "./shell.ts";
@@ -21,7 +22,7 @@ export async function recordBmc(
   const [machine] = machines;
   if (machine === undefined || machines.length > 1 || (pool ?? rack) !== undefined) {
     throw new Failure("usage", "--record takes the name of one machine, and no pool or rack", {
-      hint: `Write it like: lightsout doctor ${machine ?? "<machine>"} --record bmc.json.gz`,
+      hint: `Write it like: lightsout doctor ${machine === undefined ? "<machine>" : shellWord(machine)} --record bmc.json.gz`,
     });
   }
   if (!hooks.record) throw new Failure("failed", "This program cannot record a BMC", { hint: "Use the command lightsout itself" });

@@ -1,5 +1,5 @@
 import { chmodSync, closeSync, openSync, realpathSync, statSync } from "node:fs";
-import { LightsoutError } from "#events";
+import { LightsoutError, shellWord } from "#events";
 
 /**
  * The endings of the database and of the files next to it. SQLite creates `-wal` and `-shm` with the mode of the database, and never
@@ -39,7 +39,7 @@ export function restrictAccess(path: string, note: (text: string) => void): void
       chmodSync(file, 0o600);
     } catch (cause) {
       throw new LightsoutError("LO_STORE_ACCESS", `${file} can be read by other users (mode ${mode}), and belongs to another user`, {
-        hint: `Give it to the user that runs Lightsout, and to nobody else: chown <user> ${file}; chmod 600 ${file}`,
+        hint: `Give it to the user that runs Lightsout, and to nobody else: chown <user> ${shellWord(file, "path")}; chmod 600 ${shellWord(file, "path")}`,
         cause,
       });
     }

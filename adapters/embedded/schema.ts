@@ -1,7 +1,7 @@
 import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { DatabaseSync } from "node:sqlite";
-import { checkFormat, checkUsable, LightsoutError, type StoreState, storeFormat } from "#events";
+import { checkFormat, checkUsable, LightsoutError, type StoreState, shellWord, storeFormat } from "#events";
 import { checkFileSystem } from "./disk-space.ts";
 import { lockDatabase } from "./lock.ts";
 import { copyBeforeMigration } from "./old-copy.ts";
@@ -149,7 +149,7 @@ export function toStoreError(error: unknown, path: string): unknown {
 
 function corrupt(path: string, found: string, cause?: unknown): LightsoutError {
   return new LightsoutError("LO_STORE_CORRUPT", `${path} is damaged: ${found}`, {
-    hint: `Nothing was changed. Keep the file, and restore a copy, or save what is readable with: sqlite3 ${path} .recover`,
+    hint: `Nothing was changed. Keep the file, and restore a copy, or save what is readable with: sqlite3 ${shellWord(path, "path")} .recover`,
     ...(cause === undefined ? {} : { cause }),
   });
 }

@@ -1,5 +1,5 @@
 import { JetStreamApiError } from "@nats-io/jetstream";
-import { checkUsable, isObject, jsonOf, LightsoutError, type StoreState, storeFormat } from "#events";
+import { checkUsable, isObject, jsonOf, LightsoutError, type StoreState, shellWord, storeFormat } from "#events";
 import type { Link } from "./link.ts";
 import { CONFLICTS } from "./log.ts";
 import { bucketName } from "./names.ts";
@@ -27,7 +27,7 @@ export async function readState(link: Link, site: string): Promise<StoredState> 
     return { format: Number(state.format), restoring: state.restoring === true, revision: message.seq };
   const seen = JSON.stringify(message.string().slice(0, 60));
   throw new LightsoutError("LO_STORE_CORRUPT", `${link.where}: the key format in the bucket ${bucket} is ${seen}, which names no format`, {
-    hint: `If no newer Lightsout has used this store: nats kv del ${bucket} format`,
+    hint: `If no newer Lightsout has used this store: nats kv del ${shellWord(bucket)} format`,
   });
 }
 

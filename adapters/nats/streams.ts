@@ -1,8 +1,7 @@
 import type { StreamConfig } from "@nats-io/jetstream";
 import { DiscardPolicy, JetStreamApiCodes, JetStreamApiError, RetentionPolicy, StorageType } from "@nats-io/jetstream";
 import { nanos } from "@nats-io/transport-node";
-import type { Stream } from "#events";
-import { allStreams, isAtLeast, isOlder, LightsoutError } from "#events";
+import { allStreams, isAtLeast, isOlder, LightsoutError, type Stream, shellWord } from "#events";
 import type { Link } from "./link.ts";
 import { natsSubject, streamName } from "./names.ts";
 
@@ -120,6 +119,6 @@ export function checkStream(where: string, found: Partial<StreamConfig>, wanted:
   }
   if (differences.length === 0) return;
   throw new LightsoutError("LO_STORE_CONFIG", `${where}: stream ${wanted.name} is not safe to use: ${differences.join("; ")}`, {
-    hint: `Repair it with: nats stream edit ${wanted.name} (retention and storage cannot be changed: back the stream up and create it again)`,
+    hint: `Repair it with: nats stream edit ${shellWord(wanted.name)} (retention and storage cannot be changed: back the stream up and create it again)`,
   });
 }

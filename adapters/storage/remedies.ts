@@ -1,3 +1,5 @@
+import { shellWord } from "#events";
+
 // What ends the common troubles of Ceph and Longhorn. https://docs.ceph.com/en/latest/rados/operations/health-checks/
 
 /** The flags that make Ceph warn. People set them for maintenance, and forget them. */
@@ -46,7 +48,7 @@ export function cephRemedy(checks: readonly (readonly [code: string, message: st
     if (flags.length > 0) return flags.map((flag) => `\`ceph osd unset ${flag}\``);
     return Object.hasOwn(forCeph, code) ? (forCeph[code] ?? []) : [];
   });
-  const details = `\`kubectl -n ${namespace} exec deploy/rook-ceph-tools -- ceph health detail\``;
+  const details = `\`kubectl -n ${shellWord(namespace)} exec deploy/rook-ceph-tools -- ceph health detail\``;
   return remedies.length > 0 ? `To clear that: ${[...new Set(remedies)].join("; ")}. Details: ${details}` : `Details: ${details}`;
 }
 
@@ -61,7 +63,7 @@ export interface VolumeTrouble {
 
 /** What makes a volume of Longhorn healthy again. https://longhorn.io/docs/latest/high-availability/ */
 export function longhornRemedy({ isUnscheduled, name, namespace, robustness }: VolumeTrouble): string {
-  const kubectl = `kubectl -n ${namespace}`;
+  const kubectl = `kubectl -n ${shellWord(namespace)}`;
   const replicas = `\`${kubectl} get replicas.longhorn.io -l longhornvolume=${name}\``;
   if (robustness === "faulted")
     return `salvage it from one of ${replicas} in Longhorn's UI, or if nothing needs it: \`${kubectl} delete volumes.longhorn.io ${name}\``;

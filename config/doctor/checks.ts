@@ -2,6 +2,7 @@ import { type Check, isJobCheck } from "#adapters/checks/port.ts";
 import { readJobTemplate } from "#adapters/cluster/kubernetes/checks/template.ts";
 import type { KubernetesCluster, Permission } from "#adapters/cluster/kubernetes/mod.ts";
 import { describePermission, jobPermissions, usualJobNamespace } from "#adapters/cluster/kubernetes/permissions.ts";
+import { shellWord } from "#events";
 import type { Config } from "../schema/schema.ts";
 import { broken, type Finding, failure, ok, tryWithin } from "./check.ts";
 
@@ -38,8 +39,8 @@ async function judge(what: string, check: Check, cluster: KubernetesCluster, sig
   const right = await cluster.rightToRead(check.objects, signal);
   if (!right) return failure(what, `the cluster has no kind ${kind} in ${apiVersion}`, "Correct it: kubectl api-resources lists them");
   const [role, name] = [right.namespace ? "role" : "clusterrole", `lightsout-check-${check.name}`];
-  const create = `kubectl${right.namespace ? ` -n ${right.namespace}` : ""} create`;
+  const create = `kubectl${right.namespace ? ` -n ${shellWord(right.namespace)}` : ""} create`;
   const resource = [right.resource, right.group].filter(Boolean).join(".");
   const binding = `${create} ${role}binding ${name} --${role}=${name} --serviceaccount=kube-system:lightsout`;
-  return await granted([right], `${create} ${role} ${name} --verb=list --resource=${resource}; ${binding}`);
+  return await granted([right], `${create} ${role} ${name} --verb=list --resource=${shellWord(resource)}; ${binding}`);
 }

@@ -1,4 +1,5 @@
 import { accessSync, constants, existsSync, statSync } from "node:fs";
+import { shellWord } from "#events";
 import type { LoadedConfig } from "../load.ts";
 import { readableByAll } from "../schema/file-access.ts";
 import { type NamedFile, namedFiles } from "../schema/paths.ts";
@@ -49,6 +50,6 @@ export function checkStop(stopFile: string): Finding {
   return warning(
     "STOP file",
     `${stopFile} has existed since ${found.mtime.toISOString()}: it stops every act`,
-    `When it is safe: rm ${stopFile}`,
+    `When it is safe: rm ${shellWord(stopFile, "path")}`,
   );
 }

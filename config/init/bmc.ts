@@ -3,7 +3,7 @@ import type { PowerDriver } from "#adapters/power/driver.ts";
 import { type AnyBmc, drivers, portOf, renewalOf, unitOf } from "#adapters/power/drivers.ts";
 import { noPins } from "#adapters/power/tls.ts";
 import { Secret } from "#adapters/values.ts";
-import { type Clock, isPlaceholderSerial, isPlaceholderUuid, listed, present } from "#events";
+import { type Clock, isPlaceholderSerial, isPlaceholderUuid, listed, present, shellWord } from "#events";
 import { notSetHere } from "../load.ts";
 import type { MachineConfig } from "../schema/schema.ts";
 import { keysOf, machinesIn, type Setup, settingsOf, withinMs } from "./device.ts";
@@ -158,6 +158,6 @@ async function nameOf({ asked, draft }: Setup, reported: Reported, host: string)
   if (open.length === 0) return askName(asked, nameFor(host, taken));
   const others = listed(open);
   if (asked.terminal) asked.say(`  It may be one of these in the file: ${others}. Type that name, or a new one`);
-  const hint = `Say which it is, or give it a new name: lightsout init ${reported.address} --add --name <machine>`;
+  const hint = `Say which it is, or give it a new name: lightsout init ${shellWord(reported.address)} --add --name <machine>`;
   return askName(asked, "", noTerminal(`${reported.address} may be a new machine or ${others}`, hint));
 }

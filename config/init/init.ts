@@ -1,6 +1,6 @@
 import type { InitMachine, InitOptions, InitResult, SkippedDevice } from "#adapters/cli/mod.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
-import { type Clock, LightsoutError, present, systemClock } from "#events";
+import { type Clock, LightsoutError, present, shellWord, systemClock } from "#events";
 import type { Environment } from "../schema/secret.ts";
 import { completeThroughBmc, enterBmc } from "./bmc.ts";
 import { machinesIn, type Setup, type Task } from "./device.ts";
@@ -91,7 +91,7 @@ async function enterEach(setup: Setup, found: readonly Found[]): Promise<Entered
   for (const one of found) {
     const { address, certificate, kind } = one.device;
     const about = { address, kind, ...present({ fingerprint: certificate?.fingerprint }) };
-    const todo = `lightsout init ${address} --add${isBmcKind(kind) ? "" : " --feeds <machine>"}`;
+    const todo = `lightsout init ${shellWord(address)} --add${isBmcKind(kind) ? "" : " --feeds <machine>"}`;
     for (const line of described(one.device)) asked.say(line);
     if (!one.isAccepted && !(await agrees(asked.terminal, "  Add it?"))) {
       left.push({ ...about, todo: draft.config ? todo : todo.replace(" --add", "") });

@@ -3,7 +3,7 @@ import { Failure, type InitMachine } from "#adapters/cli/mod.ts";
 import { nearest } from "#adapters/inventory/mod.ts";
 import { type AnyOutlet, outletName, placeOf } from "#adapters/power/mains/drivers.ts";
 import { createOutlets } from "#adapters/power/mains/outlets.ts";
-import { listed, present } from "#events";
+import { listed, present, shellWord } from "#events";
 import { keysOf, machinesIn, type Setup, settingsOf, withinMs } from "./device.ts";
 import { type Answer, driverOf } from "./probe.ts";
 import { agrees, askFor, askName, noTerminal } from "./questions.ts";
@@ -77,7 +77,7 @@ async function askFed({ asked, draft }: Setup, address: string): Promise<string>
     throw new Failure("usage", `The file has no machine ${asked.feeds}`, { hint });
   }
   if (given !== undefined) return given;
-  const hint = `lightsout init ${address} --add --feeds <machine>`;
+  const hint = `lightsout init ${shellWord(address)} --add --feeds <machine>`;
   if (asked.terminal) asked.say(`  Which machine does it feed?${names.length > 0 ? ` The file has ${listed(names)}` : ""}`);
   for (;;) {
     const name = await askName(asked, "", noTerminal(`Nothing says which machine ${address} feeds`, hint));

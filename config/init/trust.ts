@@ -1,6 +1,7 @@
 import { Failure } from "#adapters/cli/mod.ts";
 import { outletPort } from "#adapters/power/mains/drivers.ts";
 import { fingerprintOf } from "#adapters/power/tls.ts";
+import { shellWord } from "#events";
 import { isAt, isUnpinned } from "./bmc.ts";
 import { machinesIn, type Setup } from "./device.ts";
 import type { Found } from "./find.ts";
@@ -34,7 +35,7 @@ export async function requireTrust(setup: Setup, { device, isAccepted, machine }
   }
   const earlier = await pinsOf(setup, device);
   if (earlier?.includes(fingerprint)) return;
-  const ifSame = `if they are the same: lightsout init ${address} --add --pin ${fingerprint}`;
+  const ifSame = `if they are the same: lightsout init ${shellWord(address)} --add --pin ${fingerprint}`;
   if (earlier?.length) throw refuse(`is not the one that was pinned before, sha256 ${earlier[0]}`, ifSame);
   if (!earlier && !terminal) throw refuse("may have changed: the store with its earlier fingerprint cannot be read", ifSame);
   // A person who has just accepted the device has seen its certificate.

@@ -1,5 +1,6 @@
 import { accessSync, constants, type Dirent, lstatSync, readdirSync, readFileSync, readlinkSync, type Stats } from "node:fs";
 import { join, resolve } from "node:path";
+import { shellWord } from "#events";
 
 /** What is wrong with the permissions of a file, and the command that fixes it. */
 export interface AccessTrouble {
@@ -37,7 +38,7 @@ export function readTrusted(
     const code = (error as NodeJS.ErrnoException).code;
     const message =
       code === "ENOENT" ? "The file does not exist" : code === "EISDIR" ? "This is a folder" : `The file cannot be read (${code})`;
-    const letRead = `Let a group of the user that runs Lightsout read it: chgrp <group> ${name} && chmod g+r ${name}`;
+    const letRead = `Let a group of the user that runs Lightsout read it: chgrp <group> ${shellWord(name, "path")} && chmod g+r ${shellWord(name, "path")}`;
     return { message, fix: code === "EACCES" ? letRead : whenAbsent };
   }
 }
@@ -70,14 +71,14 @@ export function writableByOthers(path: string, host: Host | undefined = thisHost
       const [owner, me] = [name(found.uid), name(host.uid)];
       return {
         message: `${about} belongs to user ${owner} (mode ${modeOf(found)}), who can change it; Lightsout runs as user ${me}`,
-        fix: `chown ${me} ${quoted(entry)}  (or run Lightsout as ${owner})`,
+        fix: `chown ${shellWord(me)} ${shellWord(entry, "path")}  (or run Lightsout as ${owner})`,
       };
     }
     if (!writers || (isSticky(found) && !last)) continue;
     return {
       message: `${about} can be changed by ${writers.who} (mode ${modeOf(found)}, owner ${name(found.uid)})`,
       // A sticky folder is meant to be writable by everybody.
-      fix: isSticky(found) ? "Name a folder of your own" : `chmod ${writers.take} ${quoted(entry)}`,
+      fix: isSticky(found) ? "Name a folder of your own" : `chmod ${writers.take} ${shellWord(entry, "path")}`,
     };
   }
   return undefined;
@@ -110,7 +111,7 @@ export function readableByAll(path: string): AccessTrouble | undefined {
   const file = entries.pop();
   const reached = entries.every((folder) => folder && (folder.mode & 0o001) !== 0);
   if (!file || !reached || (file.mode & 0o004) === 0) return undefined;
-  return { message: `${path} can be read by every user of this host (mode ${modeOf(file)})`, fix: `chmod o-r ${quoted(path)}` };
+  return { message: `${path} can be read by every user of this host (mode ${modeOf(file)})`, fix: `chmod o-r ${shellWord(path, "path")}` };
 }
 
 interface Passed {
@@ -243,5 +244,3 @@ function rows(file: string): string[][] {
 
 const isSticky = ({ mode }: Stats): boolean => (mode & 0o1000) !== 0;
 const modeOf = ({ mode }: Stats): string => (mode & 0o7777).toString(8).padStart(4, "0");
-/** Quotes a path for a shell if needed. */
-const quoted = (path: string): string => (/^[\w@%+=:,./-]+$/.test(path) ? path : `'${path.replaceAll("'", `'\\''`)}'`);

@@ -4,7 +4,7 @@ import type { Incident } from "../incidents.ts";
 import type { Obligation } from "../journal.ts";
 import type { LedgerEntry } from "../ledger.ts";
 import { personText } from "../person-text.ts";
-import { holdsCovering } from "../settings.ts";
+import { holdsCovering, releaseCommand } from "../settings.ts";
 import type { AttentionEntry } from "./list.ts";
 import type { Place, SiteRecords } from "./site.ts";
 
@@ -84,7 +84,7 @@ function adviceForHold(machine: string, { holds, placeOf }: SiteRecords): Advice
   const [hold] = place ? holdsCovering(holds, { name: machine, ...place }) : [];
   if (!hold) return undefined;
   const whom = hold.scope === "machine" ? hold.name : `${hold.scope} ${hold.name}`;
-  return byHand(`Ask ${personText(hold.by)}, who holds ${whom}, whether the work on it is done`, machine, `lightsout release ${whom}`);
+  return byHand(`Ask ${personText(hold.by)}, who holds ${whom}, whether the work on it is done`, machine, releaseCommand(hold));
 }
 
 /** The orders about one machine that entries offer. Only `power` and `wake` are for a machine that is meant to be off. */

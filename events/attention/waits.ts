@@ -5,7 +5,7 @@ import { repairDue } from "../catalogue/repair.ts";
 import { listed } from "../listed.ts";
 import { personText } from "../person-text.ts";
 import type { RunSummary } from "../runs.ts";
-import { covers, frozenByLightsout, type Hold } from "../settings.ts";
+import { covers, frozenByLightsout, type Hold, releaseCommand } from "../settings.ts";
 import { builtinTypeOf } from "../shadowing.ts";
 import { byHand, handsForGuard } from "./advice.ts";
 import type { AttentionEntry } from "./list.ts";
@@ -164,7 +164,7 @@ function ofFreezeAndHolds(waits: ReadonlyMap<string, Wait>, site: SiteRecords): 
     }),
     ...holds.flatMap((hold) => {
       const whom = hold.scope === "machine" ? hold.name : `${hold.scope} ${hold.name}`;
-      const texts = { what: `${personText(hold.by)} holds ${whom}: ${hold.reason}`, commands: [`lightsout release ${whom}`] };
+      const texts = { what: `${personText(hold.by)} holds ${whom}: ${hold.reason}`, commands: [releaseCommand(hold)] };
       // Never urgent: whoever set the hold is working on the machines and knows their state.
       return entriesFor(idOf(hold), hold, holdMs).map((found) => ({ ...found, ...texts, severity: "normal" as const }));
     }),

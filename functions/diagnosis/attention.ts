@@ -1,5 +1,5 @@
 import { causeText, type Diagnosis, type DiagnosisCode } from "#adapters/operator/port.ts";
-import { type AmendEntries, type Found, filterAsync, listed, type NewEntry } from "#events";
+import { type AmendEntries, type Found, filterAsync, listed, type NewEntry, shellWord } from "#events";
 import type { MachineFacts } from "../fleet/status.ts";
 import { type Diagnosed, type DiagnosisSources, readDiagnosed } from "./diagnoses.ts";
 
@@ -137,7 +137,7 @@ function adviceFor({ diagnosis: { next, remedy }, facts }: Diagnosed): Pick<NewE
   if (next.command === undefined) return { ...hands, commands: [why] };
   const others = [
     ...(remedy?.level === "restart" && facts.health?.os?.status
-      ? [`talosctl -n ${address ?? node} service ${remedy.service} restart`]
+      ? [`talosctl -n ${shellWord(address ?? node)} service ${shellWord(remedy.service)} restart`]
       : []),
     ...(remedy && (bmc ?? mains) ? [`lightsout power cycle ${name}${facts.node?.ready === "true" ? "" : " --hard"}`] : []),
   ];

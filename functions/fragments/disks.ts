@@ -1,7 +1,7 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { Declared, Target } from "#adapters/machineconfig/port.ts";
 import type { SystemInformation, TalosDisk, TalosMaintenance } from "#adapters/os/port.ts";
-import { compareIdentity, explain, type Json, RefusedError } from "#events";
+import { compareIdentity, explain, type Json, RefusedError, shellWord } from "#events";
 import type { Ports } from "../define.ts";
 
 type Reading = Pick<Ports, "inventory" | "configs" | "talos">;
@@ -176,7 +176,7 @@ function requireEtcdOn(machine: string, declared: DiskName, disks: readonly Talo
   throw refused(
     machine,
     `its old etcd data would survive on ${lineOf(other)}, which is not wiped`,
-    `Wipe it first, and request this again: ${reset}. In maintenance: talosctl -n ${machine} wipe disk --insecure ${volume} --drop-partition`,
+    `Wipe it first, and request this again: ${reset}. In maintenance: talosctl -n ${machine} wipe disk --insecure ${shellWord(volume ?? "")} --drop-partition`,
   );
 }
 

@@ -1,4 +1,4 @@
-import { type Act, explain, isDecidedByPerson, RefusedError, type Step, switchesOff, UnsupportedError } from "#events";
+import { type Act, explain, isDecidedByPerson, RefusedError, type Step, shellWord, switchesOff, UnsupportedError } from "#events";
 import { notNeeded } from "../rules/journals.ts";
 import { cycleOf, type Doubt, levelText, type Try } from "../rules/repair.ts";
 import { clearNextStart } from "./boot.ts";
@@ -94,7 +94,7 @@ async function restartService(service: string, { machine, note, whyNot }: Level,
     timeout: "70s",
     settle: "80s",
     within: "2m",
-    undo: `talosctl -n ${machine} service ${service} start`,
+    undo: `talosctl -n ${machine} service ${shellWord(service)} start`,
   };
   const { seen } = await step.act(`restart ${service}`, unlessNeedless(whyNot, notedFirst(note)(act)));
   return !seen.startsWith(notNeeded);

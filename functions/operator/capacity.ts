@@ -1,5 +1,5 @@
 import type { CapacityRow, CapacityView, CauseRow, OperatorApi, Saving, SleepShadow, WhyPod } from "#adapters/operator/port.ts";
-import { type EventStore, LightsoutError, listed, personText, type RuntimeContext } from "#events";
+import { type EventStore, LightsoutError, listed, personText, type RuntimeContext, shellWord } from "#events";
 import type { Ports } from "../define.ts";
 import { type Fleet, isAwake, type Member, otherScaler, whyNotWoken } from "../fleet/fleet.ts";
 import { airingCause, type Demand, dayMs, minimumCause, savingOf } from "../fleet/records.ts";
@@ -132,7 +132,8 @@ function causesOf(fleet: Fleet, only: readonly string[] | undefined): CauseRow[]
   const judge = (demand: Demand): Pick<CauseRow, "detail" | "state"> => {
     const { cause, request, stopped } = demand;
     const [why, machines, pods] = [held.get(cause), waking.get(cause), pending.get(cause)];
-    if (why) return { state: "stopped", detail: `${why}. Next: lightsout ${stopped ? `scale retry ${cause}` : "questions"}` };
+    if (why)
+      return { state: "stopped", detail: `${why}. Next: lightsout ${stopped ? `scale retry ${shellWord(cause, "last")}` : "questions"}` };
     if (machines) return { state: "waking", detail: listed(machines.map(({ machine }) => machine)) };
     const later = timed.get(cause);
     if (later && later.from > fleet.now) return { state: "waiting", detail: `${later.machine} ${timedText(later, fleet.now)}` };

@@ -1,3 +1,4 @@
+import { shellWord } from "#events";
 import { noted, ofPart, ofReadiness, ofService, ofTalos, ofUnmet, partText } from "./diagnosis-evidence.ts";
 import { hasCrashed, lackOfGpus, type Symptoms } from "./diagnosis-facts.ts";
 import { repeated } from "./diagnosis-history.ts";
@@ -143,7 +144,7 @@ const ifService =
       summary: `the service ${name} has failed`,
       evidence: [ofService(service, symptoms)],
       remedy: name.startsWith("ext-") ? restart(name) : name === "etcd" ? hands : reboot,
-      hands: `Read why it fails (talosctl -n ${symptoms.machine.address ?? symptoms.machine.node} logs ${name})`,
+      hands: `Read why it fails (talosctl -n ${shellWord(symptoms.machine.address ?? symptoms.machine.node)} logs ${shellWord(name)})`,
     };
   };
 

@@ -1,4 +1,4 @@
-import { byHand, byPlace, type Found, patienceMs } from "#events";
+import { byHand, byPlace, type Found, patienceMs, shellWord } from "#events";
 import type { Ports } from "../define.ts";
 import { type Fleet, isAwake, whyNotWoken } from "../fleet/fleet.ts";
 import { isRecent, wornBy } from "../fleet/records.ts";
@@ -21,7 +21,7 @@ export function findInCapacity(fleet: Fleet, ports: Judging): Found[] {
     if (!stopped || (stopped.shapes && pod === undefined)) return [];
     const machines = failed.map(({ machine }) => machine);
     const subjects = stopped.shapes ? [`pod ${pod}`] : machines;
-    const commands = [...subjects.map((subject) => `lightsout why ${subject}`), `lightsout scale retry ${cause}`];
+    const commands = [...subjects.map((subject) => `lightsout why ${subject}`), `lightsout scale retry ${shellWord(cause, "last")}`];
     const severity = !stopped.shapes && pod !== undefined ? "urgent" : "normal";
     const hands = stopped.shapes ? "Find out what the scheduler has against the woken machines" : "Mend what has made the wakes fail";
     return [

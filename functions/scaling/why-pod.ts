@@ -1,6 +1,6 @@
 import type { WhyPod } from "#adapters/operator/port.ts";
 import type { Load, PendingPod } from "#adapters/scheduling/port.ts";
-import { humanDuration, listed, type RunSummary } from "#events";
+import { humanDuration, listed, type RunSummary, shellWord } from "#events";
 import { type Fleet, isAwake, type Member, otherScaler, waitsForPerson, whyNotWoken } from "../fleet/fleet.ts";
 import { whyNot } from "../rules/fit.ts";
 import { whyNotBeside } from "../rules/neighbours.ts";
@@ -27,7 +27,8 @@ export function whyPod(pod: PendingPod, fleet: Fleet, load: Load, plan: Plan): W
     ...(unmodelled.length > 0 ? [`Lightsout does not evaluate ${unmodelled.join("; nor ")}`] : []),
   ];
   // The command at the end of an answer stays there.
-  const next = said.reason === "stopped" ? `. Next: lightsout ${stopped ? `scale retry ${pod.workload}` : "questions"}` : "";
+  const next =
+    said.reason === "stopped" ? `. Next: lightsout ${stopped ? `scale retry ${shellWord(pod.workload, "last")}` : "questions"}` : "";
   return { ...said, answer: [said.answer, ...notes].join(". ") + next };
 }
 

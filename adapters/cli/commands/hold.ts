@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { isDuration } from "#plain";
+import { isDuration, shellWord } from "#plain";
 import type { Accepted } from "../accepted.ts";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
@@ -29,8 +29,8 @@ export function holdCommand(program: Command, shell: Shell): void {
           return applyToEach(shell, scopes, async (about) => {
             const body = { ...about, reason, ...(length === undefined ? {} : { for: length }) };
             const accepted = await shell.client.post<Accepted & { until?: string }>("/v1/holds", body);
-            const name = scopeText(about);
-            return { answer: accepted, lines: [`Held: ${name}, until ${accepted.until ?? `it is released (lightsout release ${name})`}`] };
+            const release = `lightsout release ${about.scope} ${shellWord(about.name, "last")}`;
+            return { answer: accepted, lines: [`Held: ${scopeText(about)}, until ${accepted.until ?? `it is released (${release})`}`] };
           });
         },
       ),

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { shellWord } from "#plain";
 import { Failure } from "../failure.ts";
 import { withHashes } from "../layout.ts";
 import type { InitMachine, InitOptions, InitResult, Shell, SkippedDevice } from "../shell.ts";
@@ -56,7 +57,9 @@ export function initCommand(program: Command, shell: Shell): void {
 
 function checkFlags(addresses: readonly string[], flags: Flags): void {
   if (flags.scan !== undefined && addresses.length > 0) {
-    throw new Failure("usage", "--scan takes no addresses", { hint: `To add what it finds there: --accept ${addresses.join(" ")}` });
+    throw new Failure("usage", "--scan takes no addresses", {
+      hint: `To add what it finds there: --accept ${addresses.map((one) => shellWord(one)).join(" ")}`,
+    });
   }
   if (flags.name !== undefined && flags.feeds !== undefined) {
     throw new Failure("usage", "--name and --feeds cannot be used together", { hint: "Write --feeds for a machine that is in the file" });
@@ -100,6 +103,6 @@ function lastLines({ csv, file, machines, observes, variables }: InitResult): st
       ? []
       : ["  If another program writes that file, add the machine there too: otherwise the next version of the file lacks it"]),
     ...variables.map((name) => `  Set this where you start Lightsout: export ${name}=…`),
-    `  Next: lightsout doctor${file === "lightsout.yaml" ? "" : ` --config ${file}`}`,
+    `  Next: lightsout doctor${file === "lightsout.yaml" ? "" : ` --config ${shellWord(file)}`}`,
   ];
 }

@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import type { Command } from "commander";
 import { hostOf, isLoopback } from "#adapters/url-host.ts";
+import { shellWord } from "#plain";
 import { type Client, checkUrl, createClient, unreachable } from "../client.ts";
 import { Failure } from "../failure.ts";
 import { asIs, table } from "../layout.ts";
@@ -104,7 +105,7 @@ async function logInPerson(shell: Shell, person: string, { browser, config }: Op
   if (browser && hooks.personLink && (url ?? globals.url ?? globals.site) === undefined)
     return printLink(shell, await hooks.personLink({ config, person }));
   throw new Failure("usage", "--as needs --browser, and works only on the host of Lightsout", {
-    hint: `There, run: lightsout login --browser --as ${person}`,
+    hint: `There, run: lightsout login --browser --as ${shellWord(person)}`,
   });
 }
 

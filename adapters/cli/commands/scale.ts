@@ -1,5 +1,6 @@
 import { type Command, Option } from "commander";
 import type { BuiltinType } from "#events";
+import { shellWord } from "#plain";
 import { type Exit, Failure } from "../failure.ts";
 import { addSelectOptions, addSendOptions, type SelectOptions, type SendOptions, send, sendToEach } from "../orders.ts";
 import { readTime } from "../read-time.ts";
@@ -57,6 +58,6 @@ function readCount(count: string, pool: string): { add: number } | { to: number 
   if (/^\d+$/.test(count)) return { to: Number(count) };
   if (!/^-\d+$/.test(count)) throw new Failure("usage", `"${count}" is not a number of machines`, { hint: "Write it like +2, 3 or 0" });
   throw new Failure("usage", "A request only keeps machines awake; idle machines sleep by themselves", {
-    hint: `To end your request: lightsout scale pool ${pool} 0. To put one to sleep now: lightsout sleep <machine> --drain`,
+    hint: `To end your request: lightsout scale pool ${shellWord(pool)} 0. To put one to sleep now: lightsout sleep <machine> --drain`,
   });
 }

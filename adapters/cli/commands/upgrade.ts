@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { shellWord } from "#plain";
 import { Failure } from "../failure.ts";
 import { addSendOptions, readVersion, type SendOptions, send, sendToEach } from "../orders.ts";
 import { readMachine } from "../scope.ts";
@@ -47,7 +48,9 @@ export function upgradeCommand(program: Command, shell: Shell): void {
         return send(shell, `upgrade ${machine}${goal}`, { type: "upgrade-requested", data }, rest);
       }
       if (confirm !== undefined)
-        throw new Failure("usage", "--confirm is for one machine", { hint: `lightsout upgrade ${confirm} --confirm ${confirm}` });
+        throw new Failure("usage", "--confirm is for one machine", {
+          hint: `lightsout upgrade ${shellWord(confirm)} --confirm ${shellWord(confirm)}`,
+        });
       const asks = "If several machines are due it asks you, and shows their order";
       return send(
         shell,

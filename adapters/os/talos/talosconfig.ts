@@ -2,7 +2,7 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "yaml";
-import { LightsoutError } from "#events";
+import { LightsoutError, shellWord } from "#events";
 import { record, strings, text } from "./spec.ts";
 
 /** The talosconfig, as a file or as text. `context` selects one of its contexts; the default is the current context. */
@@ -36,7 +36,7 @@ export function findTalosconfig(env: Readonly<Record<string, string | undefined>
 /** Reads a talosconfig like talosctl does. Throws `LO_CONFIG`, which names the file and the fix and quotes nothing from the file. */
 export function loadTalosconfig(source: TalosconfigSource): Talosconfig {
   const where = source.file ?? "the talosconfig";
-  const command = `talosctl${source.file === undefined ? "" : ` --talosconfig ${source.file}`} config`;
+  const command = `talosctl${source.file === undefined ? "" : ` --talosconfig ${shellWord(source.file)}`} config`;
   const fail = (why: string, hint = `Check it with: ${command} info`): never => {
     throw new LightsoutError("LO_CONFIG", `${where}: ${why}`, { hint });
   };

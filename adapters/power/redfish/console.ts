@@ -1,4 +1,4 @@
-import { DeviceError, UnsupportedError } from "#events";
+import { DeviceError, shellWord, UnsupportedError } from "#events";
 import { hostOf } from "../../url-host.ts";
 import { at, link, numeric, text, texts } from "../fields.ts";
 import type { Power } from "../port.ts";
@@ -38,7 +38,7 @@ export function createConsole(
 
       const [ipmi, ssh] = [portOf("IPMI", 623), portOf("SSH", 22)];
       const command = text(system, "SerialConsole", "SSH", "ConsoleEntryCommand");
-      const bySsh = `ssh ${ssh === 22 ? "" : `-p ${ssh} `}${user}@${hostOf(`https://${address}`)}${command ? `, and there: ${command}` : ""}`;
+      const bySsh = `ssh ${ssh === 22 ? "" : `-p ${ssh} `}${shellWord(`${user}@${hostOf(`https://${address}`)}`, "last")}${command ? `, and there: ${command}` : ""}`;
       const hint = `Turn on IPMI over LAN and Serial over LAN at the BMC, or use ${ssh === undefined ? "its web page" : bySsh}`;
       if (ipmi === undefined || !overIpmi) throw new UnsupportedError(machine, "console", "its BMC does not offer it over IPMI", { hint });
       try {

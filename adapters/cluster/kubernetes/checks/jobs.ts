@@ -1,4 +1,4 @@
-import { LightsoutError } from "#events";
+import { LightsoutError, shellWord } from "#events";
 import type { CheckState, ClusterChecks, JobCheck, JobName } from "../../../checks/port.ts";
 import { type ApiCall, refusal } from "../failures.ts";
 import { field, items, textAt } from "../json.ts";
@@ -86,7 +86,7 @@ function stateOf(job: unknown, pods: readonly unknown[]): CheckState {
   if (failed) return { is: "failed", seen: `its Job failed: ${trouble || reasonOf(failed)}` };
   if (pod === undefined) {
     const namespace = textAt(job, "metadata", "namespace");
-    return { is: "not-yet", seen: `its Job has no pod (kubectl -n ${namespace} get events says why)` };
+    return { is: "not-yet", seen: `its Job has no pod (kubectl -n ${shellWord(namespace)} get events says why)` };
   }
   const waiting = containers.map((one) => reasonOf(field(one, "state", "waiting"))).find(Boolean);
   const why = trouble || waiting || reasonOf(conditionOf(pod, "PodScheduled", "False"));
