@@ -96,7 +96,9 @@ function openTable(given: string, document: Document, from: From): { name: strin
   from.onFile?.(path);
   const fix = `Create it, or correct machines in ${from.file}; the path is relative to the folder of that file`;
   const pipe = isPipe(path) && { message: "This is a pipe, which can be read only once", fix: "Write the machines into a file" };
-  const read = from.csv ? { bytes: from.csv } : pipe || readTrusted(path, { name, whenAbsent: fix, anyOwner: from.offline !== undefined });
+  const read = from.csv
+    ? { bytes: from.csv }
+    : pipe || readTrusted(path, { kind: "inventory", name, whenAbsent: fix, anyOwner: from.offline !== undefined });
   if ("message" in read) return refused({ file: name, line: 1, column: 1, path: "", ...read });
   return { name, content: read.bytes, table: readMachinesCsv(name, read.bytes) };
 }

@@ -56,6 +56,7 @@ export function loadConfig(path: string, options: LoadOptions): LoadedConfig {
   const file = resolve(path);
   options.onFile?.(file);
   const read = readTrusted(file, {
+    kind: "configuration",
     name: path,
     anyOwner: options.offline !== undefined,
     whenAbsent: "Create it with: lightsout init; or name yours with --config",

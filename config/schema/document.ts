@@ -1,4 +1,7 @@
 import { isAlias, isMap, isScalar, isSeq, LineCounter, type Node, parseDocument } from "yaml";
+import { decodeText } from "#adapters/files/decode.ts";
+import { FileError, orFileError } from "#adapters/files/error.ts";
+import { fileKinds } from "#adapters/files/kinds.ts";
 import type { Finding, Problem } from "./problem.ts";
 import { explainSyntax } from "./syntax.ts";
 
@@ -20,9 +23,8 @@ export interface Document {
 type Path = readonly (string | number)[];
 type Refuse = (offset: number, path: Path, message: string, fix: string) => undefined;
 
-// Enough for ten thousand machines. Parsing takes about a second for each MiB.
-const limits = { bytes: 4 * 1_048_576, depth: 20, nodes: 500_000 };
-const example = "A configuration is a few lines for each machine; see config/example.yaml. Many machines fit into a CSV file";
+const limits = { depth: 20, nodes: 500_000 };
+const example = fileKinds.configuration.fix;
 
 /** Parses YAML. Never throws: all errors are in `problems`. Their messages do not quote the text, which may contain secrets. */
 export function readDocument(file: string, bytes: Uint8Array): Document {
@@ -38,8 +40,12 @@ export function readDocument(file: string, bytes: Uint8Array): Document {
   };
   const nothing = { value: undefined, problems, locate: ({ path, message, fix }: Finding) => at(0, path, message, fix) };
 
-  const text = decode(bytes, { most: limits.bytes, example }, (message, fix) => refuse(0, [], message, fix));
-  if (text === undefined) return nothing;
+  const decoded = orFileError(() => decodeText(bytes, "configuration"));
+  if (decoded instanceof FileError) {
+    problems.push({ file, line: decoded.line ?? 1, column: 1, path: "", message: decoded.message, fix: decoded.hint });
+    return nothing;
+  }
+  const { text } = decoded;
   try {
     const { contents, errors } = parseDocument(text, {
       schema: "failsafe",
@@ -60,21 +66,6 @@ export function readDocument(file: string, bytes: Uint8Array): Document {
   } catch {
     refuse(0, [], "The file cannot be read as YAML", example);
     return nothing;
-  }
-}
-
-/** @param limit.most the largest size in bytes; @param limit.example what to do with a larger file */
-export function decode(
-  bytes: Uint8Array,
-  { example, most }: { readonly most: number; readonly example: string },
-  refuse: (message: string, fix: string) => undefined,
-): string | undefined {
-  if (bytes.length > most) return refuse(`The file has ${bytes.length} bytes; the limit is ${most}`, example);
-  try {
-    const text = new TextDecoder("utf-8", { fatal: true }).decode(bytes);
-    return text.includes("\0") ? refuse("The file is not a text file", "Write it in an editor, as UTF-8") : text;
-  } catch {
-    return refuse("The file is not UTF-8", "Save it as UTF-8");
   }
 }
 

@@ -1,5 +1,8 @@
 import { accessSync, constants, type Dirent, lstatSync, readdirSync, readFileSync, readlinkSync, type Stats } from "node:fs";
 import { join, resolve } from "node:path";
+import { FileError, orFileError } from "#adapters/files/error.ts";
+import type { FileKind } from "#adapters/files/kinds.ts";
+import { readBytesSync } from "#adapters/files/read.ts";
 import { shellWord } from "#events";
 
 /** What is wrong with the permissions of a file, and the command that fixes it. */
@@ -28,19 +31,16 @@ export interface Accounts {
  */
 export function readTrusted(
   file: string,
-  about: { name: string; whenAbsent: string; anyOwner?: boolean },
+  about: { kind: FileKind; name: string; whenAbsent: string; anyOwner?: boolean },
 ): { readonly bytes: Uint8Array } | AccessTrouble {
   const { name, whenAbsent } = about;
-  try {
-    const bytes = readFileSync(file);
-    return about.anyOwner ? { bytes } : (writableByOthers(file) ?? { bytes });
-  } catch (error) {
-    const code = (error as NodeJS.ErrnoException).code;
-    const message =
-      code === "ENOENT" ? "The file does not exist" : code === "EISDIR" ? "This is a folder" : `The file cannot be read (${code})`;
-    const letRead = `Let a group of the user that runs Lightsout read it: chgrp <group> ${shellWord(name, "path")} && chmod g+r ${shellWord(name, "path")}`;
-    return { message, fix: code === "EACCES" ? letRead : whenAbsent };
-  }
+  const bytes = orFileError(() => readBytesSync(file, about.kind));
+  if (!(bytes instanceof FileError)) return about.anyOwner ? { bytes } : (writableByOthers(file) ?? { bytes });
+  if (bytes.systemCode === "ENOENT") return { message: "The file does not exist", fix: whenAbsent };
+  if (bytes.systemCode === "EISDIR") return { message: "This is a folder", fix: whenAbsent };
+  const word = shellWord(name, "path");
+  const letRead = `Let a group of the user that runs Lightsout read it: chgrp <group> ${word} && chmod g+r ${word}`;
+  return { message: `The file ${bytes.reason}`, fix: bytes.systemCode === "EACCES" ? letRead : bytes.hint };
 }
 
 /** Whether reading a file could wait forever, until another program writes into it. */

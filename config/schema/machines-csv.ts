@@ -1,17 +1,17 @@
 import { LineCounter } from "yaml";
 import { z } from "zod";
+import { decodeText } from "#adapters/files/decode.ts";
+import { FileError, orFileError } from "#adapters/files/error.ts";
 import { nearest } from "#adapters/inventory/mod.ts";
 import { shown } from "#adapters/values.ts";
 import { csvLine, type Row, readCsv } from "./csv.ts";
-import { type Document, decode, type Raw } from "./document.ts";
+import type { Document, Raw } from "./document.ts";
 import { writtenMachine } from "./machine.ts";
 import type { Problem } from "./problem.ts";
 
 /** Limits the reported problems. A file in the wrong format could have millions. */
 const maxProblems = 200;
 const maxColumns = 1000;
-/** Enough for fifty thousand machines. */
-const limit = { most: 16 * 1_048_576, example: "Name a file with one line for each machine" };
 const firstLine = "The first line names the columns: name, and other keys of a machine such as serial or bmc.address";
 const unknownColumnFix = "Name it like a key of a machine, such as serial or bmc.address, or leave the column out";
 
@@ -35,7 +35,9 @@ export function readMachinesCsv(file: string, bytes: Uint8Array): Document {
     return undefined;
   };
 
-  text = decode(toUtf8(bytes), limit, (message, fix) => refuse(0, "", message, fix)) ?? "";
+  const decoded = orFileError(() => decodeText(bytes, "inventory"));
+  if (decoded instanceof FileError) problems.push({ ...at(0, "", decoded.message, decoded.hint), line: decoded.line ?? 1 });
+  else text = decoded.text;
   const { broken, rows } = readCsv(text);
   const [header, ...written] = rows;
   const columns = header && readHeader(header, refuse);
@@ -67,10 +69,6 @@ export function readMachinesCsv(file: string, bytes: Uint8Array): Document {
 const pathOf = (name: unknown, ...keys: readonly (string | number)[]) =>
   ["machines", ...(typeof name === "string" && /^[\w.-]{1,63}$/.test(name) ? [name] : []), ...keys].join(".");
 
-/** Excel writes "Unicode text" as UTF-16. */
-const toUtf8 = (bytes: Uint8Array) =>
-  bytes[0] === 0xff && bytes[1] === 0xfe ? Buffer.from(new TextDecoder("utf-16le").decode(bytes)) : bytes;
-
 /**
  * Writes keys of a machine into a valid CSV file: into its line, or into a new one. All other lines stay as they are; columns that the file
  * does not have yet are added after the others.
@@ -78,7 +76,7 @@ const toUtf8 = (bytes: Uint8Array) =>
  * @param keys as in YAML
  */
 export function withMachineCsv(bytes: Uint8Array, name: string, keys: object): Uint8Array {
-  const text = new TextDecoder().decode(toUtf8(bytes));
+  const { encoding, marked, text } = decodeText(bytes, "inventory");
   const {
     rows: [header, ...rows],
     separator,
@@ -98,7 +96,7 @@ export function withMachineCsv(bytes: Uint8Array, name: string, keys: object): U
   const after = own ? ended.slice(0, own.starts[0]) + line + ended.slice(own.end) : ended + line + lineEnd;
   const more = added.map((column) => separator + csvLine([column], separator)).join("");
   // Excel reads a file as UTF-8 only if it begins with a byte order mark.
-  const mark = bytes[0] === 0xef || bytes[0] === 0xff ? "\uFEFF" : "";
+  const mark = marked || encoding !== "utf-8" ? "\uFEFF" : "";
   return Buffer.from(mark + after.slice(0, header.end) + more + after.slice(header.end));
 }
 

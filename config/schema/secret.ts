@@ -1,6 +1,7 @@
-import { readFileSync, statSync } from "node:fs";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
+import { FileError, orFileError } from "#adapters/files/error.ts";
+import { readTextSync } from "#adapters/files/read.ts";
 import { Secret } from "#adapters/values.ts";
 import { writableByOthers } from "./file-access.ts";
 
@@ -9,15 +10,14 @@ export { Secret } from "#adapters/values.ts";
 /** The result of reading a reference: its secret, or why it could not be read. */
 export type Referenced = { readonly secret: Secret } | { readonly message: string; readonly fix: string };
 
-const largest = 65_536;
 const reference = /^\$\{(env|file):([^}]*)\}$/;
 
 /** Whether a text refers to a secret. */
 export const isReference = (text: string): boolean => reference.test(text.trim());
 
 /**
- * Reads the secret for `${env:NAME}` or `${file:path}`. Returns `undefined` for any other text. One line break at the end is not part of
- * the secret.
+ * Reads the secret for `${env:NAME}` or `${file:path}`. Returns `undefined` for any other text. A byte order mark and one line break at the
+ * end are not part of the secret.
  *
  * @param from.env where NAME is looked up; @param from.folder the base of a relative path (`~/` is the home folder)
  */
@@ -27,7 +27,8 @@ export function readReference(text: string, from: { env: Environment; folder: st
   const name = (match[2] ?? "").trim();
   const found = match[1] === "env" ? fromEnvironment(name, from.env) : fromFile(absolute(name, from));
   if (typeof found !== "string") return found;
-  const value = found.replace(/\r?\n$/, "");
+  // A shell that reads a file from Windows removes the LF, and leaves the CR and the mark.
+  const value = found.replaceAll(/^\uFEFF|(\r?\n|\r)$/g, "");
   if (value !== "") return { secret: new Secret(value) };
   return { message: `${describe(match[1], name)} is empty`, fix: "Write the secret into it" };
 }
@@ -50,6 +51,9 @@ const describe = (kind: string | undefined, name: string) => (kind === "env" ? `
 
 function fromEnvironment(name: string, env: Environment): string | Referenced {
   const value = Object.hasOwn(env, name) ? env[name] : undefined;
+  // Node puts this character in place of bytes that are not UTF-8.
+  if (value?.includes("\uFFFD"))
+    return { message: `The environment variable ${name} is not UTF-8`, fix: "Save the file that sets it as UTF-8" };
   if (value !== undefined) return value;
   return {
     message: `The environment variable ${name} is not set`,
@@ -58,17 +62,9 @@ function fromEnvironment(name: string, env: Environment): string | Referenced {
 }
 
 function fromFile(path: string): string | Referenced {
-  try {
-    const { size } = statSync(path);
-    if (size > largest)
-      return { message: `The file ${path} has ${size} bytes, too many for a secret`, fix: `Name a file of at most ${largest} bytes` };
-    return writableByOthers(path) ?? readFileSync(path, "utf8");
-  } catch (error) {
-    const code = (error as NodeJS.ErrnoException).code;
-    const why = code === "ENOENT" ? "does not exist" : code === "EISDIR" ? "is a folder" : `cannot be read (${code})`;
-    return {
-      message: `The file ${path} ${why}`,
-      fix: "Create it with the secret as its only content, readable by Lightsout alone (chmod 600)",
-    };
-  }
+  const text = orFileError(() => readTextSync(path, "secret"));
+  if (!(text instanceof FileError)) return writableByOthers(path) ?? text;
+  const why = text.systemCode === "ENOENT" ? "does not exist" : text.systemCode === "EISDIR" ? "is a folder" : text.reason;
+  const create = "Create it with the secret as its only content, readable by Lightsout alone (chmod 600)";
+  return { message: `The file ${path} ${why}`, fix: text.systemCode ? create : text.hint };
 }

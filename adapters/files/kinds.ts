@@ -1,0 +1,30 @@
+/** How the files of one kind are read. */
+export interface FileRules {
+  /** The largest size in bytes. */
+  readonly limit: number;
+  /** What to do about a larger file, or one that is no text. */
+  readonly fix: string;
+  /** A secret is read only in an encoding that is certain, and keeps every character. A table may also be in Windows-1252. */
+  readonly form?: "secret" | "table";
+}
+
+const KiB = 2 ** 10;
+const MiB = 2 ** 20;
+
+/** The kinds of files that Lightsout reads whole. docs/files.md has a row for each. */
+export const fileKinds = {
+  // Enough for ten thousand machines. Parsing takes about a second for each MiB.
+  configuration: {
+    limit: 4 * MiB,
+    fix: "A configuration is a few lines for each machine; see config/example.yaml. Many machines fit into a CSV file",
+  },
+  // Enough for fifty thousand machines.
+  inventory: { limit: 16 * MiB, fix: "Name a CSV file with one line for each machine", form: "table" },
+  secret: { limit: 64 * KiB, fix: "Name a file with the secret as its only content", form: "secret" },
+  login: { limit: 8 * MiB, fix: "Name a file with only the context that Lightsout needs" },
+  certificate: { limit: 4 * MiB, fix: "Name a file with only the certificates or the key, as text (PEM)" },
+  manifest: { limit: 8 * MiB, fix: "Check that the path names the right file" },
+  other: { limit: 4 * MiB, fix: "Check that the path names the right file" },
+} as const satisfies Record<string, FileRules>;
+
+export type FileKind = keyof typeof fileKinds;
