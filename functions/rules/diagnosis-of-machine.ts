@@ -2,22 +2,8 @@ import { shellWord } from "#events";
 import { noted, ofPart, ofReadiness, ofService, ofTalos, ofUnmet, partText } from "./diagnosis-evidence.ts";
 import { hasCrashed, lackOfGpus, type Symptoms } from "./diagnosis-facts.ts";
 import { repeated } from "./diagnosis-history.ts";
-import {
-  answers,
-  conditionOf,
-  diskConditions,
-  hands,
-  isLongDown,
-  isReady,
-  longOutageMs,
-  ofTimes,
-  type Rule,
-  reboot,
-  reports,
-  restart,
-  says,
-  serviceOf,
-} from "./diagnosis-rule.ts";
+import { hands, ofTimes, type Rule, reboot, restart } from "./diagnosis-rule.ts";
+import { answers, conditionOf, diskConditions, isLongDown, isReady, longOutageMs, reports, says, serviceOf } from "./diagnosis-signs.ts";
 
 // Causes in a machine's hardware, its identity and its Talos. `causes` has their order.
 

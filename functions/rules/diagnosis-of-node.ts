@@ -2,23 +2,8 @@ import type { Remedy } from "#adapters/operator/port.ts";
 import { noted, ofCondition, ofGpus, ofReadiness, ofService } from "./diagnosis-evidence.ts";
 import { lackOfGpus, problemsOf, type Symptoms, startupTaint } from "./diagnosis-facts.ts";
 import { repeated } from "./diagnosis-history.ts";
-import {
-  answers,
-  conditionOf,
-  diskConditions,
-  type Finding,
-  hands,
-  isLongDown,
-  isReady,
-  ofTimes,
-  podsOf,
-  type Rule,
-  reboot,
-  reports,
-  restart,
-  says,
-  serviceOf,
-} from "./diagnosis-rule.ts";
+import { type Finding, hands, ofTimes, podsOf, type Rule, reboot, restart } from "./diagnosis-rule.ts";
+import { answers, conditionOf, diskConditions, isLongDown, isReady, reports, says, serviceOf } from "./diagnosis-signs.ts";
 
 // Causes that its Node and its kubelet show. `causes` has their order.
 

@@ -1,0 +1,31 @@
+import { kubeletSays } from "./diagnosis-evidence.ts";
+import { problemsOf, type Symptoms } from "./diagnosis-facts.ts";
+
+// What the rules of diagnoses ask about a machine's symptoms.
+
+/** The kubelet gives one reason for every NotReady. Only its message tells them apart (pkg/kubelet/runtime.go, nodeshutdown). */
+const kubeletPhrases = {
+  runtime: /container runtime is down|container runtime status check may not have completed|PLEG is not healthy/i,
+  network: /network not ready|NetworkPluginNotReady|NetworkReady=false|cni (plugin|config)/i,
+  full: /no space left on device|disk ?pressure/i,
+  shutdown: /node is shutting down/i,
+} as const;
+
+export const says = (symptoms: Symptoms, what: keyof typeof kubeletPhrases): boolean => kubeletPhrases[what].test(kubeletSays(symptoms));
+export const isReady = ({ seen }: Symptoms): boolean => seen.node === "ready";
+/** Whether its kubelet is heard of, Ready or not. */
+export const reports = ({ seen }: Symptoms): boolean => seen.node === "ready" || seen.node === "not-ready";
+export const answers = ({ record }: Symptoms): boolean => {
+  const { answering, refuses, talos } = record?.os ?? {};
+  return talos === "ours" || (talos !== "foreign" && Boolean(answering?.length || refuses));
+};
+/** The conditions of a silent machine are out of date. */
+export const conditionOf = (symptoms: Symptoms, ...types: string[]) =>
+  reports(symptoms) || answers(symptoms) ? problemsOf(symptoms.node).find(({ type }) => types.includes(type)) : undefined;
+export const serviceOf = ({ record }: Symptoms, ...names: string[]) => record?.os?.services?.find(({ name }) => names.includes(name));
+
+/** An outage that lasts this long has a cause of its own, whatever came before. */
+export const longOutageMs = 10 * 60_000;
+export const isLongDown = ({ now, record }: Symptoms): boolean => now - (record?.trouble?.downSince ?? now) >= longOutageMs;
+
+export const diskConditions = ["ReadonlyFilesystem", "XfsShutdown"];
