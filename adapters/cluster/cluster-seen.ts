@@ -1,6 +1,7 @@
 import { explain } from "#events";
 import type { ReadinessOf } from "../triggers/port.ts";
-import type { Cluster, NodeView, Picture } from "./port.ts";
+import { createNodeIndex } from "./node-index.ts";
+import type { Cluster, NodeView } from "./port.ts";
 
 /** A cluster that remembers the last known addresses of its Nodes, which are Ready, and whether its API answered. */
 export interface SeenCluster {
@@ -15,20 +16,18 @@ export interface SeenCluster {
 export function rememberCluster(cluster: Cluster): SeenCluster {
   const known = new Map<string, string>();
   let last = { ok: false, detail: "the cluster's API has not answered yet" };
-  let watched: { readonly picture: Picture; ready?: ReadonlyMap<string | undefined, NodeView["ready"]> } | undefined;
+  const index = createNodeIndex();
+  let isReachable = false;
   const remember = (nodes: readonly NodeView[]) => {
     for (const { machine, addresses } of nodes) if (machine !== undefined && addresses[0] !== undefined) known.set(machine, addresses[0]);
   };
   return {
     addressOf: (machine) => known.get(machine),
-    readinessOf(machine) {
-      if (!watched?.picture.reachable) return undefined;
-      watched.ready ??= new Map(watched.picture.nodes.map((node) => [node.machine, node.ready]));
-      return watched.ready.get(machine) ?? "missing";
-    },
+    readinessOf: (machine) => (isReachable ? (index.byMachine.get(machine)?.ready ?? "missing") : undefined),
     health: () => last,
     cluster: {
       ...cluster,
+      index: () => (cluster.seen()?.reachable ? index : undefined),
       async node(machine, signal) {
         const node = await cluster.node(machine, signal);
         if (node) remember([{ ...node, machine }]);
@@ -50,7 +49,8 @@ export function rememberCluster(cluster: Cluster): SeenCluster {
           last = picture.reachable
             ? { ok: true, detail: `${picture.nodes.length} nodes` }
             : { ok: false, detail: "the cluster's API does not answer" };
-          watched = { picture };
+          isReachable = picture.reachable;
+          index.take(picture);
           remember(picture.changed);
           onChange(picture);
         }),

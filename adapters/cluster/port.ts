@@ -92,6 +92,8 @@ export interface Cluster {
   watchGpuTaints(onChange: (machine: string) => void, signal: AbortSignal): Promise<void>;
   /** The last picture that a watch reported, if any. It is used for display and for checks of the whole fleet. */
   seen(): Picture | undefined;
+  /** The Nodes of that picture, kept up to date from its changes. `undefined` while no watch reaches the API. */
+  index?(): NodeIndex | undefined;
 }
 
 /** The labels and taints that a Node must have. */
@@ -144,6 +146,15 @@ export interface Picture {
   /** Those of `nodes` that may differ from the last picture. */
   readonly changed: readonly NodeView[];
 }
+
+/** Lets a reader find what is wrong without reading every Node. It changes in place with each picture. */
+export interface NodeIndex {
+  readonly byMachine: ReadonlyMap<string, NodeView>;
+  /** The machines whose Node is not Ready, is cordoned, or has been deleted since the watch began. */
+  readonly notServing: ReadonlySet<string>;
+}
+
+export const takesNewPods = (node: NodeView | undefined): boolean => node?.ready === "true" && !node.unschedulable;
 
 export interface NodeView {
   readonly name: string;

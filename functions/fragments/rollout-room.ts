@@ -1,4 +1,4 @@
-import type { NodeView } from "#adapters/cluster/port.ts";
+import { type NodeView, takesNewPods } from "#adapters/cluster/port.ts";
 import { filterAsync, listed } from "#events";
 import type { Ports } from "../define.ts";
 import { limitOf, type Planned, type RolloutPlan, type Subject } from "../rules/rollout-plan.ts";
@@ -14,9 +14,37 @@ export type RolloutPorts = Pick<
 export interface Standing {
   readonly subject: Subject;
   readonly plan: RolloutPlan;
-  readonly done: readonly Planned[];
+  /** The machines whose runs have succeeded, by name. */
+  readonly done: ReadonlyMap<string, Planned>;
   /** The machines whose runs have not ended, by name. */
   readonly underWay: ReadonlyMap<string, Planned>;
+  readonly lookAtNodes: LookAtNodes;
+}
+
+/** The Nodes by machine, and the machines of a rollout that do not serve: those that are not Ready (`down`), and the cordoned ones too. */
+type LookAtNodes = (signal: AbortSignal) => Promise<{
+  readonly nodes: ReadonlyMap<string | undefined, NodeView>;
+  readonly out: readonly string[];
+  readonly down: ReadonlySet<string>;
+}>;
+
+/** While the cluster is watched, only the first look reads every machine of the plan. Later ones read those that do not serve. */
+export function createLookAtNodes({ order, there }: RolloutPlan, { cluster }: Pick<Ports, "cluster">): LookAtNodes {
+  const all = [...order.map(({ machine }) => machine), ...there];
+  const place = new Map(all.map((machine, at) => [machine, at]));
+  // The index cannot name a machine that has had no Node since its watch began.
+  let neverSeen = all;
+  return async (signal) => {
+    const index = cluster.index?.();
+    const nodes: ReadonlyMap<string | undefined, NodeView> =
+      index?.byMachine ?? new Map((await cluster.nodes(signal)).map((node) => [node.machine, node]));
+    if (index) neverSeen = neverSeen.filter((machine) => !nodes.has(machine));
+    const suspects = index ? [...new Set([...neverSeen, ...index.notServing])] : all;
+    const out = suspects
+      .filter((machine) => place.has(machine) && !takesNewPods(nodes.get(machine)))
+      .sort((a, b) => (place.get(a) ?? 0) - (place.get(b) ?? 0));
+    return { nodes, out, down: new Set(out.filter((machine) => nodes.get(machine)?.ready !== "true")) };
+  };
 }
 
 /** How many machines may begin now, or why none may. */
@@ -29,7 +57,7 @@ const none = (why: string): Room => ({ count: 0, why });
  * away for any reason count against its limit. One look serves all of them, so a large rollout looks no more often than a small one.
  */
 export async function roomFor(upcoming: readonly Planned[], standing: Standing, ports: RolloutPorts, signal: AbortSignal): Promise<Room> {
-  const { done, plan, subject, underWay } = standing;
+  const { done, lookAtNodes, plan, subject, underWay } = standing;
   const [next] = upcoming;
   if (!next) return { count: 0 };
   const storage = await ports.storage.health(signal);
@@ -38,31 +66,27 @@ export async function roomFor(upcoming: readonly Planned[], standing: Standing, 
     const etcd = await etcdNow(ports, signal);
     if (etcd.is !== "whole") return none(etcd.why);
   }
-  const seen = ports.cluster.seen();
-  const nodes = new Map((seen?.reachable ? seen.nodes : await ports.cluster.nodes(signal)).map((node) => [node.machine, node]));
-  const isDown = (machine: string) => nodes.get(machine)?.ready !== "true";
-  const broken = await filterAsync(done.map(({ machine }) => machine).filter(isDown), async (machine) => {
+  const { down, nodes, out } = await lookAtNodes(signal);
+  const doneAndDown = [...down].filter((machine) => done.has(machine));
+  const broken = await filterAsync(doneAndDown, async (machine) => {
     // A sleeper that is quarantined has failed to wake since.
     return !(await sleepNow(machine, ports)) || (await ports.capacity.of(machine)).entry.quarantine !== undefined;
   });
   if (broken.length > 0) return none(`already ${subject.done}, but no longer Ready: ${listed(broken)}`);
 
   const limit = storage.none ? limitOf(plan, next) : 1;
-  const others = [...plan.order.map(({ machine }) => machine), ...plan.there].filter(
-    (machine) => machine !== next.machine && !underWay.has(machine) && !serves(nodes.get(machine)),
-  );
+  const others = out.filter((machine) => machine !== next.machine && !underWay.has(machine));
   const away = await filterAsync(
     others,
     async (machine) => !(await sleepNow(machine, ports)) && (await ports.restrictions.whyLeftAlone(machine)) === undefined,
   );
-  const down = away.filter(isDown);
-  if (down.length >= limit) return none(`not Ready, and upgrade.maxUnavailable is ${limit}: ${listed(down)}`);
-  const free = await withinMinimums(upcoming.slice(0, Math.max(0, limit - underWay.size - away.length)), underWay, nodes, ports);
+  const notReady = away.filter((machine) => down.has(machine));
+  if (notReady.length >= limit) return none(`not Ready, and upgrade.maxUnavailable is ${limit}: ${listed(notReady)}`);
+  const within = upcoming.slice(0, Math.max(0, limit - underWay.size - away.length));
   // Cordons and minimums only slow a rollout down. Otherwise a pool that needs all its machines could never be changed.
-  return { count: underWay.size === 0 ? Math.max(1, free) : free };
+  const least = underWay.size === 0 ? 1 : 0;
+  return { count: within.length <= least ? least : Math.max(least, await withinMinimums(within, underWay, nodes, ports)) };
 }
-
-const serves = (node: NodeView | undefined): boolean => node?.ready === "true" && !node.unschedulable;
 
 /** How many of these machines may go, in their order, before a pool that scales would have fewer than its minimum in service. */
 async function withinMinimums(
@@ -73,7 +97,7 @@ async function withinMinimums(
 ): Promise<number> {
   if (!machines.some(({ machine }) => scales(machine, ports))) return machines.length;
   const { pools } = await ports.capacity.fleet();
-  const inService = (machine: string) => !underWay.has(machine) && serves(nodes.get(machine));
+  const inService = (machine: string) => !underWay.has(machine) && takesNewPods(nodes.get(machine));
   const spare = new Map([...pools].map(([name, pool]) => [name, pool.members.filter((one) => inService(one.name)).length - pool.minimum]));
   for (const [index, { machine }] of machines.entries()) {
     const { pool } = ports.inventory.machine(machine);

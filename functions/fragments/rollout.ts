@@ -1,13 +1,9 @@
-import { type Duration, explain, milliseconds, runCancelRequested, type Step, TerminalError } from "#events";
+import { type Duration, explain, runCancelRequested, type Step, TerminalError } from "#events";
 import type { Ended } from "../fleet/child-runs.ts";
-import { isServing, nodeWithGpus } from "../gpus/offered.ts";
 import { limitOf, type Planned, type RolloutPlan, rolloutResult, rolloutSteps, type Subject } from "../rules/rollout-plan.ts";
 import { dispatch, quietPause, untilItsTurn, untilQuietHoursEnd } from "./dispatch.ts";
-import { runningAnywhere } from "./moved.ts";
-import { type RolloutPorts, roomFor, type Standing } from "./rollout-room.ts";
-import { scales } from "./sleeper.ts";
-import { prefixed } from "./steps.ts";
-import { noteAgents, whyNoPodsAnyMore } from "./takes-pods.ts";
+import { flawOfCanary, type Keeps } from "./rollout-canary.ts";
+import { createLookAtNodes, type RolloutPorts, roomFor, type Standing } from "./rollout-room.ts";
 
 /** What tells one kind of rollout from another. */
 export interface Rollout {
@@ -19,17 +15,20 @@ export interface Rollout {
   dataFor(planned: Planned, isCanary: boolean): object;
   /** Whether a canary's run has tested what it should. If somebody else has changed the machine, the next one like it is the canary. */
   hasTested(ended: Ended): boolean;
-  /** Whether a canary still has its target. */
-  keeps(planned: Planned, signal: AbortSignal): Promise<boolean>;
+  readonly keeps: Keeps;
 }
 
 /** A rollout at work. All of this follows from the results of its steps, so a replay arrives at the same. */
 interface Progress extends Rollout, Standing {
-  readonly done: Planned[];
+  readonly done: Map<string, Planned>;
   readonly underWay: Map<string, Planned>;
   /** The kinds of machines whose canary has succeeded. */
   readonly tested: Set<string>;
   readonly failures: string[];
+  /** The last machine of each kind. No other waits for it, so it does not soak. */
+  readonly lastOfKind: ReadonlyMap<string, Planned>;
+  /** How many more machines may begin by the last look. */
+  room: number;
   looks: number;
 }
 
@@ -45,10 +44,21 @@ const kindOf = ({ profile, role }: Planned): string => `${role} ${profile}`;
 export async function rollOut(rollout: Rollout, step: Step, ports: RolloutPorts): Promise<string | undefined> {
   const { plan, subject } = rollout;
   if (plan.order.length > 0) await untilItsTurn("rollout", step, ports);
-  const progress: Progress = { ...rollout, done: [], underWay: new Map(), tested: new Set(), failures: [], looks: 0 };
+  const progress: Progress = {
+    ...rollout,
+    lookAtNodes: createLookAtNodes(plan, ports),
+    lastOfKind: new Map(plan.order.map((one) => [kindOf(one), one])),
+    done: new Map(),
+    underWay: new Map(),
+    tested: new Set(),
+    failures: [],
+    room: 0,
+    looks: 0,
+  };
   const reached = await beginEach(progress, step, ports);
   while (progress.underWay.size > 0) await untilEndOrRoom([], progress, step, ports);
-  const { done, failures } = progress;
+  const { failures } = progress;
+  const done = [...progress.done.values()];
   if (failures.length > 0) {
     const changed = `${subject.done.replace(/^./, (first) => first.toUpperCase())}: ${list(done)}`;
     const more = failures.length > maxFailures ? `; and ${failures.length - maxFailures} more` : "";
@@ -76,39 +86,54 @@ function list(machines: readonly Planned[]): string {
 
 /** Begins the machines in their order, until one fails. Returns how many of them it has reached. */
 async function beginEach(progress: Progress, step: Step, ports: RolloutPorts): Promise<number> {
-  const { failures, plan, subject, tested, underWay } = progress;
-  const lastOfKind = new Map(plan.order.map((one) => [kindOf(one), one]));
-  let room = 0;
-  for (const [index, next] of plan.order.entries()) {
-    const { machine } = next;
-    while (room === 0 && underWay.size > 0 && failures.length === 0)
-      room = await untilEndOrRoom(companions(index, progress), progress, step, ports);
-    if (failures.length > 0) return index;
-    if (room === 0 && !progress.now) await untilQuietHoursEnd(`the ${subject.is} of ${machine}`, step, ports);
-    const against = await step.read(rolloutSteps.against(machine), async () => (await ports.restrictions.whyLeftAlone(machine)) ?? null);
-    if (against === null && room === 0) room = await untilFit(index, progress, step, ports);
-    if (failures.length > 0) return index;
-    room = Math.max(0, room - 1);
-    if (against !== null) continue;
-    const isCanary = !tested.has(kindOf(next));
-    const child = { name: subject.childStep(machine), event: subject.event, data: progress.dataFor(next, isCanary) };
-    if (!goesAlone(next, progress)) {
-      await step.emit(child.name, child.event, child.data);
-      underWay.set(machine, next);
-      continue;
-    }
-    const ended = await dispatch({ ...child, within: perMachine, pause: quietPause(step, ports) }, step, ports);
-    noteEnd(next, ended, progress);
-    if (ended.status !== "ok" || !isCanary || !progress.hasTested(ended)) continue;
-    tested.add(kindOf(next));
-    if (lastOfKind.get(kindOf(next)) === next) continue;
-    const its = prefixed(step, `the canary ${machine}: `);
-    const agents = await noteAgents(machine, its, ports);
-    const stayed = await soaked(next, progress, step, ports);
-    const why = stayed ? await whyNoPodsAnyMore(machine, agents, its, ports) : null;
-    if (!stayed || why) failures.push(`${machine} did not stay healthy after its ${subject.is} to ${next.to}${why ? `: ${why}` : ""}`);
+  const { order } = progress.plan;
+  for (const [index, next] of order.entries()) {
+    const turn = await untilTurnOf(next, index, progress, step, ports);
+    if (turn === "stop") return index;
+    progress.room = Math.max(0, progress.room - 1);
+    if (turn === "begin") await begin(next, progress, step, ports);
   }
-  return plan.order.length;
+  return order.length;
+}
+
+/** Waits until there is room for the next machine. It is skipped if it must be left alone by then, and a failure stops the rollout. */
+async function untilTurnOf(
+  { machine }: Planned,
+  index: number,
+  progress: Progress,
+  step: Step,
+  ports: RolloutPorts,
+): Promise<"begin" | "skip" | "stop"> {
+  const { failures, now, subject, underWay } = progress;
+  while (progress.room === 0 && underWay.size > 0 && failures.length === 0)
+    progress.room = await untilEndOrRoom(companions(index, progress), progress, step, ports);
+  if (failures.length > 0) return "stop";
+  const isFirst = progress.room === 0;
+  if (isFirst && !now) await untilQuietHoursEnd(`the ${subject.is} of ${machine}`, step, ports);
+  const against = await step.read(rolloutSteps.against(machine), async () => (await ports.restrictions.whyLeftAlone(machine)) ?? null);
+  if (against !== null) return "skip";
+  if (isFirst) progress.room = await untilFit(index, progress, step, ports);
+  return failures.length > 0 ? "stop" : "begin";
+}
+
+/** Starts the run of a machine. If it goes alone, waits for its end, and for the soak of a canary. */
+async function begin(next: Planned, progress: Progress, step: Step, ports: RolloutPorts): Promise<void> {
+  const { failures, lastOfKind, subject, tested, underWay } = progress;
+  const { machine, to } = next;
+  const isCanary = !tested.has(kindOf(next));
+  const child = { name: subject.childStep(machine), event: subject.event, data: progress.dataFor(next, isCanary) };
+  if (!goesAlone(next, progress)) {
+    await step.emit(child.name, child.event, child.data);
+    underWay.set(machine, next);
+    return;
+  }
+  const ended = await dispatch({ ...child, within: perMachine, pause: quietPause(step, ports) }, step, ports);
+  noteEnd(next, ended, progress);
+  if (ended.status !== "ok" || !isCanary || !progress.hasTested(ended)) return;
+  tested.add(kindOf(next));
+  if (lastOfKind.get(kindOf(next)) === next) return;
+  const flaw = await flawOfCanary(next, progress.keeps, step, ports);
+  if (flaw) failures.push(`${machine} did not stay healthy after its ${subject.is} to ${to}${flaw.why ? `: ${flaw.why}` : ""}`);
 }
 
 const goesAlone = (one: Planned, { plan, tested }: Progress): boolean => limitOf(plan, one) === 1 || !tested.has(kindOf(one));
@@ -124,7 +149,7 @@ function companions(index: number, progress: Progress): Planned[] {
 
 function noteEnd(one: Planned, { reason, run, status }: Ended, { done, failures, underWay }: Progress): void {
   underWay.delete(one.machine);
-  if (status === "ok") done.push(one);
+  if (status === "ok") done.set(one.machine, one);
   else failures.push(`${one.machine}: ${status}: ${reason} (lightsout show ${run})`);
 }
 
@@ -183,24 +208,4 @@ async function untilEndOrRoom(upcoming: readonly Planned[], progress: Progress, 
     noteEnd(one, { run: runOf(one.machine), status: "cancelled", reason }, progress);
   }
   return 0;
-}
-
-/** Whether a canary is still healthy, in the same boot, at the end of the soak time. */
-async function soaked(canary: Planned, { keeps }: Rollout, step: Step, ports: RolloutPorts): Promise<boolean> {
-  const { machine, to } = canary;
-  const healthy = async (signal: AbortSignal, boot?: string) => {
-    const [now, node] = await Promise.all([runningAnywhere(machine, ports, signal), nodeWithGpus(machine, ports, signal)]);
-    const runs = now.stage === "running" && now.ready && !now.pending && (boot ?? now.bootId) === now.bootId;
-    return runs && isServing(machine, node, ports) && (await keeps(canary, signal)) ? { boot: now.bootId } : undefined;
-  };
-  if (scales(machine, ports)) {
-    // The two checks around the soak take up to two minutes each.
-    const forMs = milliseconds(ports.policy.upgrade.soak) + 5 * 60_000;
-    await step.run(`keep ${machine} awake`, () => ports.capacity.keepAwake(machine, forMs, `it is a canary for ${to}`));
-  }
-  const look = { every: "5s", within: "2m", planned: { boot: "plan" } } as const;
-  const before = await step.until<{ boot: string }>(rolloutSteps.healthy(machine), (signal) => healthy(signal), look);
-  if (!before) return false;
-  await step.sleep(`see whether ${machine} stays healthy`, ports.policy.upgrade.soak);
-  return (await step.until(rolloutSteps.healthyStill(machine), (signal) => healthy(signal, before.boot), look)) !== undefined;
 }
