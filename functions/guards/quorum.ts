@@ -1,6 +1,7 @@
 import {
   type ActIntent,
   builtinTypeOf,
+  configApplyRequested,
   createSlot,
   type Guard,
   powerCycle,
@@ -29,8 +30,8 @@ interface QuorumOptions extends ControlPlaneSources, Pick<Ports, "talos" | "etcd
  * Only one control plane may go down at a time, across all functions, and only while etcd keeps a healthy majority without it. A run
  * reserves the only slot before it checks etcd, so that two runs cannot each rely on the other's machine. It keeps the slot until it ends
  * or has to wait. If etcd does not answer, the act is not allowed. A person who confirms the machine's name may take down the only control
- * plane of a cluster, may upgrade one of two, and with `--hard` may cut the power of any control plane, whatever the state of etcd. If neither Talos nor `etcd`
- * is configured, a person is asked whether etcd keeps its majority.
+ * plane of a cluster, may restart one of two for an upgrade or a configuration, and with `--hard` may cut the power of any control plane,
+ * whatever the state of etcd. If neither Talos nor `etcd` is configured, a person is asked whether etcd keeps its majority.
  */
 export function quorumGuard(options: QuorumOptions): Guard {
   const { runs } = options;
@@ -139,8 +140,9 @@ async function judgeByEtcd(intent: ActIntent, options: QuorumOptions): Promise<A
   const own = others.length === 0 ? picture.members?.find(({ id }) => id === picture.statuses[0]?.member) : undefined;
   const self = own?.name ?? memberNameOf(options.inventory.machine(machine), picture.members);
   const consent = isNameConfirmed(intent);
-  // An upgrade has taken a snapshot, and brings the machine back.
-  const ofTwo = consent && others.length === 1 && builtinTypeOf(intent.event) === upgradeRequested.type;
+  // These bring the machine back with its data, and two control planes could otherwise never be changed.
+  const restarts = [upgradeRequested, configApplyRequested].some(({ type }) => type === builtinTypeOf(intent.event));
+  const ofTwo = consent && others.length === 1 && restarts;
   const { safe, why } = judgeQuorum(picture, self, { consent, ofTwo });
   return safe ? allow(why) : wait(why);
 }

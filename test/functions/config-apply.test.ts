@@ -130,8 +130,8 @@ test("leaves the version of Kubernetes as it runs", async () => {
   expect([having(rig, "sysctl"), having(rig, "v1.37.0")]).toEqual([["w-1"], []]);
 });
 
-test("reboots the only control plane only with its name repeated", async () => {
-  const rig = await start(["files: motd"], { others: controlPlanes.slice(0, 1) });
+test.each([1, 2])("reboots one of %i control planes only with its name repeated", async (count) => {
+  const rig = await start(["files: motd"], { others: controlPlanes.slice(0, count) });
   const { plan, run } = await asked(rig);
   expect(plan.left["cp-01"]).toContain("lightsout config apply cp-01 --confirm cp-01");
   await rig.answer(run, false);
