@@ -3,7 +3,7 @@ import { defineFunction } from "./define.ts";
 import { beginningAnew } from "./fragments/bring-back.ts";
 import { proveComponent, requireNotNewer, requireNotOlder, withVersion } from "./fragments/component.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
-import { wakeFirst } from "./fragments/wake-first.ts";
+import { changingPorts, wakeFirst } from "./fragments/wake-first.ts";
 
 /**
  * Bring one Kubernetes component on one machine to a version: change the machine's configuration without a reboot, then check what runs.
@@ -14,21 +14,7 @@ export default defineFunction(
     revision: 2,
     ifInterrupted: beginningAnew,
     on: componentUpgradeRequested,
-    uses: [
-      "inventory",
-      "cluster",
-      "talos",
-      "configs",
-      "power",
-      "scheduling",
-      "capacity",
-      "history",
-      "netboot",
-      "policy",
-      "os",
-      "mains",
-      "drills",
-    ],
+    uses: changingPorts,
     acts: ["apply-config", "boot-once", "power-on", "mains-on"],
     timeout: "1h",
   },

@@ -3,34 +3,20 @@ import { defineFunction, type Ports } from "./define.ts";
 import { flawOf, stage, tryThenKeep } from "./fragments/apply-config.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { checkBeforeChange, checkWhenDrained, conditionsOf, requireChecks, returnChecked } from "./fragments/checks.ts";
-import { type ConfigChange, digestOf, readChange, runningFingerprint } from "./fragments/config-change.ts";
+import { digestOf, readChange, runningFingerprint } from "./fragments/config-change.ts";
 import { cordonAndDrain } from "./fragments/drain.ts";
 import { actWhenDrained } from "./fragments/drained.ts";
 import { forfeitLeadership } from "./fragments/etcd.ts";
 import { finishOwnChange } from "./fragments/finish-upgrade.ts";
+import { cycledInVain, cycledText, untilRebooted } from "./fragments/hung-reboot.ts";
 import { orBackInService, uncordon, untaint } from "./fragments/service.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
 import { reboot, runningNow } from "./fragments/talos.ts";
 import { requireServing } from "./fragments/upgrade.ts";
-import { wakeFirst } from "./fragments/wake-first.ts";
+import { changingPorts, wakeFirst } from "./fragments/wake-first.ts";
 import { alreadyConfigured, storeStep } from "./rules/journals.ts";
 
-const uses = [
-  "inventory",
-  "cluster",
-  "talos",
-  "configs",
-  "history",
-  "policy",
-  "power",
-  "netboot",
-  "storage",
-  "scheduling",
-  "capacity",
-  "os",
-  "mains",
-  "drills",
-] as const;
+const uses = [...changingPorts, "storage"] as const;
 
 /**
  * Give one machine the configuration that a rollout's plan has shown: on trial first wherever Talos accepts that, and with a drain only
@@ -43,13 +29,13 @@ export default defineFunction(
     ifInterrupted: { after: ["apply-config", "os-reboot"] },
     on: configApplyRequested,
     uses,
-    acts: ["cordon", "apply-config", "boot-once", "os-reboot", "power-on", "mains-on"],
+    acts: ["cordon", "apply-config", "boot-once", "os-reboot", "force-off", "power-on", "mains-on"],
     certain: ["apply-config"],
     aim: "on",
     timeout: "4h",
   },
   async ({ event, step: first, ports }) => {
-    const { digest, machine, reboot: reboots } = event.data;
+    const { cycleIfHung = false, digest, machine, reboot: reboots } = event.data;
     const step = await wakeFirst(event, await noteSleep(machine, first, ports), first, ports);
     const change = await step.read("see what differs", (signal) => readChange(machine, ports, signal), { timeout: "2m" });
     if (!change) {
@@ -81,31 +67,39 @@ export default defineFunction(
         hint: "Correct its base or its patches",
       });
     }
-    if (reboots) {
-      await restartInto(machine, change, step, ports);
-      await returnChecked(proof, "after", step, ports);
-    } else await requireChecks(machine, conditionsOf(proof.checks), "after", step, ports);
+    const wasCycled = reboots && (await restartInto(machine, { to: change.to, isAgreed: cycleIfHung }, step, ports));
+    if (reboots) await returnChecked(proof, "after", step, ports);
+    else await requireChecks(machine, conditionsOf(proof.checks), "after", step, ports);
     await step.emit("compare it anew", driftCheckRequested, { machine });
     const boot = reboots ? ", with a reboot" : change.neverAsks ? "; some changes wait for its next boot" : "";
-    return step.endsAs(undefined, `configuration ${change.from} to ${change.to}${boot}`);
+    return step.endsAs(undefined, `configuration ${change.from} to ${change.to}${boot}${wasCycled ? cycledText : ""}`);
   },
 );
 
-/** Reboots a drained machine, and waits until it is Ready with the new configuration. */
-async function restartInto(machine: string, { to }: ConfigChange, step: Step, ports: Pick<Ports, (typeof uses)[number]>): Promise<void> {
+/** Reboots a drained machine, and waits until it is Ready with the configuration `to`. Returns whether that took a power cycle. */
+async function restartInto(
+  machine: string,
+  { isAgreed, to }: { readonly to: string; readonly isAgreed: boolean },
+  step: Step,
+  ports: Pick<Ports, (typeof uses)[number]>,
+): Promise<boolean> {
   await forfeitLeadership(machine, step, ports);
-  const boot = await step.read("note its boot", (signal) => ports.talos.of(machine).bootId(signal), { attempts: 60 });
-  await orBackInService(machine, step, ports, () => actWhenDrained("restart", reboot(machine, boot, "default", ports), step, ports));
-  const runsAgain = async (signal: AbortSignal) => {
-    const { bootId, ready, stage } = await runningNow(machine, ports, signal);
-    return bootId !== boot && stage === "running" && ready && (await runningFingerprint(machine, ports, signal));
+  const note = async (signal: AbortSignal) => ({
+    bootId: await ports.talos.of(machine).bootId(signal),
+    cold: ports.inventory.machine(machine).coldUpgrade === true,
+  });
+  const { bootId, cold } = await step.read("note its boot", note, { attempts: 60 });
+  const restart = reboot(machine, bootId, cold ? "power-cycle" : "default", ports);
+  await orBackInService(machine, step, ports, () => actWhenDrained("restart", restart, step, ports));
+  const look = async (signal: AbortSignal) => {
+    const now = await runningNow(machine, ports, signal);
+    return now.bootId !== bootId && now.stage === "running" && now.ready ? await runningFingerprint(machine, ports, signal) : undefined;
   };
-  const { within } = ports.policy.upgrade;
-  const runs = await step.until("it runs in a new boot", runsAgain, { every: "5s", within, planned: to });
+  const { cycle, found: runs } = await untilRebooted({ machine, bootId, cold, isAgreed }, { look, planned: to }, step, ports);
   if (runs === undefined) {
     step.endsAs("not-booted");
-    throw new TerminalError(`${machine} has not come up with the new configuration within ${within}. It stays cordoned`, {
-      hint: `lightsout why ${machine}`,
+    throw new TerminalError(`${machine} has not come up with the new configuration in time. It stays cordoned`, {
+      hint: cycle ? cycledInVain : `lightsout why ${machine}`,
     });
   }
   if (runs !== to) {
@@ -115,4 +109,5 @@ async function restartInto(machine: string, { to }: ConfigChange, step: Step, po
   }
   await requireServing(machine, step, ports);
   await untaint(machine, step, ports);
+  return cycle !== undefined;
 }

@@ -2,7 +2,7 @@ import { configRolloutRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { digestOf, readChange, runningFingerprint } from "./fragments/config-change.ts";
 import { rollOut } from "./fragments/rollout.ts";
-import { canariesText, type Finding, namedOnly, paceText, planRollout } from "./fragments/rollout-plan.ts";
+import { canariesText, cycleText, type Finding, namedOnly, paceText, planRollout } from "./fragments/rollout-plan.ts";
 import type { RolloutPorts } from "./fragments/rollout-room.ts";
 import { sleepNow } from "./fragments/sleeper.ts";
 import { alreadyConfigured } from "./rules/journals.ts";
@@ -21,10 +21,18 @@ export default defineFunction(
   },
   async ({ event, step, ports }) => {
     const { confirm, now = false, pool } = event.data;
-    const find = (signal: AbortSignal) => planRollout(event.data, (machine) => examine(machine, event.data, ports, signal), ports, signal);
+    const find = async (signal: AbortSignal): Promise<RolloutPlan> => {
+      const found = await planRollout(event.data, (machine) => examine(machine, event.data, ports, signal), ports, signal);
+      return found.order.some(({ reboots }) => reboots) ? { ...found, cycleIfHung: true } : found;
+    };
     const plan = await step.read(subject.planStep, find, { timeout: "30m" });
     if (plan.order.length > 0)
-      await step.approve("agree to the differences", { ask: question(plan, pool), plan, within: "24h", kinds: ["fleet"] });
+      await step.approve("agree to the differences", {
+        ask: `${question(plan, pool)}${cycleText(plan)}`,
+        plan,
+        within: "24h",
+        kinds: ["fleet"],
+      });
     return await rollOut(
       {
         subject,
@@ -34,6 +42,7 @@ export default defineFunction(
           machine: one.machine,
           digest: digestOf(one),
           reboot: one.reboots === true,
+          ...(plan.cycleIfHung && { cycleIfHung: true }),
           now,
           ...(confirm === one.machine && { confirm }),
         }),

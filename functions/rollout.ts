@@ -2,7 +2,7 @@ import { listed, rolloutRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { runningAnywhere } from "./fragments/moved.ts";
 import { rollOut } from "./fragments/rollout.ts";
-import { canariesText, type Finding, namedOnly, paceText, planRollout } from "./fragments/rollout-plan.ts";
+import { canariesText, cycleText, type Finding, namedOnly, paceText, planRollout } from "./fragments/rollout-plan.ts";
 import type { RolloutPorts } from "./fragments/rollout-room.ts";
 import { sleepNow, systemBeforeSleep } from "./fragments/sleeper.ts";
 import { changesText, planUpgrade, toAgreeTo } from "./fragments/system-question.ts";
@@ -37,7 +37,7 @@ export default defineFunction(
       const target = `${pool === undefined ? "" : ` of the pool ${pool}`} to Talos ${listed([...new Set(plan.order.map(({ to }) => to))])}`;
       const what = length === 1 ? `${plan.order[0]?.machine}${target}` : `${length} machines${target} in this order, ${canariesText(plan)}`;
       await step.approve("agree to the order", {
-        ask: `Upgrade ${what}?${paceText(plan)}${consent ? " A machine whose reboot hangs is power-cycled once." : ""}${changesText(plan)}`,
+        ask: `Upgrade ${what}?${paceText(plan)}${cycleText(plan)}${changesText(plan)}`,
         plan,
         within: "24h",
         kinds: ["fleet"],

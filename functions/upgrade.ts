@@ -4,18 +4,16 @@ import { clearNextStart } from "./fragments/boot.ts";
 import { checkBeforeChange, checkWhenDrained, returnChecked } from "./fragments/checks.ts";
 import { cordonAndDrain } from "./fragments/drain.ts";
 import { forfeitLeadership } from "./fragments/etcd.ts";
-import { finishOwnChange, finishUpgrade } from "./fragments/finish-upgrade.ts";
+import { finishUpgrade } from "./fragments/finish-upgrade.ts";
+import { cycledText } from "./fragments/hung-reboot.ts";
 import { movedText } from "./fragments/moved.ts";
 import { startNewSystem } from "./fragments/new-system.ts";
 import { uncordon, untaint } from "./fragments/service.ts";
-import { noteSleep, systemBeforeSleep } from "./fragments/sleeper.ts";
-import { renewSnapshot, requireConsent, snapshotIfIndispensable } from "./fragments/small-cluster.ts";
-import { agreeToChanges, planUpgrade } from "./fragments/system-question.ts";
-import { runningNow } from "./fragments/talos.ts";
-import { isNeedless, requireServing, requireUpgradable, requireUpgraded, waitForOutcome } from "./fragments/upgrade.ts";
-import { wakeFirst } from "./fragments/wake-first.ts";
+import { renewSnapshot, snapshotIfIndispensable } from "./fragments/small-cluster.ts";
+import { requireServing, requireUpgraded, waitForOutcome } from "./fragments/upgrade.ts";
+import { wakeAndPlan } from "./fragments/upgrade-plan.ts";
+import { changingPorts } from "./fragments/wake-first.ts";
 import { notStartedCold } from "./rules/journals.ts";
-import type { SystemPlan } from "./rules/system-target.ts";
 
 /**
  * Bring one machine to a version of Talos: drain it, install the new system beside the running one, restart it, and check what runs then.
@@ -26,70 +24,20 @@ export default defineFunction(
     revision: 2,
     ifInterrupted: { after: ["upgrade", "os-reboot"], finish: finishUpgrade },
     on: upgradeRequested,
-    uses: [
-      "inventory",
-      "cluster",
-      "talos",
-      "configs",
-      "history",
-      "policy",
-      "power",
-      "netboot",
-      "storage",
-      "scheduling",
-      "capacity",
-      "os",
-      "mains",
-      "drills",
-      "childRuns",
-      "snapshots",
-    ],
+    uses: [...changingPorts, "storage", "childRuns", "snapshots"],
     acts: ["cordon", "boot-once", "upgrade", "os-reboot", "force-off", "power-on", "mains-on"],
     certain: ["upgrade"],
     aim: "on",
     timeout: "12h",
   },
   async ({ event, step: first, ports }) => {
-    const { machine, cold, confirm, schematic } = event.data;
-    const { version } = await first.read("what it should run", () => ({
-      version: event.data.version ?? ports.configs.declared(machine).version,
-    }));
-    const request = { again: confirm === machine, schematic };
-    const already = () => {
+    const { machine, cold } = event.data;
+    const planned = await wakeAndPlan(event, first, ports);
+    if (planned.is === "needless") {
       first.endsAs("needless");
-      return cold ? notStartedCold : `it already runs Talos ${version}`;
-    };
-    const sleep = await noteSleep(machine, first, ports);
-    const saved = sleep && systemBeforeSleep(sleep);
-    const asleep =
-      saved && (await first.read("what it ran before it slept", (signal) => planUpgrade(machine, { version, saved }, ports, signal)));
-    if (saved && asleep) {
-      if (isNeedless(saved, asleep)) return already();
-      await first.read("see that it is worth a wake", (signal) =>
-        requireUpgradable(machine, saved, { ...request, ...asleep, sleep }, ports, signal),
-      );
+      return cold ? notStartedCold : `it already runs Talos ${planned.version}`;
     }
-    const step = await wakeFirst(event, sleep, first, ports);
-    const before = await step.read("what it runs", (signal) => runningNow(machine, ports, signal), { planned: saved ?? undefined });
-    const plan = (signal: AbortSignal) => planUpgrade(machine, { version }, ports, signal);
-    const found = await step.read("what the upgrade changes", plan, { planned: asleep ?? undefined });
-    if (isNeedless(before, found)) {
-      await finishOwnChange(machine, step, ports);
-      return already();
-    }
-    const check = async (one: SystemPlan, signal: AbortSignal) => {
-      const may = await requireUpgradable(machine, before, { ...request, ...one }, ports, signal);
-      await requireConsent({ machine, version, confirm }, ports);
-      return may;
-    };
-    await step.read("see that it may go there", (signal) => check(found, signal), { planned: saved ? "it may" : undefined });
-    const read = async (signal: AbortSignal) => {
-      if (step.self.isPlan) return found;
-      const now = await plan(signal);
-      await check(now, signal);
-      return now;
-    };
-    const { changes, target } = await agreeToChanges(event, { found, read }, step, ports);
+    const { before, changes, step, target } = planned;
     const proof = await checkBeforeChange(machine, step, ports);
     const pull = (signal: AbortSignal) => ports.talos.of(machine).pullImage(target.image, signal);
     const image = await step.run("pull the installer", pull, { timeout: "16m", planned: target.image });
@@ -120,7 +68,7 @@ export default defineFunction(
     await requireUpgraded(machine, outcome, target, step);
     const proven = () => ({ profile: ports.configs.declared(machine).profile, version: target.version, schematic: target.schematic });
     if (ports.policy.scale.size > 0) await step.run("sleepers may wake with this system", () => ports.capacity.noteProven(proven()));
-    const cycled = outcome.wasCycled ? "; its reboot hung, and one power cycle ended that" : "";
+    const cycled = outcome.wasCycled ? cycledText : "";
     step.endsAs(undefined, `${change(before.version, target.version)}${cycled}${movedText(machine, outcome.movedTo, ports)}`);
     return cold && started.restart !== "ours" ? notStartedCold : undefined;
   },

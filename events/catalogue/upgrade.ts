@@ -69,6 +69,8 @@ export const configApplyRequested = defineEvent("config-apply-requested", {
     digest: z.string().min(1),
     /** The approved plan has a drain and a reboot. */
     reboot: z.boolean(),
+    /** It also names the power cycle that ends a reboot that hangs. */
+    cycleIfHung: z.boolean().optional(),
     now,
     confirm,
   }),

@@ -1,4 +1,4 @@
-import { DeniedError, type Duration, humanDuration, isDecidedByPerson, milliseconds, type Step } from "#events";
+import { DeniedError, type Duration, humanDuration, isDecidedByPerson, type Json, milliseconds, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { answerOrReason } from "../probes/lost.ts";
 import { hungPrefix, notNeeded } from "../rules/journals.ts";
@@ -15,16 +15,17 @@ import { type Running, runningNow } from "./talos.ts";
 
 type Cycling = Pick<Ports, "inventory" | "cluster" | "talos" | "power" | "history" | "policy" | "storage">;
 
-/** The restart that ends an upgrade. */
+/** The restart that ends an upgrade or a change of configuration. */
 export interface Reboot {
   readonly machine: string;
-  readonly from: Running;
+  /** The boot that it ends. */
+  readonly bootId: string;
   /** It goes through the firmware. */
   readonly cold: boolean;
-  /** Its installer was seen to end. */
-  readonly isInstalled: boolean;
   /** A person has approved a plan that names the power cycle. */
   readonly isAgreed: boolean;
+  /** For an upgrade: what the machine ran, and whether the installer was seen to end. A configuration is on the disk before its reboot. */
+  readonly installer?: { readonly from: Running; readonly hasEnded: boolean };
 }
 
 /** What was done about a reboot that is overdue. */
@@ -39,8 +40,27 @@ type Hang = { readonly hangs: boolean; readonly seen: string; readonly isInstall
 
 const seconds = (ms: number): Duration => `${Math.ceil(ms / 1000)}s`;
 
+/** Waits until `look` finds the machine in a new boot, and returns what it has found. A reboot that hangs is ended on the way. */
+export async function untilRebooted<Found extends Json>(
+  reboot: Reboot,
+  { look, planned }: { readonly look: (signal: AbortSignal) => Promise<Found | undefined>; readonly planned: Found },
+  step: Step,
+  ports: Cycling,
+): Promise<Pick<Rebooted, "cycle"> & { readonly found: Found | undefined }> {
+  const wait = (name: string, within: Duration) => step.until<Found>(name, look, { every: "5s", within, planned });
+  const usual = await step.read("how long its reboot may take", () => rebootTime(reboot.machine, ports));
+  const found = await wait("it runs in a new boot", usual);
+  if (found !== undefined) return { found };
+  const { within, ...done } = await endHungReboot(reboot, usual, step, ports);
+  return { ...done, found: await wait("it runs in a new boot after all", within) };
+}
+
+/** What a run says of its power cycle: in its result, and as the hint of its failure. */
+export const cycledText = "; its reboot hung, and one power cycle ended that";
+export const cycledInVain = "Its reboot hung, and a power cycle has not helped. It is not cycled again: look at its console";
+
 /** How long a reboot may take: a shutdown and the longest cold boot that is known or declared, with the margin that a lost machine gets. */
-export async function rebootTime(machine: string, { history, inventory }: Cycling): Promise<Duration> {
+async function rebootTime(machine: string, { history, inventory }: Cycling): Promise<Duration> {
   const bootMs = Math.max((await history.coldBootMs?.(machine)) ?? 0, milliseconds(inventory.machine(machine).bootTime));
   return seconds(shutdownMs + Math.max(patienceFor(bootMs), milliseconds(inventory.patience(machine))));
 }
@@ -49,7 +69,7 @@ export async function rebootTime(machine: string, { history, inventory }: Cyclin
  * For a machine that is not back after its `rebootTime`. If its reboot hangs, one power cycle ends that: at once if the installer has ended
  * and the site has consented, and otherwise if a person agrees.
  */
-export async function endHungReboot(reboot: Reboot, waited: Duration, step: Step, ports: Cycling): Promise<Rebooted> {
+async function endHungReboot(reboot: Reboot, waited: Duration, step: Step, ports: Cycling): Promise<Rebooted> {
   const { machine } = reboot;
   const waitMs = milliseconds(waited);
   const within = seconds(Math.max(milliseconds(ports.policy.upgrade.within), waitMs));
@@ -61,10 +81,10 @@ export async function endHungReboot(reboot: Reboot, waited: Duration, step: Step
     isAllowed: reboot.isAgreed || allowsRepair(ports.inventory.machine(machine), "power-cycle"),
   }));
   if (!found.hangs) return leftAlone;
-  const isInstalled = reboot.isInstalled || found.isInstalled === true;
+  const isInstalled = (reboot.installer?.hasEnded ?? true) || found.isInstalled === true;
   const whyNot = (signal: AbortSignal) => look(signal).then(({ hangs, seen }) => (hangs ? null : seen));
   if (!(isInstalled && found.isAllowed)) {
-    const answer = await askAboutCycle(machine, { ...found, isInstalled, waitMs }, whyNot, its);
+    const answer = await askAboutCycle(reboot, { ...found, isInstalled, waitMs }, whyNot, its);
     if (answer !== "yes") return answer === "no" ? leftAlone : { within };
   }
   const cut = await actWhenDrained("power off", unlessNeedless(whyNot, forceOff(machine, ports)), its, ports);
@@ -76,7 +96,7 @@ export async function endHungReboot(reboot: Reboot, waited: Duration, step: Step
 }
 
 /** Whether the machine hangs in a way that a power cycle ends. One that is off does not: somebody may have their hands in it. */
-async function hangOf({ cold, from, machine }: Reboot, ports: Cycling, signal: AbortSignal): Promise<Hang> {
+async function hangOf({ bootId, cold, installer, machine }: Reboot, ports: Cycling, signal: AbortSignal): Promise<Hang> {
   const no = (seen: string): Hang => ({ hangs: false, seen });
   if (!hasBmcThatCuts(ports.inventory.machine(machine))) return no("no BMC can cut its power");
   const bmc = ports.power.of(machine);
@@ -91,34 +111,37 @@ async function hangOf({ cold, from, machine }: Reboot, ports: Cycling, signal: A
   if (typeof activity !== "string" && (activity.firmwareUpdate || activity.busy !== undefined)) return no(activity.busy ?? activity.raw);
   if (!node) return no("its Node cannot be read, so the guards cannot judge a cut");
   if (typeof now !== "string") {
-    if (now.bootId !== from.bootId) return no("it answers in a new boot");
+    if (now.bootId !== bootId) return no("it answers in a new boot");
     if (now.stage === "running") return no("it is not going down");
     // Below 1.13 the installer runs after the unmount. It notes the upgrade when it ends, and only then does the reboot begin.
-    const isInstalled = restartsByItself(from.version) && (now.stage === "rebooting" || (now.pending && !from.pending));
+    const from = installer?.from;
+    const isInstalled =
+      from !== undefined && restartsByItself(from.version) && (now.stage === "rebooting" || (now.pending && !from.pending));
     return { hangs: true, seen: `Talos is still ${now.stage}`, isInstalled };
   }
-  if (node.ready !== "unknown" || node.bootID !== from.bootId) return no("its kubelet reports, or has done so in a new boot");
+  if (node.ready !== "unknown" || node.bootID !== bootId) return no("its kubelet reports, or has done so in a new boot");
   if (typeof activity !== "string" && activity.booting) return no(`it is booting: ${activity.raw}`);
   // Its firmware has just had its chance, so a cycle would only repeat this boot.
   return cold ? no("it has not come up from its firmware") : { hangs: true, seen: "it is on, and has not answered since its kexec" };
 }
 
 async function askAboutCycle(
-  machine: string,
+  { installer, machine }: Reboot,
   { isInstalled, seen, waitMs }: Required<Hang> & { readonly waitMs: number },
   needless: (signal: AbortSignal) => Promise<unknown>,
   step: Step,
 ): Promise<"yes" | "no" | "needless"> {
-  const installer = isInstalled
+  const installed = isInstalled
     ? "The new system is installed."
     : "Its installer was not seen to end, so it may start its old version, or not at all.";
-  const ask = `${machine} hangs in its reboot: after ${humanDuration(waitMs)}, ${seen}. ${installer} Power-cycle it once through its BMC, as \`lightsout power cycle ${machine} --hard\` would, and go on with the upgrade?`;
+  const [state, work] = installer ? [installed, "the upgrade"] : ["The new configuration is on its disk.", "the change"];
+  const ask = `${machine} hangs in its reboot: after ${humanDuration(waitMs)}, ${seen}. ${state} Power-cycle it once through its BMC, as \`lightsout power cycle ${machine} --hard\` would, and go on with ${work}?`;
   const question = { ask, plan: { machine, seen, isInstalled }, within: "2h", needless, doneWhenOvertaken: true } as const;
   try {
     const { by } = await step.approve("agree to a power cycle", question);
     return isDecidedByPerson({ who: by }) ? "yes" : "needless";
   } catch (error) {
-    // The upgrade then fails with what it has found, and the machine is quarantined.
+    // The run then fails with what it has found, and the machine is quarantined.
     if (error instanceof DeniedError) return "no";
     throw error;
   }

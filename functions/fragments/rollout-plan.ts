@@ -127,3 +127,7 @@ export function paceText({ asleep, maxUnavailable = {} }: RolloutPlan): string {
   const wakes = asleep ? ` ${asleep.length} of them sleep, and are woken ${most > 1 ? "for their turn" : "one at a time"}.` : "";
   return `${most > 1 ? ` After the canaries, up to ${most} workers go at a time.` : ""}${wakes}`;
 }
+
+/** The sentence by which a yes to a rollout covers the power cycle of a machine. */
+export const cycleText = ({ cycleIfHung }: RolloutPlan): string =>
+  cycleIfHung ? " A machine whose reboot hangs is power-cycled once." : "";

@@ -1,10 +1,10 @@
-import { DeviceError, type Duration, explain, RefusedError, type Step, TerminalError, upgradeRolledBack } from "#events";
+import { DeviceError, explain, RefusedError, type Step, TerminalError, upgradeRolledBack } from "#events";
 import type { Ports } from "../define.ts";
 import type { Sleep } from "../fleet/records.ts";
 import type { SystemTarget } from "../rules/system-changes.ts";
 import type { SystemPlan } from "../rules/system-target.ts";
 import { gpuObstacle, upgradeObstacle } from "../rules/upgrade-path.ts";
-import { endHungReboot, type Reboot, rebootTime } from "./hung-reboot.ts";
+import { cycledInVain, type Reboot, untilRebooted } from "./hung-reboot.ts";
 import { runningAnywhere } from "./moved.ts";
 import { nodeIfReachable } from "./restarted.ts";
 import { untilItServes } from "./service.ts";
@@ -122,17 +122,13 @@ export async function waitForOutcome(
 ): Promise<Outcome> {
   const { from } = started;
   const planned = { ...from, version: target.version, schematic: target.schematic, bootId: "plan" };
-  const wait = (name: string, within: Duration) =>
-    step.until(name, (signal) => settledIn(machine, from, ports, signal), { every: "5s", within, planned });
-  const usual = await step.read("how long its reboot may take", () => rebootTime(machine, ports));
-  const inTime = await wait("it runs in a new boot", usual);
-  if (inTime) return outcomeOf(inTime, started, target);
-  const { cycle, within } = await endHungReboot({ machine, isInstalled: false, ...started }, usual, step, ports);
-  const late = await wait("it runs in a new boot after all", within);
+  const { cold, isAgreed, isInstalled = false } = started;
+  const reboot = { machine, bootId: from.bootId, cold, isAgreed, installer: { from, hasEnded: isInstalled } };
+  const { cycle, found } = await untilRebooted(reboot, { look: (signal) => settledIn(machine, from, ports, signal), planned }, step, ports);
   // A cut before the installer has ended leaves the old version, which is no rollback.
   const restart = cycle && !cycle.isInstalled ? "early" : started.restart;
-  const outcome = late
-    ? outcomeOf(late, { from, restart }, target)
+  const outcome = found
+    ? outcomeOf(found, { from, restart }, target)
     : await step.read("why it does not", (signal) => whyNot(machine, from, ports, signal));
   return cycle ? { ...outcome, wasCycled: true } : outcome;
 }
@@ -194,7 +190,6 @@ export async function requireUpgraded(machine: string, outcome: Outcome, target:
     );
   }
   const cycle = `lightsout power cycle ${machine} --hard`;
-  const cycled = "Its reboot hung, and a power cycle has not helped. It is not cycled again: look at its console";
   const isDown = is === "never-restarted" || is === "lost";
   if (isDown) step.endsAs("not-booted");
   const hints = {
@@ -204,7 +199,7 @@ export async function requireUpgraded(machine: string, outcome: Outcome, target:
     lost: `To power-cycle it: ${cycle}. If it does not start then, look at its console`,
   } as const;
   throw new TerminalError(`${machine} is not upgraded (${is}): ${seen}. It stays cordoned`, {
-    hint: outcome.wasCycled && isDown ? cycled : hints[is],
+    hint: outcome.wasCycled && isDown ? cycledInVain : hints[is],
   });
 }
 

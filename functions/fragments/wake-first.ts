@@ -5,6 +5,23 @@ import { uncordon } from "./service.ts";
 import { prefixed } from "./steps.ts";
 import { disturbedQuestion, type Waking, wakeSleeper } from "./waking.ts";
 
+/** The ports of a function that wakes a machine to change what it runs. */
+export const changingPorts = [
+  "inventory",
+  "cluster",
+  "talos",
+  "configs",
+  "history",
+  "policy",
+  "power",
+  "netboot",
+  "scheduling",
+  "capacity",
+  "os",
+  "mains",
+  "drills",
+] as const;
+
 /**
  * Wakes a sleeper for a run that holds it, with the checks of `wake`. The machine then serves, so it sleeps again when it is idle, also if
  * the run is refused. Returns the `Step` for the rest of the run, which no longer lists the sleep's cordon among its inherited marks.

@@ -1,6 +1,7 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
 import {
   builtinTypeOf,
+  configApplyRequested,
   type Entry,
   type EventStore,
   type Guard,
@@ -29,7 +30,7 @@ import { allow, ask, wait } from "../rules/verdict.ts";
  * A lost machine is power-cycled only once per loss. If any earlier run has switched its power since the loss and it did not come back, a
  * person decides whether it is cycled again. A recovery that a person requests after that counts as this decision, but the machine first
  * gets its time to boot. The cut of a repair counts too, until the machine has served for a while, and so does
- * that of an upgrade whose reboot hung.
+ * that of an upgrade or a change of configuration whose reboot hung.
  */
 export function againGuard(options: {
   incident: (machine: string) => Promise<Incident | undefined>;
@@ -57,12 +58,12 @@ export function againGuard(options: {
       });
       const cuts = (await options.repairs?.(machine))?.filter(({ byOther, level }) => level === "power-cycle" && !byOther) ?? [];
       const repairs = (await Promise.all(cuts.map((cut) => options.runs.get(cut.run, machine)))).filter((other) => other !== undefined);
-      // While an upgrade has the machine, no incident is opened for its silence.
-      const upgrades = open?.bootID === undefined ? [] : (await options.runs.since(0, machine)).filter(isUnfinishedUpgrade);
-      for (const other of [...others, ...repairs, ...upgrades]) {
+      // While such a change has the machine, no incident is opened for its silence.
+      const changes = open?.bootID === undefined ? [] : (await options.runs.since(0, machine)).filter(isUnfinishedChange);
+      for (const other of [...others, ...repairs, ...changes]) {
         const { entries } = await readJournal(options.store, other.subject);
         const at = switchedAt(entries);
-        const hasHung = upgrades.includes(other) && bootEndedByCut(entries) === open?.bootID;
+        const hasHung = changes.includes(other) && bootEndedByCut(entries) === open?.bootID;
         if (
           at === undefined ||
           !(repairs.includes(other) || hasHung || workedOn(entries, ids) || (open !== undefined && at >= open.openedAt))
@@ -88,8 +89,8 @@ export function againGuard(options: {
   };
 }
 
-const isUnfinishedUpgrade = (run: RunSummary): boolean =>
-  builtinTypeOf(run.event) === upgradeRequested.type && outcomeOfRun(run)?.status !== "ok";
+const isUnfinishedChange = (run: RunSummary): boolean =>
+  [upgradeRequested, configApplyRequested].some(({ type }) => type === builtinTypeOf(run.event)) && outcomeOfRun(run)?.status !== "ok";
 
 /** The boot in which the run has cut the power; `null` if it has not. */
 function bootEndedByCut(entries: readonly Entry[]): string | null {

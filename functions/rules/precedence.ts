@@ -69,7 +69,7 @@ const answered: Readonly<Record<string, readonly string[]>> = {
 
 const recoveries = ["node-lost", "recover"];
 /** These cycle the power for another end: to revive a BMC, or to end a reboot that hangs. */
-const cutOnTheirWay = ["revive", "upgrade"];
+const cutOnTheirWay = ["revive", "upgrade", "config-apply"];
 
 /**
  * Whether a run may take a machine over from another. An operator's order comes first, and a stronger order before a weaker one: an order

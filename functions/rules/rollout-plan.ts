@@ -22,7 +22,7 @@ export type RolloutPlan = {
   readonly changes?: readonly { readonly machines: readonly string[]; readonly lines: readonly string[] }[];
   /** How many workers may be away at a time, by pool; `otherPools` stands for those without a limit of their own. Absent means one. */
   readonly maxUnavailable?: { readonly [pool: string]: number };
-  /** For an upgrade: a reboot that hangs is ended by one power cycle. The question says so. */
+  /** A reboot that hangs is ended by one power cycle. The question says so. */
   readonly cycleIfHung?: true;
   /** The machines of `order` that sleep. Absent if none does. */
   readonly asleep?: readonly string[];

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import check from "#functions/check.ts";
+import configApply from "#functions/config-apply.ts";
 import { crashEverywhere, createFakeWorld, type FakeWorld, type Point } from "#functions/testing/mod.ts";
 import upgrade from "#functions/upgrade.ts";
 import { load } from "./checks.ts";
@@ -17,7 +18,7 @@ function everywhere(spec: typeof check, data: object, prepare: (world: FakeWorld
     },
     ports: (world: FakeWorld) => ({ ...world.ports }),
     guards: guardsOf,
-    data: { machine, ...data },
+    data: Object.assign(data, { machine }),
   };
   return crashEverywhere<FakeWorld>(spec, scene, () => undefined, { how: "crash", at });
 }
@@ -32,11 +33,18 @@ test("a check's Job is created once and removed, wherever its worker is killed",
   }
 });
 
-test.each(["honest", "answer-losing"] as const)(
-  "a reboot that hangs is cut once through an %s BMC, wherever the worker is killed",
+test.each([
+  ["upgrade", "honest"],
+  ["upgrade", "answer-losing"],
+  ["config-apply", "honest"],
+] as const)(
+  "a reboot of %s that hangs is cut once through an %s BMC, wherever the worker is killed",
   { timeout: 120_000 },
-  async (device) => {
+  async (id, device) => {
+    const change = { reboot: true, digest: "" };
     const hang = (world: FakeWorld) => {
+      if (id === "config-apply") world.configs.patches.set(machine, ["files: motd"]);
+      change.digest = [world.machine(machine).system.configuration, world.configs.text(machine)].map(world.configs.fingerprint).join("..");
       Object.assign(world.machine(machine).bmc, devices[device]);
       world.machine(machine).sickness.begin("hangs-at-shutdown");
     };
@@ -47,12 +55,15 @@ test.each(["honest", "answer-losing"] as const)(
       hasHung ||= point.label.includes("activity");
       return hasHung && isNew(point);
     };
-    const histories = await everywhere(upgrade, { version: "v1.13.10" }, hang, at);
+    const histories = await (id === "upgrade"
+      ? everywhere(upgrade, { version: "v1.13.10" }, hang, at)
+      : everywhere(configApply, change, hang, at));
     expect(histories.length).toBeGreaterThan(20);
     for (const { hit, status, world } of histories) {
       const { system, writes } = world.machine(machine);
       const sent = writes.map(({ verb }) => verb);
-      expect([status, sent, system.running?.version], hit?.label).toEqual(["ok", ["force-off", "power-on"], "v1.13.10"]);
+      const isChanged = id === "upgrade" ? system.running?.version === "v1.13.10" : system.configuration?.includes("motd");
+      expect([status, sent, isChanged], hit?.label).toEqual(["ok", ["force-off", "power-on"], true]);
       expect((writes[1]?.at ?? 0) - (writes[0]?.at ?? 0), hit?.label).toBeGreaterThanOrEqual(10_000);
       expect(world.violations(), hit?.label).toEqual([]);
     }

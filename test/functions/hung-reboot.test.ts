@@ -1,6 +1,8 @@
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { loadFunctions } from "#config/wire/functions.ts";
+import { configApplyRequested } from "#events";
 import { noteBoot } from "#functions/fleet/boots.ts";
+import { digestOf, readChange } from "#functions/fragments/config-change.ts";
 import type { FakeMachineOptions, SicknessKind } from "#functions/testing/mod.ts";
 import { load } from "./checks.ts";
 import { endOf, inService } from "./clusters.ts";
@@ -138,4 +140,56 @@ test("a hard cycle that is ordered during the upgrade's own is fulfilled by it",
   await rig.until("it is switched on", () => box.did.on > 0);
   const order = await rig.say("power-cycle", { machine, hard: true });
   expect([await rig.ended(run), await rig.ended(order), box.did.off]).toEqual(["ok", "ok", 1]);
+});
+
+describe("the reboot of a change of configuration", () => {
+  async function configured(hang: SicknessKind, own: Partial<FakeMachineOptions> = {}, watch = false) {
+    const { rig, box } = await site(hang, own, watch);
+    rig.world.configs.patches.set(machine, ["files: motd"]);
+    const run = await rig.say("config-rollout-requested", { machines: [machine] });
+    await shows(rig, run, "A machine whose reboot hangs is power-cycled once.");
+    await rig.answer(run, true);
+    return { rig, box, run };
+  }
+
+  test.each(hangs)("is ended by the one cycle that its plan has named if it %s", async (hang) => {
+    const { rig, box, run } = await configured(hang);
+    expect([await rig.ended(run), box.did.off, box.did.on]).toEqual(["ok", 1, 1]);
+    expect((await rig.runsOf(machine))[0]?.outcome?.result).toContain("one power cycle ended that");
+    expect(box.system.configuration).toContain("motd");
+    await inService(rig);
+  });
+
+  test("needs a yes to its cycle if the plan has named none", async () => {
+    const { rig, box } = await site("hangs-at-shutdown");
+    rig.world.configs.patches.set(machine, ["files: motd"]);
+    const digest = digestOf(await readChange(machine, rig.ports, new AbortController().signal));
+    await rig.runtime.bus.publish(configApplyRequested, { machine, digest, reboot: true }, { id: "old", source: "test" });
+    await rig.until("it asks", async () => (await rig.runsOf(machine))[0]?.status === "asking");
+    const [{ reason, run }] = await rig.runsOf(machine);
+    expect([reason, box.did.off]).toEqual([expect.stringContaining("The new configuration is on its disk"), 0]);
+    await rig.answer(run, true);
+    expect([await rig.ended(run), box.did.off]).toEqual(["ok", 1]);
+  });
+
+  test("avoids kexec with coldUpgrade", async () => {
+    const { rig, box, run } = await configured("hangs-in-kexec", { coldUpgrade: true });
+    expect([await rig.ended(run), box.did.off]).toEqual(["ok", 0]);
+  });
+
+  test("is not cycled again by a recovery", async () => {
+    const { rig, box, run } = await configured("hangs-in-kexec", allowed, true);
+    box.host.neverBoots = true;
+    expect((await endOf(rig, run)).reason).toContain("a power cycle has not helped");
+    await rig.say("hold-released", { scope: "machine", name: machine });
+    await rig.clock.sleep(30 * minutes);
+    expect([box.did.off, (await rig.runsOf(machine)).at(-1)?.reason]).toEqual([1, expect.stringContaining("already power-cycled")]);
+  });
+
+  test("fulfils a hard cycle that is ordered during its own", async () => {
+    const { rig, box, run } = await configured("hangs-at-shutdown");
+    await rig.until("it is switched on", () => box.did.on > 0);
+    const order = await rig.say("power-cycle", { machine, hard: true });
+    expect([await rig.ended(run), await rig.ended(order), box.did.off]).toEqual(["ok", "ok", 1]);
+  });
 });

@@ -147,7 +147,7 @@ function ofConfiguration(run: Run): StepToCome[] {
   if (!run.order.reboot) return [...change, ...checksToCome(checksDue(run.member?.machine, "after"))[1]];
   const [jobs] = checksToCome(isStored ? [] : checksDue(run.member?.machine, "before"));
   const only = (wanted: ActVerb) => actsOf(run, (verb) => verb === wanted);
-  return [...outOfService(run), ...jobs, ...only("boot-once"), ...change, ...only("os-reboot"), ...lastSteps(run)];
+  return [...outOfService(run), ...orCycle(run, [...jobs, ...only("boot-once"), ...change, ...only("os-reboot")]), ...lastSteps(run)];
 }
 
 function bootsFromImage(machine: string, { netboot }: PlanSources["ports"]): boolean {
@@ -191,15 +191,17 @@ function actsOf(run: Run, isWanted: (verb: ActVerb) => boolean = () => true): St
   });
 }
 
-/** An upgrade cuts the power only after its restart, if that hangs. */
 function ofUpgrade(run: Run): StepToCome[] {
-  const { journal, member } = run;
+  const [jobs] = checksToCome(hasActed(run.journal, "upgrade") ? [] : checksDue(run.member?.machine, "before"));
+  return orCycle(run, [...jobs, ...actsOf(run, (verb) => verb !== "force-off" && verb !== "power-on")]);
+}
+
+/** Acts that end with a reboot. The power is cut only after that, if it hangs. */
+function orCycle({ journal, member, order }: Run, acts: StepToCome[]): StepToCome[] {
   if (journal.some((entry) => "step" in entry && entry.step.startsWith(hungPrefix)))
     return (["force-off", "power-on"] as const).flatMap((verb) => (hasActed(journal, verb) ? [] : act(actWords[verb])));
-  const [jobs] = checksToCome(hasActed(journal, "upgrade") ? [] : checksDue(member?.machine, "before"));
-  const acts = [...jobs, ...actsOf(run, (verb) => verb !== "force-off" && verb !== "power-on")];
   if (!member || !hasBmcThatCuts(member.machine)) return acts;
-  const isAgreed = run.order.cycleIfHung || allowsRepair(member.machine, "power-cycle");
+  const isAgreed = order.cycleIfHung || allowsRepair(member.machine, "power-cycle");
   return [...acts, act(`Power-cycle it once if its reboot hangs${isAgreed ? "" : ", with a person’s yes"}, if needed`)];
 }
 

@@ -49,10 +49,11 @@ const controlPlane = { role: "control-plane" } as const;
 const [talos, kubernetes] = ["v1.13.10", "v1.36.9"];
 const noMachine = { machine: undefined };
 const patched = (line: string) => (rig: Rig) => rig.world.configs.patches.set(machine, [line]);
-function configured(line: string, reboot: boolean): Story {
+function configured(line: string, reboot: boolean, hang?: SicknessKind): Story {
   const data = { reboot, digest: "" };
   const prepare = async (rig: Rig) => {
     patched(line)(rig);
+    if (hang) boxOf(rig).sickness.begin(hang);
     data.digest = digestOf(await readChange(machine, rig.ports, new AbortController().signal));
   };
   return { data, prepare };
@@ -107,7 +108,12 @@ const stories: Record<string, readonly Story[]> = {
   ],
   rollout: [{ data: { ...noMachine, version: talos, pool: "workers" } }],
   "config-rollout": [{ prepare: patched("sysctl: 1"), data: { ...noMachine, pool: "workers" } }],
-  "config-apply": [configured("sysctl: 1", false), configured("sysctl: 1", true), configured("files: motd", true)],
+  "config-apply": [
+    configured("sysctl: 1", false),
+    configured("sysctl: 1", true),
+    configured("files: motd", true),
+    configured("files: motd", true, "hangs-at-shutdown"),
+  ],
   "kubernetes-upgrade": [{ data: { ...noMachine, version: kubernetes } }],
   "component-upgrade": [{ box: controlPlane, data: { component: "kube-apiserver", version: kubernetes } }],
   "drift-check": [{}],
