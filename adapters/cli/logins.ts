@@ -1,6 +1,8 @@
-import { readFileSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
 import { join } from "node:path";
 import { shellWord } from "#plain";
+import { FileError, orFileError } from "../files/error.ts";
+import { readTextSync } from "../files/read.ts";
 import { writePrivate } from "../private-file.ts";
 import { checkUrl } from "./client.ts";
 import { Failure } from "./failure.ts";
@@ -37,8 +39,10 @@ export function readLogins(env: Environment): Logins {
     throw new Failure("usage", `Other users of this computer can open ${file}, which contains tokens`, {
       hint: `chmod 600 ${shellWord(file, "path")}`,
     });
+  const text = orFileError(() => readTextSync(file, "login"));
+  if (text instanceof FileError) throw new Failure("usage", text.message, { hint: "Remove it, and log in again" });
   try {
-    const read = JSON.parse(readFileSync(file, "utf8")) as Logins;
+    const read = JSON.parse(text) as Logins;
     if (typeof read.sites === "object" && read.sites !== null) return read;
   } catch {
     // Reported by the error below.

@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
-import { readFile } from "node:fs/promises";
 import { LightsoutError } from "#events";
+import { isAbsent } from "../files/error.ts";
+import { readBytes } from "../files/read.ts";
 import { writePrivate } from "../private-file.ts";
 import type { Kubeconfig } from "./port.ts";
 
@@ -25,8 +26,8 @@ export function createKubeconfigFile(configured: string | undefined): Kubeconfig
 
 /** Saves the old content under a name with its hash, so that a repetition after a crash overwrites no other backup. */
 async function keepBeside(file: string, text: string): Promise<void> {
-  const before = await readFile(file).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === "ENOENT") return undefined;
+  const before = await readBytes(file, "login").catch((error: unknown) => {
+    if (isAbsent(error)) return undefined;
     throw error;
   });
   if (before === undefined || before.toString("utf8") === text) return;

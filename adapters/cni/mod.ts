@@ -1,6 +1,6 @@
-import { readFile } from "node:fs/promises";
 import { basename } from "node:path";
 import { explain, LightsoutError } from "#events";
+import { readText } from "../files/read.ts";
 import { runCommand } from "./command.ts";
 import type { Cni } from "./port.ts";
 
@@ -45,8 +45,8 @@ export function createCni({ by, apply, kubeconfig, timeoutMs = 600_000 }: CniOpt
 
 async function read(file: string): Promise<string> {
   try {
-    return await readFile(file, "utf8");
+    return await readText(file, "manifest");
   } catch (error) {
-    throw new LightsoutError("LO_CNI", `${file} cannot be read: ${explain(error)}`, { hint: "Correct cni.manifests in lightsout.yaml" });
+    throw new LightsoutError("LO_CNI", explain(error), { hint: "Correct cni.manifests in lightsout.yaml" });
   }
 }

@@ -1,7 +1,7 @@
-import { readFile } from "node:fs/promises";
 import { Agent, request } from "undici";
 import { z } from "zod";
 import { explain, LightsoutError } from "#events";
+import { readText } from "../files/read.ts";
 import { raceAbort } from "../race-abort.ts";
 import { hostInUrl } from "../url-host.ts";
 import type { Etcd } from "./port.ts";
@@ -74,7 +74,7 @@ export function createEtcdGateway(login: EtcdLogin, hostOf: (machine: string) =>
 }
 
 async function post(url: string, login: EtcdLogin, signal?: AbortSignal): Promise<unknown> {
-  const [ca, cert, key] = await Promise.all([readFile(login.ca), readFile(login.cert), readFile(login.key)]);
+  const [ca, cert, key] = await Promise.all([login.ca, login.cert, login.key].map((file) => readText(file, "certificate")));
   const dispatcher = new Agent({ connect: { ca, cert, key, timeout: timeoutMs }, maxResponseSize: 2 ** 20 });
   const read = async () => {
     const { body, statusCode } = await request(url, { method: "POST", body: "{}", dispatcher });

@@ -59,9 +59,12 @@ export function decodeText(content: Uint8Array, kind: FileKind, file = "The file
   const wide = marked ? undefined : utf16Of(bytes);
   if (wide && form === "secret") throw new FileError(file, "seems to be UTF-16 without a byte order mark", { hint: saveAsUtf8 });
   const encoding = marked ?? wide ?? (form === "table" && isWindows1252(bytes) ? "windows-1252" : "utf-8");
-  const text = encoding === "windows-1252" ? fromWindows1252(bytes) : fromUnicode(bytes, encoding);
-  if (text === undefined || text.includes("\0")) throw notText(file, bytes, encoding, fix);
-  return { text: tidy(text, form), encoding, marked: marked !== undefined };
+  const whole = encoding === "windows-1252" ? fromWindows1252(bytes) : fromUnicode(bytes, encoding);
+  if (whole === undefined || whole.includes("\0")) throw notText(file, bytes, encoding, fix);
+  const text = tidy(whole, form);
+  // With an empty list of authorities, Node would trust every public one.
+  if (kind === "certificate" && text === "") throw new FileError(file, "is empty: it holds no certificate and no key", { hint: fix });
+  return { text, encoding, marked: marked !== undefined };
 }
 
 /** Our files are mostly ASCII, of which UTF-16 makes every other byte zero. */
@@ -117,3 +120,6 @@ function tidy(text: string, form: FileRules["form"]): string {
   // The parsers of YAML and PEM do not take a lone CR for a line end. A table keeps its own, because lines are added to it.
   return form === "table" ? plain : plain.replaceAll(/\r(?!\n)/g, "\n");
 }
+
+/** A secret or a variable without a byte order mark and one line end. A shell that reads a file from Windows removes only the LF. */
+export const bareValue = (text: string): string => text.replaceAll(/^\uFEFF|(\r?\n|\r)$/g, "");

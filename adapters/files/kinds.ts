@@ -11,7 +11,7 @@ export interface FileRules {
 const KiB = 2 ** 10;
 const MiB = 2 ** 20;
 
-/** The kinds of files that Lightsout reads whole. docs/files.md has a row for each. */
+/** The kinds of files that Lightsout reads whole. docs/configuration.md has a row for each. */
 export const fileKinds = {
   // Enough for ten thousand machines. Parsing takes about a second for each MiB.
   configuration: {
@@ -21,9 +21,13 @@ export const fileKinds = {
   // Enough for fifty thousand machines.
   inventory: { limit: 16 * MiB, fix: "Name a CSV file with one line for each machine", form: "table" },
   secret: { limit: 64 * KiB, fix: "Name a file with the secret as its only content", form: "secret" },
-  login: { limit: 8 * MiB, fix: "Name a file with only the context that Lightsout needs" },
+  login: { limit: 4 * MiB, fix: "Name a file with only the context that Lightsout needs" },
   certificate: { limit: 4 * MiB, fix: "Name a file with only the certificates or the key, as text (PEM)" },
+  // One with inline manifests has some hundred KiB.
+  machineConfig: { limit: MiB, fix: "Check that the path names the right file. Large manifests belong in cni.manifests or extraManifests" },
+  imported: { limit: MiB, fix: "Check that the path names the right file" },
   manifest: { limit: 8 * MiB, fix: "Check that the path names the right file" },
+  code: { limit: 16 * MiB, fix: "Import large parts as packages" },
   other: { limit: 4 * MiB, fix: "Check that the path names the right file" },
 } as const satisfies Record<string, FileRules>;
 

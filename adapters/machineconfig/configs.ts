@@ -1,5 +1,6 @@
-import { readFile } from "node:fs/promises";
 import { LightsoutError, present } from "#events";
+import { FileError } from "../files/error.ts";
+import { readText } from "../files/read.ts";
 import { checkMachineConfig } from "./check.ts";
 import { type ComposedConfig, composeMachineConfig, type InstallerImage, installerImage } from "./compose.ts";
 import { type ConfigDifference, diffConfig, fingerprint } from "./diff.ts";
@@ -154,11 +155,11 @@ async function read(machine: string, file: string, writers: Writers): Promise<st
   const trouble = writers(file);
   if (trouble) throw new LightsoutError("LO_MACHINE_CONFIG", trouble.message, { hint: trouble.fix });
   try {
-    return await readFile(file, "utf8");
+    return await readText(file, "machineConfig");
   } catch (thrown) {
-    const code = (thrown as NodeJS.ErrnoException).code ?? "no reason given";
-    throw new LightsoutError("LO_MACHINE_CONFIG", `${file}, a part of the configuration of ${machine}, cannot be read (${code})`, {
-      hint: "Correct the path in lightsout.yaml, or make the file readable for Lightsout",
+    if (!(thrown instanceof FileError)) throw thrown;
+    throw new LightsoutError("LO_MACHINE_CONFIG", `${file}, a part of the configuration of ${machine}, ${thrown.reason}`, {
+      hint: thrown.systemCode ? "Correct the path in lightsout.yaml, or make the file readable for Lightsout" : thrown.hint,
       cause: thrown,
     });
   }

@@ -1,6 +1,7 @@
 import { hash } from "node:crypto";
-import { readFile, stat } from "node:fs/promises";
+import { stat } from "node:fs/promises";
 import { forEachConcurrently } from "#events";
+import { readBytes } from "../files/read.ts";
 import type { MachineFacts } from "./compose.ts";
 
 type Declaration = Omit<MachineFacts, "installer"> & { readonly base?: string; readonly patches: readonly string[] };
@@ -12,7 +13,8 @@ export function createDigests(declarationOf: (machine: string) => Declaration | 
     try {
       const { ctimeMs, ino, mtimeMs, size } = await stat(file);
       const version = [ctimeMs, ino, mtimeMs, size].join();
-      if (known.get(file)?.version !== version) known.set(file, { version, digest: hash("sha256", await readFile(file)) });
+      if (known.get(file)?.version !== version)
+        known.set(file, { version, digest: hash("sha256", await readBytes(file, "machineConfig")) });
     } catch {
       // A file may be missing for a moment during a checkout. Until it is back, its last content counts.
     }

@@ -1,12 +1,14 @@
 import { isScalar, LineCounter, type ParsedNode, parseAllDocuments, type Scalar, type ScalarTag, visit, Document as Yaml } from "yaml";
 import { isObject, LightsoutError } from "#events";
+import { fileKinds } from "../files/kinds.ts";
+import { findPasted } from "../files/yaml.ts";
 import { meaningOf, needsQuotes, readScalar, textOf, Unquoted } from "./scalars.ts";
 
 /** One document of a machine configuration. The document without a `kind` is the v1alpha1 configuration. */
 export type Document = Readonly<Record<string, unknown>>;
 
-/** Longest configuration that is read, in characters. A configuration with inline manifests has some hundred thousand. */
-const longest = 1024 * 1024;
+/** Longest configuration that is read, in characters. */
+const longest = fileKinds.machineConfig.limit;
 /**
  * Limit for comparisons of keys, which a map with about 4,000 keys reaches. Each key is compared with all keys before it, so a hundred
  * thousand keys would take minutes.
@@ -49,6 +51,8 @@ export function parseYaml(text: string, name: string): unknown[] {
   });
   const values = parsed.map((one) => {
     const [error] = one.errors;
+    const pasted = error && findPasted(text);
+    if (pasted) throw wrong(name, `line ${lines.linePos(pasted.offset).line}: ${pasted.message}`);
     if (error) throw wrong(name, `line ${lines.linePos(error.pos[0]).line}: ${error.code}`);
     return asValue(one, name);
   });

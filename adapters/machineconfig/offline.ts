@@ -1,5 +1,7 @@
-import { readFileSync } from "node:fs";
-import { LightsoutError } from "#events";
+import { explain, LightsoutError } from "#events";
+import { decodeText } from "../files/decode.ts";
+import { isAbsent } from "../files/error.ts";
+import { readBytesSync } from "../files/read.ts";
 import { createMachineConfigs, type Declaration } from "./configs.ts";
 import { decodeDocuments } from "./decode.ts";
 import { asDocuments, parseYaml } from "./documents.ts";
@@ -53,14 +55,17 @@ export function createOfflineCheck(mayBeAbsent: (patch: string) => boolean): (ma
   };
 }
 
-type Content = { readonly is: "plain"; readonly text: string } | { readonly is: "encrypted" | "not here" | "not readable" };
+type Content = { readonly is: "plain"; readonly text: string } | { readonly is: "encrypted" | "not here" | `not readable (${string})` };
 
 function read(file: string): Content {
   try {
-    const text = readFileSync(file, "utf8");
+    const bytes = readBytesSync(file, "machineConfig");
+    // age and git-crypt write no text.
+    if (encrypted.test(bytes.toString("latin1"))) return { is: "encrypted" };
+    const { text } = decodeText(bytes, "machineConfig", file);
     return encrypted.test(text) ? { is: "encrypted" } : { is: "plain", text };
   } catch (thrown) {
-    return { is: (thrown as NodeJS.ErrnoException).code === "ENOENT" ? "not here" : "not readable" };
+    return { is: isAbsent(thrown) ? "not here" : `not readable (${explain(thrown)})` };
   }
 }
 

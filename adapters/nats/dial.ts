@@ -1,6 +1,7 @@
 import type { Authenticator, NatsConnection, NodeConnectionOptions } from "@nats-io/transport-node";
 import { connect, credsAuthenticator, nkeyAuthenticator, nkeys } from "@nats-io/transport-node";
 import { type Clock, LightsoutError, messageOf, systemClock } from "#events";
+import { readTextSync } from "../files/read.ts";
 
 /** The addresses of the servers, and how to log in. */
 export interface NatsAddress {
@@ -102,8 +103,18 @@ export function secretOf(auth: NonNullable<NatsAddress["auth"]>): string {
   return "nkeySeed" in auth ? auth.nkeySeed : auth.creds;
 }
 
-function certificates({ ca, cert, key }: NonNullable<NatsAddress["tls"]>): NonNullable<NodeConnectionOptions["tls"]> {
-  return { ...(ca ? { caFile: ca } : {}), ...(cert ? { certFile: cert } : {}), ...(key ? { keyFile: key } : {}) };
+/** The options of TLS. The client asks for them at each reconnection, so renewed files are used. Throws `FileError`. */
+export function certificates(files: NonNullable<NatsAddress["tls"]>): NonNullable<NodeConnectionOptions["tls"]> {
+  const options = {};
+  for (const part of ["ca", "cert", "key"] as const) {
+    const file = files[part];
+    if (!file) continue;
+    const get = (): string => readTextSync(file, "certificate");
+    // The client would report a bad file as a server that cannot be reached.
+    get();
+    Object.defineProperty(options, part, { enumerable: true, get });
+  }
+  return options;
 }
 
 function withoutCredentials(server: string): string {

@@ -1,5 +1,5 @@
 import { connect, createInbox, type NatsConnection } from "@nats-io/transport-node";
-import { type NatsAddress, WORKERS_INBOX } from "./dial.ts";
+import { certificates, type NatsAddress, WORKERS_INBOX } from "./dial.ts";
 import type { Link } from "./link.ts";
 
 /** The rights that the server gives to clients in the account of a store. */
@@ -19,7 +19,7 @@ export async function probeRights({ nc }: Pick<Link, "nc">, { tls }: NatsAddress
     name: "lightsout-doctor, without a login",
     timeout: 5000,
     reconnect: false,
-    ...(tls && { tls: tls.ca ? { caFile: tls.ca } : {} }),
+    ...(tls && { tls: certificates(tls.ca ? { ca: tls.ca } : {}) }),
   }).catch(() => undefined);
   if (!anonymous) return { everything, anybody: false };
   try {

@@ -1,12 +1,13 @@
 import { createHash } from "node:crypto";
 import { createReadStream, createWriteStream, type Stats } from "node:fs";
-import { mkdir, open, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
+import { mkdir, open, rename, rm, stat, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { basename } from "node:path/posix";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { fetch } from "undici";
 import { LightsoutError, limitBytes, readAll } from "#events";
+import { readText } from "../files/read.ts";
 import type { CachedAsset } from "./port.ts";
 
 const assetPath = /^[A-Za-z0-9][A-Za-z0-9._-]*(\/[A-Za-z0-9][A-Za-z0-9._-]*)*$/;
@@ -145,7 +146,7 @@ export function createAssets({ folder, source }: AssetOptions): Assets {
 
 /** Downloads into `part`. Resumes an earlier attempt if the ETag is still the same. */
 async function download(url: string, path: string, part: string, signal: AbortSignal): Promise<void> {
-  const etag = await readFile(`${part}.etag`, "utf8").catch(() => "");
+  const etag = await readText(`${part}.etag`, "other").catch(() => "");
   const have = etag === "" ? 0 : ((await stat(part).catch(() => undefined))?.size ?? 0);
   const reply = await fetch(url, {
     headers: { "accept-encoding": "identity", ...(have > 0 && { range: `bytes=${have}-`, "if-range": etag }) },
@@ -195,7 +196,7 @@ async function published(url: string, path: string, signal: AbortSignal): Promis
 
 const stampOf = ({ ino, mtimeMs, size }: Stats) => `${ino} ${size} ${mtimeMs}`;
 
-const listed = async (folder: string) => readSums(await readFile(join(folder, sums), "utf8").catch(() => ""));
+const listed = async (folder: string) => readSums(await readText(join(folder, sums), "other").catch(() => ""));
 
 async function list(folder: string, name: string, sha256: string): Promise<void> {
   const all = new Map(await listed(folder)).set(name, sha256);

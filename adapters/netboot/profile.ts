@@ -1,5 +1,5 @@
-import { readFile } from "node:fs/promises";
 import { LightsoutError } from "#events";
+import { readText } from "../files/read.ts";
 import type { Assets } from "./assets.ts";
 import { isAssetPath } from "./assets.ts";
 import type { BootProfile } from "./port.ts";
@@ -51,6 +51,6 @@ export async function createProfile(assets: Pick<Assets, "ensure">, parts: Profi
   const line = await assets.ensure(at(`cmdline-metal-${parts.arch}`), signal);
   await assets.ensure(kernel, signal);
   await assets.ensure(initramfs, signal);
-  const own = (await readFile(line.file, "utf8")).split(/\s+/).filter((arg) => arg !== "");
+  const own = (await readText(line.file, "other")).split(/\s+/).filter((arg) => arg !== "");
   return { kernel, initramfs, args: [...own, ...(parts.args ?? [])], ...(parts.wipe !== undefined && { wipe: parts.wipe }) };
 }

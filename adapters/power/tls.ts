@@ -1,8 +1,8 @@
 import { constants } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { buildConnector } from "undici";
 import { z } from "zod";
 import { DeviceError } from "#events";
+import { readTextSync } from "../files/read.ts";
 import { checkedConnector, fetchServerCertificate } from "../server-certificate.ts";
 import { flag, like, path, Refused, section, value } from "../values.ts";
 
@@ -113,7 +113,7 @@ export function tlsCheck(tls: BmcTls, pins: Pins): TlsCheck {
   if (tls.verify === "plain") return { plain: true };
   if (tls.verify === "pin") return { pin: tls.pin, legacy };
   if (tls.verify === "first-use") return { pins, legacy };
-  return { ca: tls.ca === undefined ? undefined : readFileSync(tls.ca, "utf8"), legacy };
+  return { ca: tls.ca === undefined ? undefined : readTextSync(tls.ca, "certificate"), legacy };
 }
 
 /** TLS settings for BMCs made before about 2015. */

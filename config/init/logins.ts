@@ -1,4 +1,5 @@
 import { Failure, type InitOptions } from "#adapters/cli/mod.ts";
+import { bareValue } from "#adapters/files/decode.ts";
 import type { PowerDriver } from "#adapters/power/driver.ts";
 import { drivers } from "#adapters/power/drivers.ts";
 import { Secret } from "#adapters/values.ts";
@@ -64,7 +65,7 @@ export function createLogins(asked: InitOptions, env: Environment, named: readon
         hint: `Write a name such as ${ofBmcs}, not the password`,
       });
     }
-    const known = (Object.hasOwn(env, variable) && env[variable]) || typed.get(variable);
+    const known = (Object.hasOwn(env, variable) && bareValue(env[variable] ?? "")) || typed.get(variable);
     if (known) return known;
     const hint = `export ${variable}=… and try again: no option takes the ${what} itself`;
     if (!terminal) throw noTerminal(`The environment variable ${variable} is not set`, hint);

@@ -1,9 +1,10 @@
-import { isAlias, isMap, isScalar, isSeq, LineCounter, type Node, parseDocument } from "yaml";
+import { isAlias, isMap, isScalar, isSeq, LineCounter, type Node, parseDocument, type YAMLError } from "yaml";
 import { decodeText } from "#adapters/files/decode.ts";
 import { FileError, orFileError } from "#adapters/files/error.ts";
 import { fileKinds } from "#adapters/files/kinds.ts";
+import { findPasted, type Mistake } from "#adapters/files/yaml.ts";
+import { explainSyntax } from "#adapters/files/yaml-errors.ts";
 import type { Finding, Problem } from "./problem.ts";
-import { explainSyntax } from "./syntax.ts";
 
 /**
  * The content of a file as maps, lists and texts only. Numbers and booleans stay the text that was written, so that a serial of `0012`
@@ -54,7 +55,9 @@ export function readDocument(file: string, bytes: Uint8Array): Document {
       logLevel: "error",
       lineCounter: lines,
     });
-    for (const { code, pos } of errors.slice(0, 10)) refuse(pos[0], [], ...explainSyntax(code, lineAround(text, pos[0])));
+    const pasted = findPasted(text);
+    const mistakes = pasted ? [pasted] : errors.slice(0, 10).map((error) => mistakeOf(error, text));
+    for (const { fix, message, offset } of mistakes) refuse(offset, [], message, fix);
     if (problems.length > 0) return nothing;
     const targets = new Map<Node, Node>();
     const value = contents === null ? undefined : readNodes(contents, targets, refuse, (offset) => lines.linePos(offset).line);
@@ -69,10 +72,12 @@ export function readDocument(file: string, bytes: Uint8Array): Document {
   }
 }
 
-const lineAround = (text: string, offset: number) => {
+function mistakeOf({ code, pos: [offset] }: YAMLError, text: string): Mistake {
   const end = text.indexOf("\n", offset);
-  return text.slice(text.lastIndexOf("\n", offset - 1) + 1, end < 0 ? undefined : end);
-};
+  const line = text.slice(text.lastIndexOf("\n", offset - 1) + 1, end < 0 ? undefined : end);
+  const bare = /\$\{(env|file):/.test(line) && !/["']\$\{/.test(line);
+  return { offset, ...explainSyntax(code), ...(bare && { fix: `Inside { } a reference needs quotes: "\${env:NAME}"` }) };
+}
 
 /** Reads the nodes in order. Fills `targets` with the node that each alias refers to. */
 function readNodes(root: Node, targets: Map<Node, Node>, refuse: Refuse, lineOf: (offset: number) => number): Raw {

@@ -1,5 +1,6 @@
 import { homedir } from "node:os";
 import { resolve } from "node:path";
+import { bareValue } from "#adapters/files/decode.ts";
 import { FileError, orFileError } from "#adapters/files/error.ts";
 import { readTextSync } from "#adapters/files/read.ts";
 import { Secret } from "#adapters/values.ts";
@@ -27,8 +28,7 @@ export function readReference(text: string, from: { env: Environment; folder: st
   const name = (match[2] ?? "").trim();
   const found = match[1] === "env" ? fromEnvironment(name, from.env) : fromFile(absolute(name, from));
   if (typeof found !== "string") return found;
-  // A shell that reads a file from Windows removes the LF, and leaves the CR and the mark.
-  const value = found.replaceAll(/^\uFEFF|(\r?\n|\r)$/g, "");
+  const value = bareValue(found);
   if (value !== "") return { secret: new Secret(value) };
   return { message: `${describe(match[1], name)} is empty`, fix: "Write the secret into it" };
 }

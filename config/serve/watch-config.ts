@@ -1,7 +1,8 @@
 import { createHash } from "node:crypto";
-import { readFileSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
 import { stat } from "node:fs/promises";
 import { resolve } from "node:path";
+import { readBytesSync } from "#adapters/files/read.ts";
 import { explain, LightsoutError, type RuntimeLog, type Stop, startPolling, systemClock } from "#events";
 import { type LoadedConfig, loadConfig } from "../load.ts";
 import { machinesMissing } from "./last-inventory.ts";
@@ -97,8 +98,8 @@ export const noteVersions = (versions: FileVersions) => (path: string) => void v
 function versionOf(path: string): string | undefined {
   try {
     const found = statSync(path);
-    // A pipe can be read only once.
-    const content = found.isFile() ? createHash("sha256").update(readFileSync(path)).digest("hex") : "";
+    // A pipe can be read only once. No file of a configuration may be larger than a CSV file.
+    const content = found.isFile() ? createHash("sha256").update(readBytesSync(path, "inventory")).digest("hex") : "";
     return `${found.mode}/${found.uid}/${found.gid} ${content}`;
   } catch {
     return undefined;

@@ -1,7 +1,8 @@
 import { X509Certificate } from "node:crypto";
-import { readFile } from "node:fs/promises";
 import { isIP } from "node:net";
 import { hostname, networkInterfaces } from "node:os";
+import { type FileError, isAbsent } from "#adapters/files/error.ts";
+import { readText } from "#adapters/files/read.ts";
 import { createKey, fingerprintOf, type KeyPair, readPair } from "#adapters/http/certificate.ts";
 import { writePrivate } from "#adapters/private-file.ts";
 import { isLoopback } from "#adapters/url-host.ts";
@@ -55,7 +56,7 @@ export async function openCertificate(
 
 /** Reads the current certificate file. Returns `undefined` if it is missing or unreadable. Never creates a certificate. */
 export async function readCertificate(tls: Exclude<ApiTls, { kind: "off" }>): Promise<X509Certificate | undefined> {
-  const text = await readText(tls.kind === "files" ? tls.cert : tls.file).catch(() => undefined);
+  const text = await readPem(tls.kind === "files" ? tls.cert : tls.file).catch(() => undefined);
   try {
     return text === undefined ? undefined : new X509Certificate(text.slice(text.indexOf("-----BEGIN CERTIFICATE")));
   } catch {
@@ -68,18 +69,16 @@ export const hasTls = (tls: ApiTls, host: string): tls is Exclude<ApiTls, { kind
   tls.kind === "files" || (tls.kind === "self-signed" && (tls.asked || !isLoopback(host)));
 
 async function readFiles(tls: Extract<ApiTls, { kind: "files" }>): Promise<KeyPair> {
-  const pair = { cert: (await readText(tls.cert)) ?? "", key: (await readText(tls.key)) ?? "" };
+  const pair = { cert: (await readPem(tls.cert)) ?? "", key: (await readPem(tls.key)) ?? "" };
   readPair(pair);
   return pair;
 }
 
 /** Returns `undefined` if the file does not exist. */
-const readText = (file: string): Promise<string | undefined> =>
-  readFile(file, "utf8").catch((error: NodeJS.ErrnoException) => {
-    if (error.code === "ENOENT") return undefined;
-    throw new LightsoutError("LO_HTTP_CERTIFICATE", `${file} cannot be read (${error.code})`, {
-      hint: "The user that runs Lightsout must be able to read it",
-    });
+const readPem = (file: string): Promise<string | undefined> =>
+  readText(file, "certificate").catch((error: FileError) => {
+    if (isAbsent(error)) return undefined;
+    throw new LightsoutError("LO_HTTP_CERTIFICATE", error.message, { hint: error.hint });
   });
 
 const validDays = 3650;
@@ -114,7 +113,7 @@ async function keepOwn(file: string, names: readonly string[], now: number): Pro
 
 /** Returns `undefined` if the file does not exist yet. */
 async function readOwn(file: string): Promise<{ readonly key: string; readonly cert: string | undefined } | undefined> {
-  const text = await readText(file);
+  const text = await readPem(file);
   if (text === undefined) return undefined;
   const blocks = text.match(/-----BEGIN ([A-Z ]+)-----[^-]+-----END \1-----\n?/g) ?? [];
   const key = blocks.find((block) => block.includes("PRIVATE KEY"));

@@ -1,13 +1,13 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import { readFile } from "node:fs/promises";
 import type { MutualTls } from "#adapters/autoscaler/serve.ts";
+import { readText } from "#adapters/files/read.ts";
 import { explain, LightsoutError } from "#events";
 
 /** Reads and checks the files of `autoscaler.tls`. With an empty `ca`, Node.js would accept the clients of every public authority. */
 export async function readMutualTls(files: Readonly<Record<keyof MutualTls, string>>): Promise<MutualTls> {
   const read = async (part: keyof MutualTls, check: (text: string) => unknown) => {
     try {
-      const text = await readFile(files[part], "utf8");
+      const text = await readText(files[part], "certificate");
       check(text);
       return text;
     } catch (error) {

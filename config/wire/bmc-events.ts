@@ -1,5 +1,5 @@
-import { readFile } from "node:fs/promises";
 import { createSecureContext } from "node:tls";
+import { readText } from "#adapters/files/read.ts";
 import { createKey, type KeyPair } from "#adapters/http/certificate.ts";
 import type { Listeners } from "#adapters/http/mod.ts";
 import type { OperatorApi } from "#adapters/operator/port.ts";
@@ -68,7 +68,7 @@ export async function prepareReceiver(config: BmcEventsConfig): Promise<KeyPair>
     return { key, cert: signOwn(key, { names: [host], now: systemClock.now(), days: 3650 }) };
   }
   try {
-    const pair = { cert: await readFile(config.tls.cert, "utf8"), key: await readFile(config.tls.key, "utf8") };
+    const pair = { cert: await readText(config.tls.cert, "certificate"), key: await readText(config.tls.key, "certificate") };
     createSecureContext(pair);
     return pair;
   } catch (error) {

@@ -126,6 +126,7 @@ export async function loadFunctions(folder: string | undefined): Promise<readonl
     .filter((name) => /\.(ts|js|mjs)$/.test(name) && !/\.(test|d)\.\w+$/.test(name))
     .sort()) {
     const path = join(folder, file);
+    const gatesEarly = hasUnawaitedGate(path);
     // Node caches modules by URL. The time in the URL makes it load a changed file again.
     const loaded = await import(`${pathToFileURL(path).href}?at=${statSync(path).mtimeMs}`).catch((error: unknown) => {
       throw notLoaded(path, error);
@@ -133,7 +134,7 @@ export async function loadFunctions(folder: string | undefined): Promise<readonl
     const spec = (loaded as { default?: Partial<FunctionSpec> }).default;
     const [why, hint = ""] = mistakeIn(spec, own) ?? [];
     if (why) throw new LightsoutError("LO_FUNCTION", `${path}: ${why}`, { hint });
-    own.push({ ...withImpliedPorts(spec as FunctionSpec), ...(hasUnawaitedGate(path) && { gatesEarly: true }) });
+    own.push({ ...withImpliedPorts(spec as FunctionSpec), ...(gatesEarly && { gatesEarly }) });
   }
   return [...builtinFunctions.filter((builtin) => !own.some((spec) => spec.id === builtin.id)), ...own];
 }

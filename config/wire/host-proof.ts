@@ -1,5 +1,6 @@
-import { chmod, lstat, readFile, rm } from "node:fs/promises";
+import { chmod, lstat, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { readText } from "#adapters/files/read.ts";
 import { createToken, tokenDigest } from "#adapters/http/token.ts";
 import { writeFresh } from "#adapters/private-file.ts";
 import { explain, LightsoutError } from "#events";
@@ -41,5 +42,5 @@ export async function isFromHost(config: Folders, person: string, proof: string)
   const { digest, path } = fileOf(config, person, proof);
   const file = await lstat(path).catch(() => undefined);
   if (!file?.isFile() || ![0, process.getuid?.()].includes(file.uid) || (file.mode & 0o022) !== 0) return false;
-  return Date.now() - file.mtimeMs < validMs && (await readFile(path, "utf8").catch(() => "")) === digest;
+  return Date.now() - file.mtimeMs < validMs && (await readText(path, "secret").catch(() => "")) === digest;
 }

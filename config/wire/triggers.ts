@@ -1,4 +1,4 @@
-import { readFileSync } from "node:fs";
+import { readTextSync } from "#adapters/files/read.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { createConnector } from "#adapters/power/tls.ts";
 import { createSilences } from "#adapters/triggers/alertmanager.ts";
@@ -54,7 +54,7 @@ export function openTriggers(config: TriggersConfig, site: Site): Triggers {
 export function openSilences({ alertmanager }: TriggersConfig, site: string, clock: Pick<Clock, "now"> = systemClock) {
   if (alertmanager?.url === undefined) return undefined;
   const { ca, pin } = alertmanager.tls;
-  const tls = pin === undefined ? { ca: ca && readFileSync(ca, "utf8") } : { pin };
+  const tls = pin === undefined ? { ca: ca && readTextSync(ca, "certificate") } : { pin };
   const connect = createConnector({ machine: "Alertmanager", tls, connectMs: 10_000 });
   return createSilences({ ...alertmanager, url: alertmanager.url, connect }, site, clock);
 }

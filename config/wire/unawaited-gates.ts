@@ -1,5 +1,6 @@
-import { readFileSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
+import { readBytesSync } from "#adapters/files/read.ts";
 import { leavesGateUnawaited } from "#events";
 
 const relativeImport = /\b(?:from|import)\s*\(?["'](\.{1,2}\/[^"']+)["']/g;
@@ -9,7 +10,7 @@ export function hasUnawaitedGate(path: string): boolean {
   const files = new Set([resolve(path)]);
   for (const file of files) {
     if (!statSync(file, { throwIfNoEntry: false })?.isFile()) continue;
-    const source = readFileSync(file, "utf8");
+    const source = readBytesSync(file, "code").toString();
     if (leavesGateUnawaited(source)) return true;
     for (const [, imported = ""] of source.matchAll(relativeImport)) files.add(resolve(dirname(file), imported));
   }

@@ -1,6 +1,8 @@
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Command } from "commander";
+import { orFileError } from "../../files/error.ts";
+import { readTextSync } from "../../files/read.ts";
 import { Failure } from "../failure.ts";
 import { asIs } from "../layout.ts";
 import type { Shell } from "../shell.ts";
@@ -46,17 +48,8 @@ export function importCommand(program: Command, shell: Shell): void {
     );
 }
 
-/** The largest file that is read; the same limit as for `lightsout.yaml`. */
-const maxBytes = 1024 * 1024;
-
 function read(file: string, what: string): string {
-  const refused = (why: string) => new Failure("failed", `${file} cannot be read (${why})`, { hint: `Name ${what}` });
-  let text: Buffer;
-  try {
-    text = readFileSync(file);
-  } catch (error) {
-    throw refused((error as NodeJS.ErrnoException).code ?? "no reason given");
-  }
-  if (text.length > maxBytes) throw refused(`${text.length} bytes; the limit is ${maxBytes}`);
-  return text.toString("utf8");
+  const text = orFileError(() => readTextSync(file, "imported"));
+  if (typeof text === "string") return text;
+  throw new Failure("failed", text.message, { hint: text.systemCode ? `Name ${what}` : text.hint });
 }

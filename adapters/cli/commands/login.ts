@@ -1,7 +1,8 @@
-import { readFileSync } from "node:fs";
 import type { Command } from "commander";
 import { hostOf, isLoopback } from "#adapters/url-host.ts";
 import { shellWord } from "#plain";
+import { orFileError } from "../../files/error.ts";
+import { readTextSync } from "../../files/read.ts";
 import { type Client, checkUrl, createClient, unreachable } from "../client.ts";
 import { Failure } from "../failure.ts";
 import { asIs, table } from "../layout.ts";
@@ -195,10 +196,7 @@ async function authenticate(
 }
 
 function readToken(file: string): string {
-  try {
-    return readFileSync(file === "-" ? 0 : file, "utf8").trim();
-  } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    throw new Failure("usage", `The token cannot be read from ${file} (${code})`, { hint: "Name a file that holds the token alone" });
-  }
+  const text = orFileError(() => readTextSync(file === "-" ? 0 : file, "secret"));
+  if (typeof text === "string") return text.trim();
+  throw new Failure("usage", `The token cannot be read: ${text.message}`, { hint: text.hint });
 }

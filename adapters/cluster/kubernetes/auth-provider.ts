@@ -46,7 +46,7 @@ async function renewed(settings: Settings, context: KubeContext, closed: AbortSi
       hint: "Log in again, or use the account in deploy/kubernetes/rbac.yaml",
     });
   if (!issuer.startsWith("https://")) throw failed("it has no TLS");
-  const ca = data ? Buffer.from(data, "base64").toString("utf8") : file ? readNamedFile(context, file) : undefined;
+  const ca = data ? Buffer.from(data, "base64").toString("utf8") : file ? readNamedFile(context, file, "certificate") : undefined;
   const dispatcher = new Agent({ connect: { ...(ca !== undefined && { ca }) } });
   const signal = AbortSignal.any([closed, AbortSignal.timeout(timeoutMs)]);
   const ask = async <Answer>(url: string, schema: z.ZodType<Answer>, form?: Record<string, string>): Promise<Answer> => {

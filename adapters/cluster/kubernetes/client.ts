@@ -2,10 +2,11 @@ import { request as send } from "undici";
 import { type Clock, DeviceError, jsonOf, readAll, TooLongError } from "#events";
 import { gatedBody } from "../../gated-body.ts";
 import { raceAbort } from "../../race-abort.ts";
+import type { Authenticated } from "./credentials.ts";
 import { type ApiCall, protocolError, refusedError, transportError } from "./failures.ts";
 import { field, text as textOf } from "./json.ts";
 import type { KubeconfigSource } from "./kubeconfig.ts";
-import { createLogins } from "./login.ts";
+import { createLogins, type Login } from "./login.ts";
 import { createThrottle } from "./throttle.ts";
 
 /** Objects requested per page, as kubectl does. */
@@ -79,6 +80,16 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
     }
   };
 
+  const logIn = async (call: ApiCall, signal: AbortSignal): Promise<Login & Authenticated> => {
+    const login = logins.now();
+    const authenticated = await raceAbort(login.credentials.now(), signal).catch((error: unknown) => {
+      // The API has not been asked yet, so it is not the one that is silent.
+      const waiting = signal.aborted && login.credentials.unanswered();
+      throw waiting ? transportError(call, waiting, false) : error;
+    });
+    return { ...login, ...authenticated };
+  };
+
   const exchange = (call: ApiCall) => throttle(call, () => exchangeOnce(call));
   const exchangeOnce = async (call: ApiCall): Promise<{ body: unknown; date: unknown }> => {
     const payload = Buffer.from(JSON.stringify(call.body ?? {}));
@@ -86,8 +97,7 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
     const write = call.method !== "GET";
     try {
       return await withTimeout(call.signal, async (signal) => {
-        const { server, credentials } = logins.now();
-        const { headers, dispatcher } = await raceAbort(credentials.now(), signal);
+        const { credentials, dispatcher, headers, server } = await logIn(call, signal);
         // JSON is valid YAML, and not every version of Kubernetes accepts another media type for server-side apply.
         const patch = call.patch === "apply" ? "application/apply-patch+yaml" : "application/merge-patch+json";
         const type = call.method === "PATCH" ? patch : "application/json";
@@ -166,8 +176,7 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
       const opened = new AbortController();
       try {
         const { body, headers, statusCode } = await withTimeout(AbortSignal.any([signal, opened.signal]), async (opening) => {
-          const { server, credentials } = logins.now();
-          const { headers, dispatcher } = await raceAbort(credentials.now(), opening);
+          const { credentials, dispatcher, headers, server } = await logIn(call, opening);
           const accepted = send(server + path, {
             headers: { ...headers, accept: "application/json" },
             signal: AbortSignal.any([signal, opened.signal]),

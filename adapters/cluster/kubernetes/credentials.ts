@@ -10,7 +10,7 @@ import { createAuthProvider } from "./auth-provider.ts";
 import { type KubeContext, readNamedFile, readPems } from "./kubeconfig.ts";
 
 /** What a request needs to be authenticated. */
-interface Authenticated {
+export interface Authenticated {
   readonly headers: Readonly<Record<string, string | string[]>>;
   readonly dispatcher: Dispatcher;
 }
@@ -18,6 +18,8 @@ interface Authenticated {
 export interface Credentials {
   /** Reads the files that the kubeconfig names again, and runs its exec plugin if the last answer has expired. */
   now(): Promise<Authenticated>;
+  /** While the exec plugin runs: the error for a request that can wait no longer for it. */
+  unanswered(): LightsoutError | undefined;
   /** The API has refused the credentials, so the exec plugin is run again for the next request. */
   refused(): void;
   close(): Promise<void>;
@@ -40,6 +42,7 @@ export function createCredentials(context: KubeContext): Credentials {
       if (pool?.pems !== joined) pool = { pems: joined, dispatcher: connect(context, pems) };
       return { headers: headersOf(context, issued?.token), dispatcher: pool.dispatcher };
     },
+    unanswered: () => (context.user.exec && plugin.isRunning() ? unanswered(context.user.exec.command) : undefined),
     refused: plugin.forget,
     async close() {
       closed.abort();
@@ -70,7 +73,7 @@ const nameOptions = (name: string) =>
 
 function headersOf(context: KubeContext, issued: string | undefined): Authenticated["headers"] {
   const { user } = context;
-  const token = (user.tokenFile ? readNamedFile(context, user.tokenFile).trim() : user.token) || issued;
+  const token = (user.tokenFile ? readNamedFile(context, user.tokenFile, "secret").trim() : user.token) || issued;
   const extras = Object.entries(user["as-user-extra"] ?? {});
   return {
     ...(user.username && { authorization: `Basic ${Buffer.from(`${user.username}:${user.password ?? ""}`).toString("base64")}` }),
@@ -94,8 +97,19 @@ type Exec = NonNullable<KubeContext["user"]["exec"]>;
 /** A plugin that waits for a person would never end. */
 const pluginMs = 60_000;
 
+const unanswered = (command: string): LightsoutError =>
+  new LightsoutError("LO_CONFIG", `the kubeconfig's exec plugin ${command} has not answered: it may wait for a login in a browser`, {
+    hint: "Log in as the user that runs Lightsout: kubectl get nodes. A service needs a login without a person: the account in deploy/kubernetes/rbac.yaml",
+  });
+
+interface Plugin {
+  answer(): Promise<Issued | undefined>;
+  isRunning(): boolean;
+  forget(): void;
+}
+
 /** Asks the exec plugin or the auth-provider of a context once for all requests that wait, and keeps its answer until it expires. */
-function createPlugin(context: KubeContext, signal: AbortSignal): { answer(): Promise<Issued | undefined>; forget(): void } {
+function createPlugin(context: KubeContext, signal: AbortSignal): Plugin {
   const { exec, "auth-provider": provider } = context.user;
   const issue = exec ? () => runPlugin(exec, context, signal) : provider && createAuthProvider(context, signal);
   let kept: Issued | undefined;
@@ -110,6 +124,7 @@ function createPlugin(context: KubeContext, signal: AbortSignal): { answer(): Pr
       kept = await running;
       return kept;
     },
+    isRunning: () => running !== undefined,
     forget() {
       kept = undefined;
     },
@@ -139,7 +154,8 @@ async function runPlugin(
   closed.addEventListener("abort", kill);
   const child = await running
     .finally(() => closed.removeEventListener("abort", kill))
-    .catch(({ code, signal }) => {
+    .catch(({ code, killed, signal }) => {
+      if (killed && !closed.aborted) throw unanswered(command);
       // The error's message has the arguments and the output, and both may hold secrets.
       throw failed(`has failed (${code ?? signal})`);
     });

@@ -1,9 +1,10 @@
 import { X509Certificate } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { parse } from "yaml";
 import { z } from "zod";
 import { isObject, jsonOf, LightsoutError } from "#events";
+import { FileError, orFileError } from "../../files/error.ts";
+import { readTextSync } from "../../files/read.ts";
+import { parseOneDocument } from "../../files/yaml.ts";
 
 /** Where the kubeconfig is: a file, or its text. `context` picks one of its contexts; default is its current one. */
 export interface KubeconfigSource {
@@ -130,14 +131,10 @@ const unusable = ({ file = "the kubeconfig" }: KubeconfigSource, why: string, hi
   new LightsoutError("LO_CONFIG", `${file}: ${why}`, { hint });
 
 function readDocument(source: KubeconfigSource): unknown {
-  try {
-    return parse(source.text ?? readFileSync(source.file ?? "", "utf8"), { logLevel: "error", merge: true });
-  } catch (error) {
-    // The parser's message quotes the line.
-    const { code, syscall } = error as NodeJS.ErrnoException;
-    const hint = code === "EACCES" ? "Allow the user that runs Lightsout to read it" : undefined;
-    throw unusable(source, `cannot be read (${syscall ? code : "not a kubeconfig"})`, hint);
-  }
+  const { file = "" } = source;
+  const document = orFileError(() => parseOneDocument(source.text ?? readTextSync(file, "login"), file));
+  if (document instanceof FileError) throw unusable(source, document.reason, document.hint);
+  return document;
 }
 
 function check<Keys extends z.ZodType>(source: KubeconfigSource, part: string, keys: Keys, value: unknown): z.output<Keys> {
@@ -147,19 +144,11 @@ function check<Keys extends z.ZodType>(source: KubeconfigSource, part: string, k
 }
 
 /** Reads a file that the kubeconfig names. Throws `LO_CONFIG`. */
-export function readNamedFile({ folder }: KubeContext, name: string): string {
+export function readNamedFile({ folder }: KubeContext, name: string, kind: "certificate" | "secret"): string {
   const file = resolve(folder, name);
-  try {
-    return readFileSync(file, "utf8");
-  } catch (error) {
-    throw new LightsoutError(
-      "LO_CONFIG",
-      `${file}, which the kubeconfig names, cannot be read (${(error as NodeJS.ErrnoException).code})`,
-      {
-        hint: "Correct the path, or allow the user that runs Lightsout to read it",
-      },
-    );
-  }
+  const content = orFileError(() => readTextSync(file, kind));
+  if (typeof content === "string") return content;
+  throw new LightsoutError("LO_CONFIG", `${file}, which the kubeconfig names, ${content.reason}`, { hint: content.hint });
 }
 
 /** Reads the certificates and the key of a context. Their files may be replaced at any time. Throws `LO_CONFIG`. */
@@ -167,7 +156,7 @@ export function readPems(context: KubeContext): Record<"ca" | "cert" | "key", st
   const { cluster, user } = context;
   const read = (data?: string | null, file?: string | null) => {
     if (data) return Buffer.from(data, "base64").toString("utf8");
-    return file ? readNamedFile(context, file) : undefined;
+    return file ? readNamedFile(context, file, "certificate") : undefined;
   };
   const ca = read(cluster["certificate-authority-data"], cluster["certificate-authority"]);
   // With an empty text, Node would trust every public authority.

@@ -1,8 +1,10 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { parse } from "yaml";
 import { LightsoutError, shellWord } from "#events";
+import { FileError, orFileError } from "../../files/error.ts";
+import { readTextSync } from "../../files/read.ts";
+import { parseOneDocument } from "../../files/yaml.ts";
 import { record, strings, text } from "./spec.ts";
 
 /** The talosconfig, as a file or as text. `context` selects one of its contexts; the default is the current context. */
@@ -75,16 +77,10 @@ export function loadTalosconfig(source: TalosconfigSource): Talosconfig {
 
 const renew = (command: string) => `Make a new one on a control plane with: ${command} new <file>`;
 
-function read({ file, text: given }: TalosconfigSource, fail: (why: string) => never): unknown {
-  try {
-    if (given !== undefined) return parse(given, { logLevel: "error" });
-    if (file !== undefined) return parse(readFileSync(file, "utf8"), { logLevel: "error" });
-  } catch (error) {
-    // The parser's own message quotes the line, and lines of a talosconfig are secrets.
-    const code = (error as NodeJS.ErrnoException).code;
-    fail(`cannot be read (${code?.startsWith("E") ? code : "not YAML"})`);
-  }
-  return fail("no file and no text is given");
+function read({ file, text: given }: TalosconfigSource, fail: (why: string, hint?: string) => never): unknown {
+  if (file === undefined && given === undefined) return fail("no file and no text is given");
+  const config = orFileError(() => parseOneDocument(given ?? readTextSync(file ?? "", "login"), file ?? ""));
+  return config instanceof FileError ? fail(config.reason, config.hint) : config;
 }
 
 /** OpenSSL does not know the label that Talos gives its Ed25519 keys, although they are ordinary PKCS#8 inside. */

@@ -1,6 +1,6 @@
-import { readFile } from "node:fs/promises";
 import { connect, type IClientOptions } from "mqtt";
 import { explain, harmless, LightsoutError } from "#events";
+import { readText } from "../../files/read.ts";
 import { raceAbort } from "../../race-abort.ts";
 import type { Secret } from "../../values.ts";
 
@@ -82,7 +82,7 @@ const usual: IClientOptions = { protocolVersion: 5, reconnectPeriod: 0, resubscr
 const answerMs = 30_000;
 
 async function loginOf({ password, tls, user }: Broker): Promise<IClientOptions> {
-  const files = Object.entries(tls ?? {}).map(async ([part, file]) => [part, file && (await readFile(file, "utf8"))]);
+  const files = Object.entries(tls ?? {}).map(async ([part, file]) => [part, file && (await readText(file, "certificate"))]);
   return {
     ...Object.fromEntries(await Promise.all(files)),
     ...(user !== undefined && { username: user }),

@@ -1,9 +1,10 @@
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { realpath } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { stringify } from "yaml";
 import { isOfAccount } from "#adapters/cluster/kubernetes/account.ts";
 import { type KubeContext, loadKubeconfig, readPems } from "#adapters/cluster/kubernetes/kubeconfig.ts";
+import { readTextSync } from "#adapters/files/read.ts";
 import { writePrivate } from "#adapters/private-file.ts";
 import { LightsoutError, present } from "#events";
 import type { Config } from "../../schema/schema.ts";
@@ -54,7 +55,7 @@ function readOwn(source: { readonly file?: string; readonly context?: string }):
 
 /** The kubeconfig with a new token. A renewed file keeps all else, such as an address that a person has chosen. */
 export function withToken({ before, file }: LoginFile, admin: KubeContext, token: string): string {
-  if (before?.user.token) return readFileSync(file, "utf8").replaceAll(before.user.token, token);
+  if (before?.user.token) return readTextSync(file, "login").replaceAll(before.user.token, token);
   const { ca } = readPems(admin);
   const { "certificate-authority": _, ...cluster } = admin.cluster;
   return stringify(

@@ -182,7 +182,7 @@ it("reports a file that does not exist", async () => {
   const { run } = await createRig();
   expect(await run("import", "nightwatch", "/nonexistent/nodes.yml")).toMatchObject({
     exit: 1,
-    err: expect.stringMatching(/cannot be read \(ENOENT\)\n.*nodes\.yml that Nightwatch reads/),
+    err: expect.stringMatching(/cannot be read \(ENOENT\): it does not exist\n.*nodes\.yml that Nightwatch reads/),
   });
 });
 

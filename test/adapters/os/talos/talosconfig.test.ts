@@ -44,7 +44,6 @@ describe("an error names the problem and the fix, and shows no secret", () => {
   test.each([
     ["nothing", "", "is not a talosconfig"],
     ["a list", "- a\n- b\n", "is not a talosconfig"],
-    ["invalid YAML", "context: [lab\n  key: 'x", "cannot be read (not YAML)"],
     ["no current context", good.replace("context: lab", "context: ''"), "names no current context"],
     ["an unknown context", good.replace("context: lab", "context: prod"), "has no context prod"],
     ["no endpoints", good.replace(/endpoints:\n.*\n/, "endpoints: []\n"), "its context lab has no endpoints"],

@@ -28,9 +28,8 @@ const meanings: { readonly [Code in ErrorCode]?: readonly [message: string, fix:
   UNEXPECTED_TOKEN: ["YAML does not expect this here", "Look for a missing comma, a stray bracket or a value that needs quotes"],
 };
 
-/** Returns message and fix for an error of the YAML parser in this line. Neither quotes the line. */
-export function explainSyntax(code: ErrorCode, line: string): readonly [message: string, fix: string] {
-  const [message, fix] = meanings[code] ?? [`The YAML is not valid (${code})`, "Compare it with config/example.yaml"];
-  const bare = /\$\{(env|file):/.test(line) && line.includes("{") && !/["']\$\{/.test(line);
-  return [message, bare ? `Inside { } a reference needs quotes: "\${env:NAME}"` : fix];
+/** Says what an error of the YAML parser means. */
+export function explainSyntax(code: ErrorCode): { readonly message: string; readonly fix: string } {
+  const [message, fix] = meanings[code] ?? [`The YAML is not valid (${code})`, "Compare this line with those around it"];
+  return { message, fix };
 }
