@@ -1,6 +1,10 @@
-import { chmod, chown, readFile, realpath, rename, rm, stat } from "node:fs/promises";
+import { chmod, chown, realpath, rename, rm, stat } from "node:fs/promises";
 import { dirname, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import { decodeText } from "#adapters/files/decode.ts";
+import { type FileError, isAbsent } from "#adapters/files/error.ts";
+import type { FileKind } from "#adapters/files/kinds.ts";
+import { readBytes } from "#adapters/files/read.ts";
 import { writeFresh } from "#adapters/private-file.ts";
 import { LightsoutError } from "#events";
 import { parseConfig } from "../load.ts";
@@ -27,7 +31,7 @@ export interface Draft {
 
 /** Throws `LO_INIT_EXISTS` if the file exists without `add`, `LO_INIT_ABSENT` if it is missing with `add`, and `ConfigError`. */
 export async function openDraft(file: string, add: boolean, env: Environment): Promise<Draft> {
-  const before = await readIfThere(file);
+  const before = await readIfThere(file, "configuration");
   if (before && !add) {
     throw new LightsoutError("LO_INIT_EXISTS", `${file} exists already and is not overwritten`, {
       hint: "Add a machine to it with --add, or name another file with --out",
@@ -40,11 +44,11 @@ export async function openDraft(file: string, add: boolean, env: Environment): P
   }
   const from = { file, folder: dirname(file), env };
   let config = before && parseConfig(before, { ...from, unset: true });
-  const listed = before && parseWritten(before.toString()).get("machines");
+  const listed = before && parseWritten(textOf(before)).get("machines");
   const csv = typeof listed === "string" && listed !== "" ? absolute(listed, from) : undefined;
   const parse = (bytes: Buffer, unset: boolean) =>
     csv === undefined ? parseConfig(bytes, { ...from, unset }) : parseConfig(before ?? "", { ...from, unset, csv: bytes });
-  let saved = csv === undefined ? before : await readIfThere(csv);
+  let saved = csv === undefined ? before : await readIfThere(csv, "inventory");
   let content = saved ?? Buffer.from(head(file));
   return {
     csv,
@@ -53,7 +57,7 @@ export async function openDraft(file: string, add: boolean, env: Environment): P
     },
     requireSecrets: () => void parse(content, false),
     enter(entry) {
-      const next = Buffer.from(csv === undefined ? withEntry(content.toString(), entry) : withMachineCsv(content, entry.name, entry.keys));
+      const next = Buffer.from(csv === undefined ? withEntry(textOf(content), entry) : withMachineCsv(content, entry.name, entry.keys));
       config = parse(next, true);
       content = next;
     },
@@ -66,7 +70,7 @@ export async function openDraft(file: string, add: boolean, env: Environment): P
     async save() {
       if (!config || content === saved) return;
       const target = csv ?? file;
-      if ((await readIfThere(target))?.toString() !== saved?.toString()) {
+      if ((await readIfThere(target, csv === undefined ? "configuration" : "inventory"))?.toString() !== saved?.toString()) {
         throw new LightsoutError("LO_INIT_FILE", `${target} was changed while init ran, and is not overwritten`, {
           hint: "Run it again, with --add",
         });
@@ -102,13 +106,13 @@ function schemaFrom(file: string): string {
   return /^\.\.|\s/.test(way) ? schema.href : `./${way}`;
 }
 
-const readIfThere = (file: string) =>
-  readFile(file).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === "ENOENT") return undefined;
-    throw new LightsoutError("LO_INIT_FILE", `${file} cannot be read (${error.code})`, {
-      hint: "Name another file with --out",
-      cause: error,
-    });
+const textOf = (bytes: Uint8Array): string => decodeText(bytes, "configuration").text;
+
+const readIfThere = (file: string, kind: FileKind): Promise<Buffer | undefined> =>
+  readBytes(file, kind).catch((error: FileError) => {
+    if (isAbsent(error)) return undefined;
+    const hint = error.systemCode ? "Name another file with --out" : error.hint;
+    throw new LightsoutError("LO_INIT_FILE", error.message, { hint, cause: error });
   });
 
 /** Replaces a file atomically: readers see either the old or the new text. Mode and owner are kept. Only this user can read a new file. */

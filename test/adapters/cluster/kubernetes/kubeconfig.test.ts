@@ -237,7 +237,30 @@ test("requests go through the proxy that the kubeconfig names", async () => {
   expect([await ask(), tunnels]).toEqual([{ authorization: "Bearer t" }, [server]]);
 });
 
+test("a kubeconfig and the files that it names may be in UTF-16, and it may end in ---", async () => {
+  const { file } = await prepare({ tokenFile: "token", "client-certificate": "cert", "client-key": "key" });
+  writeFileSync(file, "\n---\n", { flag: "a" });
+  for (const path of [file, ...["ca", "cert", "key", "token"].map((name) => join(file, "..", name))])
+    writeFileSync(path, `\uFEFF${readFileSync(path, "utf8").replaceAll("\n", "\r\n")}`, "utf16le");
+  const client = createKubeClient({ kubeconfig: { file }, clock: systemClock });
+  onTestFinished(() => client.close());
+  expect(await client.call({ method: "GET", path: "/", target: "api", operation: "ask" })).toEqual({
+    authorization: "Bearer from-file",
+    certificate: "lightsout",
+  });
+});
+
 describe("an exec plugin", () => {
+  test("that waits for a browser is named as the cause", async () => {
+    const { file, write } = await prepare({ exec });
+    write("plugin", "#!/bin/sh\nexec sleep 60\n");
+    const client = createKubeClient({ kubeconfig: { file }, clock: systemClock, timeoutMs: 20 });
+    onTestFinished(() => client.close());
+    const cause = "exec plugin ./plugin has not answered: it may wait for a login in a browser";
+    await expect(client.now()).rejects.toThrow(cause);
+    await expect(client.stream("/", new AbortController().signal)).rejects.toThrow(cause);
+  });
+
   test("runs once for many requests, and is told the cluster if it wants that", async () => {
     const { ask, runs, server } = await start({ exec: { ...exec, provideClusterInfo: true } });
     await Promise.all([ask(), ask()]);

@@ -1,0 +1,58 @@
+import { globSync, readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { type FileKind, fileKinds } from "#adapters/files/kinds.ts";
+
+test("the manual states the limit of every kind of file", () => {
+  const rows: Record<FileKind, string> = {
+    configuration: "`lightsout.yaml`",
+    inventory: "the CSV file",
+    secret: "secrets",
+    login: "kubeconfig",
+    certificate: "certificates",
+    machineConfig: "bases",
+    imported: "what `import` reads",
+    manifest: "manifests",
+    code: "functions",
+    other: "other text",
+  };
+  const table = /\| files \| limit \|\n.*\n((?:\|.*\n)+)/.exec(readFileSync("docs/configuration.md", "utf8"))?.[1] ?? "";
+  const stated = [...table.matchAll(/^\| (.*) \| (\d+) ([KM])iB \|$/gm)].map(([, files = "", count, unit]) => [
+    Object.entries(rows).find(([, start]) => files.startsWith(start))?.[0],
+    Number(count) * (unit === "K" ? 2 ** 10 : 2 ** 20),
+  ]);
+  expect(Object.fromEntries(stated)).toEqual(Object.fromEntries(Object.entries(fileKinds).map(([kind, { limit }]) => [kind, limit])));
+});
+
+/** The sources that open files by themselves, by the reason why they need no limit. */
+const direct = {
+  "it is the reader": ["adapters/files/read.ts"],
+  "files of the package": [
+    "adapters/cli/cli.ts",
+    "adapters/dashboard/assets.ts",
+    "adapters/machineconfig/release.ts",
+    "config/build.ts",
+    "config/init/cluster/account-rights.ts",
+  ],
+  "tables of the system, in /proc and /etc": [
+    "adapters/embedded/lock.ts",
+    "adapters/http/local-user.ts",
+    "adapters/netboot/clients.ts",
+    "config/schema/file-access.ts",
+  ],
+  streams: ["adapters/netboot/assets.ts", "adapters/netboot/send.ts", "adapters/snapshots/folder.ts", "config/backup/restore.ts"],
+  "only to write or to sync": [
+    "adapters/embedded/disk-space.ts",
+    "adapters/embedded/old-copy.ts",
+    "adapters/embedded/permissions.ts",
+    "adapters/private-file.ts",
+    "config/backup/backup.ts",
+  ],
+};
+
+test("every other file is read through adapters/files/read.ts", () => {
+  const reads =
+    /\b(readFile|readFileSync|createReadStream|loadEnvFile|openAsBlob)\b|\b(ca|cert|key)File:|import (\w+|\* as \w+|\{[^}]*\bopen(Sync)?\b[^}]*\}) from "node:fs/;
+  const sources = globSync("{adapters,config,events,functions}/**/*.ts");
+  const found = sources.filter((file) => reads.test(readFileSync(file, "utf8")));
+  expect(found.sort()).toEqual(Object.values(direct).flat().sort());
+});
