@@ -63,6 +63,7 @@ export function findSick(sources: DiagnosisSources, isCovered?: (machine: string
     };
     const amended = new Map<string, NewEntry>();
     for (const entry of due) {
+      if (kindOf(entry) === "left") amended.set(entry.id, afterItsCause(entry, sick));
       const all = about(entry);
       const known = all.filter(
         (one) => (!isPlain(one) || !saysDown(entry)) && (one.diagnosis.lasting || one.facts.health?.os || isOverdue(one.facts)),
@@ -85,6 +86,14 @@ export function findSick(sources: DiagnosisSources, isCovered?: (machine: string
     const found = await Promise.all([...groups].map(async ([id, group]) => entryOf(id, group, await isMissed(group, isCovered))));
     return { amended, found: found.flat() };
   };
+}
+
+/** `power on` removes a cordon only from a machine that serves, and would take over the repair that gets it there. */
+function afterItsCause(entry: NewEntry, sick: ReadonlyMap<string, Diagnosed>): NewEntry {
+  const [machine = ""] = entry.machines;
+  const one = sick.get(machine);
+  const isTooEarly = one && !isPlain(one) && one.facts.node && entry.commands[0] === `lightsout power on ${machine}`;
+  return isTooEarly ? { ...entry, commands: [`lightsout why ${machine}`, ...entry.commands] } : entry;
 }
 
 function needsPerson({ diagnosis, facts }: Diagnosed): boolean {

@@ -54,6 +54,15 @@ test("a wait that is only news does not stand for a sick machine", async () => {
   expect([await foundBeside("normal"), await foundBeside("news")]).toEqual([[], ["a is sick: the disk is full"]]);
 });
 
+test("a cordon that a run left on a sick machine waits for the repair", async () => {
+  const site = await startSite({ machines });
+  site.box("a").sickness.begin("hung-runtime");
+  await site.pass(8);
+  const due = ["a", "b"].map((name) => ({ id: `left/${name}`, machines: [name], commands: [`lightsout power on ${name}`] }));
+  const { amended } = await findSick(site)({ due, pending: [], raised: [] });
+  expect([...amended.values()].map(({ commands }) => commands[0])).toEqual(["lightsout why a", "lightsout power on b"]);
+});
+
 test("where trust is observe, no command is offered that would do nothing", async () => {
   const site = await startSite({ machines: [{ name: "a", trust: "observe" }] });
   site.box("a").sickness.begin("hung-runtime");
