@@ -122,17 +122,21 @@ export async function wakeSleeper(
   return await startIfWanted(order, { ...start, untouched }, step, ports);
 }
 
-/** Whether the wake is still wanted after it has waited for its turn, a guard or a person. A person's order always is. */
-async function isStillWanted({ machine, planned }: Order, step: Step, { capacity }: Waking): Promise<boolean> {
+/**
+ * Whether the wake is still wanted after it has waited for its turn, a guard or a person. A person's order always is. So is a wake that
+ * begins anew with its machine on: only a machine that serves falls asleep again.
+ */
+async function isStillWanted({ machine, planned }: Order, step: Step, { capacity, power }: Waking, signal: AbortSignal): Promise<boolean> {
   if (!planned) return true;
   const wake = (await capacity.of(machine)).planned;
-  return wake?.run === step.self.run && (await capacity.isNeeded(machine, wake));
+  if (wake?.run === step.self.run && (await capacity.isNeeded(machine, wake))) return true;
+  return Boolean(step.self.restarts) && (await power.of(machine).state(signal)).state === "on";
 }
 
 /** Restores a sleeper's Node. Returns false instead if the wake is no longer wanted. */
 async function restoreIfWanted(order: Order, sleep: Sleep, step: Step, ports: Waking): Promise<boolean> {
   const restore = async (signal: AbortSignal) => {
-    if (!(await isStillWanted(order, step, ports))) return false;
+    if (!(await isStillWanted(order, step, ports, signal))) return false;
     await ports.scheduling.restoreNode(order.machine, sleep.node, signal);
     return true;
   };
@@ -143,7 +147,7 @@ async function restoreIfWanted(order: Order, sleep: Sleep, step: Step, ports: Wa
 /** Starts a sleeper. Returns false instead if the wake is no longer wanted: a guard may hold the power back for hours. */
 async function startIfWanted(order: Order, start: Start, step: Step, ports: Waking): Promise<boolean> {
   const mayStart = async (signal: AbortSignal) => {
-    if (!(await isStillWanted(order, step, ports))) throw new RefusedError(unneeded);
+    if (!(await isStillWanted(order, step, ports, signal))) throw new RefusedError(unneeded);
     await start.untouched(signal);
   };
   try {

@@ -59,7 +59,7 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
     if ((asked() ?? power()) === "off") return false;
     const seen = readable.get(name);
     const isOurs = observed.sent.some(({ machine, offs, verb }) => machine === name && verb === "power-on" && offs === did.off);
-    return did.off === 0 || isOurs || (seen?.starts === did.on && seen.minutes > 12);
+    return did.off === 0 || isOurs || (seen?.starts === did.on && power() === "on" && seen.minutes > 12);
   };
 
   /** Checked when a request reaches a machine. */

@@ -63,6 +63,8 @@ export interface SeenRun {
   readonly yes: string[];
   /** What it has done to the disks of its machine. */
   readonly wrote: Set<string>;
+  /** How many workers have begun to make it safe. Each does that from the top. */
+  interruptions: number;
 }
 
 /** The power state that a person has ordered for a machine. */
@@ -240,6 +242,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
           requestsUntil: name === "scale-up" && data.for ? now() + milliseconds(data.for) : Number.NEGATIVE_INFINITY,
           yes: [],
           wrote: new Set(),
+          interruptions: 0,
         });
       }
       const one = runs.get(run);
@@ -248,6 +251,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
         one.acts.add(`${fact.attempt} ${fact.step}`);
       }
       if (one && fact.is === "outcome" && fact.result === "not-done") one.acts.delete(`${fact.attempt} ${fact.step}`);
+      if (one && (fact.is === "interrupted" || (fact.is === "fenced" && one.interruptions > 0))) one.interruptions += 1;
       if (one && fact.is === "asked") questions.set(`${run} ${fact.digest}`, fact.ask);
       if (one && fact.is === "decided" && fact.approved) one.yes.push(questions.get(`${run} ${fact.digest}`) ?? "");
       // A run that has begun anew asks about its disks again.

@@ -28,15 +28,18 @@ const shownFacts = new Set<Fact["is"]>([
 ]);
 
 const maxRepeats = 3;
+/** After such a pause, a repeated line is printed again. */
+const pauseMs = 20 * 60_000;
 
 export function createStory(now: () => number): Story {
   const lines: string[] = [];
-  const before = new Map<string, number>();
+  const before = new Map<string, { readonly times: number; readonly at: number }>();
   const tell: Story["tell"] = (who, what) => {
     // Print a repeated line at most three times.
     const alike = what.replace(/[0-9a-f]{6,}|\d{4}-\S+Z/g, "");
-    const times = (before.get(alike) ?? 0) + 1;
-    before.set(alike, times);
+    const last = before.get(alike);
+    const times = last && now() - last.at < pauseMs ? last.times + 1 : 1;
+    before.set(alike, { times, at: now() });
     if (times <= maxRepeats) lines.push(`${when(now())}  ${who.padEnd(12)} ${what}${times === maxRepeats ? "  (and so on)" : ""}`);
   };
   return {
