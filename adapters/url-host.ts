@@ -20,3 +20,15 @@ export function normaliseHost(given: string): string | undefined {
   // A last label of only digits is a mistyped IPv4 address: no such top-level domain exists (RFC 1123, 2.1).
   return host.length <= 253 && hostname.test(host) && !/(^|\.)\d+$/.test(host) ? host : undefined;
 }
+
+/** As `normaliseHost`, and takes an IP address with its prefix length, as inventories and `ip address` print it. A subnet is no host. */
+export function readHost(given: string): string | undefined {
+  const [, address, prefix] = /^([^/]+)\/(\d{1,3})$/.exec(given) ?? [];
+  if (address === undefined) return normaliseHost(given);
+  const hostBits = (isIPv4(address) ? 32 : 128) - Number(prefix);
+  if (isIP(address) === 0 || hostBits < 0) return undefined;
+  const isFirst = isIPv4(address)
+    ? address.split(".").reduce((sum, byte) => sum * 256 + Number(byte), 0) % 2 ** hostBits === 0
+    : address.endsWith("::");
+  return isFirst && hostBits > 1 ? undefined : normaliseHost(address);
+}

@@ -1,7 +1,7 @@
 import { inspect } from "node:util";
 import { z } from "zod";
-import { type Duration, durationPattern, isDuration, milliseconds } from "#events";
-import { normaliseHost } from "./url-host.ts";
+import { type Duration, durationSpelling, milliseconds, readDuration } from "#events";
+import { readHost } from "./url-host.ts";
 
 // Reads the values in `lightsout.yaml`. Each reader is a zod schema that says what to write instead, and describes itself to editors.
 
@@ -121,45 +121,78 @@ const readSecret = z.unknown().transform((input, context): Secret => {
 export const secret = readSecret.meta(reference);
 
 /** A text of at most 200 characters. */
-export const text = (form: string, written: Written = anyWord) =>
-  value(form, (given) => (given.length > 0 && given.length <= 200 ? given : new Refused("is empty or too long", `Write ${form}`)), written);
+export const text = (form: string, written: Written = anyWord, read = (given: string): string | Refused => given) =>
+  value(
+    form,
+    (given) => (given.length > 0 && given.length <= 200 ? read(given) : new Refused("is empty or too long", `Write ${form}`)),
+    written,
+  );
 
 /** The name of a user. It may be a reference, but it is not a secret. */
 export const user = z.preprocess((input) => (input instanceof Secret ? input.reveal() : input), text("the name of the user", scalar));
 
-/** `true` or `false`. */
+const folded = (word: string): string => word.toLowerCase().replace(/[ _-]/g, "");
+
+/** Matches `words` in any case, and with anything or nothing for a dash. Patterns of a JSON Schema have no flag to ignore case. */
+function anyCase(words: readonly string[]): RegExp {
+  const spell = (one: string) => (one === "-" ? "[ _-]?" : `[${one.toLowerCase()}${one.toUpperCase()}]`);
+  return new RegExp(`^(${words.map((word) => word.replace(/[a-z-]/gi, spell)).join("|")})$`);
+}
+
+const truths = ["true", "yes", "on", "1"];
+const falsehoods = ["false", "no", "off", "0"];
+
+/** `true` or `false`, also as YAML 1.1, spreadsheets and databases spell them. */
 export const flag = value(
   "true or false",
   (given) => {
-    // YAML also accepts True and TRUE, and spreadsheets always write booleans that way.
     const word = given.toLowerCase();
-    return word === "true" || word === "false" ? word === "true" : new Refused("is neither true nor false", "Write true or false");
+    return truths.includes(word) || (falsehoods.includes(word) ? false : new Refused("is neither true nor false", "Write true or false"));
   },
-  { enum: [true, false, "true", "false"] },
+  { anyOf: [{ enum: [true, false, 1, 0] }, like(anyCase([...truths, ...falsehoods]))] },
 );
+
+// Spreadsheets add decimals. Three of them may be thousands, as in 1.000.
+const wholeNumber = /^\d{1,9}$|^\d{1,9}[.,]00?$/;
 
 /** A whole number within bounds. */
 export const whole = (least: number, most: number) =>
   value(
     `a whole number from ${least} to ${most}`,
     (given) => {
-      const number = /^\d{1,9}$/.test(given) ? Number(given) : Number.NaN;
+      const number = wholeNumber.test(given) ? Number.parseInt(given, 10) : Number.NaN;
       return number >= least && number <= most ? number : new Refused("is not valid", `Write a whole number from ${least} to ${most}`);
     },
-    {
-      anyOf: [
-        { type: "integer", minimum: least, maximum: most },
-        { type: "string", pattern: "^\\d{1,9}$" },
-      ],
-    },
+    { anyOf: [{ type: "integer", minimum: least, maximum: most }, like(wholeNumber)] },
   );
 
-/** One of a few words. `instead` maps other words that people are likely to try to a hint. */
+const power = /^(\d{1,9}(?:[.,]\d\d?)?) ?(?:([kK]?)[wW](?:atts?)?)?$/;
+
+/** Whole watts from 1 to `most`: `750`, `750 W` or `1.2 kW`. */
+export const watts = (most: number) =>
+  value(
+    "watts, such as 750",
+    (given) => {
+      const [, digits = "", kilo] = power.exec(given) ?? [];
+      const number = Number(`${digits.replace(",", ".")}${kilo ? "e3" : ""}`);
+      if (Number.isInteger(number) && number >= 1 && number <= most) return number;
+      return new Refused("is not valid", `Write a whole number from 1 to ${most}, without separators, such as 1200, 1200 W or 1.2 kW`);
+    },
+    { anyOf: [{ type: "integer", minimum: 1, maximum: most }, like(wholeNumber), like(power, "750 W")] },
+  );
+
+/** One of a few words, in any case. `instead` maps other words that people are likely to try to a hint. */
 export function choice<const Word extends string>(words: readonly Word[], instead: Readonly<Record<string, string>> = {}) {
   const form = words.length === 1 ? `${words[0]}` : `${words.slice(0, -1).join(", ")} or ${words.at(-1)}`;
-  return value(form, (given) => words.find((word) => word === given) ?? new Refused(`is not ${form}`, instead[given] ?? `Write ${form}`), {
-    enum: words,
-  });
+  const spelled = anyCase(words);
+  const hints = new Map(Object.entries(instead).map(([word, hint]) => [folded(word), hint]));
+  return value(
+    form,
+    (given) =>
+      (spelled.test(given) ? words.find((word) => folded(word) === folded(given)) : undefined) ??
+      new Refused(`is not ${form}`, hints.get(folded(given)) ?? `Write ${form}`),
+    { anyOf: [{ enum: words }, like(spelled)] },
+  );
 }
 
 /** A duration above zero and at most `most`. */
@@ -167,12 +200,13 @@ export const duration = (most: Duration) =>
   value(
     'a duration such as "90s", "5m" or "2h"',
     (given): Duration | Refused => {
-      if (!isDuration(given)) return new Refused("is not a duration", 'Write it like "90s", "5m" or "2h"');
-      const length = milliseconds(given);
-      if (length > 0 && length <= milliseconds(most)) return given;
+      const time = readDuration(given);
+      if (!time) return new Refused("is not a duration", 'Write it like "90s", "5m" or "2h"');
+      const length = milliseconds(time);
+      if (length > 0 && length <= milliseconds(most)) return time;
       return new Refused("is not within bounds", `Write more than 0 and at most ${most}`);
     },
-    like(durationPattern, "90s", "5m", "2h"),
+    like(durationSpelling, "90s", "5m", "2h"),
   );
 
 /** A share such as `0.2` or `20%`, above zero and at most `most`. */
@@ -195,27 +229,28 @@ export type Limit = `${number}/${Duration}`;
 export const limit = value(
   'a limit such as "2/6h"',
   (given): Limit | Refused => {
-    const [count = "", window = "", ...rest] = given.split("/");
-    const fits = /^\d{1,3}$/.test(count) && Number(count) >= 1 && Number(count) <= 100 && isDuration(window) && rest.length === 0;
+    const [count = "", time = "", ...rest] = given.split("/");
+    const window = readDuration(time);
+    const fits = /^\d{1,3}$/.test(count) && Number(count) >= 1 && Number(count) <= 100 && window !== undefined && rest.length === 0;
     if (fits && milliseconds(window) > 0 && milliseconds(window) <= milliseconds("30d")) return `${Number(count)}/${window}`;
     return new Refused("is not a limit", 'Write a number and a time, such as "2/6h": from 1 to 100 in at most 30d');
   },
-  like(new RegExp(`^\\d{1,3}/${durationPattern.source.slice(1)}`), "2/6h"),
+  like(new RegExp(durationSpelling.source.replaceAll("^", "^\\d{1,3}/")), "2/6h"),
 );
 
 /** A path as written; `load` makes it absolute. */
 export const path = text("a path");
 
-/** A host name or an IP address, without a scheme and a port. */
+/** A host name or an IP address, without a scheme and a port. A prefix length is dropped. */
 export const host = value(
   "a host name or an IP address",
   (given) => {
-    const found = normaliseHost(given);
+    const found = readHost(given);
     if (found !== undefined) return found;
-    const reason = given.includes("/") ? "is a URL" : "is not a host name or an IP address";
+    const reason = /\/(?!\d+$)/.test(given) ? "is a URL" : "is not a host name or an IP address";
     return new Refused(reason, "Write the host name or IP address alone, such as 10.0.10.21; a port has its own key");
   },
-  word(/^\[?[0-9A-Za-z.:-]+\]?$/, "10.0.10.21"),
+  { anyOf: [word(/^\[?[0-9A-Za-z.:-]+\]?$/, "10.0.10.21"), like(/^[0-9A-Fa-f.:]+\/\d{1,3}$/)] },
 );
 
 /** A URL that matches `grammar`. `tidy` gives it the form in which it is used. */

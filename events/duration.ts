@@ -10,6 +10,20 @@ export const durationPattern = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/;
 /** Whether `text` is a duration. */
 export const isDuration = (text: string): text is Duration => durationPattern.test(text);
 
+const part = "(\\d{1,9}(?:\\.\\d{1,9})?) ?(ms|s|secs?|seconds?|m|mins?|minutes?|h|hrs?|hours?|d|days?)";
+/** Every spelling that `readDuration` takes. */
+export const durationSpelling = new RegExp(`${durationPattern.source}|^${part}( ?${part}){0,4}$`);
+
+/** Reads a duration as people and Go programs spell it: `1h30m` is `90m`; `5m0s` and `5 min` are `5m`. `undefined` for any other text. */
+export function readDuration(text: string): Duration | undefined {
+  if (isDuration(text)) return text;
+  if (!durationSpelling.test(text)) return undefined;
+  const parts = Array.from(text.matchAll(/([\d.]+) ?(ms|[smhd])/g), ([, count, name]) => milliseconds(`${count}${name}` as Duration));
+  const total = Math.round(parts.reduce((sum, length) => sum + length));
+  const largest = (["d", "h", "m", "s"] as const).find((name) => total % unit[name] === 0) ?? "ms";
+  return `${total / unit[largest]}${largest}`;
+}
+
 /** Milliseconds of a duration. Throws `LO_DURATION` naming the text. */
 export function milliseconds(duration: Duration): number {
   const match = durationPattern.exec(duration);

@@ -22,7 +22,7 @@ export type {
 } from "./define-event.ts";
 export { defineEvent, stableId } from "./define-event.ts";
 export type { Duration } from "./duration.ts";
-export { durationPattern, humanDuration, isDuration, milliseconds } from "./duration.ts";
+export { durationPattern, durationSpelling, humanDuration, isDuration, milliseconds, readDuration } from "./duration.ts";
 export type { DeviceErrorCode, Effect } from "./errors.ts";
 export {
   BusyError,

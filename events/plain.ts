@@ -1,7 +1,7 @@
 // What the command line needs of the core. Unlike mod.ts it loads neither zod nor the runtime, which would double the time of a command.
 
 export { systemClock } from "./clock.ts";
-export { humanDuration, isDuration, milliseconds } from "./duration.ts";
+export { humanDuration, milliseconds, readDuration } from "./duration.ts";
 export { explain, LightsoutError, messageOf } from "./errors.ts";
 export { partKinds } from "./hardware-seen.ts";
 export { cut, harmless, harmlessJson } from "./harmless.ts";

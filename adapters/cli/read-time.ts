@@ -1,3 +1,4 @@
+import { readDuration } from "#plain";
 import { Failure } from "./failure.ts";
 
 const dayMs = 86_400_000;
@@ -47,4 +48,11 @@ export function readTime(given: string, now: number): string {
     });
   }
   return new Date(at).toISOString();
+}
+
+/** Reads the value of an option such as `--for`, and returns it as the API takes it. */
+export function durationOption(text: string): string {
+  const duration = readDuration(text.trim());
+  if (duration) return duration;
+  throw new Failure("usage", `"${text}" is not a duration`, { hint: "Write it like 30s, 45m, 1h30m or 7d" });
 }

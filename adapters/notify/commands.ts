@@ -5,10 +5,10 @@ import {
   freezeRequested,
   holdReleased,
   holdRequested,
-  isDuration,
   LightsoutError,
   milliseconds,
   personText,
+  readDuration,
   sleepRequested,
   wakeRequested,
 } from "#events";
@@ -99,14 +99,18 @@ const handlers: Readonly<Record<Name, Handler>> = {
   },
   async wake([machine, length, ...more], send, context) {
     if (machine === undefined || more.length > 0) return undefined;
-    return replyToOrder(`wake of ${machine}`, await send(wakeRequested, { machine, ...(length && { for: length }) }), context);
+    return replyToOrder(
+      `wake of ${machine}`,
+      await send(wakeRequested, { machine, ...(length && { for: readDuration(length) ?? length }) }),
+      context,
+    );
   },
   async sleep([machine, ...more], send, context) {
     if (machine === undefined || more.length > 0) return undefined;
     return replyToOrder(`sleep of ${machine}`, await send(sleepRequested, { machine }), context);
   },
   async hold([machine, second = "", ...rest], send, context) {
-    const length = isDuration(second) ? second : undefined;
+    const length = readDuration(second);
     // Neither a second machine nor "2 hours" may pass as a reason.
     if (machine === undefined || context.placeOf(second) || (!length && /^\d/.test(second))) return undefined;
     const reason = (length ? rest : [second, ...rest]).join(" ") || "from chat";

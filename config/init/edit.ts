@@ -49,10 +49,21 @@ function refuseShared(node: unknown, machine: string): void {
   });
 }
 
+/** The alias through which `<<` gives a map this key. */
+function mergedWith(document: Document, map: YAMLMap, key: string): unknown {
+  const merged: unknown = map.get("<<", true);
+  return (isSeq(merged) ? merged.items : [merged]).find((source) => {
+    const target = isAlias(source) ? source.resolve(document) : undefined;
+    return isMap(target) && (target.has(key) || mergedWith(document, target, key) !== undefined);
+  });
+}
+
 function merge(document: Document, map: YAMLMap, keys: object, machine: string): void {
   if (map.items.length === 0) map.flow = false;
   for (const [key, value] of Object.entries(keys) as [string, unknown][]) {
     const found: unknown = map.get(key, true);
+    // A key of its own would hide all that `<<` gives it under that key.
+    if (found === undefined && typeof value === "object") refuseShared(mergedWith(document, map, key), machine);
     if (Array.isArray(value) && (isSeq(found) || isMap(found) || isAlias(found))) {
       refuseShared(found, machine);
       const list = isSeq(found) ? found : document.createNode([found]);

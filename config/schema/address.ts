@@ -21,14 +21,26 @@ export const listen = value(
   like(/^[^\s/]+:\d{1,5}$/, "127.0.0.1:7480", "[::1]:7480"),
 );
 
+const hex = "[0-9A-Fa-f]";
+const macSpelling = new RegExp(
+  [
+    `^(${hex}{2}([:-])(${hex}{2}\\2){4}${hex}{2}|(${hex}{4}\\.){2}${hex}{4}|${hex}{12})$`,
+    `^(${hex}{1,2}:){5}${hex}{1,2}$`,
+    `^(${hex}{2}[ .]){5}${hex}{2}$`,
+    `^(${hex}{4}[ :-]){2}${hex}{4}$`,
+    `^${hex}{6}[:-]${hex}{6}$`,
+  ].join("|"),
+);
+
 /**
- * Converts a MAC address to lower-case pairs with colons. Accepts colons, dashes, dots or no separators. Returns `undefined` for any other
- * text.
+ * Converts a MAC address to lower-case pairs with colons. Accepts pairs, also without leading zeros (macOS), groups of four (Cisco,
+ * Comware) or six (HP, Aruba), and no separators. Returns `undefined` for any other text.
  */
 export function normaliseMac(given: string): string | undefined {
   const text = given.trim().toLowerCase();
-  const spelled = /^([0-9a-f]{2}([:-])([0-9a-f]{2}\2){4}[0-9a-f]{2}|([0-9a-f]{4}\.){2}[0-9a-f]{4}|[0-9a-f]{12})$/.test(text);
-  return spelled ? text.replace(/[^0-9a-f]/g, "").replace(/(..)(?=.)/g, "$1:") : undefined;
+  if (!macSpelling.test(text)) return undefined;
+  const groups = text.split(/[ .:-]/).map((group) => group.padStart(2, "0"));
+  return groups.join("").replace(/(..)(?=.)/g, "$1:");
 }
 
 /** The MAC address of one network card. */
@@ -46,8 +58,5 @@ export const mac = value(
     }
     return found;
   },
-  word(
-    /^([0-9A-Fa-f]{2}([:-])([0-9A-Fa-f]{2}\2){4}[0-9A-Fa-f]{2}|([0-9A-Fa-f]{4}\.){2}[0-9A-Fa-f]{4}|[0-9A-Fa-f]{12})$/,
-    "3c:ec:ef:12:34:56",
-  ),
+  word(macSpelling, "3c:ec:ef:12:34:56"),
 );

@@ -1,10 +1,11 @@
-import { isAlias, isMap, isScalar, isSeq, LineCounter, type Node, parseDocument, type YAMLError } from "yaml";
+import { isAlias, isMap, isScalar, isSeq, LineCounter, type Node, type Pair, parseDocument, type YAMLError } from "yaml";
 import { decodeText } from "#adapters/files/decode.ts";
 import { FileError, orFileError } from "#adapters/files/error.ts";
 import { fileKinds } from "#adapters/files/kinds.ts";
 import { findPasted, type Mistake } from "#adapters/files/yaml.ts";
 import { explainSyntax } from "#adapters/files/yaml-errors.ts";
 import type { Finding, Problem } from "./problem.ts";
+import { unquoted, visible } from "./spellings.ts";
 
 /**
  * The content of a file as maps, lists and texts only. Numbers and booleans stay the text that was written, so that a serial of `0012`
@@ -104,8 +105,9 @@ function readNodes(root: Node, targets: Map<Node, Node>, refuse: Refuse, lineOf:
     if (isSeq(node))
       return node.items.map((item, index) => read(item as Node | null, [...path, index], [...open, node], startOf(item) ?? offset));
     if (!isScalar(node)) return undefined;
-    const text = String(node.value);
-    return node.type === "PLAIN" && /^(~|null)?$/i.test(text) ? undefined : text;
+    const text = visible(String(node.value));
+    if (node.type !== "PLAIN") return text;
+    return /^(~|null)?$/i.test(text) ? undefined : unquoted(text);
   };
 
   const readMap = (items: readonly { key: unknown; value: unknown }[], path: Path, open: readonly Node[], offset: number): Raw => {
@@ -116,15 +118,20 @@ function readNodes(root: Node, targets: Map<Node, Node>, refuse: Refuse, lineOf:
       const where = startOf(key) ?? offset;
       const earlier = seen.get(name);
       if (name === "" || name === "__proto__") refuse(where, path, "This cannot be a key", "Write a word, a colon and a space");
-      else if (name === "<<") refuse(where, path, "Merge keys (<<) are not supported", "Write shared keys into defaults or pools");
       else if (earlier !== undefined) {
         refuse(where, [...path, name], `The key is given twice; the first is in line ${lineOf(earlier)}`, "Remove one of them");
       } else {
         seen.set(name, where);
-        map[name] = read(value as Node | null, [...path, name], open, startOf(value) ?? where);
+        map[name] = read(value as Node | null, name === "<<" ? path : [...path, name], open, startOf(value) ?? where);
       }
     }
-    return map;
+    const mergeAt = seen.get("<<");
+    if (mergeAt === undefined) return map;
+    // A map's own keys win over merged ones, and earlier maps over later ones.
+    const { "<<": merged, ...own } = map;
+    const sources = [merged].flat();
+    if (!sources.every(isRawMap)) refuse(mergeAt, path, "Only maps can be merged", "Write <<: *name, with &name before a map above");
+    return Object.assign({}, ...sources.filter(isRawMap).toReversed(), own);
   };
 
   const value = read(root, [], [], 0);
@@ -133,12 +140,27 @@ function readNodes(root: Node, targets: Map<Node, Node>, refuse: Refuse, lineOf:
 
 const startOf = (node: unknown): number | undefined => (node as Node | null)?.range?.[0];
 
+/** A key of a map, or of a map that `<<` merges into it. */
+function pairOf(node: unknown, name: string | number, targets: ReadonlyMap<Node, Node>, open: readonly unknown[] = []): Pair | undefined {
+  const map = targets.get(node as Node) ?? node;
+  if (!isMap(map) || open.includes(map)) return undefined;
+  const find = (wanted: string | number) => map.items.find(({ key }) => isScalar(key) && key.value === wanted);
+  const own = find(name);
+  if (own) return own;
+  const merged = find("<<")?.value;
+  for (const source of isSeq(merged) ? merged.items : [merged]) {
+    const pair = pairOf(source, name, targets, [...open, map]);
+    if (pair) return pair;
+  }
+  return undefined;
+}
+
 function offsetOf(root: Node, { path, on }: Finding, targets: ReadonlyMap<Node, Node>): number {
   let node: Node | undefined = root;
   let offset = startOf(root) ?? 0;
   for (const [index, segment] of path.entries()) {
     const open: Node | undefined = node && (targets.get(node) ?? node);
-    const pair = isMap(open) ? open.items.find(({ key }) => isScalar(key) && key.value === segment) : undefined;
+    const pair = pairOf(open, segment, targets);
     const item: unknown = isSeq(open) && typeof segment === "number" ? open.items[segment] : pair?.value;
     if (pair === undefined && item === undefined) return offset;
     node = (item as Node | null) ?? undefined;

@@ -1,12 +1,13 @@
-import { normaliseHost } from "#adapters/inventory/mod.ts";
 import { portOf, unitOf } from "#adapters/power/drivers.ts";
 import { placeOf } from "#adapters/power/mains/drivers.ts";
+import { readHost } from "#adapters/url-host.ts";
 import { shown } from "#adapters/values.ts";
 import { isPlaceholderSerial, isPlaceholderUuid, uuidByteOrders } from "#events";
 import { normaliseMac } from "./address.ts";
 import { isRawMap, type Raw } from "./document.ts";
 import type { MachineConfig } from "./merge.ts";
 import type { Finding } from "./problem.ts";
+import { macItems } from "./spellings.ts";
 
 const most = 100;
 
@@ -70,11 +71,11 @@ function* uniqueValues(
   if (typeof serial === "string" && !isPlaceholderSerial(serial)) {
     yield { key: `serial ${serial.trim().toLowerCase()}`, value: serial, what: "serial", path: [...path, "serial"] };
   }
-  for (const [index, mac] of (Array.isArray(macs) ? macs : []).entries()) {
+  for (const [index, mac] of (Array.isArray(macs) ? macs : typeof macs === "string" ? macItems(macs) : []).entries()) {
     const found = typeof mac === "string" ? normaliseMac(mac) : undefined;
     if (found) yield { key: `mac ${found}`, value: found, what: "MAC address", path: [...path, "macs", index] };
   }
-  const host = typeof address === "string" ? normaliseHost(address.trim()) : undefined;
+  const host = typeof address === "string" ? readHost(address.trim()) : undefined;
   if (host) yield { key: `address ${host}`, value: host, what: "address", path: [...path, "address"] };
   const { alive, bmc } = merged ?? {};
   // The other signs are made from the address.

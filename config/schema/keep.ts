@@ -1,6 +1,6 @@
 import type { z } from "zod";
 import { like, Refused, section, value } from "#adapters/values.ts";
-import { type Duration, durationPattern, isDuration, milliseconds } from "#events";
+import { type Duration, durationSpelling, milliseconds, readDuration } from "#events";
 
 /** A duration, or `forever`. */
 export type Kept = Duration | "forever";
@@ -12,11 +12,12 @@ const kept = (least: Duration) =>
     'a duration such as "365d", or forever',
     (given): Kept | Refused => {
       if (given === "forever") return given;
-      if (!isDuration(given)) return new Refused("is neither a duration nor forever", 'Write it like "365d", or write forever');
-      const fits = milliseconds(given) >= milliseconds(least) && milliseconds(given) <= milliseconds(longest);
-      return fits ? given : new Refused("is not within bounds", `Write from ${least} to ${longest}, or forever`);
+      const time = readDuration(given);
+      if (!time) return new Refused("is neither a duration nor forever", 'Write it like "365d", or write forever');
+      const fits = milliseconds(time) >= milliseconds(least) && milliseconds(time) <= milliseconds(longest);
+      return fits ? time : new Refused("is not within bounds", `Write from ${least} to ${longest}, or forever`);
     },
-    { anyOf: [like(durationPattern, "365d"), { enum: ["forever"] }] },
+    { anyOf: [like(durationSpelling, "365d"), { enum: ["forever"] }] },
   );
 
 /** `keep`: how long the store keeps its history. */

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { choice, duration, flag, host, like, named, Refused, section, text, value, whole, word } from "#adapters/values.ts";
+import { anyWord, choice, duration, flag, host, like, named, Refused, section, text, value, watts, whole, word } from "#adapters/values.ts";
 import { isPlaceholderSerial, isPlaceholderUuid, normaliseUuid, repairLevels } from "#events";
 import { mac } from "./address.ts";
 import { alive } from "./alive.ts";
@@ -8,6 +8,7 @@ import { checks } from "./checks.ts";
 import { gpuFaults } from "./gpu-faults.ts";
 import { writtenMains } from "./mains.ts";
 import { scale } from "./scale.ts";
+import { macItems, readSerial } from "./spellings.ts";
 import { sharedTalos, writtenTalos } from "./talos.ts";
 import { poolUpgrade } from "./upgrade.ts";
 
@@ -39,10 +40,13 @@ const uuid = value(
 const serial = value("the serial number", (given) =>
   isPlaceholderSerial(given) || given.length > 100
     ? new Refused("does not identify a machine", "Leave the key out; uuid and macs identify it")
-    : given,
+    : readSerial(given),
 );
 
-const role = choice(["worker", "control-plane"], { controlplane: "Write control-plane", master: "Write control-plane" });
+/** A list, or one text as in a cell of a CSV file. */
+const macs = z.preprocess((input) => (typeof input === "string" ? macItems(input) : input), z.array(mac)).meta({ inOneWord: anyWord });
+
+const role = choice(["worker", "control-plane"], { master: "Write control-plane" });
 
 /** How much Lightsout may do: only show, ask first, or act. */
 export const trust = choice(["observe", "ask", "auto"]);
@@ -60,7 +64,7 @@ const kindOfMachine = {
   alive: alive.optional().describe("Without a cluster, what proves that it runs: ping, a port such as tcp:22, or an HTTP URL."),
   offFor: duration("10m").optional().describe("How long it stays off, at least, in a power cycle; default 10s."),
   foundOff: choice(["ask", "power-on"]).optional().describe("What to do when it is off and Lightsout did not switch it off; default ask."),
-  watts: whole(1, 100_000).optional().describe("Its peak draw, in watts; if its BMC measures more, that counts."),
+  watts: watts(100_000).optional().describe("Its peak draw, in watts; if its BMC measures more, that counts."),
   pet: flag.optional().describe("Irreplaceable: Lightsout asks before it disrupts the machine; default false."),
   domains: z
     .array(text("the name of a switch or PDU, such as switch:tor-1"))
@@ -109,7 +113,7 @@ export const writtenMachine = section({
   name: name.describe("Its name, up to 63 lower-case letters, digits, - and dots."),
   uuid: uuid.optional().describe("SMBIOS uuid, as dmidecode -s system-uuid prints it; not a placeholder."),
   serial: serial.optional().describe("Serial number of the system."),
-  macs: z.array(mac).default([]).describe("MAC addresses of its network cards."),
+  macs: macs.default([]).describe("MAC addresses of its network cards."),
   pool: name.optional().describe("The pool that it belongs to; default default."),
   rack: text("the name of the rack").optional().describe("The rack that the machine is in."),
   talos: writtenTalos.optional().describe("What it should run, in addition to what the pool and defaults say."),

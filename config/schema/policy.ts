@@ -1,6 +1,6 @@
 import { z } from "zod";
 import type { Role } from "#adapters/http/mod.ts";
-import { choice, duration, flag, path, Refused, section, text, value, whole, word } from "#adapters/values.ts";
+import { choice, duration, flag, path, Refused, section, text, value, watts, whole, word } from "#adapters/values.ts";
 import type { ApprovalKind, Approvals } from "#events";
 import { cron, quiet } from "./schedule.ts";
 import { storage } from "./storage.ts";
@@ -38,8 +38,8 @@ export const policies = {
     .prefault({})
     .describe("How a cold start brings everything back after a power failure."),
   watts: section({
-    limit: whole(1, 100_000_000).optional().describe("The most that all machines may draw together, in watts."),
-    perRack: whole(1, 100_000_000).optional().describe("The most that the machines of one rack may draw together, in watts."),
+    limit: watts(100_000_000).optional().describe("The most that all machines may draw together, in watts."),
+    perRack: watts(100_000_000).optional().describe("The most that the machines of one rack may draw together, in watts."),
     price: price.optional().describe("What a kWh costs."),
   })
     .optional()

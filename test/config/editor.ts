@@ -10,6 +10,6 @@ const validate = new Ajv({ allErrors: true, strict: true, allowUnionTypes: true,
 
 /** What an editor finds in a `lightsout.yaml`, by the schema that is handed out. */
 export function editorErrors(text: string): readonly ErrorObject[] {
-  const value: unknown = parse(text);
+  const value: unknown = parse(text, { merge: true });
   return validate(value) ? [] : (validate.errors ?? []);
 }

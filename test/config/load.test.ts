@@ -340,7 +340,7 @@ machines:
       kind: redfsh
       adress: 10.0.0.1
     gpus: many
-    bootTime: 5 minutes
+    bootTime: 5 moments
     macs: [3c:ec:ef:12:34]
   gpu-02:
     uuid: 03000200-0400-0500-0006-000700080009
@@ -355,7 +355,7 @@ machines:
         "7:13 machines.gpu-01.bmc.kind: "redfsh" is not <the kinds> or none → Write <the kinds> or none",
         "8:7 machines.gpu-01.bmc.adress: "adress" is not a known key → Did you mean address?",
         "9:11 machines.gpu-01.gpus: "many" is not valid → Write a whole number from 0 to 64",
-        "10:15 machines.gpu-01.bootTime: "5 minutes" is not a duration → Write it like "90s", "5m" or "2h"",
+        "10:15 machines.gpu-01.bootTime: "5 moments" is not a duration → Write it like "90s", "5m" or "2h"",
         "11:12 machines.gpu-01.macs.0: "3c:ec:ef:12:34" is not a MAC address → Write six pairs such as 3c:ec:ef:12:34:56",
         "13:11 machines.gpu-02.uuid: "03000200-0400-0500-0006-000700080009" is a manufacturer's placeholder: other boards have it too → Leave the key out; serial and macs identify the machine",
         "14:13 machines.gpu-02.serial: "To be filled by O.E.M." does not identify a machine → Leave the key out; uuid and macs identify it",

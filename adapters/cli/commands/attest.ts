@@ -1,8 +1,8 @@
 import { Argument, type Command } from "commander";
-import { isDuration } from "#plain";
 import type { Accepted } from "../accepted.ts";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
+import { durationOption } from "../read-time.ts";
 import type { Shell } from "../shell.ts";
 import { paint } from "../text.ts";
 
@@ -19,14 +19,15 @@ export function attestCommand(program: Command, shell: Shell): void {
     .argument("<machine>", "only one, because you vouch for each machine that you have looked at")
     .addArgument(new Argument("<what>", "off, or withdraw").choices(["off", "withdraw"]))
     .option("--reason <text>", "what you saw (required); kept with your name")
-    .option("--for <duration>", "how long your statement is valid, at most 24h (default 4h); any sign of life ends it at once")
+    .option(
+      "--for <duration>",
+      "how long your statement is valid, at most 24h (default 4h); any sign of life ends it at once",
+      durationOption,
+    )
     .action(
       shell.action(async (machine: string, what: string, { reason, for: length }: Options) => {
         if (reason === undefined)
           throw new Failure("usage", "--reason is missing", { hint: 'Say what you saw, such as "its cord is pulled"' });
-        if (length !== undefined && !isDuration(length)) {
-          throw new Failure("usage", `"${length}" is not a duration`, { hint: "Write it like 30m or 4h" });
-        }
         const path = `/v1/machines/${segment(machine)}/attestation`;
         if (what === "withdraw") {
           shell.show(await shell.client.remove<Accepted>(path, { reason }), () => [

@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
 import { type AuditEntry, type AuditPage, auditKinds } from "#adapters/operator/audit.ts";
-import { harmlessJson, isDuration, milliseconds } from "#plain";
+import { harmlessJson, milliseconds, readDuration } from "#plain";
 import { Failure } from "../failure.ts";
 import { type Line, table } from "../layout.ts";
 import type { Shell } from "../shell.ts";
@@ -69,7 +69,8 @@ function quoted(cell: string): string {
 }
 
 function timeOf(text: string, now: number): string {
-  const at = new Date(isDuration(text) ? now - milliseconds(text) : /^\d{4}-\d\d-\d\d/.test(text) ? text : Number.NaN);
+  const ago = readDuration(text);
+  const at = new Date(ago ? now - milliseconds(ago) : /^\d{4}-\d\d-\d\d/.test(text) ? text : Number.NaN);
   if (!Number.isNaN(at.getTime())) return at.toISOString();
   throw new Failure("usage", `"${text}" is neither a time nor a duration`, { hint: "Write it like 2027-06-30, 2027-06-30T18:00Z or 12h" });
 }

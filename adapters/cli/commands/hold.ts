@@ -1,8 +1,9 @@
 import type { Command } from "commander";
-import { isDuration, shellWord } from "#plain";
+import { shellWord } from "#plain";
 import type { Accepted } from "../accepted.ts";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
+import { durationOption } from "../read-time.ts";
 import { applyToEach, chooseScopes, type GroupOptions, scopeText } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 import { paint } from "../text.ts";
@@ -16,16 +17,13 @@ export function holdCommand(program: Command, shell: Shell): void {
     .option("--pool <pool>", "the whole pool")
     .option("--rack <rack>", "the whole rack")
     .option("--reason <text>", "why (required); shown wherever the hold stops something")
-    .option("--for <duration>", "how long, such as 2h (default: until it is released)")
+    .option("--for <duration>", "how long, such as 2h (default: until it is released)", durationOption)
     .action(
       shell.action(
         async (words: readonly string[], { reason, for: length, ...group }: GroupOptions & { reason?: string; for?: string }) => {
           const scopes = await chooseScopes(shell, words, group, ["machine", "pool", "rack"]);
           if (reason === undefined)
             throw new Failure("usage", "--reason is missing", { hint: "Say why; the reason is shown wherever the hold stops something" });
-          if (length !== undefined && !isDuration(length)) {
-            throw new Failure("usage", `"${length}" is not a duration`, { hint: "Write it like 30m, 2h or 7d" });
-          }
           return applyToEach(shell, scopes, async (about) => {
             const body = { ...about, reason, ...(length === undefined ? {} : { for: length }) };
             const accepted = await shell.client.post<Accepted & { until?: string }>("/v1/holds", body);

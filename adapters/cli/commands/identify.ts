@@ -1,7 +1,8 @@
 import type { Command } from "commander";
-import { humanDuration, isDuration } from "#plain";
+import { humanDuration } from "#plain";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
+import { durationOption } from "../read-time.ts";
 import { addGroupOptions, askEach, chooseMachines, type GroupOptions } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 
@@ -15,13 +16,10 @@ export function identifyCommand(program: Command, shell: Shell): void {
   addGroupOptions(program.command("identify"))
     .description("blink a machine's locator light, to find the machine in its rack")
     .argument("[machines...]")
-    .option("--for <duration>", "how long, such as 2m, at most 4m (default 30s)")
+    .option("--for <duration>", "how long, such as 2m, at most 4m (default 30s)", durationOption)
     .option("--off", "switch the light off")
     .action(
       shell.action(async (names: readonly string[], { for: length, off, ...group }: Options) => {
-        if (length !== undefined && !isDuration(length)) {
-          throw new Failure("usage", `"${length}" is not a duration`, { hint: "Write it like 30s or 2m" });
-        }
         if (off && length !== undefined) throw new Failure("usage", "--off and --for contradict each other", { hint: "Give one of them" });
         const body = { ...(length === undefined ? {} : { for: length }), ...(off ? { off } : {}) };
         return askEach(

@@ -3,7 +3,7 @@ import type { BuiltinType } from "#events";
 import { shellWord } from "#plain";
 import { type Exit, Failure } from "../failure.ts";
 import { addSelectOptions, addSendOptions, type SelectOptions, type SendOptions, send, sendToEach } from "../orders.ts";
-import { readTime } from "../read-time.ts";
+import { durationOption, readTime } from "../read-time.ts";
 import type { Shell } from "../shell.ts";
 
 type Options = SendOptions & SelectOptions & { readonly for?: string; readonly drain?: boolean };
@@ -17,7 +17,7 @@ export function scaleCommands(program: Command, shell: Shell): void {
       "several are handled one at a time, until one fails",
     );
   order("wake", "wake sleeping machines; they sleep again when they are idle")
-    .option("--for <duration>", "keep them awake at least this long, such as 8h; at most 7d; with --at, 1h by default")
+    .option("--for <duration>", "keep them awake at least this long, such as 8h; at most 7d; with --at, 1h by default", durationOption)
     .option("--at <time>", 'have them ready then: 22:00 is the next such local time; or "2027-06-30 22:00"')
     .addOption(new Option("--cancel", "end their timed wakes; with --at, only the one for that time").conflicts("for"))
     .action(shell.action((names: readonly string[], options: WakeOptions) => wake(shell, names, options)));
@@ -34,7 +34,7 @@ export function scaleCommands(program: Command, shell: Shell): void {
   addSendOptions(scale.command("pool").description("keep machines of a pool awake; it replaces your earlier request for that pool"))
     .argument("<pool>", "a pool with scale: in lightsout.yaml")
     .argument("<count>", "+2: two more than now; 3: at least three, or all if it has fewer; 0: end your request")
-    .option("--for <duration>", "how long the request lasts, at most 7d (default 1h)")
+    .option("--for <duration>", "how long the request lasts, at most 7d (default 1h)", durationOption)
     .action(
       shell.action(async (pool: string, count: string, { for: lasts, ...given }: Options) =>
         send(shell, `scale pool ${pool} ${count}`, { type, data: { pool, ...readCount(count, pool), for: lasts } }, given),

@@ -1,4 +1,4 @@
-import { isDuration, milliseconds } from "#events";
+import { milliseconds, readDuration } from "#events";
 import type { BoundPod, PendingPod } from "../../../scheduling/port.ts";
 import { field, items, textAt } from "../json.ts";
 import { hasLocalData } from "../pod-data.ts";
@@ -119,8 +119,8 @@ function ownerOf(pod: unknown, { name, owner = `Pod/${name}` }: PodRead): string
 
 /** Milliseconds of a duration such as `1m30s`. */
 function goDuration(text: string): number | undefined {
-  const parts = text.split(/(?<=[a-z])(?=\d)/);
-  return text.length < 32 && parts.every(isDuration) ? parts.reduce((sum, part) => sum + milliseconds(part), 0) : undefined;
+  const length = text.length < 32 ? readDuration(text) : undefined;
+  return length && milliseconds(length);
 }
 
 function resourceClaims(pod: unknown, namespace: string) {
