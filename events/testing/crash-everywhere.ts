@@ -18,6 +18,8 @@ export interface Scenario<World> {
   readonly ports: (world: World, clock: FakeClock) => Readonly<Record<string, unknown>>;
   readonly guards?: (runtime: Office, world: World) => readonly Guard[];
   readonly data: unknown;
+  /** The person who has sent the event. Default: nobody. */
+  readonly actor?: string;
   /** Other functions that the workers run, such as those that the tested function hands work to. */
   readonly others?: readonly FunctionSpec[];
   /** Called in every history. Use it to answer questions as a person would. */
@@ -121,7 +123,7 @@ async function runHistory<World>(
   };
 
   const witness = createWorker({ site: "test", store, clock: root, functions: [], ports: {}, guards: () => [] });
-  const event = { id: "event-1", source: "test" };
+  const event = { id: "event-1", source: "test", ...(scenario.actor !== undefined && { actor: scenario.actor }) };
   await witness.runtime.bus.publish(spec.on, scenario.data, event);
   const run = runIdOf("test", spec.id, event.source, event.id);
   const subject = journalSubject(spec.id, run);

@@ -10,6 +10,8 @@ interface Story {
   readonly machine: string;
   /** What it runs, and what it is to run. */
   readonly path: readonly [from: string, to: string];
+  /** It is the whole cluster, whose API is away while it restarts. */
+  readonly isAlone?: true;
   readonly faults?: Partial<TalosFaults>;
   /** How the run ends without a crash. */
   readonly ends: "ok" | "failed";
@@ -33,6 +35,7 @@ const stories: readonly (readonly [what: string, how: "crash" | "stop", story: S
     { machine: "gpu-02", path, faults: { badVersions: new Map([["v1.14.0", "crashes"]]) }, ends: "failed", reboots: 1 },
   ],
   ["a control plane that leads etcd", "crash", { machine: "cp-01", path, ends: "ok", reboots: 1 }],
+  ["the only control plane", "crash", { machine: "cp-01", path, isAlone: true, ends: "ok", reboots: 1 }],
   ["a control plane that restarts by itself", "stop", { machine: "cp-02", path: ["v1.12.11", "v1.13.9"], ends: "ok", reboots: 0 }],
 ];
 
@@ -49,7 +52,7 @@ test.each(stories)(
   },
 );
 
-async function everywhere({ machine, path: [from, to], faults = {} }: Story, how: "crash" | "stop"): Promise<History<Scene>[]> {
+async function everywhere({ isAlone, machine, path: [from, to], faults = {} }: Story, how: "crash" | "stop"): Promise<History<Scene>[]> {
   return crashEverywhere<Scene>(
     upgrade,
     {
@@ -58,7 +61,7 @@ async function everywhere({ machine, path: [from, to], faults = {} }: Story, how
         const machines = [{ name: "gpu-01" }, { name: "gpu-02" }, ...trio].map((one) =>
           one.name === machine ? { ...one, talos: from } : one,
         );
-        const world = createFakeWorld(clock, { machines, etcd: true });
+        const world = createFakeWorld(clock, { machines: machines.filter(({ name }) => !isAlone || name === machine), etcd: true });
         const box = world.machine(machine);
         Object.assign(box.system.faults, faults);
         box.pods = [{ name: "train-0", owner: "StatefulSet/train" }];
@@ -67,14 +70,15 @@ async function everywhere({ machine, path: [from, to], faults = {} }: Story, how
       },
       ports: ({ world }) => ({ ...world.ports }),
       guards: (runtime, { world }) => guardsOf(runtime, world),
-      data: { machine, version: to },
+      data: { machine, version: to, ...(isAlone && { confirm: machine }) },
+      ...(isAlone && { actor: "alice" }),
     },
     () => undefined,
-    { how, at: notTheSameLookAgain() },
+    { how, at: notTheSameLookAgain(isAlone ? 2 : 5) },
   );
 }
 
-async function check({ ends, machine, path: [from, to], reboots }: Story, history: History<Scene>): Promise<void> {
+async function check({ ends, isAlone, machine, path: [from, to], reboots }: Story, history: History<Scene>): Promise<void> {
   const { world, store } = history.world;
   const { hit, reason, status } = history;
   const where = `hit ${hit?.label ?? "nowhere"}, ended ${status}: ${reason}`;
@@ -83,6 +87,11 @@ async function check({ ends, machine, path: [from, to], reboots }: Story, histor
   expect(did.reboot, where).toBeLessThanOrEqual(reboots);
   expect([did.off, did.on, did.wipe], where).toEqual([0, 0, 0]);
   expect(world.violations(), where).toEqual([]);
+  if (isAlone) {
+    expect(world.snapshots.kept.size, where).toBeGreaterThan(0);
+    // An installer is never sent twice, so a crash may park the run. Then the cluster has not gone down.
+    if (status !== "ok") expect([status, did.reboot, world.api.reachable], where).toEqual(["parked", 0, true]);
+  }
   for (const other of world.machines()) if (other.name !== machine) expect([other.did.reboot, other.did.upgrade], where).toEqual([0, 0]);
 
   const ledger = await createLedger(store).of(machine);
