@@ -2,6 +2,7 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { createServer as createTlsServer } from "node:tls";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { createTalos } from "#adapters/os/talos/mod.ts";
+import { explain } from "#events";
 import { createTalosAuthority } from "#test/lab/talos-cert.ts";
 import { authority, createRig, type RigOptions, rejection, until, verdict } from "./rig.ts";
 
@@ -49,6 +50,8 @@ describe("our certificate", () => {
     const { box, machine, permit } = await seenWith(authority.talosconfig(["os:admin"], { days }));
     const error = await rejection(machine.version());
     expect(error).toMatchObject({ code: "LO_TALOS_AUTH", effect: "none", message: expect.stringContaining(why) });
+    // `talosctl config new` needs a login that works.
+    expect(explain(error)).toContain("--with-secrets");
     expect(await verdict(machine.reboot(permit("os-reboot"), "default"))).toBe("LO_TALOS_AUTH, none");
     expect(box.calls).toEqual([]);
     expect((await machine.presence()).is).toBe("ours");
