@@ -19,6 +19,7 @@ spec:
         - name: dcgmi
           image: nvcr.io/nvidia/cloud-native/dcgm:4.2.3-1-ubuntu22.04
           # Level 2 tests memory and PCIe, 3 adds stress and power, and 4 a long test of the memory.
+          # NVIDIA supports only level 1 on most GeForce and Quadro cards.
           command: [sh, -c]
           args:
             - |
