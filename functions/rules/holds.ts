@@ -57,10 +57,13 @@ export function judgeLedger(
   // A plan is judged before its event has changed the ledger, so use the state that the event asks for.
   const want = (intent.planned ? intent.function.on.intends : undefined) ?? entry.want;
   if (quarantine && quarantine.run !== intent.run && !passes(quarantine, intent)) {
-    const cut = quarantine.notBooted ? `To cut its power: lightsout power cycle ${intent.machine} --hard. ` : "";
-    const check = quarantine.failedCheck ? `To check it again: lightsout check ${intent.machine}. ` : "";
+    const { failedCheck, notBooted, reason, since } = quarantine;
+    // The reason ends with the hint of the run that has failed.
+    const offer = (aim: string, command: string) => (reason.includes(command) ? "" : `${aim}: ${command}. `);
+    const cut = notBooted ? offer("To cut its power", `lightsout power cycle ${intent.machine} --hard`) : "";
+    const check = failedCheck ? offer("To check it again", `lightsout check ${intent.machine}`) : "";
     return refuse(
-      `quarantined since ${quarantine.since}: ${quarantine.reason}. ${cut}${check}When it is safe: lightsout release ${intent.machine}`,
+      `quarantined since ${since}: ${reason}. ${cut}${check}When it is safe: lightsout release ${intent.machine}`,
       "quarantined",
     );
   }

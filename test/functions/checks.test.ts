@@ -173,7 +173,7 @@ describe("lightsout check", () => {
     expect([box.pods, box.node.unschedulable]).toEqual([[], true]);
     expect(await order("check-requested", { only: "database" })).toEqual({
       status: "refused",
-      reason: expect.stringContaining("To check it again: lightsout check gpu-02"),
+      reason: expect.stringMatching(/^(?!(.*lightsout check){2}).*lightsout check gpu-02/s),
     });
     checks.failing.clear();
     expect((await order("check-requested")).status).toBe("ok");
