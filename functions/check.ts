@@ -1,10 +1,10 @@
 import { isJobCheck } from "#adapters/checks/port.ts";
 import { checkRequested, listed, RefusedError } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
-import { requireChecks, requireJobsAllowed, uncordonChecked } from "./fragments/checks.ts";
+import { byNames, requireChecks, requireJobsAllowed, uncordonChecked } from "./fragments/checks.ts";
 import { drain } from "./fragments/drain.ts";
 import { cordon } from "./fragments/service.ts";
-import { agentsOn, requireTakingPods } from "./fragments/takes-pods.ts";
+import { agentsInWords, agentsOn, requireTakingPods } from "./fragments/takes-pods.ts";
 
 /**
  * Run a machine's checks on a person's order, whatever their `when` says. For a Job the machine is drained, and it stays cordoned if that
@@ -23,13 +23,13 @@ export default defineFunction(
   async ({ event, step, ports }) => {
     const { machine, only } = event.data;
     const wasOut = step.self.marks.includes("cordon");
-    const checks = await step.read("note its checks", (signal) => checksOf(machine, { only, wasOut }, ports, signal), { brief: true });
+    const checks = await step.read("note its checks", (signal) => checksOf(machine, { only, wasOut }, ports, signal), byNames);
     await requireJobsAllowed(machine, checks, step, ports);
     const hasJobs = checks.some(isJobCheck);
     if (hasJobs || wasOut) await cordon(machine, step, ports);
     if (hasJobs) await drain(machine, step, ports);
     if (wasOut) {
-      const agents = await step.read("find its DaemonSets", (signal) => agentsOn(machine, ports, signal), { brief: true });
+      const agents = await step.read("find its DaemonSets", (signal) => agentsOn(machine, ports, signal), agentsInWords);
       await requireTakingPods(machine, agents, step, ports);
     }
     await (hasJobs || wasOut ? uncordonChecked : requireChecks)(machine, checks, "order", step, ports);

@@ -9,7 +9,7 @@ import { rolloutLines } from "./rollout.ts";
 import type { Shell } from "./shell.ts";
 import { paint } from "./text.ts";
 import { withValue } from "./values.ts";
-import { beginningOf, watch } from "./watch.ts";
+import { beginningOf, type Run, watch } from "./watch.ts";
 
 /** The API's response to an accepted event. */
 export interface Accepted {
@@ -40,7 +40,8 @@ const immediate: readonly string[] = [
 export const actsAtOnce = (type: string | undefined): boolean => type !== undefined && immediate.includes(type);
 
 /**
- * Prints what follows from an event. With `wait`, follows its runs until they have finished or wait for a person.
+ * Prints what follows from an event. With `wait`, follows its runs until they have finished or wait for a person. Without it, only a
+ * run that is refused at once is a failure.
  *
  * @param options.type the event's type, which says whether it takes effect at once
  * @param options.asks what a person will be asked
@@ -61,8 +62,9 @@ export async function showAccepted(
   ];
   if (!options.wait) {
     shell.show(accepted, () => lines);
-    if (!shell.json) shell.say(...(await Promise.all(runs.map((run) => outlook(shell, run, options.asks)))).flat());
-    return "ok";
+    const begun = await Promise.all(runs.map((run) => beginningOf(shell, run)));
+    if (!shell.json) shell.say(...runs.flatMap((run, at) => outlook(run, begun[at], options.asks)));
+    return begun.some((one) => one?.journal.some((entry) => entry.is === "finished" && entry.status === "refused")) ? "failed" : "ok";
   }
   shell.say(...lines);
   const ends = await Promise.all(runs.map((run) => watch(shell, run, { untilPerson: true })));
@@ -72,8 +74,7 @@ export async function showAccepted(
 }
 
 /** Says that a run which is not followed waits for a person, or will, or how it has ended already. */
-async function outlook(shell: Shell, run: string, asks: string | undefined): Promise<string[]> {
-  const begun = await beginningOf(shell, run);
+function outlook(run: string, begun: Run | undefined, asks: string | undefined): string[] {
   const waiting = begun && waitsFor(begun.journal);
   if (waiting)
     return [paint("yellow", waiting.is === "asked" ? "It waits for an approval." : "It waits for a person."), ...nextLines(run, waiting)];
@@ -120,8 +121,11 @@ function planLines({ fails, function: name, machine, needless, rollout, steps, s
       (why) => `${about}${paint("yellow", "It would stop:")} ${why}`,
     ),
     ...(steps.length === 0 && stops !== undefined ? [] : [paint("bold", `${head} would:`)]),
-    ...steps.flatMap(({ assumed, found, step, verdicts = [], what }, index) => [
-      ...withValue(`${`${index + 1}.`.padStart(4)} ${step}`, assumed ? undefined : found === undefined ? what : found, { all, indent: 7 }),
+    ...steps.flatMap(({ assumed, found, says, step, verdicts = [], what }, index) => [
+      ...withValue(`${`${index + 1}.`.padStart(4)} ${step}`, assumed ? undefined : (says ?? (found === undefined ? what : found)), {
+        all,
+        indent: 7,
+      }),
       ...(all ? guardLines(verdicts, true) : []).map((line) => `       ${line}`),
     ]),
     ...ways.map((way) => `  By ${way.name}: ${wayText(way)}`),

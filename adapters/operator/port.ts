@@ -270,6 +270,8 @@ export interface PlannedRun {
     readonly what: string;
     /** What the step has read, which `what` has as JSON. */
     readonly found?: unknown;
+    /** `found` in words, if the step has its own. */
+    readonly says?: string;
     /** The step was not executed: its result is made up. */
     readonly assumed?: true;
     readonly verdicts?: readonly Verdict[];

@@ -27,7 +27,7 @@ export interface RolloutTable {
   readonly total: number;
   /** An estimate from the machines that are done, or else from boot times. Absent once it has ended or a machine has failed. */
   readonly leftMs?: number;
-  /** `done`, `total` and `leftMs` in words. */
+  /** `done`, `total` and `leftMs` in words. A plan also says how many workers go at a time. */
   readonly says: string;
   /** What changes beyond `from` and `to`, in words, without secrets. Machines with the same lines are named together. */
   readonly changes: readonly { readonly machines: readonly string[]; readonly lines: readonly string[] }[];

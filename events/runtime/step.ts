@@ -144,6 +144,8 @@ export interface Step {
       readonly assumed?: undefined extends Result ? true : never;
       /** The result is long, so a plan shows only whether there is one. */
       readonly brief?: boolean;
+      /** The result in words, which a plan shows in its place. */
+      readonly says?: (result: Result) => string;
     },
   ): Promise<Result>;
   /**

@@ -7,7 +7,7 @@ import {
   isJobCheck,
   type JobCheck,
 } from "#adapters/checks/port.ts";
-import { DeviceError, explain, LightsoutError, RefusedError, type Step, TerminalError } from "#events";
+import { DeviceError, explain, LightsoutError, listed, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import { orBackInService, uncordon } from "./service.ts";
 import { type Agents, noteAgents, requireTakingPods } from "./takes-pods.ts";
@@ -36,7 +36,7 @@ export interface Proof {
 
 /** Notes the checks of a machine, so that a reload does not change them in the middle of a run. */
 export const noteChecks = (machine: string, step: Step, { inventory }: Pick<Ports, "inventory">): Promise<readonly Check[]> =>
-  step.read("note its checks", () => inventory.machine(machine).checks ?? [], { brief: true });
+  step.read("note its checks", () => inventory.machine(machine).checks ?? [], byNames);
 
 /** Notes what runs on a machine, and refuses the change unless the conditions for `before` hold. */
 export async function checkBeforeChange(machine: string, step: Step, ports: Checking): Promise<Proof> {
@@ -78,7 +78,7 @@ export async function returnRepaired(machine: string, step: Step, ports: Checkin
     const { checks = [] } = ports.inventory.machine(machine);
     return !checks.some(isJobCheck) || (await ports.cluster.node(machine, signal))?.unschedulable ? checks : conditionsOf(checks);
   };
-  await uncordonChecked(machine, await step.read("note its checks", due, { brief: true }), "repair", step, ports);
+  await uncordonChecked(machine, await step.read("note its checks", due, byNames), "repair", step, ports);
 }
 
 /** Runs the Jobs that are due, uncordons the machine, and checks the conditions that are due. */
@@ -93,6 +93,9 @@ export async function uncordonChecked(
   await uncordon(machine, step, ports);
   await requireChecks(machine, conditionsOf(checks), when, step, ports);
 }
+
+/** A plan shows checks by their names. */
+export const byNames = { brief: true, says: (checks: readonly Check[]): string => listed(checks.map(({ name }) => name)) || "it has none" };
 
 export const conditionsOf = (checks: readonly Check[]): readonly Check[] => checks.filter((check) => !isJobCheck(check));
 

@@ -5,7 +5,7 @@ import { noteChecks, returnChecked } from "./checks.ts";
 import { powerOn, stayOff } from "./power.ts";
 import { untaint } from "./service.ts";
 import { planUpgrade } from "./system-question.ts";
-import { agentsIn, agentsOn } from "./takes-pods.ts";
+import { agentsIn, agentsInWords, agentsOn } from "./takes-pods.ts";
 import { runningNow } from "./talos.ts";
 import { requireServing, runsTarget } from "./upgrade.ts";
 
@@ -52,6 +52,6 @@ export async function finishOwnChange(machine: string, step: Step, ports: Upgrad
   await step.run("it has restarted", () => undefined, { clears: "pending-upgrade" });
   await requireServing(machine, step, ports);
   await untaint(machine, step, ports);
-  const agents = await step.read("see which DaemonSets it has", (signal) => agentsOn(machine, ports, signal), { brief: true });
+  const agents = await step.read("see which DaemonSets it has", (signal) => agentsOn(machine, ports, signal), agentsInWords);
   await returnChecked({ machine, checks: await noteChecks(machine, step, ports), agents }, "after", step, ports);
 }

@@ -117,8 +117,14 @@ export async function examineWhenSure(repair: Repair, step: Step, ports: Examini
     return diagnosis.lasting && ports.history.now() - (last?.at ?? 0) >= milliseconds(serviceStart);
   };
   await step.until("its diagnosis is sure", isSure, { every: "10s", within: "6m" });
-  return await step.read("decide what to try", (signal) => examine(repair, ports, signal), { attempts: untilItAnswers });
+  return await step.read("decide what to try", (signal) => examine(repair, ports, signal), {
+    attempts: untilItAnswers,
+    says: decisionText,
+  });
 }
+
+const decisionText = (found: Sickness | null): string =>
+  !found ? "nothing is wrong with it" : `${found.course.is === "try" ? levelText(found.course) : "nothing"}, for this: ${found.why}`;
 
 /** Lets the machine take pods again, and returns a summary. */
 export async function endMended(machine: string, message: string, step: Step, ports: Examining): Promise<string> {

@@ -17,6 +17,11 @@ async function agentsNow(machine: string, { cluster }: Pick<Ports, "cluster">, s
   return Object.fromEntries(pods.filter(isReadyAgent).map((pod) => [workloadOf(pod), pod.started ?? null]));
 }
 
+const shortName = (daemonSet: string): string => daemonSet.replace("/DaemonSet/", "/");
+
+/** A plan shows DaemonSets by their names. */
+export const agentsInWords = { brief: true, says: (agents: Agents): string => listed(Object.keys(agents).map(shortName)) || "it has none" };
+
 const agentsStep = "note its DaemonSets";
 
 /** What `noteAgents` has noted in the journal of an interrupted run. */
@@ -33,7 +38,7 @@ export async function agentsOn(machine: string, { cluster }: Pick<Ports, "cluste
 
 /** Notes the DaemonSets that must be ready again after a restart. */
 export const noteAgents = (machine: string, step: Step, ports: Pick<Ports, "cluster">): Promise<Agents> =>
-  step.read(agentsStep, (signal) => agentsNow(machine, ports, signal), { brief: true });
+  step.read(agentsStep, (signal) => agentsNow(machine, ports, signal), agentsInWords);
 
 /** Why a machine that has restarted since `before` was noted takes no pods; `null` if it does. */
 async function whyNoPods(machine: string, before: Agents, ports: Reading, signal: AbortSignal): Promise<string | null> {
@@ -44,7 +49,7 @@ async function whyNoPods(machine: string, before: Agents, ports: Reading, signal
   ]);
   // After a quick restart a pod still has the status of the boot before, until the kubelet comes to it.
   const missing = expected.filter(([name, started]) => now[name] === undefined || (started !== null && now[name] === started));
-  const names = missing.map(([name]) => name.replace("/DaemonSet/", "/"));
+  const names = missing.map(([name]) => shortName(name));
   const taint = startupTaint(node);
   const reasons = [
     node?.ready !== "true" && "its Node is not Ready",

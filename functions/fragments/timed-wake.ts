@@ -18,7 +18,7 @@ export async function orderTimedWake(order: Timed, step: Step, { capacity, polic
   const at = Date.parse(order.at);
   // The time is part of the cause, so that tomorrow's order does not replace tonight's.
   const cause = requestCause(machine, name ?? new Date(at).toISOString().replace(/[-:]|\.\d+/g, ""), actor);
-  const { text, ...times } = await step.read("work out when it starts", async () => {
+  const workOut = async () => {
     const fleet = await capacity.fleet();
     const member = fleet.members.get(machine);
     if (!member) throw new RefusedError(`no machine is called ${machine}`, { hint: "`lightsout machines` lists them" });
@@ -27,12 +27,13 @@ export async function orderTimedWake(order: Timed, step: Step, { capacity, polic
     if (untimely) throw new RefusedError(untimely, { hint: `To wake it now: lightsout wake ${machine}` });
     const found = timesFor(member, fleet, { at, forMs, staggerMs: milliseconds(policy.coldStart.stagger) });
     return { ...found, text: orderedText(member, found, fleet.now) };
-  });
+  };
+  const { text, ...times } = await step.read("work out when it starts", workOut, { says: (found) => found.text });
   const request = { machine, forMs, times };
   // A plan skips the step that would refuse.
   if (step.self.isPlan) await capacity.preview(cause, request);
   await step.run("record the request", () => capacity.request(cause, step.self.run, request), { attempts: 6 });
-  return text;
+  return `ordered: ${text}`;
 }
 
 /** Ends the machine's timed wakes, or those for one time. A program without a token cannot end a person's. */
@@ -42,7 +43,7 @@ export async function cancelTimedWakes(
   { capacity }: Pick<Ports, "capacity">,
 ): Promise<string> {
   const timesOf = (wakes: readonly { readonly at: number }[]) => listed(wakes.map((one) => new Date(one.at).toISOString()));
-  const found = await step.read("find its timed wakes", async () => {
+  const find = async () => {
     const { demands, now } = await capacity.fleet();
     const all = timedWakes(demands, now).filter((one) => one.machine === machine && (actor !== undefined || isAnonymous(one.cause)));
     const meant = all.filter((one) => at === undefined || one.at === Date.parse(at));
@@ -51,7 +52,8 @@ export async function cancelTimedWakes(
     throw new RefusedError(`${machine} has no wake for ${at} but for ${timesOf(all)}`, {
       hint: `To cancel all: lightsout wake ${machine} --cancel`,
     });
-  });
+  };
+  const found = await step.read("find its timed wakes", find, { says: timesOf });
   await step.run("remove them", async () => {
     for (const { cause } of found) await capacity.request(cause, step.self.run, { machine, forMs: 0, cancel: true });
   });

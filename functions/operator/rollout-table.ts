@@ -1,6 +1,6 @@
 import type { RolloutRow, RolloutTable } from "#adapters/operator/port.ts";
 import { humanDuration } from "#events";
-import { limitOf, type Planned, type RolloutPlan, type Subject } from "../rules/rollout-plan.ts";
+import { limitOf, otherPools, type Planned, type RolloutPlan, type Subject } from "../rules/rollout-plan.ts";
 
 /** What is known of a machine whose turn has come. */
 export interface Turn extends Pick<RolloutRow, "state" | "note" | "run"> {
@@ -44,10 +44,18 @@ export function tableOf(course: Course): RolloutTable {
   const time = leftMs !== undefined && `about ${humanDuration(Math.max(1, Math.round(leftMs / 60_000)) * 60_000)}`;
   const progress =
     rest === "planned"
-      ? [`${total} ${total === 1 ? "machine" : "machines"}`, time]
+      ? [`${total} ${total === 1 ? "machine" : "machines"}`, paceOf(plan), time]
       : [`${done} of ${total} done`, failed > 0 && `${failed} failed`, time && `${time} left`];
   const says = ordered.length === 0 ? "nothing to do" : progress.filter(Boolean).join(", ");
   return { of: subject.is, rows, done, total, ...(leftMs !== undefined && { leftMs }), says, changes: plan.changes ?? [] };
+}
+
+/** How many workers go side by side. Empty if all go alone. */
+function paceOf({ maxUnavailable = {} }: RolloutPlan): string {
+  const limits = Object.entries(maxUnavailable);
+  const whose = (pool: string) => (pool !== otherPools ? ` of the pool ${pool}` : limits.length > 1 ? ` of ${otherPools}` : "");
+  const counts = limits.map(([pool, count]) => `${count} workers${whose(pool)}`);
+  return limits.length === 0 ? "" : `up to ${counts.join(" or ")} at a time (maxUnavailable)`;
 }
 
 /** Knows nothing of quiet hours, or of how long people take to answer. */

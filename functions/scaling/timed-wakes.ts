@@ -47,7 +47,7 @@ export function orderedText(member: Member, times: Times, now: number): string {
   const isLate = times.from <= now && member.state !== "serving";
   const block = member.restricted ?? (member.state === "asleep" ? whyNotWoken(member, now) : undefined);
   const boot = isLate ? `. It starts now, and a boot takes about ${humanDuration(bootMs)}` : "";
-  return `ordered: ${name} ${timedText(times, now)}${block === undefined ? boot : `. But it is not woken as long as this lasts: ${block}`}`;
+  return `${name} ${timedText(times, now)}${block === undefined ? boot : `. But it is not woken as long as this lasts: ${block}`}`;
 }
 
 /** The timed wakes that are due and do not happen. A quarantine and a question have entries of their own. */

@@ -293,6 +293,7 @@ export const plannedRun = component<PlannedRun>()(
           step: z.string(),
           what: z.string(),
           found: z.unknown().exactOptional().describe("what the step has read"),
+          says: z.string().exactOptional().describe("`found` in words; for people"),
           assumed: z.literal(true).exactOptional().describe("the step was not executed"),
           verdicts: z.array(verdict).exactOptional(),
         }),

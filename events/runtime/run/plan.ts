@@ -13,6 +13,8 @@ export interface PlannedStep {
   readonly what: string;
   /** What the step has read, which `what` has as JSON. */
   readonly found?: unknown;
+  /** `found` in words, if the step has its own. */
+  readonly says?: string;
   /** The step was not executed: its result is made up. */
   readonly assumed?: true;
   readonly verdicts?: readonly Verdict[];
@@ -92,7 +94,7 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
     endsAs(code: OutcomeCode | undefined) {
       isNeedless = code === "needless";
     },
-    async read(name, work, { assumed, brief, planned } = {}) {
+    async read(name, work, { assumed, brief, planned, says } = {}) {
       if (assumed || planned !== undefined) {
         steps.push({
           step: name,
@@ -103,7 +105,8 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
       }
       const result = await work(signal);
       const found = brief ? Boolean(result) : result;
-      steps.push(result === undefined ? { step: name, what: "checked" } : { step: name, what: `reads ${JSON.stringify(found)}`, found });
+      if (result === undefined) steps.push({ step: name, what: "checked" });
+      else steps.push({ step: name, what: `reads ${JSON.stringify(found)}`, found, ...(says && { says: says(result) }) });
       return result;
     },
     async run(name, work, { clears, leaves, planned, reads } = {}) {

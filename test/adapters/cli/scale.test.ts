@@ -23,7 +23,7 @@ async function start(options: Parameters<typeof startSite>[0]) {
     await site.clock.sleep(20_000);
     return cli(`why pod default/train-${replicas - 1}`);
   };
-  return { site, cli, pend };
+  return { site, cli, pend, exitOf: async (line: string) => (await inNoTime(site, run(...line.split(" ")))).exit };
 }
 
 test("why pod and capacity follow a pod from pending until its machine is idle again", async () => {
@@ -198,4 +198,13 @@ test("wake --at says when the machine starts, shows in capacity and why, and is 
   expect(await cli("wake gpu-1 --at 2090-01-01T10:00")).toContain("more than 90 days away");
   expect(await cli("wake gpu-9 --at 22:00")).toContain("gpu-9");
   expect([await cli("capacity"), site.wakes()]).toEqual([expect.not.stringContaining("request:"), 0]);
+});
+
+test("the plans of timed wakes read as words, and a refusal is a failure also without --wait", async () => {
+  const { cli, exitOf } = await start({ machines: alike(2) });
+  expect(await cli("wake gpu-1 --at 22:00 --plan")).toMatch(/work out when it starts: gpu-1 starts at/);
+  const exits = [await exitOf("wake gpu-1 --cancel"), await exitOf("wake gpu-1 --cancel --json"), await exitOf("wake gpu-1 --at 22:00")];
+  expect(exits).toEqual([1, 1, 0]);
+  expect(await cli("wake gpu-1 --cancel --plan")).toMatch(/find its timed wakes: [\d -]*22:00:00\n/);
+  expect(await exitOf("wake gpu-1 --cancel")).toBe(0);
 });

@@ -38,6 +38,7 @@ test("the plan is a table, the same before the order and in its question", async
     "new      v1.14.0  v1.14.0  up to date",
     "",
   ]);
+  expect(planned.says).toMatch(/^5 machines, up to 2 workers at a time \(maxUnavailable\), about/);
   const run = await rig.say("rollout-requested", data);
   await rig.until("it asks", async () => (await rig.summary(run))?.status === "asking");
   expect(await table(run)).toEqual(planned);

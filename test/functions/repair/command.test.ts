@@ -2,12 +2,13 @@ import { expect, onTestFinished, test } from "vitest";
 import { createCli } from "#adapters/cli/mod.ts";
 import { createApp, serveHttp } from "#adapters/http/mod.ts";
 import { parseConfig } from "#config/load.ts";
+import { database, load } from "../checks.ts";
 import { inNoTime, operatorOf } from "../scaling/operator.ts";
 import { machine, nothing, startSite } from "./site.ts";
 
 /** A site whose first machine has had a dead kubelet for some minutes, with its API and the command line. */
-async function startServed() {
-  const site = await startSite();
+async function startServed(own = {}) {
+  const site = await startSite(own);
   const { box, pass, rig } = site;
   const { close, url } = await inNoTime(rig, serveHttp(createApp(operatorOf(rig), { tokens: [] }), { listen: "127.0.0.1:0" }));
   onTestFinished(() => inNoTime(rig, close()));
@@ -81,4 +82,12 @@ test("`recover` offers a recovery for a silent machine, and none for a sick one"
   rig.world.machine("w-02").hang();
   await pass(1.5);
   expect((await cli("recover")).out.match(/lightsout recover \S+/g)).toEqual(["lightsout recover w-02"]);
+});
+
+test("the plans of a repair and a check read as words", async () => {
+  const { cli } = await startServed({ checks: [database, load] });
+  const [repair, check] = [await cli("repair", machine, "--plan"), await cli("check", "w-02", "--plan")];
+  expect(repair.out).toMatch(/decide what to try: a restart of kubelet, for this: .*the kubelet is down/);
+  expect(repair.out).not.toMatch(/course|cause:|boot id:/);
+  expect(check.out).toContain("note its checks: database, load");
 });
