@@ -161,6 +161,8 @@ export interface NodeView {
   /** The inventory machine of this Node, if any. */
   readonly machine?: string;
   readonly uid: string;
+  /** When the Node object was created, by the API server's clock. */
+  readonly createdAt?: string;
   /** `status.nodeInfo.systemUUID`, lower case. */
   readonly systemUUID: string;
   /** `status.nodeInfo.bootID`: changes with every boot. */

@@ -1,5 +1,6 @@
 import type { Check } from "#adapters/cli/mod.ts";
 import { humanDuration, LightsoutError, messageOf } from "#events";
+import { expiresSoonMs } from "../login-expiry.ts";
 
 /** The result of a check without its subject. */
 export type Finding = Omit<Check, "subject">;
@@ -51,7 +52,7 @@ export function judgeExpiry(name: string, what: string, expiresAt: number, now: 
   const date = new Date(expiresAt).toISOString().slice(0, 10);
   if (expiresAt <= now) return failure(name, `${what} expired on ${date}`, renew);
   const days = Math.floor((expiresAt - now) / day);
-  if (days < 30) return warning(name, `${what} expires on ${date}, in ${days} day${days === 1 ? "" : "s"}`, renew);
+  if (expiresAt - now < expiresSoonMs) return warning(name, `${what} expires on ${date}, in ${days} day${days === 1 ? "" : "s"}`, renew);
   return ok(name, `${what} is valid until ${date}`);
 }
 

@@ -11,6 +11,7 @@ import { describePermission } from "#adapters/cluster/kubernetes/permissions.ts"
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { milliseconds, systemClock } from "#events";
 import { shortGrace } from "#functions/recovery/grace.ts";
+import { renewKubeconfig } from "../login-expiry.ts";
 import type { Config } from "../schema/schema.ts";
 import { broken, type Finding, failure, judgeClock, judgeExpiry, ok, tryWithin, warning } from "./check.ts";
 import { checkRightsOfChecks } from "./checks.ts";
@@ -49,12 +50,12 @@ export async function checkCluster(config: Config, options: { withinMs: number; 
       machineOf: (node) => machineOf.get(node),
       clock: systemClock,
     });
-    const { expiresAt, kind } = credentialOf(kubeconfig);
-    const renew = "Make a new kubeconfig for the account in deploy/kubernetes/rbac.yaml";
+    const { expiresAt, kind, ...whose } = credentialOf(kubeconfig);
+    const { command, hands } = renewKubeconfig(whose);
     const login =
       expiresAt === undefined
         ? ok("kubeconfig", `${file}: logs in with ${loginKinds[kind]}`)
-        : judgeExpiry("kubeconfig", `${file}: its ${kind}`, expiresAt, now, renew);
+        : judgeExpiry("kubeconfig", `${file}: its ${kind}`, expiresAt, now, `${hands}: ${command}`);
     const tooShort = shortGrace(milliseconds(config.grace));
     return await inspect(config, cluster, [login, ...(tooShort ? [warning("grace", tooShort.seen, tooShort.todo)] : [])], options);
   } catch (error) {

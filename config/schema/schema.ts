@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { nearest, type Trust } from "#adapters/inventory/mod.ts";
-import { duration, path, Refused, section, text, value, whole, word } from "#adapters/values.ts";
+import { choice, duration, path, Refused, section, text, value, whole, word } from "#adapters/values.ts";
 import { builtinEvents, type Duration, present } from "#events";
 import type { PoolUpgrade } from "#functions/rules/policy.ts";
 import { type AutoscalerConfig, autoscaler, scalerProblem } from "./autoscaler.ts";
@@ -58,6 +58,9 @@ export const writtenConfig = section({
   cluster: section({
     kubeconfig: path.describe("File with the login to the cluster."),
     context: text("the name of a context").optional().describe("Context of the kubeconfig; default: its current context."),
+    newNodes: choice(["report", "ignore"])
+      .optional()
+      .describe("Whether a Node that joins and is no machine of this file is news in attention; default report."),
   })
     .optional()
     .describe("The Kubernetes cluster."),

@@ -4,6 +4,7 @@ import type { TalosMachines } from "#adapters/os/port.ts";
 import { isOfSite } from "#adapters/snapshots/mod.ts";
 import type { Snapshots } from "#adapters/snapshots/port.ts";
 import { type Clock, type EventStore, explain, listed, machinesOfWorkers, type NewEntry, type Source } from "#events";
+import { expiresSoonMs, renewKubeconfig } from "../login-expiry.ts";
 import { readCron } from "../schema/cron.ts";
 import type { Config } from "../schema/schema.ts";
 import { acceptCommand } from "../serve/last-inventory.ts";
@@ -63,29 +64,44 @@ const tooOld = (newest: number | undefined, due: number): NewEntry => ({
 });
 
 const dayMs = 24 * hourMs;
-const soonMs = 30 * dayMs;
 
-/** Reports certificates in the talosconfig and the kubeconfig that expire within 30 days. */
-export function expiringLogins({ cluster, talos }: Pick<Config, "cluster" | "talos">, machines: TalosMachines, clock: Clock): Source {
-  const ends = (): readonly (readonly [string, number | undefined])[] => {
-    const { context, kubeconfig: file } = cluster ?? {};
-    return [
-      ...(talos?.talosconfig === undefined ? [] : [["talosconfig", machines.credential().expiresAt] as const]),
-      ...(file === undefined ? [] : [["kubeconfig", credentialOf({ file, ...(context !== undefined && { context }) }).expiresAt] as const]),
-    ];
-  };
-  return hourly(clock, async () =>
-    ends().flatMap(([name, end = Number.POSITIVE_INFINITY]) => (end - clock.now() > soonMs ? [] : [expiringLogin(name, end, clock.now())])),
-  );
+/** A login with an end, and how a person renews it. */
+interface Login {
+  readonly name: string;
+  readonly end: number;
+  readonly hands: string;
+  readonly command?: string;
 }
 
-const expiringLogin = (name: string, end: number, now: number): NewEntry => ({
+/** Reports the logins in the talosconfig and the kubeconfig that expire within 30 days. */
+export function expiringLogins({ cluster, talos }: Pick<Config, "cluster" | "talos">, machines: TalosMachines, clock: Clock): Source {
+  const ofTalos = (): Login[] => {
+    if (talos?.talosconfig === undefined) return [];
+    const end = machines.credential().expiresAt;
+    return [{ name: "talosconfig", end, hands: end > clock.now() ? renewTalosconfig : replaceTalosconfig }];
+  };
+  const ofCluster = (): Login[] => {
+    const { context, kubeconfig: file } = cluster ?? {};
+    if (file === undefined) return [];
+    const credential = credentialOf({ file, ...(context !== undefined && { context }) });
+    return credential.expiresAt === undefined ? [] : [{ name: "kubeconfig", end: credential.expiresAt, ...renewKubeconfig(credential) }];
+  };
+  const find = async (): Promise<NewEntry[]> =>
+    [...ofTalos(), ...ofCluster()]
+      .filter(({ end }) => end - clock.now() <= expiresSoonMs)
+      .map((login) => expiringLogin(login, clock.now()));
+  const seldom = hourly(clock, find);
+  // While there is an entry, the files are read each time, so that it ends as soon as they are renewed.
+  return async () => ((await seldom()).length > 0 ? find() : []);
+}
+
+const expiringLogin = ({ command, end, hands, name }: Login, now: number): NewEntry => ({
   id: `certificate/${name}`,
   severity: end - now > 3 * dayMs ? "normal" : "urgent",
   what: `The login in the ${name} ${end > now ? "expires" : "expired"} on ${new Date(end).toISOString().slice(0, 10)}: without a new one Lightsout has no access`,
   machines: [],
-  ...(name === "talosconfig" && { hands: end > now ? renewTalosconfig : replaceTalosconfig }),
-  commands: ["lightsout doctor"],
+  hands,
+  commands: [...(command === undefined ? [] : [command]), "lightsout doctor"],
 });
 
 const renewTalosconfig = "Make a new one while this one works: talosctl -n <control plane> config new <file> --roles os:admin";

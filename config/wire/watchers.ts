@@ -32,6 +32,7 @@ import { findSetAside } from "#functions/gpus/repair-needs.ts";
 import { watchGpus } from "#functions/gpus/watcher.ts";
 import { findInCluster } from "#functions/recovery/attention.ts";
 import { createIsCovered } from "#functions/recovery/covered.ts";
+import { findNewNodes } from "#functions/recovery/new-nodes.ts";
 import { createStormKeeper } from "#functions/recovery/storms.ts";
 import { watchCluster } from "#functions/recovery/watcher.ts";
 import { watchRepairs } from "#functions/repair/watcher.ts";
@@ -70,6 +71,8 @@ export async function startWatchers(config: Config, options: WatcherOptions): Pr
     snapshots: missingSnapshots(config, ports.snapshots, runtime.clock),
     logins: expiringLogins(config, ports.talos, runtime.clock),
     workers: () => differentMachines(runtime.store),
+    "new-nodes": async () =>
+      config.cluster?.newNodes === "ignore" ? [] : findNewNodes(ports.cluster.seen()?.nodes ?? [], ports.inventory, runtime.clock.now()),
     "bmc-events": findInBmcEvents(runtime, placeOf),
     "gpus-aside": () => findSetAside(ports),
     // Ends the entry of a broker that was removed from the configuration.

@@ -1,8 +1,13 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import type { TalosMachines } from "#adapters/os/port.ts";
 import type { Snapshots } from "#adapters/snapshots/port.ts";
 import { expiringLogins, missingSnapshots, refusedConfiguration } from "#config/wire/attention.ts";
 import { createFakeTime } from "#events/testing/mod.ts";
+import { kubeconfig } from "#test/lab/kube-api.ts";
+import { createLabCertificate } from "#test/lab/kube-cert.ts";
 
 const hourMs = 3_600_000;
 
@@ -51,5 +56,31 @@ test("a login that expires is reported a month before, and is urgent in the last
   expect(await find()).toMatchObject([{ hands: expect.stringContaining("--with-secrets") }]);
   expiresAt += 365 * 24 * hourMs;
   await clock.sleep(2 * hourMs);
+  expect(await find()).toEqual([]);
+});
+
+test.each([
+  ["system:serviceaccount:kube-system:lightsout", /^Renew it/],
+  ["alice", /^Replace the file/],
+])("the token of %s in a kubeconfig is reported a month before its end, until the file is renewed", async (sub, hands) => {
+  const clock = createFakeTime().clock();
+  const folder = mkdtempSync(join(tmpdir(), "login-"));
+  onTestFinished(() => {
+    clock.kill();
+    rmSync(folder, { recursive: true });
+  });
+  const file = join(folder, "kubeconfig");
+  const { ca } = createLabCertificate("api");
+  const write = (days: number) => {
+    const claims = Buffer.from(JSON.stringify({ sub, exp: (clock.now() + days * 24 * hourMs) / 1000 })).toString("base64url");
+    writeFileSync(file, kubeconfig("https://127.0.0.1:1", ca, `head.${claims}.signature`));
+  };
+  write(31);
+  const find = expiringLogins({ cluster: { kubeconfig: file } }, {} as TalosMachines, clock);
+  expect(await find()).toEqual([]);
+  await clock.sleep(25 * hourMs);
+  const commands = ["lightsout init --cluster", "lightsout doctor"];
+  expect(await find()).toMatchObject([{ id: "certificate/kubeconfig", severity: "normal", hands: expect.stringMatching(hands), commands }]);
+  write(365);
   expect(await find()).toEqual([]);
 });

@@ -2,16 +2,9 @@ import { DeviceError } from "#events";
 import type { KubeClient } from "./client.ts";
 
 import { field, text, textAt } from "./json.ts";
-import { claimsOfToken, type KubeContext } from "./kubeconfig.ts";
+import { account } from "./kubeconfig.ts";
 
-/** The service account of `deploy/kubernetes/rbac.yaml`. */
-export const account = { namespace: "kube-system", name: "lightsout" } as const;
-
-/** Whether a kubeconfig logs in with a token of that account. */
-export const isOfAccount = ({ user }: KubeContext): boolean =>
-  field(claimsOfToken(user.token ?? ""), "sub") === `system:serviceaccount:${account.namespace}:${account.name}`;
-
-/** Asks for a token of the account (TokenRequest). The API server may grant a shorter lifetime, and stores nothing. */
+/** Asks for a token of Lightsout's account (TokenRequest). The API server may grant a shorter lifetime, and stores nothing. */
 export async function requestToken(client: KubeClient, seconds: number): Promise<{ token: string; expiresAt: number }> {
   const call = {
     method: "POST",

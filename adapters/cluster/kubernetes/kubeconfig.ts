@@ -172,6 +172,8 @@ export function readPems(context: KubeContext): Record<"ca" | "cert" | "key", st
 export interface KubeCredential {
   readonly kind: "certificate" | "token" | "program" | "password" | "none";
   readonly expiresAt?: number;
+  /** It is a token of Lightsout's own account. */
+  readonly isOfAccount?: true;
 }
 
 /** The credential of a kubeconfig. Runs no program and sends no request. Throws `LO_CONFIG`. */
@@ -183,7 +185,7 @@ export function credentialOf(source: KubeconfigSource): KubeCredential {
   const { cert } = readPems(context);
   if (cert) return { kind: "certificate", ...expiry(() => new X509Certificate(cert).validToDate.getTime()) };
   if (exec || tokenFile || provided["refresh-token"]) return { kind: "program" };
-  if (token) return { kind: "token", ...expiry(() => expiryOfToken(token)) };
+  if (token) return { kind: "token", ...expiry(() => expiryOfToken(token)), ...(isOfAccount(context) && { isOfAccount: true }) };
   return { kind: username ? "password" : "none" };
 }
 
@@ -203,4 +205,13 @@ export function expiryOfToken(token: string): number {
 }
 
 /** What a JWT says of itself. Nothing is verified. */
-export const claimsOfToken = (token: string): unknown => jsonOf(Buffer.from(token.split(".")[1] ?? "", "base64url").toString("utf8"));
+const claimsOfToken = (token: string): unknown => jsonOf(Buffer.from(token.split(".")[1] ?? "", "base64url").toString("utf8"));
+
+/** The service account of `deploy/kubernetes/rbac.yaml`. */
+export const account = { namespace: "kube-system", name: "lightsout" } as const;
+
+/** Whether a kubeconfig logs in with a token of that account. */
+export function isOfAccount({ user }: KubeContext): boolean {
+  const claims = claimsOfToken(user.token ?? "");
+  return isObject(claims) && claims.sub === `system:serviceaccount:${account.namespace}:${account.name}`;
+}

@@ -31,6 +31,7 @@ export function nodeView(node: unknown, lease: unknown, machineOf: (node: string
     .flatMap(trueCondition)
     .slice(0, maxConditions);
   const taints = items(field(node, "spec", "taints")).flatMap(taintText);
+  const createdAt = text(field(node, "metadata", "creationTimestamp"));
   const cordonedBy = cordonOwner(node);
   const memory = quantity(field(node, "status", "capacity", "memory"));
   const gpuReports = conditionReports(node);
@@ -38,6 +39,7 @@ export function nodeView(node: unknown, lease: unknown, machineOf: (node: string
     name,
     ...(machine === undefined ? {} : { machine }),
     uid: text(field(node, "metadata", "uid")) ?? "",
+    ...(createdAt && { createdAt }),
     systemUUID: info("systemUUID").toLowerCase(),
     bootID: info("bootID"),
     ...(info("machineID") && { machineID: info("machineID") }),

@@ -2,15 +2,14 @@ import { existsSync } from "node:fs";
 import { realpath } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { stringify } from "yaml";
-import { isOfAccount } from "#adapters/cluster/kubernetes/account.ts";
-import { type KubeContext, loadKubeconfig, readPems } from "#adapters/cluster/kubernetes/kubeconfig.ts";
+import { isOfAccount, type KubeContext, loadKubeconfig, readPems } from "#adapters/cluster/kubernetes/kubeconfig.ts";
 import { readTextSync } from "#adapters/files/read.ts";
 import { writePrivate } from "#adapters/private-file.ts";
 import { LightsoutError, present } from "#events";
 import type { Config } from "../../schema/schema.ts";
 import { ignoreInGit } from "./git-ignore.ts";
 
-export const usualName = "lightsout.kubeconfig";
+const usualName = "lightsout.kubeconfig";
 
 /** The file for the account's login. */
 export interface LoginFile {

@@ -1,10 +1,16 @@
 import { isAbsolute, relative } from "node:path";
 import type { InitOptions } from "#adapters/cli/mod.ts";
-import { account, requestToken } from "#adapters/cluster/kubernetes/account.ts";
+import { requestToken } from "#adapters/cluster/kubernetes/account.ts";
 import { applyManifests } from "#adapters/cluster/kubernetes/apply.ts";
 import { createKubeClient, type KubeClient } from "#adapters/cluster/kubernetes/client.ts";
 import { refusal } from "#adapters/cluster/kubernetes/failures.ts";
-import { expiryOfToken, type KubeContext, type KubeconfigSource, loadKubeconfig } from "#adapters/cluster/kubernetes/kubeconfig.ts";
+import {
+  account,
+  expiryOfToken,
+  type KubeContext,
+  type KubeconfigSource,
+  loadKubeconfig,
+} from "#adapters/cluster/kubernetes/kubeconfig.ts";
 import { everything, review } from "#adapters/cluster/kubernetes/permissions.ts";
 import { type Clock, explain, LightsoutError, present, shellWord, systemClock } from "#events";
 import { expiresSoonMs } from "../../login-expiry.ts";

@@ -1,0 +1,43 @@
+import type { NodeView } from "#adapters/cluster/port.ts";
+import type { Inventory } from "#adapters/inventory/port.ts";
+import { type Found, isPlaceholderUuid, listed, patienceMs, uuidByteOrders } from "#events";
+
+/** A Node that is still not listed after this long is left out on purpose. `doctor` goes on naming it. */
+const newForMs = 7 * 86_400_000;
+
+/** One entry for the Nodes that have lately joined the cluster and are no machine of the inventory. */
+export function findNewNodes(nodes: readonly NodeView[], inventory: Pick<Inventory, "machines">, now: number): Found[] {
+  const young = nodes.filter(({ createdAt, machine }) => machine === undefined && now - Date.parse(createdAt ?? "") < newForMs);
+  if (young.length === 0) return [];
+  const renamed = uuidsWithoutReadyNode(nodes, inventory);
+  const names = young.filter(({ systemUUID }) => !renamed.has(systemUUID)).map(({ name }) => name);
+  if (names.length === 0) return [];
+  const who =
+    names.length === 1
+      ? `The Node ${names[0]} has joined the cluster and is`
+      : `${names.length} Nodes (${listed(names)}) have joined the cluster and are`;
+  return [
+    {
+      id: "new-nodes",
+      severity: "news",
+      what: `${who} not in lightsout.yaml`,
+      why: "Lightsout recovers only the machines that it knows. This ends after a week, or with cluster.newNodes: ignore",
+      machines: [],
+      commands: ["lightsout init --cluster"],
+      // The old Node of a renamed machine stays Ready for a while.
+      afterMs: patienceMs,
+    },
+  ];
+}
+
+/** A Node with one of these uuids is a known machine under another name, which has a diagnosis of its own. */
+function uuidsWithoutReadyNode(nodes: readonly NodeView[], inventory: Pick<Inventory, "machines">): ReadonlySet<string> {
+  const nodeOf = new Map(nodes.map((node) => [node.machine, node]));
+  return new Set(
+    inventory.machines().flatMap(({ name, uuid: written }) => {
+      const node = nodeOf.get(name);
+      const uuid = node?.systemUUID || written;
+      return node?.ready === "true" || !uuid || isPlaceholderUuid(uuid) ? [] : uuidByteOrders(uuid);
+    }),
+  );
+}
