@@ -34,7 +34,7 @@ export default defineFunction(
     on: drillRequested,
     uses: [
       ...(["inventory", "power", "mains", "cluster", "os", "storage", "talos", "netboot", "drills", "restrictions"] as const),
-      ...(["scheduling", "capacity", "history", "configs", "policy"] as const),
+      ...(["scheduling", "capacity", "history", "configs", "policy", "childRuns"] as const),
     ],
     acts: ["cordon", "os-shutdown", "power-off", "mains-off", "mains-on", "boot-once", "power-on"],
     aim: "on",
@@ -47,7 +47,7 @@ export default defineFunction(
     await requireSignOfLife(machine, first, ports);
     await requireWayToSwitchOff(machine, false, first, ports);
     const ask = `Drain ${machine}, switch it off and on again, and measure how long that takes?`;
-    const outlets = await agreeToDrill(machine, { ask, plan: { machine, hardware }, within: "24h" }, first, ports);
+    const outlets = await agreeToDrill(event, { ask, plan: { machine, hardware }, within: "24h" }, first, ports);
     const sleep = await noteSleep(machine, first, ports);
     const step = await wakeFirst(event, sleep, first, ports);
 

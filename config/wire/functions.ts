@@ -26,6 +26,7 @@ import { portNames } from "#functions/define.ts";
 import driftCheck from "#functions/drift-check.ts";
 import driftRepair from "#functions/drift-repair.ts";
 import drill from "#functions/drill.ts";
+import drillEach from "#functions/drill-each.ts";
 import etcdBootstrap from "#functions/etcd-bootstrap.ts";
 import etcdRestore from "#functions/etcd-restore.ts";
 import etcdSnapshot from "#functions/etcd-snapshot.ts";
@@ -69,6 +70,7 @@ const builtinFunctions: readonly FunctionSpec[] = [
   powerOff,
   powerCycle,
   drill,
+  drillEach,
   check,
   revive,
   coldStart,

@@ -49,6 +49,7 @@ export {
   bmcAlerted,
   drillPassed,
   drillRequested,
+  drillsRequested,
   machineFoundOff,
   machineIdentified,
   powerChanged,

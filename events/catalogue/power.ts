@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { defineEvent } from "../define-event.ts";
-import { machineOrder } from "./fields.ts";
+import { machine, machineOrder } from "./fields.ts";
 
 /** Power a machine off, confirm that it is off, then power it on and confirm that it is on. */
 export const powerCycle = defineEvent("power-cycle", {
@@ -35,6 +35,17 @@ export const drillRequested = defineEvent("drill-requested", {
   }),
   key: (data) => data.machine,
   intends: "on",
+});
+
+/** Drill several machines, one after the other. A person is asked once, and the first failure ends it. */
+export const drillsRequested = defineEvent("drills-requested", {
+  origin: "operator",
+  schema: machineOrder.omit({ machine: true }).extend({
+    machines: z.array(machine).min(1),
+    /** Begin during quiet hours too. */
+    now: z.boolean().optional(),
+  }),
+  key: () => "fleet",
 });
 
 /** Revive a silent BMC by cutting the mains of its machine. `hard` is for a machine that hangs while the cluster does not answer. */

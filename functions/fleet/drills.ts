@@ -3,6 +3,8 @@ import type { Inventory } from "#adapters/inventory/port.ts";
 import type { Powers } from "#adapters/power/port.ts";
 import { type BmcIdentity, type Clock, DeviceError, type Drill, type Settings, UnsupportedError } from "#events";
 import { describeHardware, whyLapsed } from "../rules/drill.ts";
+import type { OutletIds } from "../rules/mains.ts";
+import type { ChildRuns } from "./child-runs.ts";
 
 /** Records the drills that machines have passed. */
 export interface Drills {
@@ -51,4 +53,31 @@ async function identityNow(machine: string, power: Powers): Promise<BmcIdentity 
     if (error instanceof DeviceError || error instanceof UnsupportedError) return undefined;
     throw error;
   }
+}
+
+/** What a person agrees to for several drills. */
+export type DrillPlan = {
+  readonly order: readonly PlannedDrill[];
+  /** Why machines are left out, by their names. */
+  readonly left: Readonly<Record<string, string>>;
+};
+
+/** For a machine with outlets, also those and the doubts about them. */
+export type PlannedDrill = { readonly machine: string; readonly outlets?: OutletIds; readonly concerns?: readonly string[] };
+
+/** The steps of `drill-each` that ask, and that start a drill. */
+export const drillAgreement = {
+  function: "drill-each",
+  asked: "agree to the order",
+  emitted: (machine: string): string => `drill ${machine}`,
+} as const;
+
+/** What a person has agreed to for this machine, if an open run of `drill-each` has emitted the event. */
+export async function agreedDrill(
+  event: { readonly source: string; readonly id: string },
+  machine: string,
+  childRuns: Pick<ChildRuns, "agreed">,
+): Promise<PlannedDrill | undefined> {
+  const plan = await childRuns.agreed(event, { ...drillAgreement, emitted: drillAgreement.emitted(machine) });
+  return (plan as DrillPlan | undefined)?.order.find((one) => one.machine === machine);
 }

@@ -2,6 +2,7 @@ import {
   componentUpgradeRequested,
   configApplyRequested,
   type Duration,
+  drillRequested,
   type EventDefinition,
   etcdBootstrapRequested,
   runCancelRequested,
@@ -60,7 +61,8 @@ export async function untilEnded<Data>(child: ChildRun<Data>, step: Step, ports:
   }
   if (ended) return ended;
   // Nobody expects an upgrade days after its rollout has failed, or a new etcd days after its restore.
-  if ([upgradeRequested, configApplyRequested, componentUpgradeRequested, etcdBootstrapRequested].some(({ type }) => type === event.type)) {
+  const untimely = [upgradeRequested, configApplyRequested, componentUpgradeRequested, etcdBootstrapRequested, drillRequested];
+  if (untimely.some(({ type }) => type === event.type)) {
     await step.emit(`${name}: end it`, runCancelRequested, { run: run(), reason: `it has not ended within ${within}` });
   }
   throw new TerminalError(`${name}: it has not ended within ${within}`, { hint: "`lightsout runs` shows what it waits for" });

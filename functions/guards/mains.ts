@@ -1,6 +1,7 @@
 import type { Machine } from "#adapters/inventory/port.ts";
-import type { ActIntent, Guard } from "#events";
+import { type ActIntent, drillRequested, type Guard } from "#events";
 import type { Ports } from "../define.ts";
+import { agreedDrill } from "../fleet/drills.ts";
 import { bmcAnswers, outletIds, revivalFailed } from "../probes/mains.ts";
 import { isHardOrder, recovers, sleeps } from "../rules/acts.ts";
 import { concernsOf, hasOnlyOutlets, isCutByOutlets, type OutletIds, replacedDevice } from "../rules/mains.ts";
@@ -11,7 +12,12 @@ import { type Answer, allow, ask, refuse } from "../rules/verdict.ts";
  * drill has proven it. The outlets of a machine with a BMC are switched off only if a person agrees, whatever the trust, and not a second
  * time until that BMC has answered.
  */
-export function mainsGuard(ports: Pick<Ports, "drills" | "inventory" | "mains" | "power" | "restrictions">): Guard {
+export function mainsGuard(ports: Pick<Ports, "childRuns" | "drills" | "inventory" | "mains" | "power" | "restrictions">): Guard {
+  const askAbout = async ({ event, function: { on }, machine }: ActIntent, about: readonly string[]): Promise<Answer> => {
+    const agreed = on === drillRequested ? await agreedDrill(event, machine, ports.childRuns) : undefined;
+    if (about.every((one) => agreed?.concerns?.includes(one))) return allow("a person has agreed to it with the drills of others");
+    return { ...ask(`For ${machine}, ${about.join("; ")}`), about };
+  };
   const judgeCut = async (intent: ActIntent, ids: OutletIds): Promise<Answer> => {
     const machine = ports.inventory.machine(intent.machine);
     const { name } = machine;
@@ -21,7 +27,7 @@ export function mainsGuard(ports: Pick<Ports, "drills" | "inventory" | "mains" |
     if (about.length === 0) return allow("its drill has verified its outlets");
     // A sleep is not urgent enough to ask a person.
     if (sleeps(intent)) return refuse(`${about.join("; ")}: lightsout drill ${name}`);
-    return { ...ask(`For ${name}, ${about.join("; ")}`), about };
+    return askAbout(intent, about);
   };
   return {
     name: "mains",
@@ -35,7 +41,7 @@ export function mainsGuard(ports: Pick<Ports, "drills" | "inventory" | "mains" |
       if (!verb.startsWith("mains-") || observed.is === "done") return allow("no outlet is switched");
       if (verb === "mains-off") return judgeCut(intent, await outletIds(machine, ports));
       const replaced = replacedDevice(await ports.drills.of(machine), await outletIds(machine, ports));
-      return replaced === undefined ? allow("its outlets are switched on") : { ...ask(`For ${machine}, ${replaced}`), about: [replaced] };
+      return replaced === undefined ? allow("its outlets are switched on") : askAbout(intent, [replaced]);
     },
   };
 }

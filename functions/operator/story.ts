@@ -40,6 +40,7 @@ const phrases: Readonly<Record<string, Phrases>> = {
   wake: ["is waking", "was woken", "was not woken"],
   sleep: ["is going to sleep", "went to sleep", "did not go to sleep"],
   drill: ["is in a drill", "passed its drill", "did not pass its drill"],
+  "drill-each": passive("drilled, one machine at a time"),
   check: ["is being checked", "passed its checks", "did not pass its checks"],
   upgrade: passive("upgraded"),
   rollout: passive("upgraded"),

@@ -3,6 +3,7 @@ import {
   type Clock,
   type CloudEvent,
   componentUpgradeRequested,
+  drillRequested,
   type EventStore,
   type FunctionSpec,
   powerOnRequested,
@@ -10,6 +11,7 @@ import {
   stableId,
 } from "#events";
 import coldStart from "#functions/cold-start.ts";
+import drillEach from "#functions/drill-each.ts";
 import type { ChildRuns } from "#functions/fleet/child-runs.ts";
 import kubernetesUpgrade from "#functions/kubernetes-upgrade.ts";
 import recoverEach from "#functions/recover-each.ts";
@@ -113,7 +115,15 @@ const lost: Story = {
   expected: ["gpu-01", "cp-01"],
 };
 
-for (const story of [blackout, kubernetes, lost]) {
+const drills: Story = {
+  ...lost,
+  spec: drillEach,
+  data: { machines: ["gpu-01", "ssd-01"] },
+  type: drillRequested.type,
+  expected: ["gpu-01", "ssd-01"],
+};
+
+for (const story of [blackout, kubernetes, lost, drills]) {
   for (const how of ["crash", "stop"] as const) {
     test(`${story.spec.id}, worker ${how === "crash" ? "killed" : "stopped"} at every point: everything is done once, in order, and only after a person has agreed`, {
       timeout: 60_000,

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { drillGroup } from "../drills.ts";
 import { addSelectOptions, addSendOptions, type SelectOptions, type SendOptions, sendToEach } from "../orders.ts";
 import type { Shell } from "../shell.ts";
 
@@ -37,19 +38,21 @@ export function maintenanceCommands(program: Command, shell: Shell): void {
 
   command(
     "drill",
-    "drain a machine, switch it off and on, and measure how long that takes; trust `auto` requires it; asks first",
+    "drain a machine, switch it off and on, and measure how long that takes; trust `auto` requires it; asks first, and once for a pool or a rack",
     "runs Lightsout",
   )
     .option("--now", "do not wait for the end of quiet hours")
     .action(
-      shell.action(async (names: readonly string[], { confirm, now, ...given }: Options & { readonly now?: boolean }) =>
-        sendToEach(
+      shell.action(async (names: readonly string[], { confirm, now, ...given }: Options & { readonly now?: boolean }) => {
+        const { atOnce = 1, plan, pool, rack } = given;
+        if ((pool ?? rack) !== undefined && atOnce === 1 && !plan) return drillGroup(shell, names, { ...given, confirm, now });
+        return sendToEach(
           shell,
           names,
           { what: "drill", type: "drill-requested", data: { confirm, now }, asks: "Before it drains the machine it asks you" },
           given,
-        ),
-      ),
+        );
+      }),
     );
 
   command(

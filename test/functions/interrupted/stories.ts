@@ -90,6 +90,13 @@ export const stories = {
     parks: unknownShutdown,
     ends: /has measured nothing/,
   },
+  "drill-each": {
+    machines: rack(),
+    order: ["drills-requested", { machines: [machine] }],
+    done: isCycled,
+    parks: new RegExp(`${unknownShutdown.source}|${rest.source}`),
+    ends: /has measured nothing/,
+  },
   revive: {
     machines: rack({ outlets: 2 }),
     prepare: ({ world }) => Object.assign(box(world).bmc, { silent: true }),

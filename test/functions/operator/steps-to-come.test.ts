@@ -82,6 +82,7 @@ const stories: Record<string, readonly Story[]> = {
   "power-off": [{}, { data: { hard: true } }],
   "power-cycle": [{}, { data: { hard: true } }, { box: { withoutBmc: true, outlets: 1 } }],
   drill: [{ data: { now: true } }, { data: { now: true }, ...asleep }],
+  "drill-each": [{ data: { ...noMachine, machines: [machine], now: true } }],
   revive: [{ box: { outlets: 1 }, prepare: (rig) => Object.assign(boxOf(rig).bmc, { silent: true }) }],
   "cold-start": [{ data: noMachine, box: { off: true }, others: [{ name: "cp", ...controlPlane, off: true }] }],
   "battery-off": [{ data: battery }],

@@ -1,0 +1,61 @@
+import type { Entry } from "#events";
+import { isObject, listed, present, waitsFor } from "#plain";
+import type { Accepted } from "./accepted.ts";
+import { segment } from "./client.ts";
+import { type Exit, Failure } from "./failure.ts";
+import { type SelectOptions, type SendOptions, send } from "./orders.ts";
+import { chooseMachines } from "./scope.ts";
+import type { Shell } from "./shell.ts";
+import { valueLines } from "./values.ts";
+import { type Run, watch } from "./watch.ts";
+
+type Options = SendOptions & SelectOptions & { readonly confirm?: string | undefined; readonly now?: boolean | undefined };
+
+/**
+ * Drills a pool or a rack in one run on the server, which asks once and goes on if this command is ended. At a terminal the question is
+ * answered there. With `yes` it is left to `lightsout approve`. In both cases the run is followed to its end.
+ */
+export async function drillGroup(shell: Shell, names: readonly string[], options: Options): Promise<Exit> {
+  const { confirm, now, reason, yes } = options;
+  const machines = await chooseMachines(shell, names, options);
+  const event = { type: "drills-requested", data: present({ machines, confirm, now, reason }) };
+  const isAskedHere = !yes && shell.terminal !== undefined && !shell.json;
+  if (!yes && !isAskedHere)
+    return send(shell, `drill ${listed(machines)}`, event, { ...options, asks: "Before the first drill it asks you" });
+
+  const [run] = (await shell.client.post<Accepted>("/v1/events", event)).runs;
+  if (run === undefined) throw new Failure("failed", "No function listens to this: nothing follows");
+  shell.say(`Run ${run}; if you end this command, it goes on: lightsout show ${run} --follow`);
+  if (isAskedHere) {
+    const silent: Shell = Object.assign(Object.create(shell) as Shell, { say: () => undefined });
+    await askHere(shell, run, await watch(silent, run, { untilPerson: true }));
+  }
+  const { exit, journal } = await watch(shell, run, { untilPerson: false });
+  const ends = journal.flatMap(endOfDrill);
+  const begun = new Set(ends.map(({ machine }) => machine));
+  shell.show({ run, ends, left: machines.filter((machine) => !begun.has(machine)) }, () => []);
+  return exit;
+}
+
+async function askHere(shell: Shell, run: string, { journal }: Run): Promise<void> {
+  const asked = waitsFor(journal);
+  // If the site wants a second person, this one's yes would not count.
+  if (asked?.is !== "asked" || asked.except !== undefined) return;
+  const { ask, digest, nonce, plan, step } = asked;
+  shell.say(ask, ...valueLines(plan, 4));
+  const approve = /^y(es)?$/i.test((await shell.terminal?.ask("Go on? [y/N] "))?.trim() ?? "");
+  await shell.client.post(`/v1/runs/${segment(run)}/decide`, { step, nonce, digest, approve });
+}
+
+function endOfDrill(entry: Entry): { machine: string; run: string; exit: Exit; reason: string }[] {
+  if (entry.is !== "done" || !isObject(entry.result) || typeof entry.result.drilled !== "string") return [];
+  const { drilled, reason, run, status } = entry.result;
+  return [
+    {
+      machine: drilled,
+      run: String(run),
+      exit: status === "ok" ? "ok" : "failed",
+      reason: status === reason ? `${status}` : `${status}: ${reason}`,
+    },
+  ];
+}

@@ -1,0 +1,56 @@
+import { drillRequested, drillsRequested, explain, listed, TerminalError } from "#events";
+import { defineFunction } from "./define.ts";
+import { drillAgreement } from "./fleet/drills.ts";
+import { dispatch, quietPause, untilQuietHoursEnd } from "./fragments/dispatch.ts";
+import { drillsQuestion, planDrills } from "./fragments/drill-plan.ts";
+
+/** After one question, drill several machines, one after another. It stops at the first failure. */
+export default defineFunction(
+  {
+    id: "drill-each",
+    revision: 1,
+    on: drillsRequested,
+    uses: ["inventory", "mains", "drills", "restrictions", "childRuns", "history", "policy"],
+    timeout: "30d",
+  },
+  async ({ event, step, ports }) => {
+    const { confirm, now, reason } = event.data;
+    const plan = await step.read("find the order", (signal) => planDrills(event.data, ports, signal), { timeout: "10m" });
+    await step.approve(drillAgreement.asked, { ask: drillsQuestion(plan), plan, within: "24h", kinds: ["fleet"] });
+
+    const passed: string[] = [];
+    const left = Object.keys(plan.left);
+    for (const [index, { machine }] of plan.order.entries()) {
+      const stop = (why: string, hint: string): never => {
+        const rest = plan.order.slice(index + 1).map((one) => one.machine);
+        throw new TerminalError(`${machine}: ${why}. Passed: ${listed(passed) || "none"}. Not started: ${listed(rest) || "none"}`, {
+          hint,
+        });
+      };
+      if (!now) await untilQuietHoursEnd(`the drill of ${machine}`, step, ports);
+      // Hours may have passed since the question.
+      const against = async () => (await ports.restrictions.whyLeftAlone(machine)) ?? null;
+      if ((await step.read(`see whether ${machine} is to be left alone`, against)) !== null) {
+        left.push(machine);
+        continue;
+      }
+      const data = { machine, reason, now, ...(confirm === machine && { confirm }) };
+      const child = {
+        name: drillAgreement.emitted(machine),
+        event: drillRequested,
+        data,
+        within: "26h",
+        pause: quietPause(step, ports),
+      } as const;
+      const ended = await dispatch(child, step, ports).catch((error: unknown) => {
+        if (error instanceof TerminalError) return stop(explain(error), `lightsout why ${machine}`);
+        throw error;
+      });
+      // The command prints this result.
+      await step.read(`note how the drill of ${machine} has ended`, () => ({ drilled: machine, ...ended }));
+      if (ended.status !== "ok") stop(`${ended.status}: ${ended.reason}`, `lightsout show ${ended.run}`);
+      passed.push(machine);
+    }
+    step.endsAs(undefined, `Passed: ${listed(passed) || "none"}${left.length === 0 ? "" : `. Left out: ${listed(left)}`}`);
+  },
+);
