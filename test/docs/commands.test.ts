@@ -39,7 +39,7 @@ const checked: Record<string, string[]> = {
   "config/doctor/record.ts": ["name"],
   "config/init/cluster/account.ts": ["account.namespace", "account.name", "lifetimeHours", 'flags.join(" ")', "token"],
   "config/init/trust.ts": ["fingerprint"],
-  "config/schema/file-access.ts": ["writers.take"],
+  "config/schema/file-access.ts": ["writers.take", "word"],
   "config/serve/heap.ts": ["factor"],
   "events/attention/waits.ts": ["word", "one"],
   "events/runtime/run/interrupt.ts": ["name.key"],

@@ -269,3 +269,17 @@ test.each(["drill r740-01", "upgrade r740-01", "upgrade --all", "kubernetes-upgr
     expect(rig.operator.accepted).toMatchObject([{ data: { now: true } }]);
   },
 );
+
+test("a printed command quotes an odd rack, and stays in one piece on a narrow terminal", async () => {
+  const rig = await createRig({ hooks: { columns: 40 } });
+  const { out } = await rig.run("hold", "--rack=-Anna's long  row $(touch x)", "--reason", "work");
+  expect(out).toContain(String.raw`(lightsout release rack -- '-Anna'\''s long  row $(touch x)')`);
+  await rig.run("release", "rack", "--", "-1");
+  expect(rig.operator.accepted.at(-1)).toMatchObject({ type: "hold-released", data: { scope: "rack", name: "-1" } });
+});
+
+test("a saved script of completion, which names no shell, gets quoted words", async () => {
+  const rig = await rack();
+  rig.operator.inventory = () => [{ name: "m-1", pool: "gpu", rack: "R$(touch x)" }];
+  expect((await rig.run("complete", "--", "hold", "--rack", "R")).out).toBe("'R$(touch x)'");
+});
