@@ -1,17 +1,8 @@
 import { factoryInstaller, LightsoutError, publicFactory, versionPlaceholder } from "#events";
+import { parseBase } from "./base.ts";
 import { decodeDocuments } from "./decode.ts";
-import {
-  asDocuments,
-  at,
-  type Document,
-  kindOf,
-  mainOf,
-  maps,
-  parseDocuments,
-  parseYaml,
-  printDocuments,
-  unpatchable,
-} from "./documents.ts";
+import { asDocuments, at, type Document, isMap, kindOf, mainOf, maps, printDocuments, unpatchable, without } from "./documents.ts";
+import { parseUsersYaml } from "./foreign.ts";
 import { applyJsonPatch } from "./json-patch.ts";
 import { isProtectedLabel } from "./kubernetes.ts";
 import { patchDocuments } from "./merge.ts";
@@ -89,11 +80,15 @@ export function composeMachineConfig(options: {
   const release = { ...releaseOf(facts.installer?.version), unchecked: facts.unchecked };
   const patched = (options.patches ?? []).reduce(
     (documents, patch, index) => applyPatch(documents, patch, names?.patches[index] ?? `patch ${index + 1}`, release),
-    decodeDocuments(parseDocuments(options.base, names?.base ?? "the base configuration"), release).documents,
+    decodeDocuments(parseBase(options.base, names?.base ?? "the base configuration"), release).documents,
   );
   const worker = facts.role === "worker";
   const labels = Object.entries(facts.labels ?? {});
   const taints = Object.entries(facts.taints ?? {});
+  const viaKubernetes = {
+    labels: Object.fromEntries(labels.filter(([key]) => worker && isProtectedLabel(key))),
+    taints: Object.fromEntries(worker ? taints : []),
+  };
   const documents = [
     hostname,
     install,
@@ -102,17 +97,28 @@ export function composeMachineConfig(options: {
       labels.filter(([key]) => !worker || !isProtectedLabel(key)),
       worker ? [] : taints,
     ),
-  ].reduce<Document[]>((now, makePatch) => patchDocuments(now, makePatch(now, facts), release), patched);
+  ].reduce<Document[]>((now, makePatch) => patchDocuments(now, makePatch(now, facts), release), withoutSettings(patched, viaKubernetes));
   const given = at(kindOf(patched, "UnattendedInstallConfig"), "installer", "image") ?? at(mainOf(patched), "machine", "install", "image");
   return {
     text: printDocuments(documents),
     ...(facts.installer && typeof given === "string" && { replacedInstaller: given }),
     documents,
-    viaKubernetes: {
-      labels: Object.fromEntries(labels.filter(([key]) => worker && isProtectedLabel(key))),
-      taints: Object.fromEntries(worker ? taints : []),
-    },
+    viaKubernetes,
   };
+}
+
+/** Removes the labels and taints that are set through Kubernetes: a worker that tries to set them itself is refused. */
+function withoutSettings(documents: readonly Document[], { labels, taints }: ComposedConfig["viaKubernetes"]): Document[] {
+  const drop = (holder: Document, field: string, unwanted: object): Document => {
+    const given = holder[field];
+    if (!isMap(given) || !Object.keys(unwanted).some((key) => Object.hasOwn(given, key))) return holder;
+    const rest = Object.keys(unwanted).reduce(without, given);
+    return Object.keys(rest).length > 0 ? { ...holder, [field]: rest } : without(holder, field);
+  };
+  return documents.map((one) => {
+    if (one.kind === "KubeNodeConfig") return drop(drop(one, "labels", labels), "taints", taints);
+    return isMap(one.machine) ? { ...one, machine: drop(drop(one.machine, "nodeLabels", labels), "nodeTaints", taints) } : one;
+  });
 }
 
 type MakePatch = (now: readonly Document[], facts: MachineFacts) => Document[];
@@ -176,7 +182,7 @@ function nodeSettings(labels: readonly [string, string][], taints: readonly [str
  * text cannot be read, and `LO_CONFIG_PATCH` if Talos would refuse the patch; both messages begin with `name`.
  */
 export function applyPatch(documents: readonly Document[], text: string, name: string, release: Release): Document[] {
-  const values = parseYaml(text, name);
+  const values = parseUsersYaml(text, name);
   const [first] = values;
   try {
     if (Array.isArray(first) && values.length === 1) return decodeDocuments(applyJsonPatch(documents, first), release).documents;

@@ -120,7 +120,9 @@ export function createMachineConfigs(
     async problems(machine) {
       try {
         const { documents, replacedInstaller } = await compose(machine);
-        return [...checkMachineConfig(documents, of(machine)), ...replacementProblems(replacedInstaller, of(machine))];
+        const declaration = of(machine);
+        const installer = installerImage(installerOf(declaration, declaration.version));
+        return [...checkMachineConfig(documents, declaration), ...replacementProblems(replacedInstaller, installer, declaration)];
       } catch (thrown) {
         if (thrown instanceof LightsoutError) return [problemOf(thrown)];
         throw thrown;

@@ -6,5 +6,5 @@ export { parseDocuments, printDocuments } from "./documents.ts";
 export { shownDocuments } from "./hide.ts";
 export { patchDocuments } from "./merge.ts";
 export type { ConfigProblem, Expected } from "./rules/rule.ts";
-export { canonicalSchematic, type Schematic, schematicId } from "./schematic.ts";
-export { type ImportedCluster, type ImportedMachine, importTalhelper } from "./talhelper.ts";
+export { canonicalSchematic, emptySchematic, type Schematic, schematicId } from "./schematic.ts";
+export { type ImportedCluster, type ImportedMachine, importTalhelper } from "./talhelper/cluster.ts";

@@ -5,6 +5,7 @@ import { readBytesSync } from "../files/read.ts";
 import { createMachineConfigs, type Declaration } from "./configs.ts";
 import { decodeDocuments } from "./decode.ts";
 import { asDocuments, parseYaml } from "./documents.ts";
+import { type Foreign, foreignIn, isCipher } from "./foreign.ts";
 import { releaseOf } from "./release.ts";
 import { type ConfigProblem, error } from "./rules/rule.ts";
 
@@ -15,10 +16,10 @@ export interface OfflineVerdict {
   readonly incomplete?: string;
   /** Its base or patches lack secrets, or have placeholders for them. */
   readonly lacksSecrets?: boolean;
+  /** Its files that stand in for the real ones, such as an encrypted base. Lightsout could not use them as they are. */
+  readonly standIns?: readonly Foreign[];
 }
 
-/** The marks of SOPS, age, git-crypt and Ansible Vault. */
-const encrypted = /ENC\[AES256_GCM,|^(age-encryption\.org\/|-----BEGIN AGE ENCRYPTED|.GITCRYPT|\$ANSIBLE_VAULT;)/;
 const ofSecrets = ["secret-missing", "secret-placeholder"];
 
 /**
@@ -28,12 +29,13 @@ const ofSecrets = ["secret-missing", "secret-placeholder"];
  */
 export function createOfflineCheck(mayBeAbsent: (patch: string) => boolean): (machine: string, of: Declaration) => Promise<OfflineVerdict> {
   const files = new Map<string, Content>();
-  const contentOf = (file: string): Content => files.get(file) ?? (files.set(file, read(file)).get(file) as Content);
+  const contentOf = (file: string): Content => files.get(file) ?? (files.set(file, inspectFile(file)).get(file) as Content);
   const judged = new Map<string, readonly ConfigProblem[]>();
   const judgePatch = (file: string, declaration: Declaration): readonly ConfigProblem[] => {
     const content = contentOf(file);
-    if (content.is === "encrypted" || (content.is === "not here" && mayBeAbsent(file))) return [];
-    if (content.is !== "plain") return [error("unreadable", "", `The patch ${file} is ${content.is}`, "Commit it, or correct its path")];
+    if (content.foreign || (content.absent && mayBeAbsent(file))) return [];
+    if (content.text === undefined)
+      return [error("unreadable", "", `The patch ${file} is ${content.is}`, "Commit it, or correct its path")];
     const key = JSON.stringify([file, declaration.version, declaration.unchecked]);
     const problems = judged.get(key) ?? checkPatch(content.text, file, declaration);
     judged.set(key, problems);
@@ -42,30 +44,45 @@ export function createOfflineCheck(mayBeAbsent: (patch: string) => boolean): (ma
   const whyIncomplete = ({ base, patches, version }: Declaration): string | undefined => {
     if (version === undefined) return "talos.version is not declared";
     if (base === undefined) return "no base is declared";
-    if (contentOf(base).is !== "plain") return `the base is ${contentOf(base).is}`;
-    const lacking = patches.find((file) => contentOf(file).is !== "plain");
+    if (contentOf(base).text === undefined) return `the base is ${contentOf(base).is}`;
+    const lacking = patches.find((file) => contentOf(file).text === undefined);
     return lacking && `the patch ${lacking} is ${contentOf(lacking).is}`;
   };
   return async (machine, declaration) => {
     const incomplete = whyIncomplete(declaration);
-    if (incomplete !== undefined) return { incomplete, problems: declaration.patches.flatMap((file) => judgePatch(file, declaration)) };
+    if (incomplete !== undefined) {
+      const { base, patches } = declaration;
+      const foreign = (base === undefined ? patches : [base, ...patches]).flatMap((file) => contentOf(file).foreign ?? []);
+      const wrong = foreign.filter(({ standsIn }) => !standsIn).map(({ fix, message }) => error("unreadable", "", message, fix));
+      const problems = [...wrong, ...patches.flatMap((file) => judgePatch(file, declaration))];
+      return { incomplete, problems, standIns: foreign.filter(({ standsIn }) => standsIn) };
+    }
     const all = await createMachineConfigs(() => declaration).problems(machine);
     const problems = all.filter(({ code }) => !ofSecrets.includes(code));
     return { problems, lacksSecrets: problems.length < all.length };
   };
 }
 
-type Content = { readonly is: "plain"; readonly text: string } | { readonly is: "encrypted" | "not here" | `not readable (${string})` };
+interface Content {
+  /** Completes "the file is". */
+  readonly is: string;
+  /** Only of a plain file. */
+  readonly text?: string;
+  readonly foreign?: Foreign;
+  readonly absent?: true;
+}
 
-function read(file: string): Content {
+/** What a base or a patch holds. */
+export function inspectFile(file: string): Content {
   try {
     const bytes = readBytesSync(file, "machineConfig");
     // age and git-crypt write no text.
-    if (encrypted.test(bytes.toString("latin1"))) return { is: "encrypted" };
-    const { text } = decodeText(bytes, "machineConfig", file);
-    return encrypted.test(text) ? { is: "encrypted" } : { is: "plain", text };
+    const start = bytes.toString("latin1", 0, 100);
+    const text = isCipher(start) ? start : decodeText(bytes, "machineConfig", file).text;
+    const foreign = foreignIn(text, file);
+    return foreign ? { is: foreign.is, foreign } : { is: "plain", text };
   } catch (thrown) {
-    return { is: isAbsent(thrown) ? "not here" : `not readable (${explain(thrown)})` };
+    return isAbsent(thrown) ? { is: "not here", absent: true } : { is: `not readable (${explain(thrown)})` };
   }
 }
 

@@ -81,3 +81,6 @@ function written(value: unknown, inner: Shape): unknown {
   if (Array.isArray(value) && of?.keys) return value.map((item) => fieldsOf(item, of));
   return words ? String(value).toLowerCase() : value;
 }
+
+/** The id of the schematic without any customization. */
+export const emptySchematic: string = schematicId({});

@@ -3,7 +3,7 @@ import { dirname, relative, sep } from "node:path";
 import { isJobCheck } from "#adapters/checks/port.ts";
 import type { FileCheck } from "#adapters/cli/shell.ts";
 import { nearest } from "#adapters/inventory/mod.ts";
-import { createOfflineCheck } from "#adapters/machineconfig/offline.ts";
+import { createOfflineCheck, type OfflineVerdict } from "#adapters/machineconfig/offline.ts";
 import type { MachineProblems, NotChecked } from "#adapters/operator/port.ts";
 import { LightsoutError, listed, milliseconds } from "#events";
 import { shortGrace } from "#functions/recovery/grace.ts";
@@ -26,10 +26,10 @@ export async function checkFile(asked: { readonly config: string; readonly machi
     const notChecked = [{ what: "versions and machine configurations", why: "the file has problems", machines: [] }];
     return { ok: false, file, problems: error.problems, machines: [], notChecked };
   }
-  const { machines, notChecked } = await checkMachines(loaded, chosen(loaded.config.machines, asked.machine));
+  const { machines, notChecked, standIns } = await checkMachines(loaded, chosen(loaded.config.machines, asked.machine));
   const ok = !machines.some(({ problems }) => problems.some(({ level }) => level === "error"));
   const tooShort = shortGrace(milliseconds(loaded.config.grace));
-  const warnings = tooShort ? [{ message: tooShort.seen, fix: tooShort.todo }] : [];
+  const warnings = [...(tooShort ? [{ message: tooShort.seen, fix: tooShort.todo }] : []), ...standIns];
   return { ok, file, problems: [], warnings, machines, notChecked: [...notChecked, ...beyondTheFile(loaded, [...references])] };
 }
 
@@ -50,10 +50,13 @@ async function checkMachines({ config, file }: LoadedConfig, asked: readonly Mac
   const missing = new Set([...new Set(asked.flatMap(jobsOf))].filter((job) => !existsSync(job) && !mayBeAbsent(job)));
   const machines: MachineProblems[] = [];
   const gaps: { readonly what: string; readonly why: string; readonly machine: string }[] = [];
+  const standIns = new Map<string, string>();
   for (const machine of asked) {
     const { name } = machine;
     const declaration = declarationOf(name);
-    const verdict = declaration ? await checkConfiguration(name, declaration) : { problems: [], incomplete: "Talos is not declared" };
+    const verdict: OfflineVerdict = declaration
+      ? await checkConfiguration(name, declaration)
+      : { problems: [], incomplete: "Talos is not declared" };
     const ofVersions = checkVersions(machine);
     // The same mistake would show again in each image of the configuration.
     const ofConfiguration = verdict.problems.filter(({ code }) => !ofVersions.some((one) => one.code === code));
@@ -62,11 +65,14 @@ async function checkMachines({ config, file }: LoadedConfig, asked: readonly Mac
       machines.push({ machine: name, problems: problems.toSorted((a, b) => a.level.localeCompare(b.level)) });
     if (verdict.incomplete !== undefined) gaps.push({ what: "the machine configuration", why: verdict.incomplete, machine: name });
     if (verdict.lacksSecrets) gaps.push({ what: "the cluster's secrets", why: "the base lacks them, or has placeholders", machine: name });
+    if (verdict.incomplete === undefined && (machine.talos?.schematic ?? machine.talos?.installer) === undefined)
+      gaps.push({ what: "the installer", why: "no schematic or installer is declared", machine: name });
+    for (const { fix, message } of verdict.standIns ?? []) standIns.set(message, fix);
   }
   const notChecked = [...Map.groupBy(gaps, ({ why }) => why)].map(
     ([why, alike]): NotChecked => ({ what: alike[0]?.what ?? "", why, machines: alike.map(({ machine }) => machine) }),
   );
-  return { machines, notChecked };
+  return { machines, notChecked, standIns: Array.from(standIns, ([message, fix]) => ({ message, fix })) };
 }
 
 const jobsOf = ({ checks = [] }: MachineConfig): string[] => checks.filter(isJobCheck).map(({ job }) => job);

@@ -1,4 +1,5 @@
 import { accessSync, constants, existsSync, statSync } from "node:fs";
+import { inspectFile } from "#adapters/machineconfig/offline.ts";
 import { shellWord } from "#events";
 import type { LoadedConfig } from "../load.ts";
 import { readableByAll } from "../schema/file-access.ts";
@@ -14,7 +15,7 @@ type Named = Pick<NamedFile, "path" | "what" | "secret" | "needed">;
 export function checkFiles({ config, secretFiles }: Pick<LoadedConfig, "config" | "secretFiles">): readonly Finding[] {
   const secrets = [...secretFiles].map((path): Named => ({ path, what: "a secret", secret: true, needed: "use" }));
   const all = [...secrets, ...namedFiles(config).filter(({ kind, path }) => kind === "file" && !secretFiles.has(path))];
-  const troubles = all.flatMap((named) => judge(named) ?? []);
+  const troubles = [...all.flatMap((named) => judge(named) ?? []), ...foreignFiles(config)];
   if (troubles.length > 0) return troubles;
   const there = all.filter(({ path }) => existsSync(path));
   if (there.length === 0) return [ok("files", "it needs no other file to start")];
@@ -22,6 +23,12 @@ export function checkFiles({ config, secretFiles }: Pick<LoadedConfig, "config" 
   return [
     ok("files", `${there.length} of the files that it names can be read; ${secret} of them are secret, and protected from other users`),
   ];
+}
+
+/** Finds bases and patches that are encrypted, templates, or the input of another tool. */
+function foreignFiles({ machines }: LoadedConfig["config"]): Finding[] {
+  const files = new Set(machines.flatMap(({ talos }) => (talos ? [talos.base ?? [], talos.patches].flat() : [])));
+  return [...files].flatMap((file) => inspectFile(file).foreign ?? []).map(({ fix, message }) => failure("files", message, fix));
 }
 
 function judge({ path, needed, secret, what }: Named): Finding | undefined {

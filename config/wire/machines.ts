@@ -1,5 +1,5 @@
 import type { Machine } from "#adapters/inventory/mod.ts";
-import { type Declaration, schematicId } from "#adapters/machineconfig/mod.ts";
+import { type Declaration, emptySchematic } from "#adapters/machineconfig/mod.ts";
 import { drivers } from "#adapters/power/drivers.ts";
 import { outletName } from "#adapters/power/mains/drivers.ts";
 import { type Duration, factoryInstallerIn, present, publicFactory } from "#events";
@@ -27,9 +27,6 @@ export function declarationsOf(config: Config): (machine: string) => Declaration
   const known = new Map(config.machines.map((machine) => [machine.name, declarationOf(machine)]));
   return (machine) => known.get(machine);
 }
-
-/** What a blank machine gets if no schematic is declared. */
-const emptySchematic = schematicId({});
 
 function declarationOf({ node, role, talos }: MachineConfig): Declaration | undefined {
   if (!talos) return undefined;

@@ -83,6 +83,18 @@ test.each([{ "all.yaml": sops }, { "all.yaml": undefined, "all.sops.yaml": sops 
   expect(found).toEqual({ code: 0, text: expect.stringContaining("of w-1, w-2: the patch all.yaml is") });
 });
 
+test("warns once of an encrypted base, and fails for a template that is not YAML", async () => {
+  const encrypted = await check({ "worker.yaml": sops });
+  expect(encrypted.text.match(/warning: worker.yaml is encrypted with SOPS.*\n.*lightsout init --cluster/g)).toHaveLength(1);
+  const template = await check({ "worker.yaml": "machine:\n  {% if a %}\n  type: worker\n  {% endif %}\n" });
+  expect(template).toEqual({ code: 1, text: expect.stringMatching(/worker.yaml is a Jinja template.*\n.*lightsout init --cluster/) });
+});
+
+test("names the machines whose installer it cannot check", async () => {
+  const { text } = await check({ "worker.yaml": generated("worker") });
+  expect(text).toContain("the installer of w-1, w-2: no schematic or installer is declared");
+});
+
 test("checks one machine, a CSV file, and the example", async () => {
   expect((await check({}, "w-2")).text).toContain("the machine configuration of w-2:");
   expect(await check({}, "w-3")).toEqual({ code: 1, text: expect.stringContaining("The file has no machine w-3") });

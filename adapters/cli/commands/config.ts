@@ -45,7 +45,7 @@ export function configCommand(program: Command, shell: Shell): void {
         const { machines, notChecked = [], refused } = answer;
         shell.show(answer, () => [
           ...(refused === undefined ? [] : ["The newest lightsout.yaml is not in use:", ...refused.split("\n").map((line) => `  ${line}`)]),
-          ...(machines.length === 0
+          ...(machines.length === 0 && notChecked.length === 0
             ? ["No machine has a declared configuration: add talos to lightsout.yaml"]
             : machines.flatMap(problemLines).map(withHashes)),
           ...notCheckedLines(notChecked),

@@ -1,11 +1,14 @@
 import { existsSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname, isAbsolute, join } from "node:path";
 import type { Command } from "commander";
 import { orFileError } from "../../files/error.ts";
 import { readTextSync } from "../../files/read.ts";
 import { Failure } from "../failure.ts";
 import { asIs } from "../layout.ts";
 import type { Shell } from "../shell.ts";
+
+/** talhelper's files with variables, in the order in which it reads them. */
+const talenvFiles = ["talenv.yaml", "talenv.sops.yaml", "talenv.yml", "talenv.sops.yml"];
 
 /**
  * `import`: converts another tool's configuration into a section of `lightsout.yaml`. Sends no requests. It loads its converters on demand,
@@ -27,11 +30,14 @@ export function importCommand(program: Command, shell: Shell): void {
     .action(
       shell.action(async (file: string) => {
         const talconfig = read(file, "the talconfig.yaml that `talhelper genconfig` reads");
-        const talenv = ["talenv.yaml", "talenv.yml"].map((name) => join(dirname(file), name)).find(existsSync);
-        const variables = talenv && read(talenv, "a talconfig.yaml whose talenv.yaml can be read");
+        const beside = (path: string) => (isAbsolute(path) ? path : join(dirname(file), path));
+        const readBeside = (path: string) => readTextSync(beside(path), "imported");
+        const talenv = talenvFiles.filter((name) => existsSync(beside(name))).map(readBeside);
         const { importTalhelper } = await import("#adapters/machineconfig/mod.ts");
         const { talhelperSection } = await import("../imported/talhelper.ts");
-        return show(talhelperSection(importTalhelper(talconfig, variables), dirname(file)));
+        return show(
+          talhelperSection(importTalhelper(talconfig, { name: file, talenv, env: shell.hooks.env, read: readBeside }), dirname(file)),
+        );
       }),
     );
   group

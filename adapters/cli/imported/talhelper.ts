@@ -1,5 +1,6 @@
 import { isAbsolute, join } from "node:path";
 import type { ImportedCluster, ImportedMachine } from "#adapters/machineconfig/mod.ts";
+import { factoryInstaller, listed, present, publicFactory, versionPlaceholder } from "#plain";
 
 /** A part of `lightsout.yaml`, ready to be written. */
 interface Section {
@@ -16,56 +17,54 @@ interface Section {
 export function talhelperSection(cluster: ImportedCluster, folder: string): { section: Section; notes: readonly string[] } {
   const { clusterName, kubernetesVersion, machines, talosVersion } = cluster;
   const at = (file: string) => `${isAbsolute(folder) ? "" : "./"}${join(folder, file)}`;
+  const withoutDisk = machines.filter(({ disk }) => !disk).map(({ name }) => name);
   const notes = [
     ...cluster.notes,
     `Run talhelper genconfig again after each change: machines are installed from ${at("clusterconfig")}`,
-    ...machines.flatMap(machineNotes),
+    ...(withoutDisk.length > 0
+      ? [`${listed(withoutDisk)}: write talos.disk with the serial or wwid of its disk (talosctl get disks -o yaml)`]
+      : []),
     "talhelper knows no bmc, uuid and serial, and often no macs. When this section is in lightsout.yaml, run: lightsout init --add",
   ];
-  const talos = {
+  const [first, ...others] = new Set(machines.flatMap(({ registry }) => registry ?? []));
+  const registry = others.length === 0 ? (first ?? publicFactory) : publicFactory;
+  const talos = present({
     talosconfig: at("clusterconfig/talosconfig"),
     context: clusterName,
-    ...(talosVersion !== undefined && { version: talosVersion }),
-    ...(kubernetesVersion !== undefined && { kubernetes: kubernetesVersion }),
-  };
-  return { section: { talos, machines: Object.fromEntries(machines.map((machine) => [machine.name, entryOf(machine, at)])) }, notes };
+    version: talosVersion,
+    kubernetes: kubernetesVersion,
+    registry: registry === publicFactory ? undefined : registry,
+  });
+  const entries = machines.map((machine) => [machine.name, entryOf(machine, registry, at)]);
+  return { section: { talos, machines: Object.fromEntries(entries) }, notes };
 }
 
-function entryOf(machine: ImportedMachine, at: (file: string) => string): object {
-  const { addresses, arch, file, labels, macs, role, schematic, schematicId, secureBoot, taints } = machine;
-  const disk = diskOf(machine);
-  const extensions = schematic?.customization?.systemExtensions?.officialExtensions;
+function entryOf(machine: ImportedMachine, siteRegistry: string, at: (file: string) => string): object {
+  const { address, arch, disk, file, labels, macs, node, platform, role, secureBoot, taints } = machine;
+  const talos = present({
+    config: file && at(file),
+    ...imageOf(machine, siteRegistry),
+    platform,
+    secureBoot,
+    arch,
+    disk,
+    labels: unlessEmpty(labels),
+    taints: unlessEmpty(taints),
+  });
+  return present({ role, node, macs: unlessEmpty(macs), address, talos });
+}
+
+function imageOf(machine: ImportedMachine, siteRegistry: string): object {
+  const { installer, platform, registry = siteRegistry, schematic, schematicId: id, secureBoot = false } = machine;
+  if (id === undefined) return { installer };
+  // A site has one registry, so a machine with another needs the whole name.
+  if (registry !== siteRegistry)
+    return { installer: factoryInstaller({ registry, platform, secureBoot, schematic: id }, versionPlaceholder) };
   const kernelArgs = schematic?.customization?.extraKernelArgs?.filter((one) => one !== "") ?? [];
   return {
-    role,
-    ...(macs.length > 0 && { macs }),
-    ...(addresses[0] !== undefined && { address: addresses[0].replace(/\/\d+$/, "") }),
-    talos: {
-      config: at(file),
-      ...(schematicId !== undefined && { schematic: kernelArgs.length > 0 ? { id: schematicId, kernelArgs } : schematicId }),
-      ...(schematicId !== undefined && extensions && { extensions }),
-      ...(secureBoot && { secureBoot }),
-      ...(arch && { arch }),
-      ...(disk && { disk }),
-      ...(Object.keys(labels).length > 0 && { labels }),
-      ...(Object.keys(taints).length > 0 && { taints }),
-    },
+    schematic: kernelArgs.length > 0 ? { id, kernelArgs } : id,
+    extensions: schematic?.customization?.systemExtensions?.officialExtensions,
   };
 }
 
-/** Only an exact serial or WWID, because a pattern may match several disks. */
-function diskOf({ installDiskSelector: selector = {} }: ImportedMachine): { serial: string } | { wwid: string } | undefined {
-  const { serial, wwid } = selector;
-  const exact = (value: unknown): value is string => typeof value === "string" && value !== "" && !/[*?[\]]/.test(value);
-  return exact(serial) ? { serial } : exact(wwid) ? { wwid } : undefined;
-}
-
-function machineNotes(machine: ImportedMachine): string[] {
-  const { name, schematicId } = machine;
-  return [
-    ...(diskOf(machine) ? [] : [`${name}: write talos.disk with the serial or wwid of its disk (talosctl get disks -o yaml)`]),
-    ...(schematicId === undefined
-      ? [`${name}: write talos.schematic: without it Lightsout does not know what the machine should run`]
-      : []),
-  ];
-}
+const unlessEmpty = <Value extends object>(value: Value): Value | undefined => (Object.keys(value).length > 0 ? value : undefined);

@@ -124,7 +124,7 @@ export const nodeRule: Rule = ({ documents, main, worker }) => {
           "label-protected",
           labelPath,
           `A worker is not allowed to give itself the label ${key}`,
-          "Declare it in the inventory: it is set through Kubernetes",
+          "Declare it in talos.labels of lightsout.yaml: it is then set through Kubernetes",
         ),
       ),
     ...(worker && taints.length > 0
@@ -133,7 +133,7 @@ export const nodeRule: Rule = ({ documents, main, worker }) => {
             "taint-on-worker",
             taintPath,
             "A worker cannot change its taints later",
-            "Declare them in the inventory: they are set through Kubernetes",
+            "Declare each in talos.taints of lightsout.yaml: they are then set through Kubernetes",
           ),
         ]
       : []),

@@ -1,22 +1,28 @@
-import { factoryInstallerIn, isStockInstaller, publicFactory, repositoryOf, versionPlaceholder } from "#events";
+import { factoryInstallerIn, isAtLeast, isStockInstaller, publicFactory, repositoryOf, versionPlaceholder } from "#events";
 import type { Stated } from "../port.ts";
+import { emptySchematic } from "../schematic.ts";
 import { type ConfigProblem, warning } from "./rule.ts";
 
-/** Warns if the installer of a base or a patch has something that lightsout.yaml does not declare: a blank machine would not get it. */
-export function replacementProblems(given: string | undefined, declaration: Stated & { readonly stated?: Stated }): ConfigProblem[] {
-  const stated = declaration.stated ?? declaration;
-  if (given === undefined || isStockInstaller(given) || stated.installer !== undefined) return [];
-  const named = factoryInstallerIn(given);
-  const { platform = "metal", registry, schematic, secureBoot } = named ?? {};
-  const keys = named
-    ? [
-        secureBoot && stated.secureBoot === undefined && "secureBoot: true",
-        platform !== "metal" && stated.platform === undefined && `platform: ${platform}`,
-        registry !== publicFactory && stated.registry === undefined && `registry: ${registry}`,
-        stated.schematic === undefined && schematic !== declaration.schematic && `schematic: ${schematic}`,
-      ].filter(Boolean)
-    : [`installer: "${repositoryOf(given)}:${versionPlaceholder}"`];
+/** Warns if the installer of a base or a patch differs from the declared one, which replaces it, in more than its version. */
+export function replacementProblems(given: string | undefined, declared: string, stated: Stated): ConfigProblem[] {
+  if (given === undefined || isGenerated(given) || repositoryOf(given) === repositoryOf(declared)) return [];
+  const [had, gets] = [factoryInstallerIn(given), factoryInstallerIn(declared)];
+  const keys =
+    had && gets && stated.installer === undefined
+      ? [
+          had.secureBoot !== gets.secureBoot && `secureBoot: ${had.secureBoot}`,
+          // The older form of the name has no platform.
+          had.platform !== undefined && had.platform !== gets.platform && `platform: ${had.platform}`,
+          had.registry !== gets.registry && `registry: ${had.registry}`,
+          had.schematic !== gets.schematic && `schematic: ${had.schematic}`,
+        ].filter(Boolean)
+      : [`installer: "${repositoryOf(given)}:${versionPlaceholder}"`];
   if (keys.length === 0) return [];
-  const message = `The base or a patch names ${given}, and a blank machine would get another installer`;
+  const message = `The base or a patch names ${given}, and a blank machine would get another installer: ${declared}`;
   return [warning("installer-changed", "machine.install.image", message, `To keep it, write under talos: ${keys.join(", ")}`)];
 }
+
+/** Whether `talosctl gen config` writes this installer, whatever a machine runs. From 1.14 on that is the one of the empty schematic. */
+const isGenerated = (image: string): boolean =>
+  isStockInstaller(image) ||
+  (repositoryOf(image) === `${publicFactory}/metal-installer/${emptySchematic}` && isAtLeast(image.split(":")[1], 1, 14));

@@ -1,4 +1,5 @@
 import { at, kindOf } from "../documents.ts";
+import { fromCluster } from "../foreign.ts";
 import { type ConfigProblem, error, type Rule, type Subject } from "./rule.ts";
 
 interface Secret {
@@ -37,7 +38,7 @@ export function touchesSecret({ document, path }: { readonly document: string; r
 
 const isPem = (text: string) => /^-----BEGIN [A-Z0-9 ]+-----\r?\n/.test(Buffer.from(text, "base64").toString("latin1"));
 /** Text in place of a removed secret: talosctl's asterisks, variables that were not replaced, words from examples. */
-const isPlaceholder = (text: string) => /^(\*+|<.*>|.*\$\{.*\}.*|.*\{\{.*\}\}.*|redacted|changeme|todo|xxx+)$/i.test(text.trim());
+const isPlaceholder = (text: string) => /^(\*+|<.*>|.*\$\{.*\}.*|.*\{\{.*\}\}.*|op:\/\/.*|redacted|changeme|todo|xxx+)$/i.test(text.trim());
 
 /** Checks that every secret that the role needs is present and valid, and that a worker has no secrets of a control plane. */
 export const secretRule: Rule = (subject) => [...secrets.flatMap((secret) => judge(subject, secret)), ...encryptionProblems(subject)];
@@ -64,7 +65,7 @@ function encryptionProblems({ documents, main, worker }: Subject): ConfigProblem
     .map((path) => error("secret-placeholder", path, "This is a placeholder instead of a secret", render));
 }
 
-const render = "Render the base again with its secrets: talosctl gen config --with-secrets, or talhelper genconfig";
+const render = `Render the base again with its secrets (talosctl gen config --with-secrets, talhelper genconfig), or ${fromCluster}`;
 const missing = (path: string) => error("secret-missing", path, "This secret is missing: the machine could not join", render);
 const foreign = (path: string) =>
   error("secret-foreign", path, "Only control planes may have this; Talos refuses it on a worker", "Render the base for a worker");

@@ -246,13 +246,16 @@ describe("import talhelper", () => {
           address: 10.0.10.21
           talos:
             config: FOLDER/clusterconfig/home-gpu-01.yaml
+            schematic: 376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba
             taints:
               gpu: :NoSchedule"
     `);
     expect(err.replaceAll(folder, "FOLDER")).toMatchInlineSnapshot(`
-      "# Run talhelper genconfig again after each change: machines are installed from FOLDER/clusterconfig
+      "# Keys of the cluster that are not carried over, and in effect only as far as talhelper writes them into its files: endpoint
+      # Keys of cp-01 that are not carried over, and in effect only as far as talhelper writes them into its files: networkInterfaces, patches
+      # Keys of gpu-01 that are not carried over, and in effect only as far as talhelper writes them into its files: installDisk
+      # Run talhelper genconfig again after each change: machines are installed from FOLDER/clusterconfig
       # gpu-01: write talos.disk with the serial or wwid of its disk (talosctl get disks -o yaml)
-      # gpu-01: write talos.schematic: without it Lightsout does not know what the machine should run
       # talhelper knows no bmc, uuid and serial, and often no macs. When this section is in lightsout.yaml, run: lightsout init --add"
     `);
     const { machines } = parseConfig(out, { file: "lightsout.yaml", folder, env: {} });
@@ -272,6 +275,17 @@ describe("import talhelper", () => {
     const { machines } = parseConfig((await run("import", "talhelper", file)).out, { file: "lightsout.yaml", folder, env: {} });
     expect(machines[0]?.talos).toMatchObject({ version: "v1.12.6", schematic: { id }, secureBoot: true, arch: "arm64" });
     expect((await run("import", "talhelper", talconfig({ ...cluster, clusterName: `\${name}` }))).err).toContain("{name} comes from the");
+  });
+
+  it("reads the patches and the encrypted variables beside the file", async () => {
+    const { run } = await createRig();
+    writeFileSync(join(folder, "talenv.sops.yaml"), "DISK: ENC[AES256_GCM,data:a]\nsops:\n  version: 3.9.0\n");
+    writeFileSync(join(folder, "own.yaml"), "machine: {install: {image: ghcr.io/me/installer:v1.13.9}}");
+    const nodes = [{ hostname: "a", ipAddress: "10.0.0.1", installDiskSelector: { serial: `\${DISK:-S1}` } }];
+    const { err, out } = await run("import", "talhelper", talconfig({ ...cluster, nodes, patches: ["@./own.yaml", "@./gone.yaml"] }));
+    expect(out).toContain("installer: ghcr.io/me/installer:{version}");
+    expect(out).not.toContain("disk");
+    expect(err).toMatch(/DISK.*sops exec-env.*\n.*gone.yaml.*If that patch sets the installer/);
   });
 
   it("writes paths relative to the folder of talconfig.yaml", () => {

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { createMachineConfigs, type Declaration, parseDocuments } from "#adapters/machineconfig/mod.ts";
+import { createMachineConfigs, type Declaration, emptySchematic, parseDocuments } from "#adapters/machineconfig/mod.ts";
 import { LightsoutError } from "#events";
 import { generated } from "#test/lab/generated-config.ts";
 
@@ -48,6 +48,34 @@ describe("a declaration", () => {
     const fix = "To keep it, write under talos: secureBoot: true, registry: f.example";
     expect(await configs({ patches }).problems("gpu-01")).toMatchObject([{ level: "warning", fix }]);
     expect(await configs({ patches, secureBoot: true, registry: "f.example" }).problems("gpu-01")).toEqual([]);
+  });
+
+  const other = "ab".repeat(32);
+  it.each([
+    [`factory.talos.dev/metal-installer/${other}:v1.13.9`, {}, `schematic: ${other}`],
+    [`factory.talos.dev/metal-installer/${emptySchematic}:v1.13.9`, {}, `schematic: ${emptySchematic}`],
+    [`factory.talos.dev/metal-installer-secureboot/${schematic}:v1.13.9`, { secureBoot: false }, "secureBoot: true"],
+    [`factory.talos.dev/metal-installer/${schematic}:v1.13.9`, { secureBoot: true }, "secureBoot: false"],
+    [`factory.talos.dev/nocloud-installer/${schematic}:v1.13.9`, { platform: "metal" }, "platform: nocloud"],
+    [`factory.talos.dev/installer/${schematic}:v1.13.9`, { registry: "f.example" }, "registry: factory.talos.dev"],
+    ["ghcr.io/a/installer:v1.13.9", { installer: "ghcr.io/b/installer:{version}" }, 'installer: "ghcr.io/a/installer:{version}"'],
+    [`factory.talos.dev/installer/${schematic}:v1.12.0`, {}, undefined],
+    [`factory.talos.dev/metal-installer/${emptySchematic}:v1.14.1`, {}, undefined],
+  ])("is compared with the installer %s of its base", async (image, declared, keys) => {
+    const base = file("installer.yaml", generated("worker").replace("ghcr.io/siderolabs/installer:v1.13.9", image));
+    const fixes = (await configs({ ...declared, base }).problems("gpu-01")).map(({ fix }) => fix);
+    expect(fixes).toEqual(keys ? [`To keep it, write under talos: ${keys}`] : []);
+  });
+
+  it("takes the labels and taints that Kubernetes sets out of a worker's configuration, and no others", async () => {
+    const settings = "nodeLabels: {node-role.kubernetes.io/gpu: '', a: b}, nodeTaints: {nvidia.com/gpu: ':NoSchedule'}";
+    const patches = [file("node.yaml", `machine: {${settings}}`)];
+    expect(await configs({ patches }).problems("gpu-01")).toEqual([]);
+    const { text, viaKubernetes } = await configs({ patches }).render("gpu-01");
+    expect(mainOf(text).machine.nodeLabels).toEqual({ a: "b", "example.com/rack": "r1" });
+    expect(viaKubernetes).toEqual({ labels: { "node-role.kubernetes.io/gpu": "" }, taints: gpu.taints });
+    const undeclared = await configs({ patches, labels: {}, taints: {} }).problems("gpu-01");
+    expect(undeclared.map(({ code }) => code)).toEqual(["label-protected", "taint-on-worker"]);
   });
 
   it("is not rendered from a file that others can change, and the error says how to fix that", async () => {

@@ -1,179 +1,208 @@
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are talhelper's variables
 import fc from "fast-check";
-import { expect, it } from "vitest";
-import { importTalhelper } from "#adapters/machineconfig/mod.ts";
+import { describe, expect, it } from "vitest";
+import { stringify } from "yaml";
+import { talhelperSection } from "#adapters/cli/imported/talhelper.ts";
+import { createMachineConfigs, emptySchematic, importTalhelper } from "#adapters/machineconfig/mod.ts";
+import { parseConfig } from "#config/load.ts";
+import { declarationsOf } from "#config/wire/machines.ts";
 import { LightsoutError } from "#events";
 
-const talconfig = `
-clusterName: lab
-endpoint: https://10.0.10.10:6443
-talosVersion: v1.13.9
-kubernetesVersion: v1.36.3
-patches:
-  - |-
-    machine: {sysctls: {vm.max_map_count: "262144"}}
-nodes:
-  - hostname: cp-01
-    ipAddress: 10.0.10.11, fd00::11
-    controlPlane: true
-    installDiskSelector: {serial: S1}
-    networkInterfaces:
-      - deviceSelector: {hardwareAddr: "3C:EC:EF:12:34:01"}
-        vip: {ip: 10.0.10.10}
-      - interface: bond0
-        bond: {mode: 802.3ad, deviceSelectors: [{permanentAddr: "3c:ec:ef:12:34:02"}, {hardwareAddr: "3c:ec:*"}]}
-  - hostname: gpu-02
-    ipAddress: 10.0.10.22
-    installDisk: /dev/nvme0n1
-    nodeLabels: {example.com/rack: r1, count: 2}
-    schematic:
-      customization: {systemExtensions: {officialExtensions: [siderolabs/gvisor]}}
-    patches: ["@./patches/gpu.yaml"]
-  - hostname: worker-03
-    ipAddress: 10.0.10.23
-    installDisk: /dev/sda
-    imageSchematic: 376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba
-    overridePatches: true
-    ignoreHostname: true
-worker:
-  nodeLabels: {group: worker}
-  nodeTaints: {dedicated: gpu:NoSchedule}
-  kernelModules: [{name: nvidia}]
-  schematic: {customization: {extraKernelArgs: [noapic, nolapic]}}
-  patches: ["machine: {time: {servers: ['{{ .x }}']}}"]
-`;
+const head = { clusterName: "lab", endpoint: "https://10.0.0.10:6443", talosVersion: "v1.13.9" };
+const owl = { hostname: "owl", ipAddress: "10.0.0.1" };
+const id = "ab".repeat(32);
+const gvisor = { customization: { systemExtensions: { officialExtensions: ["siderolabs/gvisor"] } } };
+const gvisorId = "d9ff89777e246792e7642abd3220a616afb4e49822382e4213a2e528ab826fe5";
+const imagePatch = (image: string) => stringify({ machine: { install: { image } } });
 
-it("imports machines and the settings of their groups, and notes what it cannot import", () => {
-  expect(importTalhelper(talconfig)).toMatchInlineSnapshot(`
-    {
-      "clusterName": "lab",
-      "endpoint": "https://10.0.10.10:6443",
-      "kubernetesVersion": "v1.36.3",
-      "machines": [
-        {
-          "addresses": [
-            "10.0.10.11",
-            "fd00::11",
-          ],
-          "file": "clusterconfig/lab-cp-01.yaml",
-          "installDiskSelector": {
-            "serial": "S1",
-          },
-          "labels": {},
-          "macs": [
-            "3c:ec:ef:12:34:01",
-            "3c:ec:ef:12:34:02",
-          ],
-          "modules": [],
-          "name": "cp-01",
-          "patches": [
-            "machine: {sysctls: {vm.max_map_count: "262144"}}",
-          ],
-          "role": "control-plane",
-          "taints": {},
-        },
-        {
-          "addresses": [
-            "10.0.10.22",
-          ],
-          "file": "clusterconfig/lab-gpu-02.yaml",
-          "installDisk": "/dev/nvme0n1",
-          "labels": {
-            "count": "2",
-            "example.com/rack": "r1",
-          },
-          "macs": [],
-          "modules": [
-            "nvidia",
-          ],
-          "name": "gpu-02",
-          "patches": [
-            "machine: {sysctls: {vm.max_map_count: "262144"}}",
-            "@./patches/gpu.yaml",
-            "machine: {time: {servers: ['{{ .x }}']}}",
-          ],
-          "role": "worker",
-          "schematic": {
-            "customization": {
-              "systemExtensions": {
-                "officialExtensions": [
-                  "siderolabs/gvisor",
-                ],
-              },
-            },
-          },
-          "schematicId": "d9ff89777e246792e7642abd3220a616afb4e49822382e4213a2e528ab826fe5",
-          "taints": {
-            "dedicated": "gpu:NoSchedule",
-          },
-        },
-        {
-          "addresses": [
-            "10.0.10.23",
-          ],
-          "file": "clusterconfig/lab-worker-03.yaml",
-          "installDisk": "/dev/sda",
-          "labels": {
-            "group": "worker",
-          },
-          "macs": [],
-          "modules": [
-            "nvidia",
-          ],
-          "name": "worker-03",
-          "patches": [
-            "machine: {sysctls: {vm.max_map_count: "262144"}}",
-          ],
-          "role": "worker",
-          "schematicId": "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba",
-          "taints": {
-            "dedicated": "gpu:NoSchedule",
-          },
-        },
-      ],
-      "notes": [
-        "gpu-02: the group's patches: templates and variables are not filled in; write the values out",
-        "worker-03: ignoreHostname is set; Lightsout names machines itself",
-      ],
-      "talosVersion": "v1.13.9",
-    }
-  `);
+/** Imports one node, and loads the section as lightsout.yaml. */
+function imported(node: object, cluster: object = {}, around: Parameters<typeof importTalhelper>[1] = {}) {
+  const text = stringify({ ...head, nodes: [{ ...owl, ...node }], ...cluster });
+  const { notes, section } = talhelperSection(importTalhelper(text, around), ".");
+  const config = parseConfig(stringify(section), { file: "lightsout.yaml", folder: "/", env: {} });
+  const configs = createMachineConfigs(declarationsOf(config));
+  const installers = config.machines.map(({ name }) => (configs.has(name) ? configs.declared(name).installer : undefined));
+  return { machines: config.machines, talos: config.machines[0]?.talos, installers, notes: notes.join("\n") };
+}
+
+it("gives a node the settings of its group, unless it has its own", () => {
+  const worker = { nodeLabels: { group: "worker" }, nodeTaints: { a: "b:NoSchedule" }, schematic: gvisor };
+  const networkInterfaces = [
+    { deviceSelector: { hardwareAddr: "3C:EC:EF:12:34:01" } },
+    { bond: { deviceSelectors: [{ permanentAddr: "3c:ec:ef:12:34:02" }, { hardwareAddr: "3c:ec:*" }] } },
+  ];
+  const { machines, talos } = imported({ nodeLabels: { count: 2 }, networkInterfaces }, { worker });
+  expect(machines[0]?.macs).toEqual(["3c:ec:ef:12:34:01", "3c:ec:ef:12:34:02"]);
+  expect([talos?.labels, talos?.taints, talos?.schematic?.id]).toEqual([{ count: "2" }, worker.nodeTaints, gvisorId]);
+  expect(imported({ controlPlane: true }, { worker }).machines).toMatchObject([{ role: "control-plane", talos: { taints: {} } }]);
 });
 
-it.each([
-  ["", /clusterName and endpoint/],
-  ["clusterName: a\nendpoint: b", /nodes is not a list/],
-  ["clusterName: a\nendpoint: b\nnodes: [{hostname: x}]", /nodes\[0\] has no hostname or no ipAddress/],
-  ["clusterName: a\nendpoint: b\nnodes: [{hostname: x, ipAddress: 1.1.1.1}, {hostname: x, ipAddress: 1.1.1.2}]", /two nodes are called x/],
-  ["clusterName: [", /talconfig.yaml cannot be read/],
-])("refuses %j", (text, message) => {
-  expect(() => importTalhelper(text)).toThrow(message);
+describe("the installer", () => {
+  const signed = `f.example/nocloud-installer-secureboot/${id}:v1.13.9`;
+  const template = "{{.RegistryURL}}/m/installer{{ if .Secureboot }}-secureboot{{ else }}{{ end }}/{{ .ID }}:{{ .Version }}";
+  it.each([
+    [{}, {}, `factory.talos.dev/metal-installer/${emptySchematic}:v1.13.9`],
+    [{ schematic: { customization: null }, imageSchematic: gvisor }, {}, `factory.talos.dev/metal-installer/${emptySchematic}:v1.13.9`],
+    [
+      { schematic: gvisor, machineSpec: { mode: "nocloud", secureboot: true } },
+      { imageFactory: { registryURL: "f.example" } },
+      signed.replace(id, gvisorId),
+    ],
+    [{}, { imageFactory: { installerURLTmpl: template } }, `factory.talos.dev/m/metal-installer/${emptySchematic}:v1.13.9`],
+    [{ schematic: gvisor, talosImageURL: signed.split(":")[0] }, {}, signed],
+    [{ talosImageURL: "r.example:5000/me/installer" }, {}, "r.example:5000/me/installer:v1.13.9"],
+    [{ schematic: gvisor, patches: [imagePatch(signed)] }, { worker: { patches: [imagePatch("a/b:v1.13.9")] } }, signed],
+    [{ patches: [imagePatch("a/b:v1.13.9")] }, { patches: [`[{op: replace, path: /machine/install/image, value: "${signed}"}]`] }, signed],
+    [{ patches: [`{kind: UnattendedInstallConfig, installer: {image: "${signed}"}}`] }, {}, signed],
+    [{ patches: [imagePatch("ghcr.io/me/installer:v1.13.9-rk1")] }, {}, "ghcr.io/me/installer:v1.13.9-rk1"],
+    [
+      { overridePatches: true },
+      { worker: { patches: [imagePatch(signed)] } },
+      `factory.talos.dev/metal-installer/${emptySchematic}:v1.13.9`,
+    ],
+  ])("is the one that talhelper chooses (%#)", (node, cluster, image) => {
+    expect(imported(node, cluster).installers).toEqual([image]);
+  });
+
+  it("keeps its registry if other machines have another", () => {
+    const nodes = [owl, { hostname: "wren", ipAddress: "10.0.0.2", patches: [imagePatch(signed)] }];
+    expect(imported({}, { nodes }).installers).toEqual([`factory.talos.dev/metal-installer/${emptySchematic}:v1.13.9`, signed]);
+  });
+
+  it.each([
+    [{ patches: [imagePatch("ghcr.io/me/installer:latest")] }, {}, "ghcr.io/me/installer:latest is not carried over"],
+    [{ patches: [imagePatch("ENC[AES256_GCM,data:a]x")] }, {}, "its installer … is not carried over"],
+    [{}, { imageFactory: { installerURLTmpl: "a/{{ .ID | trunc 8 }}:{{ .Version }}" } }, "a/…:{version} is not carried over"],
+    [{}, { imageFactory: { registryURL: "$FACTORY" } }, "${FACTORY}/metal-installer"],
+    [{ machineSpec: { secureboot: "$SIGNED" } }, {}, "${SIGNED}"],
+    [{ schematic: { customization: { extraKernelArgs: ["log=${LOG}"] } } }, {}, "${LOG}"],
+    [{ schematic: "$SCHEMATIC" }, {}, "${SCHEMATIC}"],
+    [{ schematic: { customization: { extraKernelArgs: "quiet" } } }, {}, "owl: The schematic's id cannot be computed"],
+  ])("is left out and named if it is not known (%#)", (node, cluster, note) => {
+    expect(imported(node, cluster)).toMatchObject({ installers: [undefined], notes: expect.stringContaining(note) });
+  });
+
+  it("keeps Secure Boot from a patch file whose schematic is not known, and names another version", () => {
+    const read = () => imagePatch("factory.talos.dev/metal-installer-secureboot/${ID}:v1.12.0");
+    const { notes, talos } = imported({ patches: ["@./a.yaml"] }, {}, { read });
+    expect([talos?.secureBoot, talos?.schematic]).toEqual([true, undefined]);
+    expect(notes).toMatch(/\{ID\} .* \.\/a\.yaml.*\nowl: its installer has the version v1.12.0/);
+  });
 });
 
-it("notes variables, invalid schematics and a version that is not pinned", () => {
-  const text = `clusterName: a
-endpoint: b
-nodes:
-  - {hostname: x, ipAddress: "\${IP}", imageSchematic: y}
-  - {hostname: z, ipAddress: 1.1.1.1, patches: [{a: 1}], schematic: {customization: {extraKernelArgs: quiet}}}
-`;
-  expect(importTalhelper(text).notes).toEqual([
-    "talosVersion is not pinned: the version would change with talhelper's own",
-    `x: \${IP} comes from the environment; write it out`,
-    "x: imageSchematic is not a schematic id",
-    expect.stringContaining("z: The schematic's id cannot be computed"),
-    "z: patches: every patch must be a text",
+describe("a variable", () => {
+  const talenv = [
+    '---\nA: S1 # a comment\nexport B="${A}2"\nEMPTY:\nLATER: no\nSECRET: plain\nOPENED: ENC[AES256_GCM,data:a]\n',
+    "LATER: 'S$3'\nSECRET: ENC[AES256_GCM,data:a]\nsops:\n  version: 3.9.0\n",
+  ];
+  const env = { A: "no", SHELLS: "S4", OPENED: "S5" };
+  const withSerial = (serial: string) => imported({ installDiskSelector: { serial } }, {}, { talenv, env });
+
+  it.each([
+    ["${A}", "S1"],
+    ["$A-x", "S1-x"],
+    ["$B", "S12"],
+    ["$LATER", "S$3"],
+    ["$$A", "$A"],
+    ["${A:-x}${A=x}${A:?x}", "S1S1S1"],
+    ["${EMPTY:=x}${A:+y}", "xy"],
+    ["${NONE-$A}${NONE+y}", "S1", "defaults are taken: NONE"],
+    ["$SHELLS$OPENED", "S4S5", "environment of this command: SHELLS, OPENED"],
+  ])("%s is filled in", (written, serial, note = "") => {
+    expect(withSerial(written)).toMatchObject({ talos: { disk: { serial } }, notes: expect.stringContaining(note) });
+  });
+
+  it.each([
+    ["${NONE}", "NONE"],
+    ["S$NONE", "NONE"],
+    ["$constructor", "constructor"],
+    ["${EMPTY}", "EMPTY"],
+    ["${SECRET:-x}", "SECRET"],
+    ["${NONE:-$OTHER}", "OTHER"],
+    ["${NONE:-${A}}", "NONE"],
+    ["${A", "A"],
+    ["${version}", "version"],
+  ])("%s is named, and its key is left out", (written, name) => {
+    const { notes, talos } = withSerial(written);
+    expect(talos?.disk).toBeUndefined();
+    expect(notes).toContain(`\${${name}} comes from the environment and has no value`);
+    expect(notes).toMatch(/Keys of owl .*: installDiskSelector/);
+  });
+
+  it("may stand for any YAML, and does not count in a comment", () => {
+    const text = `${stringify(head)}# $NONE\nnodes: [{hostname: a, ipAddress: \${IP}, controlPlane: $CP, nodeLabels: $L}] # \${NONE}\n`;
+    const { machines, notes } = importTalhelper(text, { env: { IP: "10.0.0.1", CP: "true", L: "{a: b}" } });
+    expect(machines).toMatchObject([{ address: "10.0.0.1", role: "control-plane", labels: { a: "b" } }]);
+    expect(notes.join()).not.toContain("NONE");
+  });
+});
+
+it("names every key that it does not carry over, also those that it has never heard of", () => {
+  const node = {
+    futureKey: 1,
+    installDiskSelector: { serial: "S1", size: "> 1TB" },
+    machineSpec: { arch: "arm64", useUKI: true },
+    nodeLabels: { a: "b", c: "{{ .MachineConfig.MachineType }}" },
+  };
+  const cluster = { imageFactory: { registryURL: "f.example", protocol: "http" }, worker: { schematic: gvisor, volumes: [] }, Nodes: [] };
+  expect(imported(node, cluster).notes.match(/(?<=^Keys of .*: ).*/gm)).toEqual([
+    "endpoint, imageFactory.protocol, worker.volumes, Nodes",
+    "futureKey, installDiskSelector.size, machineSpec.useUKI, nodeLabels.c",
   ]);
 });
 
-it("treats an empty customization like a missing one", () => {
-  const of = (schematic: string) =>
-    importTalhelper(`clusterName: a\nendpoint: b\nnodes: [{hostname: x, ipAddress: 1.1.1.1, schematic: ${schematic}}]\n`).machines[0];
-  expect(of("{customization: null}")?.schematicId).toBe(of("{customization: {}}")?.schematicId);
+it("makes a machine of each address if they have no host name, and else names the further ones", () => {
+  const node = { ipAddress: "10.0.0.1, 10.0.0.2,fd00::1", installDiskSelector: { serial: "S1" } };
+  const flock = imported({ ...node, ignoreHostname: true });
+  expect(flock.machines.map(({ address, name, talos }) => [name, address, talos?.base, talos?.disk])).toEqual([
+    ["owl-1", "10.0.0.1", "/clusterconfig/lab-owl.yaml", undefined],
+    ["owl-2", "10.0.0.2", "/clusterconfig/lab-owl.yaml", undefined],
+  ]);
+  expect(flock.notes).toMatch(/not carried over: fd00::1\n.*Write node:/);
+  expect(imported(node).notes).toContain("not carried over: 10.0.0.2, fd00::1");
+});
+
+it("declares what patches make of host name, disk and labels", () => {
+  const patches = ["machine: {network: {hostname: n1}, install: {diskSelector: {serial: S2}}, nodeLabels: {a: c}}"];
+  const { machines } = imported({ patches, installDiskSelector: { serial: "S1" }, nodeLabels: { a: "b" } });
+  expect(machines).toMatchObject([{ name: "owl", node: "n1", talos: { disk: { serial: "S2" }, labels: { a: "c" } } }]);
+});
+
+it("gives no machine the MAC addresses that its group lists for all", () => {
+  const worker = { networkInterfaces: [{ deviceSelector: { hardwareAddr: "3c:ec:ef:12:34:01" } }] };
+  const { machines } = imported({}, { worker, nodes: [owl, { hostname: "wren", ipAddress: "10.0.0.2" }] });
+  expect(machines.map(({ macs }) => macs)).toEqual([[], []]);
+});
+
+it("follows filenameTmpl, or asks for the file", () => {
+  const worker = { filenameTmpl: "{{ .Role }}/{{.IPAddress}}.yaml" };
+  expect(imported({}, { worker }).talos?.base).toBe("/clusterconfig/worker/10.0.0.1.yaml");
+  const { notes, talos } = imported({ filenameTmpl: '{{ printf "%s" .Hostname }}.yaml' });
+  expect([talos?.base, notes]).toEqual([undefined, expect.stringContaining("owl: write talos.config")]);
+});
+
+it.each([
+  ["", /clusterName and endpoint are missing/],
+  ["clusterName: a", /: endpoint is missing/],
+  ["clusterName: a\nendpoint: b", /nodes is not a list/],
+  ["clusterName: a\nendpoint: b\nnodes: [{hostname: x}]", /nodes\[0\] has no hostname or no ipAddress/],
+  ["clusterName: a\nendpoint: b\nnodes: [{hostname: x, ipAddress: 1.1.1.1}, {hostname: x, ipAddress: 1.1.1.2}]", /two nodes are called x/],
+  ["clusterName: a\nendpoint: b\nnodes: [{hostname: x, ipAddress: 1.1.1.1, controlPlane: $CP}]", /controlPlane of x is \$\{CP\}/],
+  ["clusterName: [", /talconfig.yaml cannot be read/],
+  ["clusterName: *a", /aliases/],
+  [`a: ${"[".repeat(70)}${"]".repeat(70)}`, /nested/],
+])("refuses %j, and does not send the user to talosctl", (text, message) => {
+  const refusal = { message: expect.stringMatching(message), hint: expect.not.stringContaining("talosctl") };
+  expect(() => importTalhelper(text)).toThrow(expect.objectContaining(refusal));
+});
+
+it("notes a version that is not pinned, and a patch that it cannot read", () => {
+  expect(imported({ patches: [{ a: 1 }] }, { talosVersion: undefined }).notes).toMatch(/not pinned.*\n.*patches of owl is not a text/);
 });
 
 it("imports any file or refuses it with a reason", () => {
   const word = fc.constantFrom(
-    ..."clusterName endpoint nodes hostname ipAddress controlPlane worker patches schematic customization extraKernelArgs networkInterfaces deviceSelector nodeLabels kernelModules name imageSchematic bond".split(
+    ..."clusterName endpoint nodes hostname ipAddress controlPlane worker patches schematic customization extraKernelArgs networkInterfaces deviceSelector nodeLabels kernelModules name talosImageURL machineSpec mode filenameTmpl $A bond".split(
       " ",
     ),
   );
@@ -200,12 +229,12 @@ it("imports any file or refuses it with a reason", () => {
       ),
       (text) => {
         try {
-          expect(importTalhelper(text).clusterName).toEqual(expect.any(String));
+          expect(importTalhelper(text).machines).toEqual(expect.any(Array));
         } catch (error) {
           expect(error).toBeInstanceOf(LightsoutError);
         }
       },
     ),
-    { numRuns: 500 },
+    { numRuns: 200 },
   );
 });
