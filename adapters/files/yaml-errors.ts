@@ -17,6 +17,7 @@ const meanings: { readonly [Code in ErrorCode]?: readonly [message: string, fix:
     "Indent it below its key, or put the value in quotes",
   ],
   BLOCK_IN_FLOW: ["There are indented lines inside { } or [ ]", "Write the inside of { } and [ ] with commas"],
+  DUPLICATE_KEY: ["The key is given twice", "Remove one of them"],
   MISSING_CHAR: [
     "Something is not closed or not separated",
     "Look for a missing quote, bracket, comma or colon here or in the lines above",

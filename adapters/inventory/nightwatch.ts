@@ -1,5 +1,6 @@
 import { isMap, isScalar, LineCounter, type ParsedNode, parseDocument } from "yaml";
 import { LightsoutError } from "#events";
+import { findPasted } from "../files/yaml.ts";
 import { normaliseHost } from "../url-host.ts";
 import { nearest } from "./nearest.ts";
 
@@ -122,6 +123,8 @@ function readTree(text: string, file: string): { tree: Tree; lineOf(path: Path):
   }
   // The parser's message quotes the text, which may contain a password.
   const [error] = document.errors;
+  const pasted = findPasted(text);
+  if (pasted) throw refuse(lineCounter.linePos(pasted.offset).line, `${pasted.message}. ${pasted.fix}`);
   if (error) throw refuse(lineCounter.linePos(error.pos[0]).line, `this is not YAML (${error.code})`);
   const lineOf = (path: Path) => {
     let here: unknown = document.contents;

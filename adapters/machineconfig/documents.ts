@@ -2,6 +2,7 @@ import { isScalar, LineCounter, type ParsedNode, parseAllDocuments, type Scalar,
 import { isObject, LightsoutError } from "#events";
 import { fileKinds } from "../files/kinds.ts";
 import { findPasted } from "../files/yaml.ts";
+import { explainSyntax } from "../files/yaml-errors.ts";
 import { meaningOf, needsQuotes, readScalar, textOf, Unquoted } from "./scalars.ts";
 
 /** One document of a machine configuration. The document without a `kind` is the v1alpha1 configuration. */
@@ -52,8 +53,11 @@ export function parseYaml(text: string, name: string): unknown[] {
   const values = parsed.map((one) => {
     const [error] = one.errors;
     const pasted = error && findPasted(text);
-    if (pasted) throw wrong(name, `line ${lines.linePos(pasted.offset).line}: ${pasted.message}`);
-    if (error) throw wrong(name, `line ${lines.linePos(error.pos[0]).line}: ${error.code}`);
+    if (pasted) throw wrong(name, `line ${lines.linePos(pasted.offset).line}: ${pasted.message}`, pasted.fix);
+    if (error) {
+      const { fix, message } = explainSyntax(error.code);
+      throw wrong(name, `line ${lines.linePos(error.pos[0]).line}: ${error.code}`, `${message}. ${fix}`);
+    }
     return asValue(one, name);
   });
   return values.filter((value) => value !== null && value !== undefined);
@@ -94,12 +98,14 @@ function asValue(document: Yaml, name: string): unknown {
     checkDepth(value, name);
     return value;
   } catch (error) {
-    throw error instanceof LightsoutError ? error : wrong(name, "its aliases cannot be resolved");
+    throw error instanceof LightsoutError
+      ? error
+      : wrong(name, "its aliases cannot be resolved", "Define each &anchor above its aliases, and write out aliases that multiply");
   }
 }
 
 function checkDepth(value: unknown, name: string, depth = 0): void {
-  if (depth > 64) throw wrong(name, "it is nested too deeply");
+  if (depth > 64) throw wrong(name, "it is nested too deeply", "Look for an alias inside its own anchor, or for repeated [, { or - signs");
   if (value === null || typeof value !== "object") return;
   for (const [key, item] of Object.entries(value)) {
     if (key === "__proto__" || key === "toString") throw wrong(name, `a key is ${key}`);
@@ -171,7 +177,6 @@ export const unpatchable = (what: string, hint = "Correct the patch"): Lightsout
 export const maps = (value: unknown): readonly Readonly<Record<string, unknown>>[] => (Array.isArray(value) ? value.filter(isMap) : []);
 
 /** Messages never quote a value, because a configuration is full of secrets. */
-const wrong = (name: string, what: string) =>
-  new LightsoutError("LO_MACHINE_CONFIG", `${name} cannot be read: ${what}`, {
-    hint: "Check it with `talosctl validate --mode metal --config <file>`",
-  });
+// No hint names talosctl, because files of talhelper are parsed here too.
+const wrong = (name: string, what: string, hint = "Correct that, or check that the path names the right file"): LightsoutError =>
+  new LightsoutError("LO_MACHINE_CONFIG", `${name} cannot be read: ${what}`, { hint });

@@ -57,7 +57,9 @@ export function readDocument(file: string, bytes: Uint8Array): Document {
       lineCounter: lines,
     });
     const pasted = findPasted(text);
-    const mistakes = pasted ? [pasted] : errors.slice(0, 10).map((error) => mistakeOf(error, text));
+    // A tab causes other errors in the lines around it.
+    const tabs = errors.filter(({ code }) => code === "TAB_AS_INDENT");
+    const mistakes = pasted ? [pasted] : (tabs.length > 0 ? tabs : errors).slice(0, 10).map((error) => mistakeOf(error, text));
     for (const { fix, message, offset } of mistakes) refuse(offset, [], message, fix);
     if (problems.length > 0) return nothing;
     const targets = new Map<Node, Node>();

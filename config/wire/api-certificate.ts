@@ -2,6 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { hostname, networkInterfaces } from "node:os";
 import { type FileError, isAbsent } from "#adapters/files/error.ts";
+import type { FileKind } from "#adapters/files/kinds.ts";
 import { readText } from "#adapters/files/read.ts";
 import { createKey, fingerprintOf, type KeyPair, readPair } from "#adapters/http/certificate.ts";
 import { writePrivate } from "#adapters/private-file.ts";
@@ -75,8 +76,8 @@ async function readFiles(tls: Extract<ApiTls, { kind: "files" }>): Promise<KeyPa
 }
 
 /** Returns `undefined` if the file does not exist. */
-const readPem = (file: string): Promise<string | undefined> =>
-  readText(file, "certificate").catch((error: FileError) => {
+const readPem = (file: string, kind: FileKind = "certificate"): Promise<string | undefined> =>
+  readText(file, kind).catch((error: FileError) => {
     if (isAbsent(error)) return undefined;
     throw new LightsoutError("LO_HTTP_CERTIFICATE", error.message, { hint: error.hint });
   });
@@ -113,7 +114,8 @@ async function keepOwn(file: string, names: readonly string[], now: number): Pro
 
 /** Returns `undefined` if the file does not exist yet. */
 async function readOwn(file: string): Promise<{ readonly key: string; readonly cert: string | undefined } | undefined> {
-  const text = await readPem(file);
+  // An empty file gets the advice below, which fits a file that Lightsout wrote.
+  const text = await readPem(file, "other");
   if (text === undefined) return undefined;
   const blocks = text.match(/-----BEGIN ([A-Z ]+)-----[^-]+-----END \1-----\n?/g) ?? [];
   const key = blocks.find((block) => block.includes("PRIVATE KEY"));

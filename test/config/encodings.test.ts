@@ -3,6 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { loadKubeconfig } from "#adapters/cluster/kubernetes/kubeconfig.ts";
+import { readText } from "#adapters/files/read.ts";
+import { parseDocuments } from "#adapters/machineconfig/documents.ts";
 import { certificates } from "#adapters/nats/dial.ts";
 import { loadTalosconfig } from "#adapters/os/talos/talosconfig.ts";
 import { openDraft } from "#config/init/file.ts";
@@ -64,4 +66,20 @@ test("the certificates for NATS are read again for each connection, and an empty
   save("ca.pem", "renewed");
   expect({ ...options }).toEqual({ ca: "renewed" });
   expect(() => certificates({ ca: save("ca.pem", "") })).toThrow("ca.pem is empty");
+});
+
+test("an empty kubeconfig, and a talosconfig in its place, are named", () => {
+  expect(() => loadKubeconfig({ file: save("kubeconfig", "\uFEFF\r\n") })).toThrow("kubeconfig: is empty");
+  expect(() => loadKubeconfig({ text: "context: lab\ncontexts: { lab: {} }\n" })).toThrow("is not a kubeconfig");
+});
+
+test("a base in UTF-16 gives the same configuration", async () => {
+  const base = "version: v1alpha1\nmachine:\n  type: worker\n  files:\n    - content: |\n        a\n        b\n";
+  const read = async (content: Uint8Array | string) => parseDocuments(await readText(save("base.yaml", content), "machineConfig"));
+  expect(await read(fromPowerShell(base))).toEqual(await read(base));
+  await expect(read(`\`\`\`yaml\n${base}\`\`\`\n`)).rejects.toThrow("line 1: This line is the fence");
+});
+
+test("the advice about aliases fits a talconfig.yaml too", () => {
+  expect(() => parseDocuments("a: *b", "talconfig.yaml")).toThrow(expect.objectContaining({ hint: expect.stringContaining("&anchor") }));
 });

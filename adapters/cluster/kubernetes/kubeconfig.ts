@@ -74,7 +74,8 @@ export interface KubeContext {
 
 /** Reads a kubeconfig. Throws `LO_CONFIG`. The error quotes no value of a user, because those are secrets. */
 export function loadKubeconfig(source: KubeconfigSource): KubeContext {
-  const document = documentKeys.safeParse(readDocument(source)).data ?? {};
+  const document = documentKeys.safeParse(readDocument(source)).data;
+  if (!document) throw unusable(source, "is not a kubeconfig: it has no lists of contexts, clusters and users");
   const find = (key: "context" | "cluster" | "user", name: string | null | undefined) => {
     const [entry, second] = document[`${key}s`]?.filter((one) => one.name === name) ?? [];
     if (second) throw unusable(source, `has more than one ${key} ${name}`);
@@ -134,6 +135,7 @@ function readDocument(source: KubeconfigSource): unknown {
   const { file = "" } = source;
   const document = orFileError(() => parseOneDocument(source.text ?? readTextSync(file, "login"), file));
   if (document instanceof FileError) throw unusable(source, document.reason, document.hint);
+  if (document === undefined) throw unusable(source, "is empty", "Run the command that wrote it again, and read its error");
   return document;
 }
 

@@ -23,6 +23,15 @@ test("the manual states the limit of every kind of file", () => {
   expect(Object.fromEntries(stated)).toEqual(Object.fromEntries(Object.entries(fileKinds).map(([kind, { limit }]) => [kind, limit])));
 });
 
+test.each([
+  ["adapters/snapshots/snapshots.ts", /maxBytes = (\d+) \* 1024 \*\* 3/, "a snapshot of etcd up to # GiB"],
+  ["adapters/netboot/assets.ts", /maxBytes = (\d+) \* 1024 \*\* 3/, "downloads up to # GiB"],
+  ["config/backup/format.ts", /longestLine = (\d+) \* 2 \*\* 20/, "lines of up to # MiB"],
+])("the manual states the limit of the stream in %s", (source, limit, words) => {
+  const figure = limit.exec(readFileSync(source, "utf8"))?.[1];
+  expect(readFileSync("docs/configuration.md", "utf8")).toContain(words.replace("#", String(figure)));
+});
+
 /** The sources that open files by themselves, by the reason why they need no limit. */
 const direct = {
   "it is the reader": ["adapters/files/read.ts"],
