@@ -85,6 +85,7 @@ const cli = createCli({
     },
   },
   async init(asked) {
+    if (asked.cluster) return (await import("./init/cluster/cluster.ts")).initCluster(asked, process.env);
     const { init } = await import("./init/init.ts");
     return init(asked, process.env);
   },

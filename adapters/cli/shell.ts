@@ -111,11 +111,18 @@ export interface RecordResult extends Pick<Recording, "cutOff" | "unread"> {
 export interface InitOptions {
   /** Addresses of BMCs, plugs and PDUs. Without any and without `scan`, the machines of the file are completed, or an address is asked for. */
   readonly addresses: readonly string[];
+  /** Takes the machines from a running cluster. Devices are only matched to its Nodes, and an existing file is added to. */
+  readonly cluster?: boolean;
+  /** With `cluster`: the logins, if not those that kubectl and talosctl would use. */
+  readonly kubeconfig?: string;
+  readonly context?: string;
+  readonly talosconfig?: string;
+  readonly talosContext?: string;
   /** A subnet to look through, such as `10.0.10.0/24`. */
   readonly scan?: string;
   /** Scans without asking first. It accepts no device. */
   readonly yes?: boolean;
-  /** Addresses of devices that are added if they are found. */
+  /** Addresses of devices that are added if they are found, or `all`. */
   readonly accept?: readonly string[];
   readonly out: string;
   /** Adds to the existing file. */
@@ -149,7 +156,7 @@ export interface InitOptions {
 /** What a device has reported about a machine. */
 export interface InitMachine {
   readonly name: string;
-  /** A `bmc.kind`, a `mains.kind`, or `talos`. */
+  /** A `bmc.kind`, a `mains.kind`, `talos` or `kubernetes`. */
   readonly kind: string;
   readonly address: string;
   /** The keys that were added to a machine in the file. Absent for a new machine. */
@@ -189,6 +196,22 @@ export interface InitResult {
   readonly observes: boolean;
   /** The environment variables that have to be set. */
   readonly variables: readonly string[];
+  readonly cluster?: InitCluster;
+}
+
+/** What `init --cluster` has found and done besides. */
+export interface InitCluster {
+  readonly context: string;
+  readonly server: string;
+  /** The names of all machines of the file, by pool. */
+  readonly pools: Readonly<Record<string, readonly string[]>>;
+  /** The machines that have neither a BMC nor an outlet. */
+  readonly unswitched: readonly string[];
+  readonly account: "made" | "kept" | "declined" | "failed";
+  /** The findings of `doctor` for the file as it is now. */
+  readonly checks: readonly Check[];
+  /** The command to type next. */
+  readonly next: string;
 }
 
 /** What commands share. */

@@ -69,6 +69,8 @@ export interface Talos {
   upgradePending(signal?: AbortSignal): Promise<boolean>;
   system(signal?: AbortSignal): Promise<SystemInformation>;
   disks(signal?: AbortSignal): Promise<readonly TalosDisk[]>;
+  /** Of its physical network cards. */
+  macs?(signal?: AbortSignal): Promise<readonly string[]>;
   pciDevices(signal?: AbortSignal): Promise<readonly PciDevice[]>;
   /** Number of NVIDIA display controllers on the PCI bus, with or without a driver. */
   nvidiaGpus(signal?: AbortSignal): Promise<number>;

@@ -57,7 +57,7 @@ export interface DriverOptions {
 }
 
 /** One of several machines at an address. */
-interface Listed {
+export interface Listed {
   /** The keys of `bmc` that choose it. */
   readonly keys: Readonly<Record<string, string>>;
   readonly name: string;

@@ -7,12 +7,12 @@ import { type Clock, isPlaceholderSerial, isPlaceholderUuid, listed, present, sh
 import { notSetHere } from "../load.ts";
 import type { MachineConfig } from "../schema/schema.ts";
 import { keysOf, machinesIn, type Setup, settingsOf, withinMs } from "./device.ts";
+import type { Keys } from "./insert.ts";
 import { candidatesOf, findMachine, type Reported, withoutShared } from "./match.ts";
 import type { Answer } from "./probe.ts";
 import { askFor, askName, nameFor, noTerminal } from "./questions.ts";
 
-type Bmc = AnyBmc & { readonly port: number };
-type Keys = Readonly<Record<string, unknown>>;
+export type Bmc = AnyBmc & { readonly port: number };
 
 const unit = (bmc: AnyBmc) => unitOf(bmc, { macs: [] });
 
@@ -46,11 +46,16 @@ export async function completeThroughBmc(setup: Setup, device: Answer, machine: 
 export const isUnpinned = (bmc: AnyBmc): boolean => "tls" in bmc && bmc.tls.verify === "first-use";
 export const isIdentified = ({ serial, uuid }: MachineConfig): boolean => (uuid ?? serial) !== undefined;
 
-/** Returns `undefined` for a device that has only one machine. */
-async function chooseListed({ asked, clock, draft, logins }: Setup, bmc: Bmc) {
+/** The VMs of a device; `undefined` for one that has only one machine. */
+export async function listThrough({ clock, logins }: Setup, bmc: Bmc) {
   const { list }: PowerDriver = drivers[bmc.kind];
-  if (!list) return undefined;
-  const vms = await logins.attempt(bmc.address, bmc, () => list(bmc, { clock, pins: noPins, signal: AbortSignal.timeout(withinMs) }));
+  return list && logins.attempt(bmc.address, bmc, () => list(bmc, { clock, pins: noPins, signal: AbortSignal.timeout(withinMs) }));
+}
+
+async function chooseListed(setup: Setup, bmc: Bmc) {
+  const { asked, draft } = setup;
+  const vms = await listThrough(setup, bmc);
+  if (!vms) return undefined;
   const all = vms.map((one) => ({ ...one, id: Object.values(one.keys).join() }));
   if (all.length === 0) throw new Failure("failed", `${bmc.address} lists no VM`, { hint: "Give the token the right VM.Audit on them" });
   const known = new Map(machinesIn(draft).flatMap(({ bmc: own, name }) => (own && isAt(own, bmc) ? [[unit(own), name] as const] : [])));
@@ -103,25 +108,35 @@ async function read(bmc: Bmc, clock: Clock) {
   }
 }
 
-/** @param way.written the keys that `bmc` gets in the file; @param way.host a name from which the machine's may be derived */
-async function enter(setup: Setup, device: Answer, way: { bmc: Bmc; written: Keys | undefined; host: string }): Promise<InitMachine> {
-  const { asked, draft, logins } = setup;
-  const { address, certificate, kind } = device;
-  const { bmc, written } = way;
-  if (asked.terminal) asked.say("  Reading it; slow firmware needs a quarter of a minute");
-  const { configured, firmware, notes, otherSerials, seen } = await logins.attempt(address, bmc, () => read(bmc, setup.clock));
+/** What a BMC has said of one machine. */
+export interface Reading extends Awaited<ReturnType<typeof read>> {
+  readonly device: Answer;
+  readonly bmc: Bmc;
+  readonly reported: Reported;
+}
+
+export async function readThrough({ clock, logins }: Setup, device: Answer, bmc: Bmc): Promise<Reading> {
+  const { address } = device;
+  const found = await logins.attempt(address, bmc, () => read(bmc, clock));
   const isBmcOf = ({ bmc: own }: MachineConfig) => own !== undefined && isAt(own, device) && unit(own) === unit(bmc);
-  const box = [seen.manufacturer, seen.model].filter(Boolean).join(" ") || "A machine";
-  if (asked.terminal) asked.say(`  ${box}${seen.serial === undefined ? "" : `, serial ${seen.serial}`}, power ${seen.power}`);
-  const all = { ...seen, otherSerials, address, isOneOfSeveral: unit(bmc) !== undefined, isBmcOf };
-  // Without a name, the same serial under another uuid may be a machine with a new board.
-  const reported = asked.name === undefined ? all : withoutShared(machinesIn(draft), all);
-  const { macs, serial, uuid } = reported;
+  const reported = { ...found.seen, otherSerials: found.otherSerials, address, isOneOfSeveral: unit(bmc) !== undefined, isBmcOf };
+  return { ...found, device, bmc, reported };
+}
+
+/**
+ * The keys that a reading adds to a machine of the file, or to a new one, and what a person is told.
+ *
+ * @param written the keys that `bmc` gets in the file
+ */
+export function completion(
+  { bmc, configured, device, notes: given, reported, seen }: Reading,
+  { machine, name, written }: { machine: MachineConfig | undefined; name: string; written: Keys | undefined },
+): { readonly keys: Keys; readonly told: InitMachine } {
+  const { address, certificate, kind } = device;
+  const { isBmcOf, macs, serial, uuid } = reported;
+  const notes = [...given];
   if (serial !== seen.serial || macs.length < seen.macs.length)
     notes.push("a serial or MAC address that another machine of the file has too is left out");
-  const name = await nameOf(setup, reported, way.host);
-  const machine = findMachine(machinesIn(draft), reported, name);
-
   const isOurs = !machine?.bmc || (isBmcOf(machine) && written?.kind === undefined);
   const keys = present({
     uuid: machine?.uuid ? undefined : uuid,
@@ -136,16 +151,26 @@ async function enter(setup: Setup, device: Answer, way: { bmc: Bmc; written: Key
     );
   const renewal = certificate && "tls" in bmc && bmc.tls.verify === "pin" ? renewalOf(bmc.kind, certificate) : undefined;
   if (renewal) notes.push(`${renewal.seen}. ${renewal.todo}`);
+  const more = present({ completed: machine && Object.keys(keys), fingerprint: certificate?.fingerprint });
+  return { keys, told: { name, kind, address, ...more, ...seen, notes } };
+}
+
+/** @param way.written the keys that `bmc` gets in the file; @param way.host a name from which the machine's may be derived */
+async function enter(setup: Setup, device: Answer, way: { bmc: Bmc; written: Keys | undefined; host: string }): Promise<InitMachine> {
+  const { asked, draft } = setup;
+  if (asked.terminal) asked.say("  Reading it; slow firmware needs a quarter of a minute");
+  const reading = await readThrough(setup, device, way.bmc);
+  const { firmware, seen } = reading;
+  const box = [seen.manufacturer, seen.model].filter(Boolean).join(" ") || "A machine";
+  if (asked.terminal) asked.say(`  ${box}${seen.serial === undefined ? "" : `, serial ${seen.serial}`}, power ${seen.power}`);
+  // Without a name, the same serial under another uuid may be a machine with a new board.
+  const reported = asked.name === undefined ? reading.reported : withoutShared(machinesIn(draft), reading.reported);
+  const name = await nameOf(setup, reported, way.host);
+  const machine = findMachine(machinesIn(draft), reported, name);
+  const { keys, told } = completion({ ...reading, reported }, { machine, name, written: way.written });
   const comment = `${box}${firmware === undefined ? "" : `, BMC firmware ${firmware}`}`.replace(/\s+/g, " ");
   if (Object.keys(keys).length > 0) draft.enter({ name, comment, keys });
-  return {
-    name,
-    kind,
-    address,
-    ...present({ completed: machine && Object.keys(keys), fingerprint: certificate?.fingerprint }),
-    ...seen,
-    notes,
-  };
+  return told;
 }
 
 /** Finds the machine's name in the file, or gives it a new one. Asks a person if it could be a machine that the file does not identify. */

@@ -2,8 +2,9 @@ import { Failure, type InitOptions } from "#adapters/cli/mod.ts";
 import type { Misfit } from "#adapters/power/driver.ts";
 import type { Clock } from "#events";
 import type { MachineConfig } from "../schema/schema.ts";
+import type { Environment } from "../schema/secret.ts";
 import type { Draft } from "./file.ts";
-import type { Logins } from "./logins.ts";
+import { createLogins, type Logins } from "./logins.ts";
 import { type Answer, defaultPort, driverOf, isPlain } from "./probe.ts";
 
 /** What the steps of one `init` share. */
@@ -18,6 +19,17 @@ export interface Setup extends Task {
   readonly logins: Logins;
   /** The certificates that Lightsout has pinned on first use, by machine. `undefined` if its store cannot be read. */
   stored(): Promise<ReadonlyMap<string, string> | undefined>;
+}
+
+export function setupOf(task: Task, env: Environment, found: readonly { device: Answer; isAccepted: boolean }[]): Setup {
+  const named = found.filter(({ isAccepted }) => isAccepted).map(({ device }) => device);
+  const { config } = task.draft;
+  let pins: ReturnType<Setup["stored"]> | undefined;
+  const stored = () => {
+    pins ??= import("../doctor/store.ts").then(({ readPinned }) => config && readPinned(config, env));
+    return pins;
+  };
+  return { ...task, logins: createLogins(task.asked, env, named), stored };
 }
 
 /** How long a device may take for everything that it is asked. */

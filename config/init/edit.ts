@@ -11,7 +11,7 @@ export interface Entry {
 }
 
 /** Parses a text as the configuration is parsed: every value stays the text that was written. */
-export const parseWritten = (text: string): Document => parseDocument(text, { schema: "failsafe", logLevel: "error" });
+export const parseWritten = (text: string): Document => parseDocument(text, { schema: "failsafe", logLevel: "error", uniqueKeys: false });
 
 /** Writes an entry into the text of a configuration. Keeps everything else in it, including comments. */
 export function withEntry(text: string, entry: Entry): string {

@@ -7,11 +7,16 @@ import type { FileKind } from "#adapters/files/kinds.ts";
 import { readBytes } from "#adapters/files/read.ts";
 import { writeFresh } from "#adapters/private-file.ts";
 import { LightsoutError } from "#events";
+import { readInventory } from "../inventory-file.ts";
 import { parseConfig } from "../load.ts";
+import { isRawMap, type Raw, readDocument } from "../schema/document.ts";
 import { withMachineCsv } from "../schema/machines-csv.ts";
 import type { Config } from "../schema/schema.ts";
 import { absolute, type Environment } from "../schema/secret.ts";
 import { type Entry, parseWritten, withEntry } from "./edit.ts";
+import { bare, type Keys, Noted, withInserted } from "./insert.ts";
+
+export type RawMap = Readonly<Record<string, Raw>>;
 
 /** A configuration that is being written. It is valid after every change. */
 export interface Draft {
@@ -23,14 +28,25 @@ export interface Draft {
   requireSecrets(): void;
   /** Throws `ConfigError`, and changes nothing, if the result would not be valid. */
   enter(entry: Entry): void;
+  /**
+   * Adds settings and any number of machines, and checks the result once. In YAML it changes no value that is written; of a CSV file the
+   * cells that `entries` name are filled. Throws as `enter` does.
+   */
+  insert(settings: Keys, entries?: readonly Entry[]): void;
+  /** The keys as they are written, without what is inherited. */
+  written(): { readonly settings: RawMap; readonly machines: readonly RawMap[] };
   /** Returns a function that undoes all later entries. */
   mark(): () => void;
   /** Writes the file, if something was entered. Refuses if somebody else has changed it meanwhile. */
   save(): Promise<void>;
 }
 
-/** Throws `LO_INIT_EXISTS` if the file exists without `add`, `LO_INIT_ABSENT` if it is missing with `add`, and `ConfigError`. */
-export async function openDraft(file: string, add: boolean, env: Environment): Promise<Draft> {
+/**
+ * Throws `LO_INIT_EXISTS` if the file exists without `add`, `LO_INIT_ABSENT` if it is missing with `add`, and `ConfigError`.
+ *
+ * @param blank what a new file has before its first machine
+ */
+export async function openDraft(file: string, add: boolean, env: Environment, blank: string = usualBlank): Promise<Draft> {
   const before = await readIfThere(file, "configuration");
   if (before && !add) {
     throw new LightsoutError("LO_INIT_EXISTS", `${file} exists already and is not overwritten`, {
@@ -46,50 +62,90 @@ export async function openDraft(file: string, add: boolean, env: Environment): P
   let config = before && parseConfig(before, { ...from, unset: true });
   const listed = before && parseWritten(textOf(before)).get("machines");
   const csv = typeof listed === "string" && listed !== "" ? absolute(listed, from) : undefined;
-  const parse = (bytes: Buffer, unset: boolean) =>
-    csv === undefined ? parseConfig(bytes, { ...from, unset }) : parseConfig(before ?? "", { ...from, unset, csv: bytes });
-  let saved = csv === undefined ? before : await readIfThere(csv, "inventory");
-  let content = saved ?? Buffer.from(head(file));
+  const parse = ({ main, table }: Contents, unset: boolean) => parseConfig(main, { ...from, unset, ...(table && { csv: table }) });
+  const saved: Partial<Record<keyof Contents, Uint8Array | undefined>> = {
+    main: before,
+    table: csv === undefined ? undefined : await readIfThere(csv, "inventory"),
+  };
+  let contents: Contents = { main: before ?? Buffer.from(head(file) + blank), table: saved.table };
+  const change = (next: Contents) => {
+    if (isSame(next.main, contents.main) && isSame(next.table, contents.table)) return;
+    config = parse(next, true);
+    contents = next;
+  };
   return {
     csv,
     get config() {
       return config;
     },
-    requireSecrets: () => void parse(content, false),
+    written() {
+      const document = readDocument(file, contents.main);
+      const { inventory } = readInventory(document, contents.main, { ...from, ...(contents.table && { csv: contents.table }) });
+      return { settings: isRawMap(document.value) ? document.value : {}, machines: inventory.written.machines.filter(isRawMap) };
+    },
+    requireSecrets: () => void parse(contents, false),
     enter(entry) {
-      const next = Buffer.from(csv === undefined ? withEntry(textOf(content), entry) : withMachineCsv(content, entry.name, entry.keys));
-      config = parse(next, true);
-      content = next;
+      const { main, table } = contents;
+      change(table ? { main, table: withMachineCsv(table, entry.name, entry.keys) } : { main: edited(main, withEntry, entry), table });
+    },
+    insert(settings, entries = []) {
+      const { main, table } = contents;
+      const machines = Object.fromEntries(entries.map(({ comment, keys, name }) => [name, new Noted(keys, comment)]));
+      const keys = table || entries.length === 0 ? settings : { ...settings, machines };
+      change({
+        main: Object.keys(keys).length === 0 ? main : edited(main, withInserted, keys),
+        table: table && entries.reduce((now, { keys: own, name }) => withMachineCsv(now, name, bare(own) as Keys), table),
+      });
     },
     mark() {
-      const marked = { config, content };
+      const marked = { config, contents };
       return () => {
-        ({ config, content } = marked);
+        ({ config, contents } = marked);
       };
     },
     async save() {
-      if (!config || content === saved) return;
-      const target = csv ?? file;
-      if ((await readIfThere(target, csv === undefined ? "configuration" : "inventory"))?.toString() !== saved?.toString()) {
+      const parts = [["main", file, "configuration"] as const, ...(csv === undefined ? [] : [["table", csv, "inventory"] as const])];
+      const changed = config ? parts.filter(([part]) => !isSame(contents[part], saved[part])) : [];
+      for (const [part, target, kind] of changed) {
+        if (isSame(await readIfThere(target, kind), saved[part])) continue;
         throw new LightsoutError("LO_INIT_FILE", `${target} was changed while init ran, and is not overwritten`, {
           hint: "Run it again, with --add",
         });
       }
-      await replaceFile(target, content);
-      saved = content;
+      for (const [part, target] of changed) {
+        await replaceFile(target, contents[part] ?? new Uint8Array());
+        saved[part] = contents[part];
+      }
     },
   };
 }
 
-/**
- * The text of a new file without machines. Its first line tells editors where the JSON Schema is, which is part of the program: a relative
- * path if it is below the file's folder, else a URL.
- */
+/** The configuration, and the CSV file that it names. */
+interface Contents {
+  readonly main: Uint8Array;
+  readonly table: Uint8Array | undefined;
+}
+
+const isSame = (one: Uint8Array | undefined, other: Uint8Array | undefined): boolean =>
+  one && other ? Buffer.compare(one, other) === 0 : one === other;
+
+const textOf = (bytes: Uint8Array): string => decodeText(bytes, "configuration").text;
+
+/** The result is UTF-8. It keeps a byte order mark, by which Windows knows that. */
+function edited<Change>(bytes: Uint8Array, edit: (text: string, change: Change) => string, change: Change): Uint8Array {
+  const { marked, text } = decodeText(bytes, "configuration");
+  const after = edit(text, change);
+  return after === text ? bytes : Buffer.from(`${marked ? "\uFEFF" : ""}${after}`);
+}
+
+/** The first line tells editors where the JSON Schema is, which is part of the program: a relative path below the file's folder, or a URL. */
 const head = (file: string) => `# yaml-language-server: $schema=${schemaFrom(file)}
 # Written by \`lightsout init\`. With it Lightsout only observes, and shows what it would have done.
 # Check it, then run \`lightsout doctor\`, then \`lightsout serve\`. config/example.yaml has every key.
 
-site: default                    # part of every subject and id: change it now, not later
+`;
+
+const usualBlank = `site: default                    # part of every subject and id: change it now, not later
 
 trust: observe                   # observe: only show; ask: a person decides; auto: act
 
@@ -105,8 +161,6 @@ function schemaFrom(file: string): string {
   const way = relative(dirname(resolve(file)), fileURLToPath(schema));
   return /^\.\.|\s/.test(way) ? schema.href : `./${way}`;
 }
-
-const textOf = (bytes: Uint8Array): string => decodeText(bytes, "configuration").text;
 
 const readIfThere = (file: string, kind: FileKind): Promise<Buffer | undefined> =>
   readBytes(file, kind).catch((error: FileError) => {

@@ -22,7 +22,7 @@ export interface Found {
   readonly machine?: MachineConfig;
 }
 
-interface Search {
+export interface Search {
   readonly found: readonly Found[];
   /** Devices that a person has named, and that do not answer. */
   readonly silent?: readonly SkippedDevice[];
@@ -70,7 +70,7 @@ const leftSilent = (address: string, kinds: readonly Kind[]): SkippedDevice => {
   return { address, kind: kinds.length === 1 ? kinds.join() : "unknown", error: message, todo: hint };
 };
 
-/** Asks the addresses that a person has given. Throws if one does not answer. */
+/** Asks the addresses that a person has given. Throws if one does not answer, except for a whole cluster. */
 export async function findNamed({ asked, clock, draft }: Task, given: readonly string[]): Promise<Search> {
   const kinds = kindsOf(asked);
   const [kind] = kinds.length === 1 ? kinds : [];
@@ -86,12 +86,10 @@ export async function findNamed({ asked, clock, draft }: Task, given: readonly s
       : probe(address, { ...asked, kinds, signal });
   const addresses = [...new Set(given.map(readAddress))];
   const answers = await scan(addresses, look, clock);
-  const found = addresses.map((address, index) => {
-    const one = choose(answers[index] ?? [], asked, draft, true);
-    if (!one) throw silence(address, kinds);
-    return one;
-  });
-  return { found: bmcsFirst(found), together: true };
+  const absent = addresses.filter((_, index) => !answers[index]?.length);
+  if (absent[0] !== undefined && !asked.cluster) throw silence(absent[0], kinds);
+  const found = answers.flatMap((some) => choose(some, asked, draft, true) ?? []);
+  return { found: bmcsFirst(found), silent: absent.map((address) => leftSilent(address, kinds)), together: true };
 }
 
 /** An outlet feeds a machine that may be added just before it. */
@@ -101,7 +99,8 @@ const bmcsFirst = (found: readonly Found[]) =>
 /** Scans a subnet, after a person has agreed. Leaves out the devices that are already complete in the file. */
 export async function findInSubnet({ asked, clock, draft }: Task, { addresses, name, scanMs }: Subnet): Promise<Search> {
   const kinds = kindsOf(asked);
-  const accepted = (asked.accept ?? []).map(readAddress);
+  const acceptsAll = asked.accept?.includes("all") === true;
+  const accepted = (asked.accept ?? []).filter((one) => one !== "all").map(readAddress);
   const what = `${addresses.length} addresses of ${name} what they speak. That takes up to ${humanDuration(scanMs)}, and sends no password`;
   if (!asked.yes && !asked.terminal) throw noTerminal("A scan asks first", "Add --yes, if this network is yours");
   asked.say(`Lightsout asks ${what}`);
@@ -113,7 +112,7 @@ export async function findInSubnet({ asked, clock, draft }: Task, { addresses, n
     return probe(address, { ...asked, kinds, signal });
   };
   const all = (await scan(addresses, look, clock)).flatMap(
-    (answers) => choose(answers, asked, draft, accepted.includes(answers[0]?.address ?? "")) ?? [],
+    (answers) => choose(answers, asked, draft, acceptsAll || accepted.includes(answers[0]?.address ?? "")) ?? [],
   );
   asked.say(all.length === 0 ? `No device answers. ${silence(name, kinds).hint}` : `${all.length} of them answer`);
   const found = all.filter(({ device, machine }) => {

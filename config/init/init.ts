@@ -3,10 +3,9 @@ import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
 import { type Clock, LightsoutError, present, shellWord, systemClock } from "#events";
 import type { Environment } from "../schema/secret.ts";
 import { completeThroughBmc, enterBmc } from "./bmc.ts";
-import { machinesIn, type Setup, type Task } from "./device.ts";
+import { machinesIn, type Setup, setupOf, type Task } from "./device.ts";
 import { openDraft } from "./file.ts";
 import { type Found, findIncomplete, findInSubnet, findNamed } from "./find.ts";
-import { createLogins } from "./logins.ts";
 import { enterOutlets } from "./outlet.ts";
 import { isBmcKind } from "./probe.ts";
 import { agrees, described, noTerminal } from "./questions.ts";
@@ -32,14 +31,7 @@ export async function init(
   const task = { asked, draft, clock };
   const byTalos = await completeThroughTalos(task, osAddress);
   const { found, silent = [], together = false } = subnet ? await findInSubnet(task, subnet) : await find(task);
-  const named = found.filter(({ isAccepted }) => isAccepted).map(({ device }) => device);
-  const { config } = draft;
-  let pins: ReturnType<Setup["stored"]> | undefined;
-  const stored = () => {
-    pins ??= import("../doctor/store.ts").then(({ readPinned }) => config && readPinned(config, env));
-    return pins;
-  };
-  const setup = { ...task, logins: createLogins(asked, env, named), stored };
+  const setup = setupOf(task, env, found);
   const { left, machines } = await (together ? enterAll(setup, found) : enterEach(setup, found));
   await draft.save();
   return {

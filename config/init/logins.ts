@@ -27,6 +27,8 @@ export interface Logins {
   attempt<Result>(address: string, keys: object, use: () => Promise<Result>): Promise<Result>;
   /** The environment variables whose values were typed. */
   typed(): readonly string[];
+  /** The environment with those values. */
+  environment(): Environment;
 }
 
 const ofBmcs = "BMC_PASSWORD";
@@ -113,5 +115,6 @@ export function createLogins(asked: InitOptions, env: Environment, named: readon
       }
     },
     typed: () => [...typed.keys()],
+    environment: () => ({ ...env, ...Object.fromEntries(typed) }),
   };
 }

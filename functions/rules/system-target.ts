@@ -49,15 +49,17 @@ export function statedIn({ extensions, installer, installerOf, schematic, stated
   };
 }
 
+/** A machine's registry, unless that is the public one. Its configuration may name a mirror, or still the default; its image names the factory. */
+export const registryOf = (running: Build | undefined): string | undefined =>
+  [factoryInstallerIn(running?.installer)?.registry, running?.factory].find((one) => one !== undefined && one !== publicFactory);
+
 function fromFactory(running: Build | undefined, declared: Declared, version: string): SystemTarget {
   const stated = statedIn(declared);
   const configured = factoryInstallerIn(running?.installer);
   const schematic = stated.schematic ?? running?.schematic ?? declared.schematic;
-  // The configuration may name a mirror, or may still have the default. The image itself names the factory that built it.
-  const registry = [configured?.registry, running?.factory].find((one) => one !== undefined && one !== publicFactory);
   const installer = {
     schematic,
-    registry: stated.registry ?? registry ?? publicFactory,
+    registry: stated.registry ?? registryOf(running) ?? publicFactory,
     platform: stated.platform ?? running?.platform ?? configured?.platform ?? "metal",
     secureBoot: stated.secureBoot ?? (running !== undefined && hasSecureBoot(running)),
   };
@@ -81,7 +83,7 @@ function fromImage(template: string, running: Build | undefined, stated: Stated,
 }
 
 /** The installer of a machine without a schematic, with a placeholder for the version in its tag. */
-function keptInstaller(running: Build | undefined, version: string): string | undefined {
+export function keptInstaller(running: Build | undefined, version: string): string | undefined {
   if (running?.schematic !== null || running.installer === undefined) return undefined;
   const { extensions = [], installer } = running;
   // The stock installer has no extensions, and is not published from 1.14 on.

@@ -30,6 +30,7 @@ const kinds: readonly LabKind[] = [
   kind("hardware", "PCIDevices.hardware"),
   kind("cluster", "Members.cluster"),
   kind("network", "HostnameStatuses.net"),
+  kind("network", "LinkStatuses.net"),
   kind("k8s", "Nodenames.kubernetes"),
   kind("k8s", "NodeIPs.kubernetes"),
   kind("config", "MachineConfigs.config", { sensitive: true }),

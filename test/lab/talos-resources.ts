@@ -52,6 +52,12 @@ export function labResources(scene: {
   const hostname = os.reading()?.hostname ?? name;
   const { discovered = [{ name: hostname, addresses: [address], role, version }] } = scene;
   const pci = (slot: number, spec: LabResource["spec"]) => hardware("PCIDevices", `0000:${slot.toString(16).padStart(2, "0")}:00.0`, spec);
+  const link = (id: string, spec: LabResource["spec"]) => ({
+    namespace: "network",
+    type: "LinkStatuses.net.talos.dev",
+    id,
+    spec: { type: "ether", kind: "", permanentAddr: "", linkState: true, ...spec },
+  });
   const extension = (id: string, named: string, tag: string) =>
     runtime("ExtensionStatuses.runtime", id, {
       image: id,
@@ -66,6 +72,9 @@ export function labResources(scene: {
     runtime("SecurityStates", "securitystate", { secureBoot }),
     runtime("BootIDs.runtime", "boot-id", { bootID: os.host.bootId() }),
     { namespace: "network", type: "HostnameStatuses.net.talos.dev", id: "hostname", spec: { hostname, domainname: "" } },
+    link("lo", { type: "loopback", hardwareAddr: "00:00:00:00:00:00" }),
+    link("dummy0", { kind: "dummy", hardwareAddr: "56:00:00:00:00:01", linkState: false }),
+    ...os.host.macs.map((mac, index) => link(`eno${index + 1}`, { hardwareAddr: mac, permanentAddr: mac, driver: "igb" })),
     ...[
       ...(os.config !== undefined || minor >= 13 ? ["apid"] : []),
       ...(os.servicesRun() ? ["kubelet"] : []),

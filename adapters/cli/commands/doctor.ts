@@ -31,7 +31,7 @@ const marks = { ok: ["green", "✔"], warning: ["yellow", "!"], failure: ["red",
 const mark = (result: Check["result"]) => paint(marks[result][0], marks[result][1]);
 
 /** Groups the checks by subject, in the order in which the subjects first appear. */
-function groups(checks: readonly Check[]): string[] {
+export function groups(checks: readonly Check[]): string[] {
   return [...Map.groupBy(checks, ({ subject }) => subject)].flatMap(([subject, its]) => [
     paint("bold", subject),
     ...its.flatMap(({ name, result, seen, todo }) => [
@@ -41,7 +41,7 @@ function groups(checks: readonly Check[]): string[] {
   ]);
 }
 
-function summary(checks: readonly Check[]): string {
+export function summary(checks: readonly Check[]): string {
   const count = (result: Check["result"]) => checks.filter((check) => check.result === result).length;
   const [warnings, failures] = [count("warning"), count("failure")];
   const parts = [`${count("ok")} ok`, `${warnings} warning${warnings === 1 ? "" : "s"}`, `${failures} failure${failures === 1 ? "" : "s"}`];

@@ -1,9 +1,10 @@
 import type { Command } from "commander";
-import { shellWord } from "#plain";
+import { listed, shellWord } from "#plain";
 import { Failure } from "../failure.ts";
 import { withHashes } from "../layout.ts";
-import type { InitMachine, InitOptions, InitResult, Shell, SkippedDevice } from "../shell.ts";
+import type { InitCluster, InitMachine, InitOptions, InitResult, Shell, SkippedDevice } from "../shell.ts";
 import { paint } from "../text.ts";
+import { groups, summary } from "./doctor.ts";
 
 type Flags = Omit<InitOptions, "addresses" | "port" | "add" | "legacy" | "terminal" | "say"> & {
   readonly port?: string;
@@ -15,11 +16,16 @@ type Flags = Omit<InitOptions, "addresses" | "port" | "add" | "legacy" | "termin
 export function initCommand(program: Command, shell: Shell): void {
   program
     .command("init")
-    .description("find BMCs, VMs and plugs, read their machines' identities and write a first lightsout.yaml; asks for missing values")
+    .description("write a first lightsout.yaml from a running cluster, or from BMCs, VMs and plugs; asks for missing values")
     .argument("[address...]", "the addresses of BMCs, Proxmox hosts, plugs and PDUs")
+    .option("--cluster", "read every Node and its Talos, match BMCs to them, and ask to make Lightsout's account; adds to an existing file")
+    .option("--kubeconfig <file>", "with --cluster: an administrator's kubeconfig; default: what kubectl uses")
+    .option("--context <name>", "with --cluster: its context; default: the current one")
+    .option("--talosconfig <file>", "with --cluster: the talosconfig; default: that of lightsout.yaml, or what talosctl uses")
+    .option("--talos-context <name>", "with --cluster: its context; default: the current one")
     .option("--scan <subnet>", "scan a private subnet, such as 10.0.10.0/24, and ask about each device that answers")
     .option("--yes", "scan without asking first; this accepts no device")
-    .option("--accept <address...>", "add these devices without asking, if they are found")
+    .option("--accept <address...>", "add these devices without asking, if they are found; all stands for every one")
     .option("--user <name>", "the account on the device")
     .option("--password-env <variable>", "the environment variable with its password or token; the file refers to it")
     .option("--name <machine>", "the machine's name; if it is already in the file, its missing values are added")
@@ -47,15 +53,29 @@ export function initCommand(program: Command, shell: Shell): void {
           terminal: shell.json ? undefined : shell.terminal,
           say: (line) => shell.say(withHashes(line)),
         });
+        const { cluster, left, machines } = made;
         shell.show(made, () =>
-          [...made.machines.flatMap(machineLines), ...made.left.flatMap(leftLines), ...lastLines(made)].map(withHashes),
+          (cluster
+            ? [...left.flatMap(leftLines), ...clusterLines(made, cluster)]
+            : [...machines.flatMap(machineLines), ...left.flatMap(leftLines), ...lastLines(made)]
+          ).map(withHashes),
         );
-        return made.left.some(({ error }) => error !== undefined) ? "failed" : "ok";
+        return left.some(({ error }) => error !== undefined) || cluster?.account === "failed" ? "failed" : "ok";
       }),
     );
 }
 
 function checkFlags(addresses: readonly string[], flags: Flags): void {
+  const forCluster = (["kubeconfig", "context", "talosconfig", "talosContext"] as const).find((key) => flags[key] !== undefined);
+  if (forCluster !== undefined && !flags.cluster) {
+    throw new Failure("usage", `--${forCluster.replace("C", "-c")} is for --cluster`, { hint: "Add --cluster" });
+  }
+  const byHand = (["name", "vm", "outlet", "feeds"] as const).find((key) => flags[key] !== undefined);
+  if (byHand !== undefined && flags.cluster) {
+    throw new Failure("usage", `--${byHand} cannot be used with --cluster, which finds each machine by itself`, {
+      hint: `Add that device afterwards: lightsout init <address> --add --${byHand} …`,
+    });
+  }
   if (flags.scan !== undefined && addresses.length > 0) {
     throw new Failure("usage", "--scan takes no addresses", {
       hint: `To add what it finds there: --accept ${addresses.map((one) => shellWord(one)).join(" ")}`,
@@ -68,7 +88,7 @@ function checkFlags(addresses: readonly string[], flags: Flags): void {
   const why =
     addresses.length > 1
       ? `${addresses.length} addresses are given`
-      : addresses.length === 0 && (flags.scan !== undefined || flags.add) && "no address is given";
+      : addresses.length === 0 && (flags.scan !== undefined || flags.add || flags.cluster) && "no address is given";
   if (forOne !== undefined && why) {
     throw new Failure("usage", `--${forOne} is for one machine, but ${why}`, {
       hint: "Give one address at a time: the first with --out, the others with --add",
@@ -94,8 +114,39 @@ function machineLines({ completed, mains, manufacturer, model, name, notes, powe
 const leftLines = ({ address, error, kind, todo }: SkippedDevice): string[] =>
   error === undefined ? [`${address} (${kind}) is not added: ${todo}`] : [`${paint("red", "✘")} ${error}`, `  ${todo}`];
 
-function lastLines({ csv, file, machines, observes, variables }: InitResult): string[] {
-  if (machines.every(({ completed }) => completed?.length === 0)) return ["Nothing was written"];
+/** Of doctor's failures, so many are shown. */
+const mostFailures = 10;
+
+/** A cluster may have thousands of machines, so what they have in common is said once. */
+function clusterLines(made: InitResult, { checks, next, pools, unswitched }: InitCluster): string[] {
+  const notes = Map.groupBy(
+    made.machines.flatMap(({ name, notes: own }) => own.map((note) => ({ name, note }))),
+    ({ note }) => note,
+  );
+  const plug =
+    "neither BMC nor plug. Lightsout watches and drains, and asks you to switch. With a plug it could cycle a machine that hangs";
+  return [
+    "",
+    ...Object.entries(pools).map(([pool, names]) => `${paint("bold", `pool ${pool}`)}: ${listed(names)}`),
+    ...[...notes].map(([note, some]) => `${paint("yellow", "!")} ${listed(some.map(({ name }) => name))}: ${note}`),
+    ...(unswitched.length > 0
+      ? [`${paint("yellow", "!")} ${listed(unswitched)}: ${plug}: lightsout init <plug> --add --feeds <machine>`]
+      : []),
+    ...(isUnchanged(made) ? [`${made.csv ?? made.file} has every Node already`] : writtenLines(made)),
+    ...groups(checks.filter(({ result }) => result === "failure").slice(0, mostFailures)),
+    `doctor: ${summary(checks)}`,
+    `Next: ${next}`,
+  ];
+}
+
+const isUnchanged = ({ machines }: InitResult): boolean => machines.every(({ completed }) => completed?.length === 0);
+
+function lastLines(made: InitResult): string[] {
+  if (isUnchanged(made)) return ["Nothing was written"];
+  return [...writtenLines(made), `  Next: lightsout doctor${made.file === "lightsout.yaml" ? "" : ` --config ${shellWord(made.file)}`}`];
+}
+
+function writtenLines({ csv, file, observes, variables }: InitResult): string[] {
   const trust = observes ? ", with trust observe: Lightsout shows what it would do, and does nothing" : "";
   return [
     `${paint("green", "✔")} ${csv ?? file} is written${trust}`,
@@ -103,6 +154,5 @@ function lastLines({ csv, file, machines, observes, variables }: InitResult): st
       ? []
       : ["  If another program writes that file, add the machine there too: otherwise the next version of the file lacks it"]),
     ...variables.map((name) => `  Set this where you start Lightsout: export ${name}=…`),
-    `  Next: lightsout doctor${file === "lightsout.yaml" ? "" : ` --config ${shellWord(file)}`}`,
   ];
 }

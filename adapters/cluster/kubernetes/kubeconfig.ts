@@ -131,7 +131,7 @@ function usedOf({ exec, ...user }: User, hasTls: boolean): User {
 const unusable = ({ file = "the kubeconfig" }: KubeconfigSource, why: string, hint = "Check it with: kubectl config view") =>
   new LightsoutError("LO_CONFIG", `${file}: ${why}`, { hint });
 
-function readDocument(source: KubeconfigSource): unknown {
+export function readDocument(source: KubeconfigSource): unknown {
   const { file = "" } = source;
   const document = orFileError(() => parseOneDocument(source.text ?? readTextSync(file, "login"), file));
   if (document instanceof FileError) throw unusable(source, document.reason, document.hint);

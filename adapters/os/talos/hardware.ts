@@ -54,6 +54,20 @@ export async function readPciDevices(ask: Ask, signal: AbortSignal | undefined):
   }));
 }
 
+/** The network card through which a BMC talks to its own host, and the virtual functions of SR-IOV, whose addresses change. */
+const notOfTheMachine = /^(cdc_ether|cdc_eem|cdc_subset|rndis_host|iavf|igbvf|ixgbevf|i40evf)$/;
+
+/** The MAC addresses of the physical network cards, those with a link first. A bond gives its cards one address, but not their permanent one. */
+export async function readMacs(ask: Ask, signal: AbortSignal | undefined): Promise<readonly string[]> {
+  const links = await listResources(ask, { namespace: "network", type: "LinkStatuses.net.talos.dev" }, { operation: "links", signal });
+  const macs = links
+    .map(({ spec }) => spec)
+    .filter((spec) => text(spec.type) === "ether" && !text(spec.kind) && !notOfTheMachine.test(text(spec.driver) ?? ""))
+    .toSorted((one, other) => Number(flag(other.linkState)) - Number(flag(one.linkState)))
+    .flatMap((spec) => [text(spec.permanentAddr), text(spec.hardwareAddr)].find((mac) => /[1-9a-f]/.test(mac ?? "")) ?? []);
+  return [...new Set(macs)];
+}
+
 /** Checks NVIDIA's vendor id and the class of display controllers. The audio, USB and bridge functions of the same cards do not match. */
 export const isNvidiaGpu = (device: PciDevice): boolean => device.vendorId === "0x10de" && device.classId === "0x03";
 

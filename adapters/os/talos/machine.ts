@@ -9,7 +9,7 @@ import { readEvents } from "./events.ts";
 import { readBootId, readExtensions, readMembers, readNode, readSchematic, readStatus, readSystem, readUpgradePending } from "./facts.ts";
 import { MachineService } from "./gen/machine_pb.ts";
 import type { TalosAddress } from "./handshake.ts";
-import { isNvidiaGpu, readDisks, readGpus, readPciDevices } from "./hardware.ts";
+import { isNvidiaGpu, readDisks, readGpus, readMacs, readPciDevices } from "./hardware.ts";
 import { unpackKubeconfig } from "./kubeconfig.ts";
 import { createMaintenance } from "./maintenance.ts";
 import { readOrigin } from "./origin.ts";
@@ -100,6 +100,7 @@ export function createMachine(options: MachineOptions): { readonly talos: Talos;
     upgradePending: (signal) => readUpgradePending(ask, signal),
     system: (signal) => system(ask, signal),
     disks: (signal) => readDisks(ask, signal),
+    macs: (signal) => readMacs(ask, signal),
     pciDevices: (signal) => readPciDevices(ask, signal),
     nvidiaGpus: async (signal) => (await readPciDevices(ask, signal)).filter(isNvidiaGpu).length,
     gpus: (signal) => readGpus(ask, machine, signal),
