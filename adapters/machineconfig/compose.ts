@@ -4,7 +4,7 @@ import { decodeDocuments } from "./decode.ts";
 import { asDocuments, at, type Document, isMap, kindOf, mainOf, maps, printDocuments, unpatchable, without } from "./documents.ts";
 import { parseUsersYaml } from "./foreign.ts";
 import { applyJsonPatch } from "./json-patch.ts";
-import { isProtectedLabel } from "./kubernetes.ts";
+import { givesNodeName, isProtectedLabel } from "./kubernetes.ts";
 import { patchDocuments } from "./merge.ts";
 import { type Release, releaseOf } from "./release.ts";
 
@@ -127,10 +127,12 @@ const main = (machine: object): Document => ({ machine });
 const document = (kind: string, content: object): Document => ({ apiVersion: "v1alpha1", kind, ...content });
 
 /** A host name needs `auto: off`. Otherwise the generated `auto: stable` stays, and Talos refuses both together. */
-const hostname: MakePatch = (now, facts) =>
-  kindOf(now, "HostnameConfig")
-    ? [document("HostnameConfig", { hostname: facts.hostname, auto: "off" })]
-    : [main({ network: { hostname: facts.hostname } })];
+const hostname: MakePatch = (now, facts) => {
+  const own = kindOf(now, "HostnameConfig");
+  const given = own ? own.hostname : at(mainOf(now), "machine", "network", "hostname");
+  const name = givesNodeName(now, given, facts.hostname) ? given : facts.hostname;
+  return own ? [document("HostnameConfig", { hostname: name, auto: "off" })] : [main({ network: { hostname: name } })];
+};
 
 const install: MakePatch = (now, { disk, installer }) => {
   const image = installer && installerImage(installer);

@@ -1,12 +1,13 @@
 import { LightsoutError, present } from "#events";
 import { FileError } from "../files/error.ts";
 import { readText } from "../files/read.ts";
+import { withRunningFacts } from "./as-running.ts";
 import { checkMachineConfig } from "./check.ts";
 import { type ComposedConfig, composeMachineConfig, type InstallerImage, installerImage } from "./compose.ts";
 import { type ConfigDifference, diffConfig, fingerprint } from "./diff.ts";
 import { createDigests } from "./digests.ts";
-import { type Document, printDocuments } from "./documents.ts";
-import { kubernetesComponents, kubernetesImage, kubernetesVersion, withImage, withKubernetes } from "./kubernetes.ts";
+import { type Document, parseDocuments, printDocuments } from "./documents.ts";
+import { kubernetesComponents, kubernetesImage, kubernetesVersion, namesImage, withImage, withKubernetes } from "./kubernetes.ts";
 import type { ConfigProblem, Declared, MachineConfigs, Stated, Target } from "./port.ts";
 import { replacementProblems } from "./rules/replaced-installer.ts";
 import { error } from "./rules/rule.ts";
@@ -36,6 +37,8 @@ export interface Declaration {
   readonly disk?: { readonly serial: string } | { readonly wwid: string };
   /** File with the base configuration, including its secrets. */
   readonly base?: string;
+  /** The base is this machine's own. */
+  readonly hasOwnBase?: true;
   /** Files with patches, in the order in which they are applied. */
   readonly patches: readonly string[];
   readonly labels: Readonly<Record<string, string>>;
@@ -69,7 +72,7 @@ export function createMachineConfigs(
     return { ...declaration, version, schematic };
   };
 
-  const compose = async (machine: string, target: Target = {}): Promise<Composed> => {
+  const compose = async (machine: string, { met, ...target }: Target = {}, running?: string): Promise<Composed> => {
     const declaration = { ...of(machine), ...target };
     const { base, kubernetes, patches, role } = declaration;
     if (base === undefined) {
@@ -84,8 +87,9 @@ export function createMachineConfigs(
       names: { base, patches },
       facts: { ...declaration, installer: installerOf(declaration, declaration.version) },
     });
-    const documents = kubernetes === undefined ? composed.documents : withAllImages(composed.documents, kubernetes);
-    return { ...composed, documents };
+    const runs = met && running !== undefined ? parseDocuments(running, "the running configuration") : undefined;
+    const documents = kubernetes === undefined ? composed.documents : withAllImages(composed.documents, kubernetes, runs);
+    return { ...composed, documents: met && runs ? withRunningFacts(documents, runs, met) : documents };
   };
 
   return {
@@ -108,13 +112,14 @@ export function createMachineConfigs(
         profile,
         installerOf: image,
         ...(rest.stated && { stated: rest.stated }),
+        ...(rest.hasOwnBase && { hasOwnBase: true }),
         ...(extensions && { extensions }),
         ...(kubernetes !== undefined && { kubernetes }),
         ...(disk && { disk }),
       } satisfies Declared;
     },
-    async render(machine, target) {
-      const { documents, viaKubernetes } = await compose(machine, target);
+    async render(machine, target, running) {
+      const { documents, viaKubernetes } = await compose(machine, target, running);
       return { text: printDocuments(documents), viaKubernetes };
     },
     async problems(machine) {
@@ -129,7 +134,7 @@ export function createMachineConfigs(
       }
     },
     async diff(machine, running, target) {
-      const { documents } = await compose(machine, target);
+      const { documents } = await compose(machine, target, running);
       return diffConfig(documents, running).map(inWords);
     },
     compare(wanted, running) {
@@ -150,8 +155,11 @@ const installerOf = (
   version: string,
 ): InstallerImage => ({ schematic, version, ...present({ image: image ?? installer, platform, registry, secureBoot }) });
 
-const withAllImages = (documents: readonly Document[], version: string) =>
-  kubernetesComponents.reduce((now, component) => withImage(now, component, version), documents);
+/** @param running if neither it nor the documents name the image of a component, the choice stays with Talos */
+const withAllImages = (documents: readonly Document[], version: string, running?: readonly Document[]) =>
+  kubernetesComponents
+    .filter((component) => !running || namesImage(running, component) || namesImage(documents, component))
+    .reduce((now, component) => withImage(now, component, version), documents);
 
 async function read(machine: string, file: string, writers: Writers): Promise<string> {
   const trouble = writers(file);

@@ -61,6 +61,9 @@ function imagesIn(documents: readonly Document[], component: KubernetesComponent
   return { before, after: imageOf(before, repository, version, component === "kubelet"), own: own !== undefined };
 }
 
+export const namesImage = (documents: readonly Document[], component: KubernetesComponent): boolean =>
+  Boolean(imagesIn(documents, component, "")?.before);
+
 /** The images whose version a machine checks, with their places. It does not check that of kube-proxy in the v1alpha1 document. */
 export const imagesOf = (documents: readonly Document[]): { image: string; path: string }[] =>
   kubernetesComponents.flatMap((component) => {
@@ -87,11 +90,17 @@ export function withKubernetes(running: string, component: KubernetesComponent, 
   return changed === documents ? undefined : printDocuments(changed);
 }
 
-/** A digest would pin the old version, so it is removed. */
+/** A digest would pin the old version, so it is removed with that. */
 function imageOf(before: string, repository: string, version: string, kubelet: boolean): string {
   const [, from = repository, tag = ""] = /^(.+?)(?::([^/:@]+))?(?:@sha256:[0-9a-f]+)?$/.exec(before) ?? [];
   const variant = kubelet ? (/-(fat|slim)$/.exec(tag)?.[0] ?? "") : "";
-  return `${from}:${version}${variant}`;
+  return tag === `${version}${variant}` ? before : `${from}:${version}${variant}`;
+}
+
+/** Whether the kubelet of a host with this name registers as `node`. It leaves out the domain, unless it is told not to. */
+export function givesNodeName(documents: readonly Document[], hostname: unknown, node: string): boolean {
+  const isWhole = at(kindOf(documents, "KubeNodeConfig") ?? at(mainOf(documents), "machine", "kubelet"), "registerWithFQDN") === true;
+  return hostname === node || (typeof hostname === "string" && !isWhole && hostname.split(".")[0] === node);
 }
 
 /** Whether the NodeRestriction admission plugin refuses this label from a kubelet. It allows only a few labels under `kubernetes.io`. */

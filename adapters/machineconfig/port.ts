@@ -15,8 +15,10 @@ export interface MachineConfigs {
   /**
    * The whole machine configuration. It is a secret: never journal, log or show it. Files are read again for every call. Throws
    * `LO_MACHINE_CONFIG` and `LO_CONFIG_PATCH` if the configuration cannot be composed.
+   *
+   * @param running what the machine runs, from which the facts in `target.met` are taken
    */
-  render(machine: string, target?: Target): Promise<Rendered>;
+  render(machine: string, target?: Target, running?: string): Promise<Rendered>;
   /** Problems of the machine's configuration, errors first. A machine with an error is not armed. Contains no secret. */
   problems(machine: string): Promise<readonly ConfigProblem[]>;
   /** Differences between `running` and the declared configuration. Contains no secret. */
@@ -42,7 +44,12 @@ export type KubernetesComponent = "kube-apiserver" | "kube-controller-manager" |
 export type Target = Partial<Pick<Declared, "version" | "schematic" | "kubernetes">> & {
   /** The installer, if it keeps what the machine runs. */
   readonly image?: string;
+  /** What is true of the running machine already, however its configuration says it. */
+  readonly met?: readonly InstallFact[];
 };
+
+/** What Lightsout writes into a configuration so that an installation gives the declared machine. */
+export type InstallFact = "hostname" | "installer" | "disk";
 
 /** What lightsout.yaml says by name about a machine's system. For all else a machine keeps what it runs. */
 export interface Stated {
@@ -79,6 +86,8 @@ export interface Declared {
   readonly installer: string;
   /** Which parts of that are declared, and are not merely defaults. Absent: the schematic, and what is not a default. */
   readonly stated?: Stated;
+  /** Its base is its own configuration, not one that machines share. */
+  readonly hasOwnBase?: true;
   /** Kubernetes version, with `v`. */
   readonly kubernetes?: string;
   /** The disk that Talos is installed on, identified by its own serial or WWID. */

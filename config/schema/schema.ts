@@ -108,7 +108,7 @@ export interface Config extends Policies, TriggersConfig {
   readonly people: PeopleConfig;
   readonly notify: NotifyConfig;
   readonly nightwatch?: NightwatchConfig | undefined;
-  readonly cluster?: { readonly kubeconfig: string; readonly context?: string };
+  readonly cluster?: { readonly kubeconfig: string; readonly context?: string; readonly newNodes?: "report" | "ignore" };
   readonly etcd?: z.output<typeof etcd> | undefined;
   /** The trust of machines and pools that set none. */
   readonly trust: Trust;

@@ -67,6 +67,7 @@ export function mergeTalos(
       namedDefaults: namedDefaults.length > 0 ? namedDefaults : undefined,
       unchecked: nearest("unchecked"),
       disk: own?.disk,
+      hasOwnBase: own?.config === undefined ? undefined : (true as const),
       base: own?.config ?? (about.role === "control-plane" ? controlPlane : worker),
     }),
     patches: together("patches"),

@@ -3,7 +3,7 @@ import { isOlder, listed, RefusedError, UnsupportedError } from "#events";
 import type { Ports } from "../define.ts";
 import { keptTarget } from "../probes/system.ts";
 
-export type Comparing = Pick<Ports, "configs" | "talos">;
+export type Comparing = Pick<Ports, "configs" | "inventory" | "talos">;
 
 /** How a machine's configuration would change. It has no secret. */
 export type ConfigChange = {
@@ -41,7 +41,7 @@ const components: readonly KubernetesComponent[] = ["kube-apiserver", "kube-cont
 
 /** The declared configuration, with the versions of Kubernetes that run: only an upgrade of Kubernetes changes them in a safe order. */
 export async function wantedFor(machine: string, running: string, ports: Comparing, signal: AbortSignal): Promise<string> {
-  const { text } = await ports.configs.render(machine, await keptTarget(machine, ports, signal));
+  const { text } = await ports.configs.render(machine, await keptTarget(machine, ports, signal), running);
   return withKubernetesOf(running, text, ports);
 }
 

@@ -3,6 +3,7 @@ import type { Declared, Target } from "#adapters/machineconfig/port.ts";
 import type { SystemInformation, TalosDisk, TalosMaintenance } from "#adapters/os/port.ts";
 import { compareIdentity, explain, type Json, RefusedError, shellWord } from "#events";
 import type { Ports } from "../define.ts";
+import { isDisk } from "../rules/disks.ts";
 
 type Reading = Pick<Ports, "inventory" | "configs" | "talos">;
 
@@ -192,10 +193,6 @@ export function mustBe(machine: Pick<Machine, "name" | "uuid" | "serial">, found
     "Check its address and identity",
   );
 }
-
-/** Whether this is the disk that is declared. */
-export const isDisk = ({ serial, wwid }: Pick<TalosDisk, "serial" | "wwid">, declared: DiskName): boolean =>
-  "serial" in declared ? serial === declared.serial : wwid === declared.wwid;
 
 const nameOf = (disk: DiskName): string => ("serial" in disk ? `the disk with serial ${disk.serial}` : `the disk with WWID ${disk.wwid}`);
 

@@ -1,6 +1,6 @@
 import type { Declared } from "#adapters/machineconfig/port.ts";
 import { readBuild } from "#adapters/os/port.ts";
-import { DeviceError, explain, LightsoutError, listed as named, UnsupportedError } from "#events";
+import { DeviceError, explain, LightsoutError, listed as named, present, UnsupportedError } from "#events";
 import type { Ports } from "../define.ts";
 import type { Drift } from "../fleet/history.ts";
 import { keptTarget } from "../probes/system.ts";
@@ -124,12 +124,13 @@ const most = 20;
 async function inConfiguration(machine: string, ports: Comparing, signal: AbortSignal): Promise<Difference | undefined> {
   const talos = ports.talos.of(machine);
   const running = await talos.configuration(signal);
-  const lines = await ports.configs.diff(machine, running, await keptTarget(machine, ports, signal));
+  const kept = await keptTarget(machine, ports, signal);
+  const lines = await ports.configs.diff(machine, running, kept);
   if (lines.length === 0) return undefined;
   const more = lines.length > most ? `; and ${lines.length - most} more` : "";
   const { installer: image } = await readBuild(talos, signal);
-  const target = image === undefined ? {} : { image };
-  const upgraded = withKubernetesOf((await ports.configs.render(machine, target)).text, running, ports);
+  const target = present({ image, met: kept.met });
+  const upgraded = withKubernetesOf((await ports.configs.render(machine, target, running)).text, running, ports);
   const onlyVersions = (await ports.configs.diff(machine, upgraded, target)).length === 0;
   return { declared: "as it is composed", running: `${lines.slice(0, most).join("; ")}${more}`, ...(onlyVersions && { onlyVersions }) };
 }

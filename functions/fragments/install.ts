@@ -13,9 +13,10 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 import { bootTimeout } from "../probes/lost.ts";
+import { isDisk } from "../rules/disks.ts";
 import { endArm, whileArmed } from "./arm.ts";
 import { clearOverride, requireBootOnce } from "./boot.ts";
-import { type DiskPlan, isDisk, mustBe, requireAgreed, targetOf } from "./disks.ts";
+import { type DiskPlan, mustBe, requireAgreed, targetOf } from "./disks.ts";
 import { type Checked, requireAccepted, requireNoNewRisk } from "./dry-run.ts";
 import { requireNoMember } from "./etcd.ts";
 import { bootFromNetwork, startFromNetwork } from "./netboot.ts";

@@ -1,13 +1,33 @@
-import type { Target } from "#adapters/machineconfig/port.ts";
-import { readBuild } from "#adapters/os/port.ts";
+import type { Declared, InstallFact, Target } from "#adapters/machineconfig/port.ts";
+import { readBuild, type Talos } from "#adapters/os/port.ts";
 import type { Ports } from "../define.ts";
+import { isDisk } from "../rules/disks.ts";
 import { planSystem } from "../rules/system-target.ts";
 
 /** What to compose the configuration of a running machine with, so that its installer keeps what lightsout.yaml does not declare. */
-export async function keptTarget(machine: string, ports: Pick<Ports, "configs" | "talos">, signal?: AbortSignal): Promise<Target> {
+export async function keptTarget(
+  machine: string,
+  ports: Pick<Ports, "configs" | "inventory" | "talos">,
+  signal?: AbortSignal,
+): Promise<Target> {
   const declared = ports.configs.declared(machine);
   const running = await readBuild(ports.talos.of(machine), signal);
-  const { refusal, target } = planSystem(running, declared);
+  const { changes, isOtherPlatform, refusal, target } = planSystem(running, declared);
   // An installer that would be refused must not get into a configuration either.
-  return { image: (refusal && running.installer) ?? target.image };
+  const image = (refusal && running.installer) ?? target.image;
+  if (!declared.hasOwnBase) return { image };
+  const isSameImage = running.schematic === target.schematic && changes.length === 0 && !isOtherPlatform;
+  const met = await metFacts(ports.talos.of(machine), declared, ports.inventory.machine(machine).node, signal);
+  return { image, met: met.filter((fact) => fact !== "installer" || isSameImage) };
+}
+
+/** Which of the declared name, version and system disk a machine has. */
+async function metFacts(talos: Talos, { disk, version }: Declared, name: string, signal?: AbortSignal): Promise<InstallFact[]> {
+  const [node, { tag }, disks] = await Promise.all([talos.node(signal), talos.version(signal), disk ? talos.disks(signal) : []]);
+  const facts = [
+    node?.name === name && "hostname",
+    tag === version && "installer",
+    disks.some((one) => one.system && disk && isDisk(one, disk)) && "disk",
+  ] as const;
+  return facts.filter((fact) => fact !== false);
 }

@@ -5,10 +5,10 @@ import { type Clock, createMemoryStore, type Duration, LightsoutError, Unsupport
 import { type OldFakeWorld, oldFakesOf, withOldRoom } from "../compat/deprecated.ts";
 import type { GivenPorts, Ports } from "../define.ts";
 import { createShed } from "../fleet/shed.ts";
-import { isDisk } from "../fragments/disks.ts";
 import { createGpus } from "../gpus/gpus.ts";
 import { createGpuRepairs } from "../gpus/repairs.ts";
 import { createRepairs } from "../repair/repairs.ts";
+import { isDisk } from "../rules/disks.ts";
 import type { Sent, Surroundings, Written } from "./boot.ts";
 import { createFakeMachine } from "./chassis.ts";
 import { createFakeCluster } from "./cluster.ts";

@@ -1,5 +1,5 @@
 import { at, kindOf, maps } from "../documents.ts";
-import { isProtectedLabel } from "../kubernetes.ts";
+import { givesNodeName, isProtectedLabel } from "../kubernetes.ts";
 import { type ConfigProblem, error, type Rule, type Subject, warning } from "./rule.ts";
 
 /** Checks that the host name is set in one place only and belongs to this machine. */
@@ -39,7 +39,7 @@ export const hostnameRule: Rule = ({ documents, expected, main }) => {
   ) {
     found.push(error("hostname-form", path, "This cannot be a host name", "Use lower-case letters, digits and -, at most 63 in each part"));
   }
-  if (expected.hostname !== undefined && name !== expected.hostname) {
+  if (expected.hostname !== undefined && !givesNodeName(documents, name, expected.hostname)) {
     const message =
       name === undefined
         ? `The hostname ${expected.hostname} is not set`
