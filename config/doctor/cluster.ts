@@ -145,7 +145,11 @@ async function checkPermissions(
   }
   if (!administrator) return ok("permissions", `all ${needed.length} needed permissions are granted`);
   const seen = "this account may do everything in the cluster, and read all of its secrets";
-  return warning("permissions", seen, "A kubeconfig for the account in deploy/kubernetes/rbac.yaml is enough");
+  return warning(
+    "permissions",
+    seen,
+    "A kubeconfig for the account in deploy/kubernetes/rbac.yaml is enough: lightsout init --cluster writes one",
+  );
 }
 
 function describeNodes(nodes: readonly NodeView[]): Finding {

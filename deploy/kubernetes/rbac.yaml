@@ -1,4 +1,4 @@
-# What Lightsout may do in the cluster, and nothing more. docs/first-rack.md has the commands that make a kubeconfig for this account.
+# What Lightsout may do in the cluster, and nothing more. `lightsout init --cluster` applies this and writes a kubeconfig for it.
 # With `serving: approve` in lightsout.yaml it needs rbac-approve.yaml too, and with `scale:` in a pool rbac-scale.yaml.
 # With `gpuFaults:`, apply gpu-pods.yaml too.
 #

@@ -7,7 +7,10 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from "vit
 import { field, items, textAt } from "#adapters/cluster/kubernetes/json.ts";
 import { workloadOf } from "#adapters/cluster/port.ts";
 import { type Lab, startLab } from "#config/demo/lab.ts";
-import { type RuntimeLog, readJournal } from "#events";
+import { checkCluster } from "#config/doctor/cluster.ts";
+import { makeAccount } from "#config/init/cluster/account.ts";
+import { parseConfig } from "#config/load.ts";
+import { type RuntimeLog, readJournal, systemClock } from "#events";
 import { createCsr, servingRequest } from "#test/lab/kube-csr.ts";
 import { OUT_OF_SERVICE, type SimNode } from "#test/lab/kube-objects.ts";
 import type { Rack, RackMachine } from "#test/lab/rack.ts";
@@ -46,7 +49,7 @@ describe.skipIf(!hasKubernetes || !kubectl)("Lightsout on a real control plane, 
   const told: string[] = [];
   let kube: Kubernetes;
   let lab: Lab;
-  let made: { file: string; printed: string };
+  let folder: string;
 
   const shell = async (script: string, cwd = ".") =>
     (
@@ -83,21 +86,23 @@ describe.skipIf(!hasKubernetes || !kubectl)("Lightsout on a real control plane, 
     expect(spec.taints?.map(({ key }) => key) ?? []).not.toContain(OUT_OF_SERVICE);
   }
 
-  /** Starts the control plane, and makes Lightsout's kubeconfig with the commands of the page. */
+  /** Starts the control plane, and makes Lightsout's kubeconfig as `init --cluster` does. */
   async function cluster({ hosts }: Rack): Promise<string> {
     kube = await startKubernetes(
       [...hosts.values()].map((host) => ({ host, renewMs: 1000 })),
-      { roles: ["rbac.yaml"], lostAfter: "8s" },
+      { roles: [], lostAfter: "8s" },
     );
     await vi.waitUntil(async () => (await list("/api/v1/nodes")).length === machines.length, { timeout: 150_000 });
-    const section = readFileSync("docs/first-rack.md", "utf8")
-      .split(/^## /m)
-      .find((one) => one.startsWith("3."));
-    const [, apply = "", , write = ""] = section?.split(/^```.*$/m) ?? [];
-    const folder = mkdtempSync(join(dirname(kube.adminKubeconfig), "site-"));
-    await shell(apply);
-    made = { file: join(folder, "kubeconfig"), printed: await shell(write, folder) };
-    return readFileSync(made.file, "utf8");
+    folder = mkdtempSync(join(dirname(kube.adminKubeconfig), "site-"));
+    expect(await account(folder, "y")).toMatchObject({ did: "made" });
+    return readFileSync(join(folder, "lightsout.kubeconfig"), "utf8");
+  }
+
+  async function account(into: string, answer: string) {
+    const said: string[] = [];
+    const ask = async () => answer;
+    const asked = { say: (line: string) => void said.push(line), terminal: { ask, askSecret: ask } };
+    return { ...(await makeAccount({ asked, admin: { file: kube.adminKubeconfig }, folder: into, clock: systemClock })), said };
   }
 
   beforeAll(async () => {
@@ -122,10 +127,24 @@ describe.skipIf(!hasKubernetes || !kubectl)("Lightsout on a real control plane, 
     await kube?.close();
   });
 
-  test("the commands of the first rack make a private kubeconfig, which lists Nodes and reads no secrets", async () => {
-    expect(made.printed).toMatch(/^w1 /m);
-    expect(statSync(made.file).mode & 0o777).toBe(0o600);
-    await expect(shell(`kubectl --kubeconfig ${made.file} get secrets`)).rejects.toThrow(/kube-system:lightsout" cannot list/);
+  test("the account that init makes has the rights that doctor wants, and reads no secrets", async () => {
+    const text = "{ cluster: { kubeconfig: ./lightsout.kubeconfig }, machines: { w1: { gpus: 1 } } }";
+    const config = parseConfig(text, { file: "lightsout.yaml", folder, env: {} });
+    const { findings } = await checkCluster(config, { withinMs: 30_000, now: Date.now });
+    expect(findings.filter(({ result }) => result !== "ok")).toEqual([]);
+    expect(findings.map(({ name }) => name)).toContain("permissions");
+    await expect(shell("kubectl --kubeconfig lightsout.kubeconfig get secrets", folder)).rejects.toThrow(
+      /kube-system:lightsout" cannot list/,
+    );
+    expect(await account(folder, "n")).toMatchObject({ did: "kept" });
+  });
+
+  test("the commands that init prints make a private login of that account", async () => {
+    const other = mkdtempSync(`${folder} by hand `);
+    const { said } = await account(other, "n");
+    await shell(said.filter((line) => line.startsWith("    kubectl ")).join("\n"));
+    expect(statSync(join(other, "lightsout.kubeconfig")).mode & 0o777).toBe(0o600);
+    expect(await account(other, "n")).toMatchObject({ did: "kept" });
   });
 
   test("a drain shows the budget that blocks it and goes on when that allows, and a person's cordon stays", async () => {

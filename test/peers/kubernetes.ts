@@ -170,7 +170,7 @@ export async function startKubernetes(
     // The controller manager creates this account, and no pod is admitted before.
     await until(() => call("GET", "/api/v1/namespaces/default/serviceaccounts/default"));
     for (const name of roles) await apply(readFileSync(new URL(`../../deploy/kubernetes/${name}`, import.meta.url), "utf8"));
-    const token = await call("POST", "/api/v1/namespaces/kube-system/serviceaccounts/lightsout/token", { spec: {} });
+    const token = roles.length > 0 && (await call("POST", "/api/v1/namespaces/kube-system/serviceaccounts/lightsout/token", { spec: {} }));
     const callAs = (node: string) => login(`${secret}${node}`).call;
     const running = machines.map((machine) => startKubelet(callAs(machine.host.name), machine));
     const stopKubelets = () => Promise.all(running.splice(0).map((stop) => stop()));

@@ -9,11 +9,13 @@ import { LightsoutError, present } from "#events";
 import type { Config } from "../../schema/schema.ts";
 import { ignoreInGit } from "./git-ignore.ts";
 
-const usualName = "lightsout.kubeconfig";
+export const usualName = "lightsout.kubeconfig";
 
 /** The file for the account's login. */
 export interface LoginFile {
   readonly file: string;
+  /** The name that the configuration expects its context to have. */
+  readonly context?: string;
   /** What it has now, if that is a login of the account in this cluster. */
   readonly before?: KubeContext;
 }
@@ -24,7 +26,7 @@ export function chooseLoginFile(folder: string, configured: Config["cluster"], a
   for (const source of [present({ file: configured?.kubeconfig, context: configured?.context }), { file: usual }]) {
     const { file } = source;
     if (file === undefined) continue;
-    if (!existsSync(file)) return { file };
+    if (!existsSync(file)) return { ...source, file };
     const before = readOwn(source);
     if (!before) continue;
     if (
@@ -33,7 +35,7 @@ export function chooseLoginFile(folder: string, configured: Config["cluster"], a
     )
       return { file, before };
     // The same address with another authority: the cluster was made again.
-    if (before.cluster.server === admin.cluster.server && before.contexts.length === 1) return { file };
+    if (before.cluster.server === admin.cluster.server && before.contexts.length === 1) return { ...source, file };
     throw new LightsoutError("LO_INIT_FILE", `${file} is for the cluster at ${before.cluster.server}, not ${admin.cluster.server}`, {
       hint: "Choose that cluster with kubectl config use-context, or move the file away",
     });
@@ -53,7 +55,7 @@ function readOwn(source: { readonly file?: string; readonly context?: string }):
 }
 
 /** The kubeconfig with a new token. A renewed file keeps all else, such as an address that a person has chosen. */
-export function withToken({ before, file }: LoginFile, admin: KubeContext, token: string): string {
+export function withToken({ before, context, file }: LoginFile, admin: KubeContext, token: string): string {
   if (before?.user.token) return readTextSync(file, "login").replaceAll(before.user.token, token);
   const { ca } = readPems(admin);
   const { "certificate-authority": _, ...cluster } = admin.cluster;
@@ -63,8 +65,8 @@ export function withToken({ before, file }: LoginFile, admin: KubeContext, token
       kind: "Config",
       clusters: [{ name: admin.name, cluster: { ...cluster, "certificate-authority-data": ca && Buffer.from(ca).toString("base64") } }],
       users: [{ name: "lightsout", user: { token } }],
-      contexts: [{ name: admin.name, context: { cluster: admin.name, user: "lightsout" } }],
-      "current-context": admin.name,
+      contexts: [{ name: context ?? admin.name, context: { cluster: admin.name, user: "lightsout" } }],
+      "current-context": context ?? admin.name,
     },
     { lineWidth: 0 },
   );
