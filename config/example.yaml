@@ -124,6 +124,10 @@ pools:
       labels: { example.com/gpu: present }
       taints: { nvidia.com/gpu: "present:NoSchedule" }
 
+# columns:                       # for a CSV file, where the name of a column is none of these keys
+#   Asset tag: serial
+#   Role: ignore
+
 machines:                        # or, for many, a CSV file with these keys as columns:  machines: ./machines.csv
   # A control plane. Only one at a time goes down, and only while etcd keeps a healthy majority without it.
   cp-01:

@@ -1,9 +1,11 @@
 import { createHash } from "node:crypto";
 import { dirname, join } from "node:path";
+import { nearest } from "#adapters/inventory/mod.ts";
 import { shown } from "#adapters/values.ts";
+import { listed } from "#events";
 import { type Document, isRawMap, type Raw } from "./schema/document.ts";
 import { isPipe, readTrusted } from "./schema/file-access.ts";
-import { readMachinesCsv } from "./schema/machines-csv.ts";
+import { readMachinesCsv, type Table } from "./schema/machines-csv.ts";
 import type { Finding, Problem } from "./schema/problem.ts";
 import { absolute, type Environment } from "./schema/secret.ts";
 
@@ -26,6 +28,9 @@ interface ReadInventory {
   /** The list of machines, or what is written in its place. */
   readonly machines: Raw;
   readonly problems: readonly Problem[];
+  readonly warnings: readonly Problem[];
+  /** The columns of the CSV file that are not read. */
+  readonly unread: readonly string[];
   /** Adds its place to a finding about the configuration or a machine. */
   locate(finding: Finding): Problem;
 }
@@ -39,6 +44,8 @@ interface From {
   readonly csv?: Uint8Array;
   readonly offline?: object;
 }
+
+const maxUnknownPools = 20;
 
 /** Reads `machines` of a configuration: a list, a map by name, or the path of a CSV file. */
 export function readInventory(document: Document, bytes: Uint8Array, from: From): ReadInventory {
@@ -54,6 +61,8 @@ export function readInventory(document: Document, bytes: Uint8Array, from: From)
       inventory: inventoryOf(name, content, table.value),
       machines: table.value,
       problems: table.problems,
+      warnings: [...table.warnings, ...unknownPools(table.value, document.value, "all").map(table.locate)],
+      unread: table.unread,
       locate: (finding) => (typeof finding.path[1] === "number" && finding.path[0] === "machines" ? table : document).locate(finding),
     };
   }
@@ -70,27 +79,62 @@ export function readInventory(document: Document, bytes: Uint8Array, from: From)
         return { ...machine, name };
       })
     : machines;
+  const locate = (finding: Finding): Problem => {
+    const [first, second, ...rest] = finding.path;
+    const name = first === "machines" && typeof second === "number" ? names[second] : undefined;
+    return document.locate(name === undefined ? finding : { ...finding, path: ["machines", name, ...rest] });
+  };
   return {
     inventory: inventoryOf(from.file, bytes, list),
     machines: list,
     problems: renamed.map(document.locate),
-    locate(finding) {
-      const [first, second, ...rest] = finding.path;
-      const name = first === "machines" && typeof second === "number" ? names[second] : undefined;
-      return document.locate(name === undefined ? finding : { ...finding, path: ["machines", name, ...rest] });
-    },
+    warnings: unknownPools(list, document.value, "misspelled").map(locate),
+    unread: [],
+    locate,
   };
 }
 
+/**
+ * Finds pools of machines that `pools` lacks, each once. A pool needs no entry there, so a file without `pools` knows them all.
+ *
+ * @param which in the configuration itself a person sees both lists, so only a name that is close to another one counts
+ */
+function unknownPools(machines: Raw, config: Raw, which: "all" | "misspelled"): Finding[] {
+  const { defaults, pools } = isRawMap(config) ? config : {};
+  const known = isRawMap(pools) ? Object.keys(pools) : [];
+  if (known.length === 0 || !Array.isArray(machines)) return [];
+  const seen = new Set([...known, "default", isRawMap(defaults) ? defaults.pool : undefined]);
+  const found: Finding[] = [];
+  for (const [index, machine] of machines.entries()) {
+    const pool = isRawMap(machine) ? machine.pool : undefined;
+    if (typeof pool !== "string" || seen.has(pool) || found.length === maxUnknownPools) continue;
+    seen.add(pool);
+    const [near] = nearest(pool, known, 1);
+    if (near === undefined && which === "misspelled") continue;
+    found.push({
+      path: ["machines", index, "pool"],
+      message: `${shown(pool)} is not in pools, so its machines get only the defaults`,
+      fix: `${near === undefined ? `Known: ${listed(known)}.` : `Did you mean ${near}?`} If it is right, write "${pool}:" in pools`,
+    });
+  }
+  return found;
+}
+
 /** Opens the CSV file that `machines` names. If it cannot be read, the table is empty and has the reason as its problem. */
-function openTable(given: string, document: Document, from: From): { name: string; content: Uint8Array; table: Document } {
+function openTable(given: string, document: Document, from: From): { name: string; content: Uint8Array; table: Table } {
   const path = absolute(given, from);
   const name = /^[~/]/.test(given) ? path : join(dirname(from.file), given);
   const refused = (problem: Problem) => {
-    return { name, content: new Uint8Array(), table: { value: [], problems: [problem], locate: document.locate } };
+    return {
+      name,
+      content: new Uint8Array(),
+      table: { value: [], problems: [problem], warnings: [], unread: [], locate: document.locate },
+    };
   };
   if (!/\.(csv|tsv|txt)$/i.test(given)) {
-    const fix = "Write the machines here, or name a file such as ./machines.csv";
+    const fix = /\.(xls[xmb]?|ods|numbers)$/i.test(given)
+      ? 'This is a workbook: in the spreadsheet, save it as "CSV UTF-8", and name that file'
+      : "Write the machines here, or name a file such as ./machines.csv";
     return refused(document.locate({ path: ["machines"], message: `${shown(given)} is not a CSV file`, fix }));
   }
   from.onFile?.(path);
@@ -100,5 +144,5 @@ function openTable(given: string, document: Document, from: From): { name: strin
     ? { bytes: from.csv }
     : pipe || readTrusted(path, { kind: "inventory", name, whenAbsent: fix, anyOwner: from.offline !== undefined });
   if ("message" in read) return refused({ file: name, line: 1, column: 1, path: "", ...read });
-  return { name, content: read.bytes, table: readMachinesCsv(name, read.bytes) };
+  return { name, content: read.bytes, table: readMachinesCsv(name, read.bytes, document.value) };
 }

@@ -31,6 +31,10 @@ export interface LoadedConfig {
   readonly inventory: InventoryFile;
   /** The files from which secrets were read. */
   readonly secretFiles: ReadonlySet<string>;
+  /** What was read, but may not be meant. */
+  readonly warnings: readonly Problem[];
+  /** The columns of the CSV file that are not read. */
+  readonly unread: readonly string[];
 }
 
 interface LoadOptions {
@@ -78,7 +82,7 @@ function parse(bytes: Uint8Array, from: LoadOptions & { file: string; folder: st
   const document = readDocument(from.file, bytes);
   if (document.value === undefined) throw new ConfigError(from.file, document.problems);
   const written = from.instead ? { ...document, value: withInventory(document.value, from.instead) } : document;
-  const { inventory, locate, machines, problems: inMachines } = readInventory(written, bytes, from);
+  const { inventory, locate, machines, problems: inMachines, unread, warnings } = readInventory(written, bytes, from);
   const found: Finding[] = [];
   const secretFiles = new Set<string>();
   const refer = (text: string) => {
@@ -116,7 +120,7 @@ function parse(bytes: Uint8Array, from: LoadOptions & { file: string; folder: st
   const taken = new Set(problems.map(place));
   for (const problem of found.slice(0, most).map(locate)) if (!taken.has(place(problem))) problems.push(problem);
   if (!config || problems.length > 0) throw new ConfigError(from.file, problems);
-  return { config, inventory, secretFiles };
+  return { config, inventory, secretFiles, warnings, unread };
 }
 
 function withInventory(value: Raw, { machines, pools }: WrittenInventory): Raw {

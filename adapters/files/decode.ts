@@ -97,6 +97,17 @@ const from0x80 = "€\x81‚ƒ„…†‡ˆ‰Š‹Œ\x8dŽ\x8f\x90‘’“”
 const fromWindows1252 = (bytes: Buffer): string =>
   bytes.toString("latin1").replaceAll(/[\x80-\x9f]/g, (byte) => from0x80.charAt(byte.charCodeAt(0) - 0x80));
 
+/** Turns a text into the content of a file that is saved as it was read. If Windows-1252 lacks a character, it becomes UTF-8 with a mark. */
+export function encodeText({ encoding, marked, text }: Decoded): Buffer {
+  if (encoding === "windows-1252") {
+    const toByte = (letter: string) => (from0x80.includes(letter) ? String.fromCharCode(0x80 + from0x80.indexOf(letter)) : "?");
+    const bytes = Buffer.from(text.replaceAll(/[\u0100-\uffff]/g, toByte), "latin1");
+    return fromWindows1252(bytes) === text ? bytes : Buffer.from(`\uFEFF${text}`);
+  }
+  const bytes = Buffer.from(marked ? `\uFEFF${text}` : text, encoding === "utf-8" ? "utf8" : "utf16le");
+  return encoding === "utf-16be" ? bytes.swap16() : bytes;
+}
+
 function notText(file: string, bytes: Buffer, encoding: Encoding, fix: string): FileError {
   if (encoding.startsWith("utf-16"))
     return new FileError(file, "begins as UTF-16, but is cut off or ends in another encoding", { hint: saveAsUtf8 });

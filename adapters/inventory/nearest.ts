@@ -17,7 +17,7 @@ export function nearest(wanted: string, names: Iterable<string>, limit = 3): rea
 }
 
 /** The number of edits that turn `a` into `b`. An insertion, a deletion, a replacement and a swap of neighbours count as one each. */
-function edits(a: string, b: string): number {
+export function edits(a: string, b: string): number {
   let before: number[] = [];
   let last = Array.from({ length: b.length + 1 }, (_, column) => column);
   for (let row = 1; row <= a.length; row += 1) {

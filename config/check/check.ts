@@ -9,6 +9,7 @@ import { LightsoutError, listed, milliseconds } from "#events";
 import { shortGrace } from "#functions/recovery/grace.ts";
 import { ConfigError, type LoadedConfig, loadConfig } from "../load.ts";
 import { namedFiles } from "../schema/paths.ts";
+import { placed } from "../schema/problem.ts";
 import type { MachineConfig } from "../schema/schema.ts";
 import type { Environment } from "../schema/secret.ts";
 import { declarationsOf } from "../wire/machines.ts";
@@ -29,7 +30,8 @@ export async function checkFile(asked: { readonly config: string; readonly machi
   const { machines, notChecked, standIns } = await checkMachines(loaded, chosen(loaded.config.machines, asked.machine));
   const ok = !machines.some(({ problems }) => problems.some(({ level }) => level === "error"));
   const tooShort = shortGrace(milliseconds(loaded.config.grace));
-  const warnings = [...(tooShort ? [{ message: tooShort.seen, fix: tooShort.todo }] : []), ...standIns];
+  const ofInventory = loaded.warnings.map((one) => ({ message: placed(one), fix: one.fix }));
+  const warnings = [...ofInventory, ...(tooShort ? [{ message: tooShort.seen, fix: tooShort.todo }] : []), ...standIns];
   return { ok, file, problems: [], warnings, machines, notChecked: [...notChecked, ...beyondTheFile(loaded, [...references])] };
 }
 

@@ -1,8 +1,9 @@
 import { accessSync } from "node:fs";
 import type { Check } from "#adapters/cli/mod.ts";
+import { shown } from "#adapters/values.ts";
 import { listed } from "#events";
 import { type LoadedConfig, loadConfig } from "../load.ts";
-import { ConfigError } from "../schema/problem.ts";
+import { ConfigError, placed } from "../schema/problem.ts";
 import type { Config } from "../schema/schema.ts";
 import { extensionForm } from "../schema/schematic.ts";
 import type { Environment } from "../schema/secret.ts";
@@ -41,10 +42,12 @@ function isAbsent(file: string): boolean {
 
 /** Summarises a valid configuration, and checks its files. */
 export async function checkConfig(loaded: LoadedConfig, withinMs: number): Promise<readonly Finding[]> {
-  const { config, file } = loaded;
+  const { config, file, unread, warnings } = loaded;
   return [
     ok("file", `${file} is valid: site ${config.site}`),
     checkMachines(config),
+    ...warnings.map((one) => warning("inventory", placed(one), one.fix)),
+    ...(unread.length > 0 ? [ok("columns", `not read: ${unread.map(shown).join(", ")}`)] : []),
     ...checkWatts(config),
     ...checkExtensions(config),
     ok("trust", trustOf(config)),

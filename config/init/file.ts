@@ -10,7 +10,7 @@ import { LightsoutError } from "#events";
 import { readInventory } from "../inventory-file.ts";
 import { parseConfig } from "../load.ts";
 import { isRawMap, type Raw, readDocument } from "../schema/document.ts";
-import { withMachineCsv } from "../schema/machines-csv.ts";
+import { withMachineCsv, withMachinesCsv } from "../schema/machines-csv.ts";
 import type { Config } from "../schema/schema.ts";
 import { absolute, type Environment } from "../schema/secret.ts";
 import { type Entry, parseWritten, withEntry } from "./edit.ts";
@@ -86,7 +86,11 @@ export async function openDraft(file: string, add: boolean, env: Environment, bl
     requireSecrets: () => void parse(contents, false),
     enter(entry) {
       const { main, table } = contents;
-      change(table ? { main, table: withMachineCsv(table, entry.name, entry.keys) } : { main: edited(main, withEntry, entry), table });
+      change(
+        table
+          ? { main, table: withMachineCsv(table, entry.name, entry.keys, config?.columns) }
+          : { main: edited(main, withEntry, entry), table },
+      );
     },
     insert(settings, entries = []) {
       const { main, table } = contents;
@@ -94,7 +98,7 @@ export async function openDraft(file: string, add: boolean, env: Environment, bl
       const keys = table || entries.length === 0 ? settings : { ...settings, machines };
       change({
         main: Object.keys(keys).length === 0 ? main : edited(main, withInserted, keys),
-        table: table && entries.reduce((now, { keys: own, name }) => withMachineCsv(now, name, bare(own) as Keys), table),
+        table: table && withMachinesCsv(table, new Map(entries.map(({ keys: own, name }) => [name, bare(own) as Keys])), config?.columns),
       });
     },
     mark() {

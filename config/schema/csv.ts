@@ -9,7 +9,6 @@ export interface Row {
 }
 
 export interface Csv {
-  readonly separator: string;
   readonly rows: readonly Row[];
   /** Where reading stopped before the end, and why. */
   readonly broken?: { readonly at: number; readonly message: string; readonly fix: string };
@@ -18,22 +17,50 @@ export interface Csv {
 const maxRows = 100_000;
 const quoted = 'In a cell with quotes around it, write "" for a quote';
 
+/** Where a table begins in a text, and what separates its cells. */
+interface Start {
+  readonly from: number;
+  readonly separator: string;
+}
+
+/** How far the header is looked for: in lines that are not empty, and in characters of each. */
+const lookAhead = { lines: 100, length: 65_536 };
+
 /**
- * Reads CSV (RFC 4180) as spreadsheets and scripts write it: with commas, semicolons or tabs, any line ends, and spaces around cells. The
- * separator is the one that the first line has most of, or the one that Excel's `sep=;` names.
+ * Finds the line that names the columns, below titles and comments: the first with the best score, or the first of all if none scores. Its
+ * separator is the one with which it scores best, or the one that Excel's `sep=;` names.
  */
-export function readCsv(text: string): Csv {
-  const told = /^"?sep=([,;\t])"?(\r\n?|\n|$)/i.exec(text);
-  const separator = told?.[1] ?? mostFrequent(/^\s*.*/.exec(text)?.[0] ?? "");
+export function findHeader(text: string, score: (cells: readonly string[]) => number): Start {
+  const told = /^"?sep=([,;\t|])"?[,;\t]*(\r\n?|\n|$)/i.exec(text);
+  const separators = told?.[1] ? [told[1]] : [",", ";", "\t", "|"];
+  const lines = /^(?![ \t,;]*$).+/gm;
+  lines.lastIndex = told?.[0].length ?? 0;
+  let best = { from: text.length, separator: ",", points: -1 };
+  for (let count = 0, line = lines.exec(text); line && count < lookAhead.lines; count += 1, line = lines.exec(text)) {
+    const rest = text.slice(line.index, line.index + lookAhead.length);
+    for (const separator of separators) {
+      const points = score(readCsv(rest, { from: 0, separator }, 1).rows[0]?.cells ?? []);
+      if (points > best.points) best = { from: line.index, separator, points };
+    }
+  }
+  return best;
+}
+
+/**
+ * Reads CSV (RFC 4180) as spreadsheets and scripts write it: with any line ends, and spaces around cells.
+ *
+ * @param most how many rows are wanted
+ */
+export function readCsv(text: string, { from, separator }: Start, most = Number.POSITIVE_INFINITY): Csv {
   const [plain, spaces] = [new RegExp(`[^${separator}\r\n]*`, "y"), /[ \u00a0]*/y];
-  const after = (pattern: RegExp, from: number) => {
-    pattern.lastIndex = from;
+  const after = (pattern: RegExp, at: number) => {
+    pattern.lastIndex = at;
     pattern.test(text);
     return pattern.lastIndex;
   };
   const rows: Row[] = [];
-  const stop = (at: number, message: string, fix: string): Csv => ({ separator, rows, broken: { at, message, fix } });
-  for (let at = told?.[0].length ?? 0; at < text.length; ) {
+  const stop = (at: number, message: string, fix: string): Csv => ({ rows, broken: { at, message, fix } });
+  for (let at = from; at < text.length && rows.length < most; ) {
     const cells: string[] = [];
     const starts: number[] = [];
     for (;;) {
@@ -60,13 +87,13 @@ export function readCsv(text: string): Csv {
     }
     if (rows.length === maxRows) {
       const message = `The file has more than ${maxRows} lines`;
-      return { separator, rows: [], broken: { at, message, fix: "Name a file with one line for each machine" } };
+      return { rows: [], broken: { at, message, fix: "Name a file with one line for each machine" } };
     }
     if (cells.some((cell) => cell !== "")) rows.push({ cells, starts, end: at });
     if (text[at] === "\r") at += 1;
     if (text[at] === "\n") at += 1;
   }
-  return { separator, rows };
+  return { rows };
 }
 
 function closingQuote(text: string, open: number): number | undefined {
@@ -74,11 +101,9 @@ function closingQuote(text: string, open: number): number | undefined {
   return undefined;
 }
 
-function mostFrequent(line: string): string {
-  const [first = ","] = [",", ";", "\t"].toSorted((one, other) => line.split(other).length - line.split(one).length);
-  return first;
-}
+/** The cells of a row as they stand in the text, with their quotes and spaces. */
+export const rawCells = (text: string, { end, starts }: Row): string[] =>
+  starts.map((start, index) => text.slice(start, (starts[index + 1] ?? end + 1) - 1));
 
-/** Formats a line without its line end. */
-export const csvLine = (cells: readonly string[], separator: string): string =>
-  cells.map((cell) => (/["\r\n]/.test(cell) || cell.includes(separator) ? `"${cell.replaceAll('"', '""')}"` : cell)).join(separator);
+export const csvCell = (cell: string, separator: string): string =>
+  /["\r\n]/.test(cell) || cell.includes(separator) ? `"${cell.replaceAll('"', '""')}"` : cell;

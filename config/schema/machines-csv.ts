@@ -1,200 +1,184 @@
 import { LineCounter } from "yaml";
-import { z } from "zod";
-import { decodeText } from "#adapters/files/decode.ts";
+import { decodeText, encodeText } from "#adapters/files/decode.ts";
 import { FileError, orFileError } from "#adapters/files/error.ts";
-import { nearest } from "#adapters/inventory/mod.ts";
 import { shown } from "#adapters/values.ts";
-import { csvLine, type Row, readCsv } from "./csv.ts";
-import type { Document, Raw } from "./document.ts";
-import { writtenMachine } from "./machine.ts";
+import { csvCell, type Row, rawCells, readCsv } from "./csv.ts";
+import { bare, readCell } from "./csv-cells.ts";
+import { type Column, type ColumnNames, columnNamed, folded, outletColumn } from "./csv-columns.ts";
+import { type Columns, firstLine, isComment, isRead, isTotal, type Report, readSheet, type Sheet } from "./csv-header.ts";
+import { createRowReader, fitsColumns, nameIn, pathOf } from "./csv-rows.ts";
+import { type Document, isRawMap, type Raw } from "./document.ts";
 import type { Problem } from "./problem.ts";
+
+/** The machines of a CSV file, as if they were a list in YAML. */
+export interface Table extends Document {
+  readonly warnings: readonly Problem[];
+  /** The names of the columns that are not read. */
+  readonly unread: readonly string[];
+}
 
 /** Limits the reported problems. A file in the wrong format could have millions. */
 const maxProblems = 200;
-const maxColumns = 1000;
-const firstLine = "The first line names the columns: name, and other keys of a machine such as serial or bmc.address";
-const unknownColumnFix = "Name it like a key of a machine, such as serial or bmc.address, or leave the column out";
-
-type Refuse = (offset: number, path: string, message: string, fix: string) => undefined;
 
 /**
- * Reads a CSV file with one machine in each line, as if the machines were a list in YAML. Its first line names the columns. An empty cell
- * is a key that is not given. Never throws: all errors are in `problems`.
+ * Reads a CSV file with one machine in each line, below a line that names the columns. An empty cell is a key that is not given. Never
+ * throws: all errors are in `problems`.
+ *
+ * @param written the configuration that names the file
  */
-export function readMachinesCsv(file: string, bytes: Uint8Array): Document {
+export function readMachinesCsv(file: string, bytes: Uint8Array, written?: Raw): Table {
+  const decoded = orFileError(() => decodeText(bytes, "inventory"));
+  const text = decoded instanceof FileError ? "" : decoded.text;
+  const { at, problems, refuse, warn, warnings } = createReports(file, text);
+  if (decoded instanceof FileError) problems.push({ ...at(0, "", decoded.message, decoded.hint), line: decoded.line ?? 1 });
+
+  const config = isRawMap(written) ? written : {};
+  const told = isRawMap(config.columns) ? config.columns : {};
+  const sheet = readSheet(text, told, refuse);
+  const { broken, columns, header, nameAt } = sheet;
+  if (broken) refuse(broken.at, "", broken.message, broken.fix);
+  else if (!header && problems.length === 0) refuse(0, "", "The file is empty", firstLine);
+  const rows = columns ? machineRows(sheet, warn) : [];
+  if (header && columns) {
+    checkLines(text, { ...sheet, header, columns, rows }, refuse);
+    const names = new Set(header.cells.map(folded));
+    for (const name of Object.keys(told).filter((one) => told[one] !== "ignore" && !names.has(folded(one))))
+      warn(header.starts[0] ?? 0, "", `There is no column ${shown(name)}`, `Correct ${shown(name)} in columns of the configuration`);
+  }
+  const machines = header && columns ? rows.map(createRowReader({ header, columns, nameAt, config, refuse, warn })) : [];
+  return {
+    value: machines,
+    problems,
+    warnings: warnings(),
+    unread: header?.cells.filter((_, index) => columns?.[index] === "unread") ?? [],
+    locate({ path: [, index, ...keys], message, fix }) {
+      const row = rows[Number(index)];
+      const start = row && (row.starts[cellOf(row.cells, columns ?? [], keys.map(String))] ?? row.starts[0]);
+      return at(start ?? 0, pathOf(machines[Number(index)]?.name, ...keys), message, fix);
+    },
+  };
+}
+
+function createReports(file: string, text: string) {
   const problems: Problem[] = [];
-  let text = "";
+  const byFix = new Map<string, { readonly first: Problem; more: number }>();
   let lines: LineCounter | undefined;
   const at = (offset: number, path: string, message: string, fix: string): Problem => {
     lines ??= linesOf(text);
     const { line, col } = lines.linePos(offset);
     return { file, line: Math.max(1, line), column: Math.max(1, col), path, message, fix };
   };
-  const refuse: Refuse = (...problem) => {
+  const refuse: Report = (...problem) => {
     if (problems.length < maxProblems) problems.push(at(...problem));
-    return undefined;
   };
-
-  const decoded = orFileError(() => decodeText(bytes, "inventory"));
-  if (decoded instanceof FileError) problems.push({ ...at(0, "", decoded.message, decoded.hint), line: decoded.line ?? 1 });
-  else text = decoded.text;
-  const { broken, rows } = readCsv(text);
-  const [header, ...written] = rows;
-  const columns = header && readHeader(header, refuse);
-  const nameAt = columns?.findIndex((column) => column?.path[0] === "name") ?? -1;
-  const machines = columns ? written.map((row) => readRow(row, columns, row.cells[nameAt], refuse)) : [];
-  // Exports that were joined have it again, and its words are valid as name, pool and rack.
-  const again = written.find(({ cells }) => cells.length > 1 && cells.join() === header?.cells.join());
-  if (again) refuse(again.starts[0] ?? 0, "", "The first line is repeated here", "Remove this line");
-  const last = written.at(-1);
-  if (broken) refuse(broken.at, "", broken.message, broken.fix);
-  else if (!header && problems.length === 0) refuse(0, "", "The file is empty", firstLine);
-  else if (columns && last && last.cells.length < columns.length && !/[\r\n]$/.test(text)) {
-    refuse(last.starts[0] ?? 0, "", "The file ends in the middle of this line", "Write the complete file again");
-  }
-  return {
-    value: machines,
-    problems,
-    locate({ path: [, index, ...keys], message, fix }) {
-      const { starts = [] } = written[Number(index)] ?? {};
-      const within = (one: Column | undefined | null) => one?.path.every((key, depth) => key === String(keys[depth]));
-      const below = (one: Column | undefined | null) => keys.length > 0 && keys.every((key, depth) => String(key) === one?.path[depth]);
-      const column = columns?.findIndex((one) => within(one) || (keys[0] === "mains" && below(one))) ?? -1;
-      return at(starts[column] ?? starts[0] ?? 0, pathOf(machines[Number(index)]?.name, ...keys), message, fix);
-    },
+  const warn: Report = (offset, path, message, fix) => {
+    const same = byFix.get(fix);
+    if (same) same.more += 1;
+    else byFix.set(fix, { first: at(offset, path, message, fix), more: 0 });
   };
+  const warnings = (): Problem[] =>
+    Array.from(byFix.values(), ({ first, more }) =>
+      more === 0 ? first : { ...first, message: `${first.message} (and ${more} more like it)` },
+    );
+  return { at, problems, refuse, warn, warnings };
 }
 
-/** The path of a key in messages. An invalid machine name is left out, because the line number identifies the machine. */
-const pathOf = (name: unknown, ...keys: readonly (string | number)[]) =>
-  ["machines", ...(typeof name === "string" && /^[\w.-]{1,63}$/.test(name) ? [name] : []), ...keys].join(".");
+/** The lines below the header, without comments and totals. */
+function machineRows(sheet: Sheet, warn?: Report): Row[] {
+  return sheet.rows.filter((row) => {
+    if (!isTotal(row)) return !isComment(row, sheet);
+    warn?.(row.starts[0] ?? 0, "", "This line is taken for totals, not for a machine", "Remove the line");
+    return false;
+  });
+}
+
+/** Finds what happens to a file as a whole: it was cut off, joined with another, or sorted with its header. */
+function checkLines(text: string, sheet: Sheet & { readonly header: Row; readonly columns: Columns }, refuse: Report): void {
+  const { broken, columns, header, nameAt, rows, separator } = sheet;
+  const names = header.cells.join();
+  // Its words are valid as name, pool and rack.
+  const again = rows.find(({ cells }) => cells.length > 1 && cells[0] === header.cells[0] && cells.join() === names);
+  if (again) refuse(again.starts[0] ?? 0, "", "The first line is repeated here", "Remove this line");
+  const last = rows.at(-1);
+  if (!broken && last?.end === text.length && last.cells.length < columns.length)
+    refuse(last.starts[0] ?? 0, "", "The file ends in the middle of this line", "Write the complete file again");
+  const above = readCsv(text.slice(0, header.starts[0]), { from: 0, separator }).rows.find((row) => {
+    const name = bare(row.cells[nameAt] ?? "");
+    const isWhole = row.cells.length === columns.length && row.cells.filter(Boolean).length >= Math.min(2, columns.length);
+    return isWhole && /^[a-z]|\d/.test(name) && !isComment(row, sheet) && fitsColumns(row, columns);
+  });
+  if (above) {
+    const fix = "Move the line with the columns' names above it; if it is no machine, begin it with #";
+    refuse(above.starts[0] ?? 0, "", "This looks like a machine, but stands above the names of the columns", fix);
+  }
+}
+
+/** The index of the cell from which a key was read, or else of one in which it would stand. -1 if there is none. */
+function cellOf(cells: readonly string[], columns: Columns, keys: readonly string[]): number {
+  const within = ({ path }: Column) => path.every((key, depth) => key === keys[depth]);
+  const below = ({ path }: Column) => keys[0] === "mains" && keys.every((key, depth) => key === path[depth]);
+  const found = [...columns.entries()].flatMap(([index, column]) =>
+    isRead(column) && (within(column) || below(column))
+      ? [{ index, order: column.rank + (readCell(cells[index] ?? "", column) === undefined ? columns.length + 100 : 0) }]
+      : [],
+  );
+  return found.toSorted((one, other) => one.order - other.order)[0]?.index ?? -1;
+}
 
 /**
- * Writes keys of a machine into a valid CSV file: into its line, or into a new one. All other lines stay as they are; columns that the file
- * does not have yet are added after the others.
+ * Writes keys of machines into a valid CSV file: into their lines, or into new ones below the last machine. Columns that the file lacks are
+ * added after the others, and every machine's line gets a cell for each. All else stays as it is, the encoding too.
  *
- * @param keys as in YAML
+ * @param machines their keys as in YAML, by name; @param told `columns` of the configuration
  */
-export function withMachineCsv(bytes: Uint8Array, name: string, keys: object): Uint8Array {
-  const { encoding, marked, text } = decodeText(bytes, "inventory");
-  const {
-    rows: [header, ...rows],
-    separator,
-  } = readCsv(text);
-  if (!header) return bytes;
-  const given = cellsOf({ name, ...keys });
-  const cells = new Map(given.map(([column, cell]) => [column.toLowerCase(), cell]));
-  const columns = header.cells.map((column) => column.toLowerCase());
-  const added = given.map(([column]) => column).filter((column) => !columns.includes(column.toLowerCase()));
-  const own = rows.find((row) => row.cells[columns.indexOf("name")] === name);
-  const line = csvLine(
-    [...columns, ...added].map((column, index) => cells.get(column.toLowerCase()) ?? own?.cells[index] ?? ""),
-    separator,
-  );
-  const lineEnd = /\r\n|\n|\r/.exec(text)?.[0] ?? "\n";
-  const ended = /[\r\n]$/.test(text) ? text : text + lineEnd;
-  const after = own ? ended.slice(0, own.starts[0]) + line + ended.slice(own.end) : ended + line + lineEnd;
-  const more = added.map((column) => separator + csvLine([column], separator)).join("");
-  // Excel reads a file as UTF-8 only if it begins with a byte order mark.
-  const mark = marked || encoding !== "utf-8" ? "\uFEFF" : "";
-  return Buffer.from(mark + after.slice(0, header.end) + more + after.slice(header.end));
+export function withMachinesCsv(bytes: Uint8Array, machines: ReadonlyMap<string, object>, told: ColumnNames = {}): Uint8Array {
+  const decoded = decodeText(bytes, "inventory");
+  const lineEnd = /\r\n|\n|\r/.exec(decoded.text)?.[0] ?? "\n";
+  const text = /[\r\n]$/.test(decoded.text) ? decoded.text : decoded.text + lineEnd;
+  const sheet = readSheet(text, told, () => undefined);
+  const { columns, header, nameAt, separator } = sheet;
+  if (!header || !columns || machines.size === 0) return bytes;
+  const rows = new Map(machineRows(sheet).map((row) => [nameIn(row, nameAt), row]));
+  const names = rawCells(text, header);
+  const added = new Map<string, number>();
+  const lines = new Map<string, string[]>();
+  for (const [name, keys] of machines) {
+    const own = rows.get(name);
+    const line = own ? rawCells(text, own).slice(0, columns.length) : [];
+    for (const [key, cell] of cellsOf(own ? keys : { name, ...keys })) {
+      const at = cellOf(own?.cells ?? [], columns, columnNamed(key)?.path ?? []);
+      if (at < 0 && !added.has(key)) added.set(key, names.push(csvCell(freeName(key, told), separator)) - 1);
+      line[added.get(key) ?? at] = csvCell(cell, separator);
+    }
+    lines.set(name, line);
+  }
+  const joined = (line: readonly string[]) => names.map((_, index) => line[index] ?? "").join(separator);
+  const parts = [text.slice(0, header.starts[0]), names.join(separator)];
+  let copied = header.end;
+  for (const [name, row] of rows) {
+    parts.push(text.slice(copied, row.starts[0]), joined(lines.get(name) ?? rawCells(text, row)));
+    copied = row.end;
+  }
+  for (const [name, line] of lines) if (!rows.has(name)) parts.push(lineEnd, joined(line));
+  return encodeText({ ...decoded, text: parts.join("") + text.slice(copied) });
 }
+
+/** As `withMachinesCsv`, for one machine. */
+export const withMachineCsv = (bytes: Uint8Array, name: string, keys: object, told?: ColumnNames): Uint8Array =>
+  withMachinesCsv(bytes, new Map([[name, keys]]), told);
+
+/** The name for a new column. If `columns` gives the key's own name another meaning, it is that of a custom field. */
+const freeName = (key: string, told: ColumnNames): string =>
+  Object.keys(told).some((name) => folded(name) === folded(key)) ? `cf_${key}` : key;
 
 /** The cells of a machine, by their columns. */
 const cellsOf = (machine: object, path = ""): readonly (readonly [string, string])[] =>
   Object.entries(machine).flatMap(([key, value]: [string, unknown]) => {
     if (key === "mains") return [value as object].flat().flatMap((outlet, index) => cellsOf(outlet, `${outletColumn(index)}.`));
+    if (value === undefined) return [];
     if (Array.isArray(value)) return [[path + key, value.join(" ")] as const];
     return typeof value === "object" && value !== null ? cellsOf(value, `${path}${key}.`) : [[path + key, String(value)] as const];
   });
-
-/** A key of a machine that fits into a cell. A map has a column for each of its keys, such as `talos.labels.example.com/gpu`. */
-interface Column {
-  readonly path: readonly string[];
-  readonly kind: "text" | "list" | "map";
-}
-
-/** How many outlets a line can have. The columns of the first are `mains.kind` and so on, those of the second `mains.2.kind`. */
-const maxOutlets = 8;
-const outletColumn = (index: number) => (index === 0 ? "mains" : `mains.${index + 1}`);
-
-function nameOf({ kind, path }: Column): string {
-  const [first, index, ...rest] = path;
-  return `${(first === "mains" ? [outletColumn(Number(index)), ...rest] : path).join(".")}${kind === "map" ? ".<name>" : ""}`;
-}
-
-/** The column of each cell of a line: `undefined` for one without a name, and `null` for one whose name is refused. */
-type Columns = readonly (Column | undefined | null)[];
-
-/** Ignores case, because spreadsheets often capitalise the first letter. */
-function readHeader({ cells, starts }: Row, refuse: Refuse): Columns | undefined {
-  const names = cells.map((cell) => cell.toLowerCase());
-  if (!names.includes("name")) return refuse(starts[0] ?? 0, "", "There is no column with the name `name`", firstLine);
-  if (names.length > maxColumns) return refuse(starts[0] ?? 0, "", `The first line has ${names.length} columns`, firstLine);
-  const all = columnsOf(z.toJSONSchema(writtenMachine, { io: "input" }));
-  const known = new Map(all.map((column) => [nameOf(column).toLowerCase(), column]));
-  const maps = all.filter(({ kind }) => kind === "map").map(({ path }) => path);
-  const first = new Map(names.map((name, index) => [name, index] as const).toReversed());
-  return names.map((name, index) => {
-    if (name === "") return undefined;
-    const map = maps.find((path) => name.startsWith(`${path.join(".")}.`));
-    const key = cells[index]?.slice((map?.join(".").length ?? 0) + 1) ?? "";
-    const column = map ? { path: [...map, key], kind: "text" as const } : known.get(name);
-    const twice = first.get(name) !== index;
-    if (column && column.kind !== "map" && !twice) return column;
-    const near = nearest(name, all.map(nameOf), 1)[0];
-    const fix = twice ? "Remove one of them" : near === undefined ? unknownColumnFix : `Did you mean ${near}?`;
-    refuse(starts[index] ?? 0, cells[index] ?? "", twice ? "The column is given twice" : `${shown(cells[index])} is not a known key`, fix);
-    return null;
-  });
-}
-
-/** What spreadsheets and scripts write when they have lost a value. */
-const lost: readonly (readonly [RegExp, message: string, fix: string])[] = [
-  [/^\d([.,]\d+)?E\+\d+$/, "was changed to a number by a spreadsheet", "Format the column as text, and write the value again"],
-  [/^#(N\/A|NV|[A-ZÄÖÜ/0]+[!?])$/, "is the error of a formula", "Correct the formula, or leave the cell empty"],
-  [/^(NULL|None|NaN|nan|N\/A|undefined)$/, "is not a value", "Leave the cell empty"],
-];
-
-type Tree = { [key: string]: Raw };
-
-function readRow({ cells, starts }: Row, columns: Columns, name: string | undefined, refuse: Refuse): Tree {
-  const machine: Tree = {};
-  for (const [index, cell] of cells.entries()) {
-    const column = columns[index];
-    if (cell === "" || column === null) continue;
-    const at = starts[index] ?? 0;
-    if (!column) {
-      const fix = "Name the column in the first line; a value with a separator in it needs quotes";
-      refuse(at, pathOf(name), `${shown(cell)} is in a column without a name`, fix);
-      continue;
-    }
-    const [, why, fix = ""] = lost.find(([pattern]) => pattern.test(cell)) ?? [];
-    if (why !== undefined) refuse(at, pathOf(name, ...column.path), `${shown(cell)} ${why}`, fix);
-    const inner = column.path.slice(0, -1).reduce((map, key) => {
-      const next = (map[key] ?? {}) as Tree;
-      map[key] = next;
-      return next;
-    }, machine);
-    inner[column.path.at(-1) ?? ""] = column.kind === "list" ? cell.split(/[\s;,]+/).filter((item) => item !== "") : cell;
-  }
-  return machine.mains ? { ...machine, mains: Object.values(machine.mains) } : machine;
-}
-
-type Part = z.core.JSONSchema.BaseSchema;
-
-/** All keys below a part of the schema that fit into a cell. A schematic fits by its id. */
-function columnsOf(
-  { additionalProperties, anyOf, inOneWord, items, properties, type }: Part,
-  path: readonly string[] = [],
-): readonly Column[] {
-  if (path.join() === "mains")
-    return Array.from({ length: maxOutlets }, (_, index) => columnsOf(anyOf?.[0] ?? {}, ["mains", String(index)])).flat();
-  if (properties && inOneWord === undefined)
-    return Object.entries(properties).flatMap(([key, part]) => (typeof part === "object" ? columnsOf(part, [...path, key]) : []));
-  if (type === "array") return typeof items === "object" && "properties" in items ? [] : [{ path, kind: "list" }];
-  return [{ path, kind: typeof additionalProperties === "object" ? "map" : "text" }];
-}
 
 function linesOf(text: string): LineCounter {
   const lines = new LineCounter();

@@ -46,5 +46,8 @@ export class ConfigError extends LightsoutError {
   }
 }
 
-const line = ({ file, line, column, path, message, fix }: Problem) =>
-  `  ${file}:${line}:${column} ${path === "" ? "" : `${path}: `}${message}\n    → ${fix}`;
+/** A problem with its place, and without its fix. */
+export const placed = ({ file, line, column, path, message }: Problem): string =>
+  `${file}:${line}:${column} ${path === "" ? "" : `${path}: `}${message}`;
+
+const line = (problem: Problem): string => `  ${placed(problem)}\n    → ${problem.fix}`;

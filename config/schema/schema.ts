@@ -5,6 +5,7 @@ import { builtinEvents, type Duration, present } from "#events";
 import type { PoolUpgrade } from "#functions/rules/policy.ts";
 import { type AutoscalerConfig, autoscaler, scalerProblem } from "./autoscaler.ts";
 import { type BmcEventsConfig, bmcEvents } from "./bmc-events.ts";
+import { type ColumnNames, columns } from "./csv-columns.ts";
 import { findings } from "./findings.ts";
 import { nvsentinel } from "./gpu-faults.ts";
 import { guards } from "./guards.ts";
@@ -95,6 +96,7 @@ export const writtenConfig = section({
     .array(writtenMachine)
     .default([])
     .describe("The machines: by their names, as a list, or the path of a CSV file whose columns are the keys of a machine."),
+  columns: columns.optional().describe("For a CSV file: the key of a machine that a column holds, or ignore, by the column's name."),
   functions: path.optional().describe("Folder with functions of your own."),
   stopFile: path.prefault("./STOP").describe("While this file exists, Lightsout does nothing to any machine."),
 });
@@ -117,6 +119,8 @@ export interface Config extends Policies, TriggersConfig {
   readonly grace: Duration;
   readonly guards: z.output<typeof guards>;
   readonly machines: readonly MachineConfig[];
+  /** What columns of the CSV file hold, by their names. */
+  readonly columns?: ColumnNames | undefined;
   /** The pools that scale, by name. */
   readonly scale: Readonly<Record<string, ScaleConfig>>;
   /** `upgrade` of the pools that have it, by name. */

@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 import { userInfo } from "node:os";
 import { builtinEvents, createBus, type EventStore, explain, inventoryAccepted, LightsoutError, type RuntimeLog } from "#events";
 import { ConfigError, type LoadedConfig, loadConfig } from "../load.ts";
+import { placed } from "../schema/problem.ts";
 import type { Config } from "../schema/schema.ts";
 import { judgeMissing, lastInventory, machinesMissing, namesIn } from "./last-inventory.ts";
 import type { Start } from "./live-reload.ts";
@@ -19,6 +20,7 @@ export function loadForStart(
   const { accept, log, ...from } = options;
   const { broken, loaded } = loadAny(file, from);
   const { config, inventory } = loaded;
+  logWarnings(loaded, log);
   return {
     first: config,
     async choose(store) {
@@ -54,6 +56,10 @@ export function loadAny(file: string, from: Parameters<typeof loadConfig>[1]): {
     if (!(error instanceof ConfigError) || error.problems.some((problem) => problem.file === file)) throw error;
     return { loaded: loadConfig(file, { ...from, instead: { machines: [], pools: {} } }), broken: error };
   }
+}
+
+export function logWarnings({ warnings }: LoadedConfig, log: Pick<RuntimeLog, "note">): void {
+  for (const warning of warnings) log.note("warn", `${placed(warning)}. ${warning.fix}`);
 }
 
 async function acceptAtStart(store: EventStore, accept: string, { config: { site }, inventory }: LoadedConfig): Promise<void> {

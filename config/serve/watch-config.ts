@@ -7,6 +7,7 @@ import { explain, LightsoutError, type RuntimeLog, type Stop, startPolling, syst
 import { type LoadedConfig, loadConfig } from "../load.ts";
 import { machinesMissing } from "./last-inventory.ts";
 import { type Serving, tooEarly } from "./live-reload.ts";
+import { logWarnings } from "./start.ts";
 
 /** If machines are missing from a CSV file, it counts as half written until it is unchanged for this many checks. */
 const checksUntilComplete = 30;
@@ -44,6 +45,7 @@ export function watchConfig(
       const { config, inventory } = loaded;
       const changes = await serving.replace(config, { ...inventory, unfinished: inventory.file !== file && checks < checksUntilComplete });
       log.note("info", `${why}: ${file} is in use${changes.length === 0 ? ", and changes nothing" : `: it ${changes.join("; ")}`}`);
+      logWarnings(loaded, log);
       const { fingerprint } = serving.lightsout;
       if (fingerprint !== undefined && fingerprint !== before) log.note("warn", `The API has a new key. ${fingerprintHint(fingerprint)}`);
     } catch (error) {

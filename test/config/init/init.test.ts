@@ -201,7 +201,7 @@ test("machines are added to the CSV file that the configuration names, with the 
   expect(readFileSync(file, "utf8")).toBe(yaml);
   expect(readFileSync(csv, "utf8").split("\r\n").slice(0, 2)).toEqual([
     "\uFEFFName;pool;macs;uuid;serial;bmc.kind;bmc.address;bmc.port;bmc.user;bmc.password;bmc.tls.pin",
-    "old-01;gpu;b0:7b:25:00:01:01",
+    "old-01;gpu;b0:7b:25:00:01:01;;;;;;;;",
   ]);
   expect(statSync(csv).mode & 0o777).toBe(0o640);
   const { machines } = loadConfig(file, { env }).config;

@@ -1,0 +1,93 @@
+import { shown } from "#adapters/values.ts";
+import { type Csv, findHeader, type Row, readCsv } from "./csv.ts";
+import { bare } from "./csv-cells.ts";
+import { type Column, type ColumnNames, createNaming, howToIgnore, misspelling } from "./csv-columns.ts";
+
+/** Reports something at an offset of the text. */
+export type Report = (offset: number, path: string, message: string, fix: string) => void;
+
+/** What each cell of a line is: a column that is read, one that is not, or one without a name. */
+export type Columns = readonly (Column | "unread" | "unnamed")[];
+
+/** A CSV file of machines, cut into cells. */
+export interface Sheet extends Csv {
+  readonly separator: string;
+  /** Absent in an empty file. `rows` has the lines below it. */
+  readonly header: Row | undefined;
+  /** Absent if the header is refused as a whole. */
+  readonly columns: Columns | undefined;
+  /** The index of the column with the machines' names. */
+  readonly nameAt: number;
+}
+
+const maxColumns = 1000;
+export const firstLine = "The first line names the columns: name, and other keys of a machine such as serial or bmc.address";
+
+export const isRead = (column: Columns[number] | undefined): column is Column => typeof column === "object";
+
+/** Finds the header of a text, and reads what its columns hold. */
+export function readSheet(text: string, told: ColumnNames, refuse: Report): Sheet {
+  const naming = createNaming(told);
+  const start = findHeader(text, (cells) => scoreOf(cells, naming));
+  const { rows: all, ...csv } = readCsv(text, start);
+  const [header, ...rows] = all;
+  const columns = header && readHeader(header, naming, refuse);
+  const nameAt = columns?.findIndex((column) => isRead(column) && column.name === "name") ?? -1;
+  return { ...csv, separator: start.separator, header, rows, columns, nameAt };
+}
+
+type Naming = ReturnType<typeof createNaming>;
+
+/** How many keys a line names, or 0 if it is no header. A comment that quotes the header scores less. */
+function scoreOf(cells: readonly string[], naming: Naming): number {
+  const read = cells.slice(0, maxColumns).map(bare).map(naming);
+  const known = read.filter((column) => typeof column === "object");
+  // "Server" alone is a title or a value.
+  const isHeader = known.some(({ name, rank }) => name === "name" && (rank === 0 || known.length > 1 || /name/i.test(cells.join())));
+  return isHeader ? new Set(known.map(({ name }) => name)).size - (cells[0]?.startsWith("#") ? 0.5 : 0) : 0;
+}
+
+function readHeader({ cells, starts }: Row, naming: Naming, refuse: Report): Columns | undefined {
+  const refuseAll = (message: string, fix: string): undefined => void refuse(starts[0] ?? 0, "", message, fix);
+  if (cells.length > maxColumns) return refuseAll(`The first line has ${cells.length} columns`, firstLine);
+  const names = cells.map(bare);
+  const found = names.map((name) => (name === "" ? undefined : naming(name)));
+  const [name] = found.filter((one) => typeof one === "object" && one.name === "name").toSorted((a, b) => rankOf(a) - rankOf(b));
+  if (scoreOf(cells, naming) === 0) {
+    const fix = `${firstLine}. If one has another name, write it in the configuration: columns: { Label: name }`;
+    return refuseAll("There is no column with the name `name`", fix);
+  }
+  const seen = new Set<string>();
+  return found.map((column, index) => {
+    const given = names[index] ?? "";
+    if (given === "") return "unnamed";
+    if (column === "ignore") return "unread";
+    if (column === undefined) {
+      const fix = misspelling(given);
+      if (fix) refuse(starts[index] ?? 0, given, `${shown(given)} is not a known key`, `${fix} If it is none, ${howToIgnore(given)}`);
+      return "unread";
+    }
+    // The items of several columns add up to one list.
+    const id = `${column.name} ${column.kind === "list" ? given.toLowerCase() : column.rank}`;
+    const isTwice = seen.has(id);
+    seen.add(id);
+    if (isTwice) refuse(starts[index] ?? 0, given, "The column is given twice", "Remove one of them");
+    return isTwice || (column.name === "name" && column !== name) ? "unread" : column;
+  });
+}
+
+const rankOf = (column: Column | "ignore" | undefined): number => (typeof column === "object" ? column.rank : 0);
+
+/** Whether a line is a comment. A cell of a machine may begin with # too, as a rack `#3` or a formula's `#N/A` does. */
+export function isComment({ cells }: Row, { header, nameAt }: Sheet): boolean {
+  const [first = ""] = cells;
+  if (!first.startsWith("#") || /^#(N\/A|NV|\S+[!?])$/.test(first)) return false;
+  return nameAt === 0 || !cells[nameAt] || (first.startsWith("# ") && cells.length < (header?.cells.length ?? 0));
+}
+
+/** Whether a line has only a spreadsheet's totals, or a database's count of rows. */
+export function isTotal({ cells }: Row): boolean {
+  const first = cells.findIndex((cell) => cell !== "");
+  const isLabel = /^((grand |sub)?totals?|sum|summe|gesamt|\(\d+ rows?\))( \(.*\))?:?$/i.test(cells[first] ?? "");
+  return isLabel && cells.slice(first + 1).every((cell) => /^(\d[\d,.' ]*( ?k?W)?)?$/.test(cell) && !/^(\d+\.){3}\d+$/.test(cell));
+}

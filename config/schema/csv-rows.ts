@@ -1,0 +1,132 @@
+import { Refused, shown } from "#adapters/values.ts";
+import type { Row } from "./csv.ts";
+import { bare, fits, readCell, roleIn } from "./csv-cells.ts";
+import { type Column, howToIgnore } from "./csv-columns.ts";
+import { type Columns, isRead, type Report } from "./csv-header.ts";
+import { isRawMap, type Raw } from "./document.ts";
+import { writtenMachine } from "./machine.ts";
+
+type Tree = { [key: string]: Raw };
+
+/** What the lines of one file share. */
+export interface Lines {
+  readonly header: Row;
+  readonly columns: Columns;
+  readonly nameAt: number;
+  /** The configuration that names the file. */
+  readonly config: Tree;
+  readonly refuse: Report;
+  /** Of the warnings with one fix, only the first is shown. */
+  readonly warn: Report;
+}
+
+/** The path of a key in messages. An invalid machine name is left out, because the line number identifies the machine. */
+export const pathOf = (name: unknown, ...keys: readonly (string | number)[]): string =>
+  ["machines", ...(typeof name === "string" && /^[\w.-]{1,63}$/.test(name) ? [name] : []), ...keys].join(".");
+
+/** The columns that `init --add` appends. Earlier releases did not pad the other lines then. */
+const appended = /^(uuid|serial|macs|bmc\..+|mains\..+)$/;
+
+/** A machine's name in lower case, as its Node has it. A word that stands alone in its line may be a heading, and stays as it is. */
+export function nameIn({ cells }: Row, nameAt: number): string {
+  const name = bare(cells[nameAt] ?? "");
+  const lower = name.toLowerCase();
+  if (name === lower) return name;
+  const mayBeHeading = !/\d/.test(name) && cells.every((cell, index) => index === nameAt || cell === "");
+  return !mayBeHeading && writtenMachine.shape.name.safeParse(lower).success ? lower : name;
+}
+
+/** Whether every cell of a line has a value that its column can have. */
+export const fitsColumns = ({ cells }: Row, columns: Columns): boolean =>
+  cells.every((cell, index) => {
+    const column = columns[index];
+    if (!isRead(column) || column.name === "role") return true;
+    const value = readCell(/^(name|pool)$/.test(column.name) ? cell.toLowerCase() : cell, column);
+    return value === undefined || value instanceof Refused || fits(value, column);
+  });
+
+/** Returns a function that reads one line as a machine. */
+export function createRowReader(lines: Lines): (row: Row) => Tree {
+  const { columns, config, header, nameAt, refuse, warn } = lines;
+  const ranked = [...columns.entries()]
+    .flatMap(([index, column]) => (isRead(column) ? [{ index, column }] : []))
+    .toSorted((one, other) => one.column.rank - other.column.rank);
+  const width = columns.findLastIndex((column) => column !== "unnamed") + 1;
+  /** The file was not written for Lightsout, so its roles are not ours. */
+  const isExport = columns.some((column) => column === "unread" || (isRead(column) && column.rank > 0));
+
+  const checkWidth = (row: Row, name: string): void => {
+    const lacks = `${row.cells.length} cells, and there are ${width} columns`;
+    const mayLack = columns.slice(row.cells.length).every((column) => (isRead(column) ? appended.test(column.name) : column === "unnamed"));
+    const at = row.starts[0] ?? 0;
+    if (mayLack && fitsColumns(row, columns))
+      warn(at, pathOf(name), `This line has ${lacks}: the last ones count as empty`, "If that is right, add a separator for each");
+    else refuse(at, pathOf(name), `This line has ${lacks}, so its values may have slipped`, "Write a separator for each empty cell");
+  };
+
+  const valueAt = (row: Row, index: number, column: Column, name: string): Raw => {
+    const cell = row.cells[index] ?? "";
+    const read = cell === "" ? undefined : readCell(cell, column);
+    const report = (to: Report, why: string, fix: string) =>
+      to(row.starts[index] ?? 0, pathOf(name, ...column.path), `${shown(cell)} ${why}`, fix);
+    if (read instanceof Refused) {
+      report(refuse, read.why, read.fix);
+      return cell;
+    }
+    if (read === undefined) return column.name === "address" && cell === name ? cell : undefined;
+    if (column.name === "name") return name;
+    if (typeof read !== "string") {
+      if (
+        column.name === "domains" &&
+        !/[,;]/.test(cell) &&
+        read.some((item) => item.includes(":")) &&
+        !read.every((item) => item.includes(":"))
+      )
+        report(warn, `is read as ${read.length} domains`, "Write commas between domains; a name may have spaces then");
+      return read;
+    }
+    if (column.name === "pool") return read.toLowerCase();
+    if (column.name !== "role" || !isExport) return read;
+    const role = roleIn(read);
+    const fix = `Name the role in the pool or in a column of its own, and ${howToIgnore(header.cells[index] ?? "")}`;
+    if (role === undefined) report(warn, "is neither worker nor control-plane, and is not read", fix);
+    return role;
+  };
+
+  return (row) => {
+    const name = nameIn(row, nameAt);
+    if (row.cells.length < width) checkWidth(row, name);
+    for (const [index, cell] of row.cells.entries()) {
+      // pandas and R number the lines in a first column without a name.
+      if (cell === "" || (columns[index] ?? "unnamed") !== "unnamed" || (index === 0 && /^\d+$/.test(cell))) continue;
+      const fix = "Name the column in the first line; a value with a separator in it needs quotes";
+      refuse(row.starts[index] ?? 0, pathOf(name), `${shown(cell)} is in a column without a name`, fix);
+    }
+    const machine: Tree = {};
+    for (const { column, index } of ranked) {
+      // An inventory knows the addresses of BMCs that Lightsout is not meant to use.
+      if (column.rank > 0 && column.path[0] === "bmc" && column.name !== "bmc.kind" && !hasBmc(machine, config)) continue;
+      const before = column.path.reduce<Raw>(below, machine);
+      const value = before === undefined || Array.isArray(before) ? valueAt(row, index, column, name) : undefined;
+      if (value !== undefined) put(machine, column.path, Array.isArray(before) ? [...new Set(before.concat(value))] : value);
+    }
+    return machine.mains ? { ...machine, mains: Object.values(machine.mains) } : machine;
+  };
+}
+
+const below = (raw: Raw, key: string): Raw => (isRawMap(raw) && Object.hasOwn(raw, key) ? raw[key] : undefined);
+
+function put(machine: Tree, path: readonly string[], value: Raw): void {
+  const inner = path.slice(0, -1).reduce((map, key) => {
+    map[key] ??= {};
+    return map[key] as Tree;
+  }, machine);
+  inner[path.at(-1) ?? ""] = value;
+}
+
+/** Whether the machine, its pool or `defaults` name a kind of BMC. */
+function hasBmc(machine: Tree, { defaults, pools }: Tree): boolean {
+  const pool = below(pools, String(machine.pool ?? below(defaults, "pool") ?? "default"));
+  const kind = [machine, pool, defaults].map((level) => below(below(level, "bmc"), "kind")).find((one) => one !== undefined);
+  return kind !== undefined && String(kind).toLowerCase() !== "none";
+}
