@@ -153,20 +153,28 @@ export const flag = value(
 );
 
 // Spreadsheets add decimals. Three of them may be thousands, as in 1.000.
-const wholeNumber = /^\d{1,9}$|^\d{1,9}[.,]00?$/;
+const wholeNumber = /^\d{1,9}$|^\d{1,9}[.,]00?$|^\d([.,]\d+)?[eE]\+0?\d$/;
+
+/** `NaN` for any other text, and if an exponent hides digits: `1.23E+03` may have been 1234. */
+function readWhole(given: string): number {
+  if (!wholeNumber.test(given)) return Number.NaN;
+  const number = Number(given.replace(",", "."));
+  const digits = given.replace(/e.*|\D/gi, "").length;
+  return Number.isInteger(number) && digits >= String(number).length ? number : Number.NaN;
+}
 
 /** A whole number within bounds. */
 export const whole = (least: number, most: number) =>
   value(
     `a whole number from ${least} to ${most}`,
     (given) => {
-      const number = wholeNumber.test(given) ? Number.parseInt(given, 10) : Number.NaN;
+      const number = readWhole(given);
       return number >= least && number <= most ? number : new Refused("is not valid", `Write a whole number from ${least} to ${most}`);
     },
     { anyOf: [{ type: "integer", minimum: least, maximum: most }, like(wholeNumber)] },
   );
 
-const power = /^(\d{1,9}(?:[.,]\d\d?)?) ?(?:([kK]?)[wW](?:atts?)?)?$/;
+const power = /^((?:\d{1,9}|\d{1,3}(?: \d{3})+)(?:[.,]\d\d?)?|\d(?:[.,]\d+)?[eE]\+0?\d) ?(?:([kK]?)[wW](?:atts?)?)?$/;
 
 /** Whole watts from 1 to `most`: `750`, `750 W` or `1.2 kW`. */
 export const watts = (most: number) =>
@@ -174,7 +182,7 @@ export const watts = (most: number) =>
     "watts, such as 750",
     (given) => {
       const [, digits = "", kilo] = power.exec(given) ?? [];
-      const number = Number(`${digits.replace(",", ".")}${kilo ? "e3" : ""}`);
+      const number = Number(`${digits.replace(",", ".").replaceAll(" ", "")}${kilo ? "e3" : ""}`);
       if (Number.isInteger(number) && number >= 1 && number <= most) return number;
       return new Refused("is not valid", `Write a whole number from 1 to ${most}, without separators, such as 1200, 1200 W or 1.2 kW`);
     },

@@ -20,6 +20,7 @@ const nothing = /^(NoObject|NULL|\\N|\(null\)|<null>|<nil>|<none>|<NA>|None|NaN|
 /** What people write where they know no value. Elsewhere these words may mean something, as in `bmc.kind: none`. */
 const unknown = /^(null|nil|none|n\.?a\.?|n\/a|tb[acd]|todo|unknown|unassigned|not set|\(none\)|\(blank\)|-+|\?+)$/i;
 const identifying = /^(uuid|serial|macs|rack|domains|address|node|pool|watts|bmc\.address|talos\.disk\.\w+)$/;
+const numeric = /(^|\.)(gpus|watts|port|outlet|vmid)$/;
 
 function isEmpty(text: string, { kind, name }: Column): boolean {
   if (nothing.test(text)) return true;
@@ -44,7 +45,7 @@ export function readCell(cell: string, column: Column): string | string[] | Refu
   if (text === "None" && /^(bmc\.kind|repair|gpuFaults|trust)$/.test(column.name))
     return new Refused("may be a choice or no value", "Leave the cell empty, or write the choice in lower case");
   if (text === "" || isEmpty(text, column)) return undefined;
-  if (/^\d([.,]\d+)?e\+\d+$/i.test(text)) return readSerial(text);
+  if (/^\d([.,]\d+)?e\+\d+$/i.test(text) && !numeric.test(column.name)) return readSerial(text);
   const refused = lost.find(([pattern]) => pattern.test(text))?.[1];
   if (refused || column.kind !== "list") return refused ?? text;
   const items = (column.name === "macs" ? macItems : column.name === "domains" ? nameItems : wordItems)(text);

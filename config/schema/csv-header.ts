@@ -78,9 +78,10 @@ function readHeader({ cells, starts }: Row, naming: Naming, refuse: Report): Col
 
 const rankOf = (column: Column | "ignore" | undefined): number => (typeof column === "object" ? column.rank : 0);
 
-/** Whether a line is a comment. A cell of a machine may begin with # too, as a rack `#3` or a formula's `#N/A` does. */
+/** Whether a line is a comment, or ends a block of Markdown. A cell of a machine may begin with # too, as a rack `#3` or a formula's `#N/A` does. */
 export function isComment({ cells }: Row, { header, nameAt }: Sheet): boolean {
   const [first = ""] = cells;
+  if (first === "```") return true;
   if (!first.startsWith("#") || /^#(N\/A|NV|\S+[!?])$/.test(first)) return false;
   return nameAt === 0 || !cells[nameAt] || (first.startsWith("# ") && cells.length < (header?.cells.length ?? 0));
 }

@@ -56,7 +56,7 @@ export function createRowReader(lines: Lines): (row: Row) => Tree {
   const isExport = columns.some((column) => column === "unread" || (isRead(column) && column.rank > 0));
 
   const checkWidth = (row: Row, name: string): void => {
-    const lacks = `${row.cells.length} cells, and there are ${width} columns`;
+    const lacks = `only ${row.cells.length} of ${width} cells`;
     const mayLack = columns.slice(row.cells.length).every((column) => (isRead(column) ? appended.test(column.name) : column === "unnamed"));
     const at = row.starts[0] ?? 0;
     if (mayLack && fitsColumns(row, columns))

@@ -46,6 +46,9 @@ const serial = value("the serial number", (given) =>
 /** A list, or one text as in a cell of a CSV file. */
 const macs = z.preprocess((input) => (typeof input === "string" ? macItems(input) : input), z.array(mac)).meta({ inOneWord: anyWord });
 
+/** Machines are grouped by it, so an accent must be the same however it was saved: macOS writes it as a character of its own. */
+const placeName = (form: string) => text(form, anyWord, (given) => given.normalize());
+
 const role = choice(["worker", "control-plane"], { master: "Write control-plane" });
 
 /** How much Lightsout may do: only show, ask first, or act. */
@@ -67,7 +70,7 @@ const kindOfMachine = {
   watts: watts(100_000).optional().describe("Its peak draw, in watts; if its BMC measures more, that counts."),
   pet: flag.optional().describe("Irreplaceable: Lightsout asks before it disrupts the machine; default false."),
   domains: z
-    .array(text("the name of a switch or PDU, such as switch:tor-1"))
+    .array(placeName("the name of a switch or PDU, such as switch:tor-1"))
     .optional()
     .describe("Switches and PDUs that it depends on; the storm guard counts their machines."),
   bmc: writtenBmc.optional().describe("How its power is controlled; keys that are missing here come from the pool or from defaults."),
@@ -115,7 +118,7 @@ export const writtenMachine = section({
   serial: serial.optional().describe("Serial number of the system."),
   macs: macs.default([]).describe("MAC addresses of its network cards."),
   pool: name.optional().describe("The pool that it belongs to; default default."),
-  rack: text("the name of the rack").optional().describe("The rack that the machine is in."),
+  rack: placeName("the name of the rack").optional().describe("The rack that the machine is in."),
   talos: writtenTalos.optional().describe("What it should run, in addition to what the pool and defaults say."),
   node: value(
     "the name of the Kubernetes Node",

@@ -55,6 +55,8 @@ describe("the same machines come from", () => {
       `${marker} for no value`,
       clean.replace(",,GN2,", `,${marker},GN2,${marker}`),
     ]),
+    ["macOS, with accents apart", clean.normalize("NFD")],
+    ["a block of Markdown", `\`\`\`csv\n${clean}\`\`\`\n`],
     ["DHCP for no address", clean.replace("GN2,", "GN2,DHCP")],
   ])("%s", (_, csv) => {
     expect(machines(csv)).toEqual(machines(clean));
@@ -107,7 +109,7 @@ describe("a short line", () => {
   it("loads with a warning if it lacks only what init appends", () => {
     const csv = "name,rack,uuid,serial,bmc.address\na,r1\nb,r2\nc,r3,,S3,\n";
     expect(machines(csv).map(({ rack }) => rack)).toEqual(["r1", "r2", "r3"]);
-    expect(warnings(csv)).toEqual([expect.stringMatching(/^machines.csv:2:1 machines.a: This line has 2 cells.*and 1 more/)]);
+    expect(warnings(csv)).toEqual([expect.stringMatching(/^machines.csv:2:1 machines.a: This line has only 2 of 5 cells.*and 1 more/)]);
   });
 
   it.each([
@@ -118,7 +120,7 @@ describe("a short line", () => {
     "name,rack,serial,macs\na,S1,b0:7b:25:00:00:01\n",
     "name,gpus,rack,serial\na,r1,S1\n",
   ])("is refused in %j", (csv) => {
-    expect(() => load(csv)).toThrow(/machines.csv:2:1 machines.a: This line has \d cells, .* may have slipped/);
+    expect(() => load(csv)).toThrow(/machines.csv:2:1 machines.a: This line has only \d of \d cells, .* may have slipped/);
   });
 });
 
