@@ -1,6 +1,6 @@
 import { isAbsolute, join } from "node:path";
 import type { ImportedCluster, ImportedMachine } from "#adapters/machineconfig/mod.ts";
-import { factoryInstaller, listed, present, publicFactory, versionPlaceholder } from "#plain";
+import { factoryInstaller, present, publicFactory, versionPlaceholder } from "#plain";
 
 /** A part of `lightsout.yaml`, ready to be written. */
 interface Section {
@@ -22,7 +22,7 @@ export function talhelperSection(cluster: ImportedCluster, folder: string): { se
     ...cluster.notes,
     `Run talhelper genconfig again after each change: machines are installed from ${at("clusterconfig")}`,
     ...(withoutDisk.length > 0
-      ? [`${listed(withoutDisk)}: write talos.disk with the serial or wwid of its disk (talosctl get disks -o yaml)`]
+      ? [`${withoutDisk.join(", ")}: write talos.disk with the serial or wwid of its disk (talosctl get disks -o yaml)`]
       : []),
     "talhelper knows no bmc, uuid and serial, and often no macs. When this section is in lightsout.yaml, run: lightsout init --add",
   ];

@@ -1,4 +1,4 @@
-import { LightsoutError, listed, present } from "#events";
+import { LightsoutError, present } from "#events";
 import { parseUsersYaml } from "../foreign.ts";
 import { Keys } from "./keys.ts";
 import { type ImportedMachine, machinesOf, notTalconfig } from "./machines.ts";
@@ -41,7 +41,7 @@ export function importTalhelper(text: string, around: Around = {}): ImportedClus
   if (missing.length > 0) throw notTalconfig(`${missing.join(" and ")} ${missing.length > 1 ? "are" : "is"} missing`);
   if (more.length > 0) throw notTalconfig(`it has ${more.length + 1} documents`);
   const list = config.in("nodes");
-  if (!Array.isArray(list.value)) throw notTalconfig(`nodes is not a list${list.isUnknown ? `: ${shown(list.written ?? "")}` : ""}`);
+  if (!Array.isArray(list.value)) throw notTalconfig(["nodes is not a list", ...variables.notes().slice(0, 1)].join(". "));
   list.take();
 
   const notes = new Set<string>();
@@ -78,7 +78,7 @@ function withOwnMacs(machines: readonly ImportedMachine[]): ImportedMachine[] {
 function leftOut(config: Keys, nodes: readonly Keys[]): string[] {
   const words = "not carried over, and in effect only as far as talhelper writes them into its files";
   const ofNodes = [...Map.groupBy(nodes, (node) => node.left().join(", "))].map(
-    ([keys, alike]) => [listed(alike.map((node) => shown(node.in("hostname").written ?? ""))), keys] as const,
+    ([keys, alike]) => [alike.map((node) => shown(node.in("hostname").written ?? "")).join(", "), keys] as const,
   );
   return [["the cluster", config.left().join(", ")] as const, ...ofNodes]
     .filter(([, keys]) => keys !== "")

@@ -22,9 +22,10 @@ export function createPatchReader(
     return [];
   };
   const readPatch = (patch: string, where: string): Settings => {
-    const file = patch.startsWith("@") ? patch.slice(1).trim() : undefined;
+    // Talos takes a single word for a path too.
+    const file = /^(@|[^\s[{]\S*$)/.test(patch) ? patch.replace(/^@/, "").trim() : undefined;
     try {
-      if (!isKnown(file ?? "")) return unread(`${file} is not known`);
+      if (!isKnown(file ?? "")) return unread(`The patch ${file} is not known`);
       const text = file === undefined ? withoutTemplates(patch) : variables.fill(withoutTemplates(read(file)), file);
       const values = parseYaml(text, file ?? `A patch in ${where}`);
       return values.every((one) => isMap(one) || Array.isArray(one)) ? values.flatMap(settingsOf) : unread(`A patch in ${where} is no map`);

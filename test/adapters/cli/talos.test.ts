@@ -282,7 +282,7 @@ describe("import talhelper", () => {
     writeFileSync(join(folder, "talenv.sops.yaml"), "DISK: ENC[AES256_GCM,data:a]\nsops:\n  version: 3.9.0\n");
     writeFileSync(join(folder, "own.yaml"), "machine: {install: {image: ghcr.io/me/installer:v1.13.9}}");
     const nodes = [{ hostname: "a", ipAddress: "10.0.0.1", installDiskSelector: { serial: `\${DISK:-S1}` } }];
-    const { err, out } = await run("import", "talhelper", talconfig({ ...cluster, nodes, patches: ["@./own.yaml", "@./gone.yaml"] }));
+    const { err, out } = await run("import", "talhelper", talconfig({ ...cluster, nodes, patches: ["own.yaml", "@./gone.yaml"] }));
     expect(out).toContain("installer: ghcr.io/me/installer:{version}");
     expect(out).not.toContain("disk");
     expect(err).toMatch(/DISK.*sops exec-env.*\n.*gone.yaml.*If that patch sets the installer/);
