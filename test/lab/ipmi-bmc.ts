@@ -66,6 +66,7 @@ export async function createIpmiBmc(options: {
   suites?: readonly CipherSuite[];
   /** Suites that it lists, but refuses with this status. */
   disabledSuites?: Partial<Record<CipherSuite, number>>;
+  address?: string;
   port?: number;
   userPrivilege?: number;
   slots?: number;
@@ -242,7 +243,7 @@ export async function createIpmiBmc(options: {
     const reply = packet && answer(packet, from);
     if (reply) send(reply, from);
   });
-  socket.bind(options.port ?? 0, "127.0.0.1");
+  socket.bind(options.port ?? 0, options.address ?? "127.0.0.1");
   await once(socket, "listening");
 
   return {

@@ -62,6 +62,7 @@ export async function createRedfishBmc(options: {
   personality: PersonalityName;
   user: string;
   password: string;
+  address?: string;
   port?: number;
   restartMs?: number;
   seed?: number;
@@ -134,7 +135,7 @@ export async function createRedfishBmc(options: {
     socket.on("error", () => undefined);
     if (gone()) socket.destroy();
   });
-  await new Promise<void>((listening) => server.listen(options.port ?? 0, "127.0.0.1", listening));
+  await new Promise<void>((listening) => server.listen(options.port ?? 0, options.address ?? "127.0.0.1", listening));
 
   const bmc: RedfishBmc = {
     port: (server.address() as AddressInfo).port,
