@@ -177,6 +177,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
     violations,
     armsUsed: new Set(),
     serves,
+    isStuck: () => stuck,
     power() {
       advance();
       return power;

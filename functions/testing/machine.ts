@@ -40,6 +40,8 @@ export interface FakeMachine {
   up(): boolean;
   /** Like `up`, but may be called in the middle of a change. */
   serves(): boolean;
+  /** Whether a reboot or a shutdown hangs in an unmount. Talos has stopped the kubelet and etcd before that. */
+  isStuck(): boolean;
   /** Whether it is up, and its kubelet runs. */
   reports(): boolean;
   /** When its kubelet last reported, on the monotonic clock; the current time while it does. */

@@ -30,7 +30,7 @@ export function createFakeTalosEtcd(context: TalosContext): Pick<Talos, "etcd" |
   const own = (operation: string): FakeMember => {
     requireControlPlane(operation);
     const member = etcd.of(name);
-    if (member) return member;
+    if (member && !machine.isStuck()) return member;
     throw noAnswer(operation);
   };
   const quorate = (operation: string): FakeMember => {
@@ -44,7 +44,7 @@ export function createFakeTalosEtcd(context: TalosContext): Pick<Talos, "etcd" |
 
   return {
     etcd: {
-      running: () => read("etcd service", () => etcd.of(name) !== undefined || etcd.replaced.has(name)),
+      running: () => read("etcd service", () => !machine.isStuck() && (etcd.of(name) !== undefined || etcd.replaced.has(name))),
       failure: () => read("service etcd", () => system.etcdFailure),
       members: () =>
         read("etcd members", () => {
