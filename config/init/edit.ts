@@ -1,5 +1,6 @@
 import { type Document, isAlias, isMap, isSeq, parseDocument, type YAMLMap } from "yaml";
 import { isObject, LightsoutError } from "#events";
+import { indentIn, untilInit } from "./insert.ts";
 
 /** Keys for one machine, which is added if the file does not have it. */
 export interface Entry {
@@ -19,8 +20,7 @@ export function withEntry(text: string, entry: Entry): string {
   const machine = findWritten(document, entry.name);
   if (machine) merge(document, machine, entry.keys, entry.name);
   else addMachine(document, entry);
-  const indent = /^machines:.*\n(?:\s*#.*\n|\s*\n)*( +)/m.exec(text)?.[1]?.length ?? 2;
-  return withSpacingOf(text, document.toString({ lineWidth: 0, indent }));
+  return withSpacingOf(text, document.toString({ lineWidth: 0, indent: indentIn(text) }));
 }
 
 function findWritten(document: Document, name: string): YAMLMap | undefined {
@@ -59,6 +59,7 @@ function mergedWith(document: Document, map: YAMLMap, key: string): unknown {
 }
 
 function merge(document: Document, map: YAMLMap, keys: object, machine: string): void {
+  if (map.comment?.trim().startsWith(untilInit)) Object.assign(map, { comment: null, flow: false });
   if (map.items.length === 0) map.flow = false;
   for (const [key, value] of Object.entries(keys) as [string, unknown][]) {
     const found: unknown = map.get(key, true);

@@ -1,10 +1,13 @@
-import { Document, isMap, isNode, isScalar, type Pair, parseDocument, visit, type YAMLMap } from "yaml";
+import { Document, isCollection, isMap, isNode, isScalar, isSeq, type Pair, parseDocument, visit, type YAMLMap } from "yaml";
 import { isObject } from "#events";
 
 export type Keys = Readonly<Record<string, unknown>>;
 
 /** A comment that begins like this marks a line that stands in for a value. Only such a line is ever replaced. */
 export const untilInit = "until init";
+
+/** The maps whose keys make sense only together, so that none is added to those that a person has written. */
+const wholeKeys = ["bmc", "cluster"];
 
 /** A value with a comment: beside it if it has one line, else beside its key. */
 export class Noted {
@@ -36,7 +39,7 @@ interface Splice {
 export function withInserted(text: string, keys: Keys): string {
   const { contents } = parseDocument(text, { schema: "failsafe", logLevel: "error", uniqueKeys: false });
   if (!isMap(contents)) return text;
-  const step = /^machines:.*\n(?:\s*#.*\n|\s*\n)*( +)/m.exec(text)?.[1]?.length ?? 2;
+  const step = indentIn(text);
   const splices = createInserter(text, step)(contents, keys, true);
   const lineEnd = text.includes("\r\n") ? "\r\n" : "\n";
   let done = 0;
@@ -50,6 +53,10 @@ export function withInserted(text: string, keys: Keys): string {
   return parts.join("") + text.slice(done);
 }
 
+/** How far a configuration indents its machines. */
+export const indentIn = (text: string): number => /^machines:.*\r?\n(?: *(?:#.*)?\r?\n)*( +)[^\s#]/m.exec(text)?.[1]?.length ?? 2;
+
+const standsIn = (given: unknown): boolean => given instanceof Noted && given.comment.startsWith(untilInit);
 const nameOf = (node: unknown): string => (isScalar(node) ? String(node.value) : "");
 const startOf = (node: unknown): number => (isNode(node) ? (node.range?.[0] ?? 0) : 0);
 const isEmpty = (node: unknown): boolean => node === null || (isScalar(node) && node.source === "" && node.type === "PLAIN");
@@ -76,14 +83,18 @@ function createInserter(text: string, step: number): (map: YAMLMap, keys: Keys, 
   const intoPair = (pair: Pair, given: unknown, isFlow: boolean): Splice[] => {
     const [start, end] = [startOf(pair.key), endOfPair(pair)];
     const [node, keys] = [pair.value, given instanceof Noted ? given.value : given];
-    if (!isFlow && text.slice(end, lineEndAt(end)).trim().startsWith(`# ${untilInit}`)) {
+    const isWhole = wholeKeys.includes(nameOf(pair.key));
+    const isOneLine = !isFlow && lineEndAt(start + 1) >= end;
+    if (isWhole && isOneLine && text.slice(end, lineEndAt(end)).trim().startsWith(`# ${untilInit}`)) {
       const lines = block({ [nameOf(pair.key)]: given }, columnAt(start), step);
       return [{ at: start, end: lineEndAt(end), text: lines.join("\n").trimStart() }];
     }
     if (!isObject(keys) || Object.keys(keys).length === 0 || (isNode(node) && node.anchor)) return [];
-    if (isMap(node)) return intoMap(node, keys);
-    if (isEmpty(node)) return isFlow ? [] : [below(end, block(keys, columnAt(start) + step, step))];
-    return isNode(node) && "items" in node && nameOf(pair.key) === "machines" ? intoList(node, keys) : [];
+    const inner = (): Splice => below(end, block(keys, columnAt(start) + step, step));
+    if (isEmpty(node)) return isFlow ? [] : [inner()];
+    if (isOneLine && isCollection(node) && node.items.length === 0) return [{ at: endOf(pair.key), end, text: ":" }, inner()];
+    if (isMap(node)) return isWhole ? [] : intoMap(node, keys);
+    return isSeq(node) && nameOf(pair.key) === "machines" ? intoList(node, keys) : [];
   };
 
   const intoList = (list: { items: unknown[]; flow?: boolean }, machines: Keys): Splice[] => {
@@ -114,8 +125,9 @@ function createInserter(text: string, step: number): (map: YAMLMap, keys: Keys, 
     if (missing.length === 0) return splices;
     const last = map.items.at(-1);
     if (map.flow) {
-      const items = missing.map(([key, given]) => `${inline(key)}: ${inline(given)}`);
-      return [...splices, appended(map, last ? endOf(last.value) || endOf(last.key) : 0, items)];
+      // In brackets a value has no comment, so one that stands in would never be replaced. Only the cluster cannot do without.
+      const items = missing.flatMap(([key, given]) => (standsIn(given) && !isRoot ? [] : `${inline(key)}: ${inline(given)}`));
+      return items.length === 0 ? splices : [...splices, appended(map, last ? endOf(last.value) || endOf(last.key) : 0, items)];
     }
     const column = columnAt(startOf(map.items[0]?.key));
     const machines = isRoot ? pairs.get("machines") : undefined;
@@ -152,7 +164,7 @@ function block(keys: Keys, column: number, step: number): string[] {
   return Object.entries(keys).flatMap(([key, given]) => {
     const { value, comment } = given instanceof Noted ? given : { value: given, comment: "" };
     const [start, note] = [`${" ".repeat(column)}${inline(key)}:`, comment === "" ? "" : ` # ${comment}`];
-    const isShort = !isObject(value) || comment.startsWith(untilInit) || ["disk", "tls"].includes(key) || Object.keys(value).length === 0;
+    const isShort = !isObject(value) || standsIn(given) || ["disk", "tls"].includes(key) || Object.keys(value).length === 0;
     return isShort ? `${start} ${inline(value)}${note}` : [start + note, ...block(value, column + step, step)];
   });
 }

@@ -1,6 +1,7 @@
 import type { InitMachine, SkippedDevice } from "#adapters/cli/mod.ts";
 import { forEachConcurrently, LightsoutError, present, shellWord } from "#events";
 import { driverAtMachine } from "../../schema/bmc.ts";
+import type { MachineConfig } from "../../schema/schema.ts";
 import { type Bmc, completion, listThrough, type Reading, readThrough } from "../bmc.ts";
 import { keysOf, machinesIn, type Setup, settingsOf } from "../device.ts";
 import type { Entry } from "../edit.ts";
@@ -64,7 +65,7 @@ async function accept(setup: Setup, found: readonly Found[], leave: Leave): Prom
   for (const { device } of found) if (!isBmcKind(device.kind)) leave(device, { todo: `${addAlone(device)} --feeds <machine>` });
   const bmcs = found.filter(({ device, machine }) => isBmcKind(device.kind) && !machine);
   for (const line of bmcs.flatMap(({ device }) => described(device))) say(line);
-  const question = `Are ${bmcs.length === 1 ? "this BMC and its certificate" : `these ${bmcs.length} BMCs and their certificates`} yours? Log in?`;
+  const question = `Log in to ${bmcs.length === 1 ? "this BMC, and pin its certificate" : `these ${bmcs.length} BMCs, and pin their certificates`}?`;
   const isAgreed = bmcs.length > 0 && (await agrees(terminal, question));
   const accepted: Answer[] = [];
   for (const { device, isAccepted } of bmcs) {
@@ -145,22 +146,22 @@ function match({ asked, draft }: Setup, read: readonly Read[], held: readonly He
 
 /** Writes the BMCs, with their usual login once. A `bmc` that a person has written stays, even with `kind: none`. */
 function write({ asked, draft }: Setup, matched: readonly Matched[]): InitMachine[] {
-  const { machines: written, settings } = draft.written();
-  const ownBmcs = new Map(written.map((machine) => [machine.name, machine.bmc]));
   const before = machinesIn(draft);
-  const isFirst = before.every(({ bmc }) => !bmc) && mapAt(settings, "defaults").bmc === undefined;
-  const usual = isFirst ? usualOf(matched.flatMap(({ keys }) => (keys.bmc ? [keys.bmc as Keys] : []))) : {};
-  draft.insert(Object.keys(usual).length > 0 ? { defaults: { bmc: usual } } : {});
-  const { settings: now } = Object.keys(usual).length > 0 ? draft.written() : { settings };
   const found = new Map(matched.map(({ keys, told }) => [told.name, keys]));
-  const entries = before.flatMap(({ bmc, name, pool }): Entry[] => {
-    const inherited = { ...mapAt(now, "defaults", "bmc"), ...mapAt(now, "pools", pool, "bmc") };
-    const { bmc: wanted, ...identity } = found.get(name) ?? {};
-    const isWritten = bmc !== undefined || ownBmcs.get(name) !== undefined;
-    // YAML marks the lines that may be replaced. In a CSV file a machine without a BMC has empty cells.
-    const own = wanted ? !(isWritten && draft.csv) && without(wanted as Keys, inherited) : !isWritten && !draft.csv && none;
-    const keys = { ...identity, ...(own && { bmc: own }) };
-    return Object.keys(keys).length > 0 ? [{ name, comment: "", keys }] : [];
+  const usual = before.some(({ bmc }) => bmc) ? {} : usualOf([...found.values()].flatMap(({ bmc }) => (bmc ? [bmc as Keys] : [])));
+  if (Object.keys(usual).length > 0) draft.insert({ defaults: { bmc: usual } });
+  const { machines, settings } = draft.written();
+  const hasKey = new Set(machines.flatMap(({ bmc, name }) => (bmc === undefined ? [] : [name])));
+  const bmcFor = ({ bmc, mains, name, pool }: MachineConfig, wanted: Keys | undefined): unknown => {
+    // Only YAML can mark a line that may be replaced. In a CSV file a machine without a BMC has empty cells.
+    if (!wanted) return bmc || mains || hasKey.has(name) || draft.csv ? undefined : none;
+    const inherited = { ...mapAt(settings, "defaults", "bmc"), ...mapAt(settings, "pools", pool, "bmc") };
+    return hasKey.has(name) && draft.csv ? undefined : without(wanted, inherited);
+  };
+  const entries = before.flatMap((machine): Entry[] => {
+    const own = found.get(machine.name);
+    const keys = present({ ...own, bmc: bmcFor(machine, own?.bmc as Keys | undefined) });
+    return Object.keys(keys).length > 0 ? [{ name: machine.name, comment: "", keys }] : [];
   });
   draft.insert({}, entries);
   const switched = new Set(machinesIn(draft).flatMap(({ bmc, name }) => (bmc ? name : [])));

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { type Check, Failure, type InitMachine, type InitOptions, type InitResult } from "#adapters/cli/mod.ts";
-import { createTalos } from "#adapters/os/talos/mod.ts";
+import { createTalos, type TalosOptions } from "#adapters/os/talos/mod.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
 import { type Clock, present, shellWord, systemClock } from "#events";
 import { doctor } from "../../doctor/doctor.ts";
@@ -25,6 +25,7 @@ export interface Around {
   readonly clock?: Clock;
   /** Where the Talos of a Node listens, if not at its address. */
   readonly osAddress?: (node: string) => ProbeAddress | undefined;
+  readonly createTalos?: (options: TalosOptions) => ReturnType<OpenTalos>;
 }
 
 /**
@@ -42,7 +43,7 @@ export async function initCluster(asked: InitOptions, env: Environment, around: 
   requireSameCluster(kube, draft.config, out);
   const task = { asked, draft, clock };
 
-  const { nodes, openTalos, settings } = await readAll(task, kube, env, osAddress);
+  const { nodes, openTalos, settings } = await readAll(task, kube, env, around);
   const entered = enterNodes(draft, nodes, settings);
   await draft.save();
 
@@ -91,7 +92,7 @@ async function readAll(
   { asked, draft }: Task,
   kube: KubeLogin,
   env: Environment,
-  osAddress: Around["osAddress"],
+  around: Around,
 ): Promise<{ nodes: readonly Seen[]; openTalos: OpenTalos | undefined; settings: Keys }> {
   const { out, say } = asked;
   const { nodes: known, storage } = await readCluster(kube.source, say);
@@ -102,7 +103,7 @@ async function readAll(
   );
   const login = talos > 0 ? findTalosLogin(asked, env, draft.config) : undefined;
   if (login) say(`Lightsout reads their Talos, with the context ${login.context} of ${login.file}`);
-  const open = login && opener(login, known, osAddress);
+  const open = login && opener(login, known, around);
   const nodes = open ? await readSystems(known, open, say) : known;
   // A talosconfig that no machine accepts is probably that of another cluster.
   const works = login && nodes.some(({ isRead }) => isRead);
@@ -115,13 +116,13 @@ async function readAll(
   return { nodes, openTalos: works ? open : undefined, settings };
 }
 
-function opener(talosconfig: TalosLogin, nodes: readonly Seen[], osAddress: Around["osAddress"]): OpenTalos {
+function opener(talosconfig: TalosLogin, nodes: readonly Seen[], { createTalos: create = createTalos, osAddress }: Around): OpenTalos {
   const hosts = new Map(nodes.map(({ address, node }) => [node, address]));
   const addressOf = (node: string) => {
     const { host, talosPort: port } = osAddress ? (osAddress(node) ?? {}) : { host: hosts.get(node), talosPort: undefined };
     return host === undefined ? undefined : { host, ...present({ port }) };
   };
-  return () => createTalos({ talosconfig, addressOf, clock: systemClock });
+  return () => create({ talosconfig, addressOf, clock: systemClock });
 }
 
 /** The person's own login, so that the file works without the account. One that is spread over several files cannot be named. */

@@ -6,7 +6,7 @@ import { isIdentified } from "../bmc.ts";
 import { machinesIn } from "../device.ts";
 import type { Entry } from "../edit.ts";
 import type { Draft } from "../file.ts";
-import { bare, type Keys } from "../insert.ts";
+import type { Keys } from "../insert.ts";
 import { findMachine } from "../match.ts";
 import { createLookup, createUnshared, type Held } from "../signs.ts";
 import type { Seen } from "./nodes.ts";
@@ -44,12 +44,11 @@ export function enterNodes(draft: Draft, nodes: readonly Seen[], settings: Keys 
   const placed = all.map((one) => ({ ...one, seen: withNotes(unshared(one.name, one.seen), one.seen) }));
   const extensions = new Map(nodes.flatMap(({ extensions: names, traits }) => (names ? [[traits.image ?? "", names] as const] : [])));
 
-  // Keys for all machines would change those that a person has written.
-  const forAll = draft.config ? {} : sharedByAll(nodes);
+  const forAll = sharedByAll(placed, machinesIn(draft));
   const { kubernetes, registry, version, ...defaults } = forAll;
   const added = addNew(draft, placed, forAll, extensions);
   const completed = placed.flatMap(({ machine, seen }) =>
-    machine ? { name: machine.name, comment: "", keys: lacking(machine, seen) } : [],
+    machine ? { name: machine.name, comment: "", keys: lacking(machine, seen, forAll) } : [],
   );
   const sections = {
     talos: { ...settings.talos, ...present({ version, kubernetes, registry }) },
@@ -119,10 +118,14 @@ function withNotes(own: Seen, all: Seen): Seen {
   return { ...own, notes: [...own.notes, ...notes] };
 }
 
-function sharedByAll(nodes: readonly Seen[]): Traits {
-  const { gpus: _, registry, role: __, ...common } = commonTo(nodes.map(({ traits }) => traits));
-  const isOnly = registry !== publicFactory && nodes.every(({ traits }) => traits.registry === registry);
-  return beyond({ ...common, ...(isOnly && present({ registry })) }, unwritten);
+/** What is written for all machines. Nothing that the file declares already, or that would reach a machine which is no Node. */
+function sharedByAll(placed: readonly Placed[], machines: readonly MachineConfig[]): Traits {
+  if (placed.filter(({ machine }) => machine).length < machines.length) return {};
+  const all = placed.map(({ seen }) => seen.traits);
+  const { gpus: _, registry, role: __, ...common } = commonTo(all);
+  const isOnly = machines.length === 0 && registry !== publicFactory && all.every((one) => one.registry === registry);
+  const open = machines.reduce<Traits>((rest, { talos }) => unknownTo(rest, declaredIn(talos)), common);
+  return beyond({ ...open, ...(isOnly && present({ registry })) }, unwritten);
 }
 
 function addNew(draft: Draft, placed: readonly Placed[], forAll: Traits, extensions: Extensions): { pools: Keys; entries: Entry[] } {
@@ -132,7 +135,7 @@ function addNew(draft: Draft, placed: readonly Placed[], forAll: Traits, extensi
   const existing = new Set([...machinesIn(draft).map(({ pool }) => pool), ...Object.keys(mapAt(settings, "pools"))]);
   const known = placed.flatMap(({ machine, seen }) => (machine ? { seen, pool: machine.pool } : []));
   const pools = [...choosePools([...names.keys()], known, new Set(existing))].map(([pool, members]) => {
-    const inherited = { ...inheritedIn(settings, pool), ...forAll };
+    const inherited = { ...unwritten, ...forAll, ...inheritedIn(settings, pool) };
     const shared = existing.has(pool) ? {} : beyond(commonTo(members.map(({ traits }) => traits)), inherited);
     const entries = members.map((seen) => {
       const name = names.get(seen) ?? seen.node;
@@ -156,13 +159,14 @@ const identityOf = ({ address, macs, serial, uuid }: Seen): Keys =>
   present({ address, uuid, serial, macs: macs.length > 0 ? macs : undefined });
 
 /** The keys that a machine of the file neither has nor inherits. */
-function lacking(machine: MachineConfig, seen: Seen): Keys {
+function lacking(machine: MachineConfig, seen: Seen, forAll: Traits = {}): Keys {
   const { gpus: _, role: __, ...system } = seen.traits;
+  const undeclared = beyond(unknownTo(system, declaredIn(machine.talos)), { ...unwritten, ...forAll });
   const has: Keys = { ...machine, macs: machine.macs[0] };
   return {
     ...(machine.node !== seen.node && { node: seen.node }),
     ...Object.fromEntries(Object.entries(identityOf(seen)).filter(([key]) => has[key] === undefined)),
-    ...(bare(keysFor(unknownTo(system, declaredIn(machine.talos)), new Map(), machine.talos?.disk ? {} : { disk: diskOf(seen) })) as Keys),
+    ...keysFor(undeclared, new Map(), machine.talos?.disk ? {} : { disk: diskOf(seen) }),
   };
 }
 

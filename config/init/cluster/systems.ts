@@ -15,11 +15,13 @@ export type OpenTalos = () => Pick<TalosMachines, "of" | "close">;
 /** A silent machine takes five seconds. */
 const atOnce = 32;
 const answerMs = 30_000;
+const mostExplained = 10;
 
 /** Adds to each Node what its Talos says. One that does not answer stays as Kubernetes knows it, with a note. */
 export async function readSystems(nodes: readonly Seen[], open: OpenTalos, say: (line: string) => void): Promise<readonly Seen[]> {
   const asked = nodes.filter(({ runsTalos }) => runsTalos);
   const read = new Map<Seen, Seen>();
+  let failures = 0;
   const count = createProgress(asked.length, say);
   await forEachConcurrently(asked, atOnce, async (node) => {
     // Thousands of connections must not stay open.
@@ -27,7 +29,8 @@ export async function readSystems(nodes: readonly Seen[], open: OpenTalos, say: 
     try {
       read.set(node, await readSystem(node, talos.of(node.node)));
     } catch (error) {
-      say(`  ${explain(error)}`);
+      failures += 1;
+      if (failures <= mostExplained) say(`  ${explain(error)}`);
       read.set(node, { ...node, notes: ["its Talos was not read, so the file has what Kubernetes knows. Run this command again later"] });
     } finally {
       await talos.close();

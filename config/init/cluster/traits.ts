@@ -43,7 +43,7 @@ export const beyond = (traits: Traits, inherited: Traits): Traits =>
 
 /** The traits that `known` says nothing about. */
 export const unknownTo = (traits: Traits, known: Traits): Traits =>
-  beyond(Object.fromEntries(entriesOf(traits).filter(([key]) => known[key] === undefined)), unwritten);
+  Object.fromEntries(entriesOf(traits).filter(([key]) => known[key] === undefined));
 
 /** Traits as the keys of a machine, a pool or `defaults`. @param extensions what a schematic has, by its id */
 export function keysFor(traits: Traits, extensions: ReadonlyMap<string, readonly string[]>, more: Keys = {}): Keys {
@@ -77,7 +77,7 @@ const pick = (map: RawMap, keys: readonly string[]): RawMap => present(Object.fr
 const versionKeys = ["version", "kubernetes"];
 const talosKeys = [...versionKeys, "schematic", "extensions", "installer", "platform", "secureBoot", "arch"];
 
-/** What a machine of a pool inherits in a file with these settings. */
+/** What these settings declare for the machines of a pool. */
 export function inheritedIn(settings: RawMap, name: string): Traits {
   // The other keys may hold secrets and placeholders, which only the loader reads.
   const [defaults, own] = [mapAt(settings, "defaults"), mapAt(settings, "pools", name)].map(
@@ -85,5 +85,5 @@ export function inheritedIn(settings: RawMap, name: string): Traits {
   );
   const site = siteTalos.safeParse(pick(mapAt(settings, "talos"), versionKeys)).data;
   const talos = mergeTalos({ site, shared: [defaults?.talos, own?.talos] }, { role: "worker", hardware: "" }, () => undefined);
-  return { ...unwritten, ...present({ role: own?.role ?? defaults?.role, gpus: own?.gpus ?? defaults?.gpus }), ...declaredIn(talos) };
+  return { ...present({ role: own?.role ?? defaults?.role, gpus: own?.gpus ?? defaults?.gpus }), ...declaredIn(talos) };
 }
