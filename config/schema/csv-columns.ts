@@ -116,7 +116,7 @@ export function misspelling(name: string): string | undefined {
     .toSorted((one, other) => one.far - other.far)[0];
   if (near) return `Did you mean ${near.column.name}?`;
   // The name of a section, or a dotted name that begins like one, such as bmc.pass, talso.labels.gpu or disk.id.
-  const [first = "", second] = name.toLowerCase().split(".");
+  const [first = "", second] = name.slice(0, 100).toLowerCase().split(".");
   const parents = [...byName.values(), ...maps].flatMap(({ kind, path }) => (kind === "map" ? path : path.slice(0, -1)));
   const isBelow = second !== undefined && parents.some((parent) => parent.length > 2 && edits(first, parent.toLowerCase()) <= 1);
   return isBelow || /^(bmc|mains|talos)$/.test(text) ? suggestKey(name) : undefined;

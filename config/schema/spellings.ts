@@ -43,12 +43,13 @@ export function nameItems(text: string): string[] {
   const parts = partsOf(text);
   const isSuffix = (word: string) => /^(\d+|[a-z])$/i.test(word);
   return parts.flatMap((part) => {
-    const items: string[] = [];
+    const items: string[][] = [];
     for (const word of part.split(/\s+/)) {
       const last = items.at(-1);
-      const continues = last !== undefined && !word.includes(":") && (parts.length > 1 || (isSuffix(word) && !isSuffix(last)));
-      items.push(continues ? `${items.pop()} ${word}` : word);
+      const continues = !word.includes(":") && (parts.length > 1 || (isSuffix(word) && !isSuffix(last?.[0] ?? "")));
+      if (last && continues) last.push(word);
+      else items.push([word]);
     }
-    return items;
+    return items.map((words) => words.join(" "));
   });
 }
