@@ -1,6 +1,6 @@
 import { z } from "zod";
 import type { Role } from "#adapters/http/mod.ts";
-import { choice, duration, flag, path, Refused, section, text, value, watts, whole, word } from "#adapters/values.ts";
+import { choice, duration, flag, path, Refused, section, text, value, watts, word } from "#adapters/values.ts";
 import type { ApprovalKind, Approvals } from "#events";
 import { cron, quiet } from "./schedule.ts";
 import { storage } from "./storage.ts";
