@@ -1,12 +1,13 @@
+import assert from "node:assert/strict";
 import type { ChildProcess } from "node:child_process";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parse, stringify } from "yaml";
 import type { AttentionEntry, Entry, RunSummary } from "#events";
 import { kill } from "#test/peers/child.ts";
-import { type ControlPlane, writeKubeconfig } from "./control-plane.ts";
-import { run, start, until } from "./programs.ts";
-import { bmcAccount, type Worker } from "./worker.ts";
+import type { ControlPlane } from "./control-plane.ts";
+import { run, runAgreeing, start, until } from "./programs.ts";
+import { bmcAccount, bmcSubnet, type Worker } from "./worker.ts";
 
 const checkout = join(import.meta.dirname, "../..");
 const main = join(checkout, "config/main.ts");
@@ -17,7 +18,6 @@ const get = async <Body>(path: string): Promise<Body> => (await (await fetch(`${
 
 /** Shorter waits and larger budgets than the defaults, so that one story can follow another. */
 const settings = {
-  cluster: { kubeconfig: "./kubeconfig" },
   patience: "30s",
   grace: "30s",
   guards: { storm: { window: "1m", cooldown: "1m" }, budget: { perMachine: ["9/6h"], fleet: "20/24h" } },
@@ -27,6 +27,8 @@ const settings = {
 export interface Lightsout {
   /** Runs the command `lightsout`, and returns what it has printed. */
   command(...args: string[]): Promise<string>;
+  /** Runs `init --cluster` with a scan again, and says yes to all. Returns whether the file has changed. */
+  initAgain(): Promise<boolean>;
   /** The runs on a machine that have started since a time, newest first. */
   runs(machine: string, since: number): Promise<RunSummary[]>;
   journal(run: string): Promise<readonly Entry[]>;
@@ -41,19 +43,24 @@ export interface Lightsout {
 export async function startLightsout(cluster: ControlPlane, workers: readonly Worker[]): Promise<Lightsout> {
   // The owner's own settings and logins must not reach the rack.
   for (const name of Object.keys(process.env)) if (name.startsWith("LIGHTSOUT_")) delete process.env[name];
-  Object.assign(process.env, { BMC_PASSWORD: bmcAccount.password, XDG_CONFIG_HOME: resolve("xdg") });
+  Object.assign(process.env, {
+    BMC_PASSWORD: bmcAccount.password,
+    XDG_CONFIG_HOME: resolve("xdg"),
+    KUBECONFIG: resolve("admin.kubeconfig"),
+  });
   const command = (...args: string[]): Promise<string> => run(process.execPath, [main, ...args], "site");
 
   mkdirSync("site");
-  for (const roles of ["rbac.yaml", "rbac-scale.yaml"]) await cluster.kubectl("apply", "-f", join(checkout, "deploy/kubernetes", roles));
-  writeKubeconfig(
-    "site/kubeconfig",
-    (await cluster.kubectl("-n", "kube-system", "create", "token", "lightsout", "--duration=8760h")).trim(),
-  );
-  for (const [index, { bmcAddress, name }] of workers.entries())
-    await command("init", bmcAddress, "--name", name, "--user", bmcAccount.user, ...(index > 0 ? ["--add"] : []));
+  const login = ["--user", bmcAccount.user, "--password-env", "BMC_PASSWORD"];
+  const init = (): Promise<string> => runAgreeing(process.execPath, [main, "init", "--cluster", "--scan", bmcSubnet, ...login], "site");
+  console.log(await init());
   const written = parse(readFileSync(file, "utf8"));
-  for (const { name } of workers) Object.assign(written.machines[name], { pool: "gpu", gpus: 1 });
+  assert.deepEqual(
+    workers.map(({ name }) => written.machines[name]?.bmc.address),
+    workers.map(({ bmcAddress }) => bmcAddress),
+  );
+  assert.deepEqual([written.cluster, written.pools], [{ kubeconfig: "./lightsout.kubeconfig" }, { gpu: { gpus: 1 } }]);
+  await cluster.kubectl("apply", "-f", join(checkout, "deploy/kubernetes/rbac-scale.yaml"));
   const configure = (keys: object): void => writeFileSync(file, stringify({ ...written, ...settings, ...keys }));
   configure({});
   await command("doctor");
@@ -66,6 +73,11 @@ export async function startLightsout(cluster: ControlPlane, workers: readonly Wo
   let server = await serve();
   return {
     command,
+    async initAgain() {
+      const before = readFileSync(file, "utf8");
+      console.log(await init());
+      return readFileSync(file, "utf8") !== before;
+    },
     async runs(machine, since) {
       const { runs } = await get<{ runs: RunSummary[] }>(`runs?machine=${machine}`);
       return runs.filter(({ startedAt }) => Date.parse(startedAt) >= since);

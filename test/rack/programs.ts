@@ -1,7 +1,9 @@
 import { type ChildProcess, execFile, spawn } from "node:child_process";
+import { once } from "node:events";
 import { openSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
-import { promisify } from "node:util";
+import { promisify, stripVTControlCharacters } from "node:util";
+import { shellWord } from "#events";
 
 /** Prints a line with the time of day. */
 export const say = (line: string): void => console.log(`${new Date().toISOString().slice(11, 19)} ${line}`);
@@ -14,6 +16,20 @@ export async function run(program: string, args: readonly string[], cwd = "."): 
     const { message, stdout = "" } = error as Error & { stdout?: string };
     throw new Error(`${message}${stdout}`);
   }
+}
+
+/** Runs a program at a terminal, at which somebody answers yes to every question. Returns what it has printed, or throws with that. */
+export async function runAgreeing(program: string, args: readonly string[], cwd: string): Promise<string> {
+  const line = [program, ...args].map((word) => shellWord(word)).join(" ");
+  const child = spawn("script", ["--quiet", "--return", "--command", line, "/dev/null"], { cwd, timeout: 10 * 60_000 });
+  let [printed, answered] = ["", 0];
+  child.stdout.on("data", (chunk) => {
+    printed += chunk;
+    for (; answered < printed.split("[y/N]").length - 1; answered += 1) child.stdin.write("y\n");
+  });
+  const [code] = await once(child, "close");
+  if (code !== 0) throw new Error(`${line} has ended with ${code}: ${printed}`);
+  return stripVTControlCharacters(printed);
 }
 
 /** Starts a server that prints into `<name>.log`. Nothing needs to stop it: it ends with the rack's namespace. */

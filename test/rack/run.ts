@@ -16,6 +16,7 @@ const needed: Readonly<Record<string, string>> = {
   mke2fs: "apt-get install e2fsprogs",
   openssl: "apt-get install openssl",
   unshare: "apt-get install util-linux",
+  script: "apt-get install bsdutils",
   micromamba: "see https://mamba.readthedocs.io; it fetches Kubernetes from conda-forge",
   go: "install Go 1.24 or newer, from https://go.dev/dl or conda-forge",
 };

@@ -11,13 +11,19 @@ export interface Setting {
   readonly pod: string;
 }
 
-const scaling = (idle: string): object => ({ pools: { gpu: { scale: { min: 1, idle } } } });
+const scaling = (idle: string): object => ({ pools: { gpu: { gpus: 1, scale: { min: 1, idle } } } });
 /** The command that makes a kernel panic. With 0 it does not restart. */
 export const panic = (restartSeconds: number): string =>
   `sync; echo ${restartSeconds} >/proc/sys/kernel/panic; echo c >/proc/sysrq-trigger`;
 
 /** The stories, in the order in which they are played. Each asserts what the BMC has done, and none asserts a time. */
 export const stories: Readonly<Record<string, (setting: Setting) => Promise<void>>> = {
+  /** The command that has set Lightsout up runs again while it serves. */
+  async "init-again"({ rack, scene }) {
+    assert.equal(await rack.lightsout.initAgain(), false, "the file was changed");
+    assert.deepEqual(scene.acts(), []);
+  },
+
   /** The kernel panics, and the power stays on. */
   async panic(setting) {
     await setting.scene.worker.type(panic(0));

@@ -6,6 +6,8 @@ import { run, start, until } from "./programs.ts";
 /** The account on every BMC. */
 export const bmcAccount = { user: "lightsout", password: "secret" };
 
+export const bmcSubnet = "10.77.1.0/29";
+
 /** The requests of ipmi_sim that switch a machine. */
 const verbs = { "power 0": "cut", "power 1": "on", "shutdown 1": "button", "reset 1": "reset" } as const;
 export type PowerAct = (typeof verbs)[keyof typeof verbs];
