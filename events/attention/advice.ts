@@ -124,5 +124,6 @@ export const handsForGuard: Readonly<Record<string, string>> = {
   lost: "Look at its console: it is not certain that it is dead",
   quorum: "Bring the other control planes back, and check that etcd is healthy",
   storage: "Bring the storage back to health",
+  storm: "Check the switches and the power that the lost machines share",
   watts: "Switch another machine off, or raise watts.limit",
 };
