@@ -1,3 +1,4 @@
+import { noGpuPods } from "#adapters/cluster/port.ts";
 import type { AttentionEntry } from "#events";
 import type { FakeMachine, Sickness, SicknessKind } from "#functions/testing/mod.ts";
 import { hasMoved } from "#functions/testing/symptoms.ts";
@@ -28,7 +29,8 @@ const wordsOf: Readonly<Record<SicknessKind, (sickness: Sickness, box: FakeMachi
   flapping: () => /again and again/,
   "keeps-restarting": () => /keeps restarting/,
   "missing-gpus": () => /GPU/,
-  "failed-extension": ({ service }) => new RegExp(service),
+  // It only takes the GPUs away, so it changes nothing on a machine that takes no GPU pods.
+  "failed-extension": ({ service }, { node }) => (node.labels[noGpuPods] ? undefined : new RegExp(service)),
   "startup-taint": ({ taint }, { node }) => (node.taints[taint] ? new RegExp(taint) : undefined),
   "waits-for-time": () => /time is not synced/,
   "new-address": ({ address }) => new RegExp(address),

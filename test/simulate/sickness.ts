@@ -113,6 +113,8 @@ export const repairInvariants: typeof requestInvariants = {
     // A request that has had no effect may be followed by another.
     const tookEffect = (other: Sent) =>
       level === "restart" || (level === "reboot" ? other.run !== sent.run || other.boot < sent.boot : other.offs < sent.offs);
+    // A machine with only outlets is shut down before they are switched off.
+    const isSameCut = (other: Sent) => sent.verb === "mains-off" && other.run === sent.run && other.boot === sent.boot;
     const earlier = observed.sent.find(
       (other) =>
         other !== sent &&
@@ -120,7 +122,8 @@ export const repairInvariants: typeof requestInvariants = {
         isUnasked(other) &&
         levelOf(other) === level &&
         other.at > reason &&
-        tookEffect(other),
+        tookEffect(other) &&
+        !isSameCut(other),
     );
     return earlier && `${sent.verb} reaches ${sent.machine}, which got ${earlier.verb} for the same cause ${ago(sent.at - earlier.at)} ago`;
   },
