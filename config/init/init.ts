@@ -48,7 +48,12 @@ async function find(task: Task) {
   if (asked.addresses.length > 0) return findNamed(task, asked.addresses);
   const incomplete = await findIncomplete(task);
   if (incomplete) return incomplete;
-  if (!asked.terminal) throw noTerminal("No address is given", "lightsout init 10.0.10.11 --user lightsout --password-env BMC_PASSWORD");
+  if (!asked.terminal)
+    throw noTerminal(
+      "No address is given",
+      "lightsout init --cluster, or: lightsout init 10.0.10.11 --user lightsout --password-env BMC_PASSWORD",
+    );
+  if (!asked.add) asked.say("If your cluster runs already, lightsout init --cluster takes the machines from it");
   const given = (await asked.terminal.ask("Address of a BMC or plug, or a subnet to scan (10.0.10.0/24): ")).trim();
   return /^[\d.]+\/\d+$/.test(given) ? findInSubnet(task, readSubnet(given)) : findNamed(task, [given]);
 }

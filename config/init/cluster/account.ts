@@ -86,7 +86,8 @@ export async function makeAccount(task: AccountTask): Promise<Account> {
   }
 }
 
-function pathFrom(folder: string, file: string): string {
+/** A path as a configuration in `folder` names it: relative if it is below that. */
+export function pathFrom(folder: string, file: string): string {
   const way = relative(folder, file);
   return way.startsWith("..") || isAbsolute(way) ? file : `./${way}`;
 }

@@ -65,7 +65,8 @@ async function accept(setup: Setup, found: readonly Found[], leave: Leave): Prom
   for (const { device } of found) if (!isBmcKind(device.kind)) leave(device, { todo: `${addAlone(device)} --feeds <machine>` });
   const bmcs = found.filter(({ device, machine }) => isBmcKind(device.kind) && !machine);
   for (const line of bmcs.flatMap(({ device }) => described(device))) say(line);
-  const question = `Log in to ${bmcs.length === 1 ? "this BMC, and pin its certificate" : `these ${bmcs.length} BMCs, and pin their certificates`}?`;
+  const pin = bmcs.some(({ device }) => device.certificate) ? ", and pin each certificate" : "";
+  const question = `Log in to ${bmcs.length === 1 ? "this BMC" : `these ${bmcs.length} BMCs`}${pin}?`;
   const isAgreed = bmcs.length > 0 && (await agrees(terminal, question));
   const accepted: Answer[] = [];
   for (const { device, isAccepted } of bmcs) {
@@ -78,6 +79,7 @@ async function accept(setup: Setup, found: readonly Found[], leave: Leave): Prom
 
 async function readAll(setup: Setup, devices: readonly Answer[], leave: Leave): Promise<Read[]> {
   const read = new Map<Answer, readonly Read[] | undefined>();
+  if (devices.length > 0) setup.asked.say("Lightsout reads them; slow firmware needs a quarter of a minute");
   const count = createProgress(devices.length, setup.asked.say);
   const readOne = async (device: Answer, login: Login): Promise<void> => {
     read.set(device, await orLeft(device, leave, () => readDevice(setup, device, login)));

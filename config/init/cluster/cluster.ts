@@ -5,20 +5,21 @@ import { createTalos, type TalosOptions } from "#adapters/os/talos/mod.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
 import { type Clock, present, shellWord, systemClock } from "#events";
 import { doctor } from "../../doctor/doctor.ts";
+import { writableByOthers } from "../../schema/file-access.ts";
 import type { Environment } from "../../schema/secret.ts";
 import { machinesIn, setupOf, type Task } from "../device.ts";
 import { openDraft } from "../file.ts";
 import { findInSubnet, findNamed } from "../find.ts";
 import { type Keys, Noted, untilInit } from "../insert.ts";
 import { readSubnet } from "../scan.ts";
-import { type Account, makeAccount } from "./account.ts";
+import { type Account, makeAccount, pathFrom } from "./account.ts";
 import { usualName } from "./account-login.ts";
 import { saveBases } from "./bases.ts";
 import { enterBmcs } from "./bmcs.ts";
 import { enterNodes } from "./machines.ts";
 import { readCluster, type Seen, type StorageKind } from "./nodes.ts";
 import { slug } from "./pools.ts";
-import { findKubeLogin, findTalosLogin, type KubeLogin, pathIn, requireSameCluster, type TalosLogin } from "./sources.ts";
+import { findKubeLogin, findTalosLogin, type KubeLogin, requireSameCluster, type TalosLogin } from "./sources.ts";
 import { type OpenTalos, readSystems } from "./systems.ts";
 
 export interface Around {
@@ -78,6 +79,8 @@ export async function initCluster(asked: InitOptions, env: Environment, around: 
   };
 }
 
+const folderOf = (file: string): string => dirname(resolve(file));
+
 /** A context is usually called `user@cluster`. */
 const blankFor = (
   context: string,
@@ -111,7 +114,8 @@ async function readAll(
   const settings = present({
     cluster: draft.config?.cluster ? undefined : standIn(kube, out),
     storage: draft.config ? undefined : storageKey(storage),
-    talos: works && !draft.config?.talos?.talosconfig ? { talosconfig: pathIn(out, login.file), context: login.context } : undefined,
+    talos:
+      works && !draft.config?.talos?.talosconfig ? { talosconfig: pathFrom(folderOf(out), login.file), context: login.context } : undefined,
   });
   return { nodes, openTalos: works ? open : undefined, settings };
 }
@@ -125,9 +129,12 @@ function opener(talosconfig: TalosLogin, nodes: readonly Seen[], { createTalos: 
   return () => create({ talosconfig, addressOf, clock: systemClock });
 }
 
-/** The person's own login, so that the file works without the account. One that is spread over several files cannot be named. */
+/** The person's own login, so that the file works without the account. Not one that is spread over files, or that others can change. */
 function standIn({ source: { context, file } }: KubeLogin, out: string): Noted {
-  const keys = file === undefined ? { kubeconfig: `./${usualName}` } : { kubeconfig: pathIn(out, file), context };
+  const keys =
+    file === undefined || writableByOthers(file)
+      ? { kubeconfig: `./${usualName}` }
+      : { kubeconfig: pathFrom(folderOf(out), file), context };
   return new Noted(keys, `${untilInit} --cluster makes Lightsout's own account`);
 }
 
@@ -137,7 +144,7 @@ const storageKey = (kinds: readonly StorageKind[]): Noted | undefined =>
     : new Noted(kinds.length === 1 ? kinds[0] : "auto", `a machine leaves service only while ${kinds.join(" and ")} can spare it`);
 
 async function enterAccount({ asked, clock, draft }: Task, { source }: KubeLogin): Promise<Account["did"]> {
-  const folder = dirname(resolve(asked.out));
+  const folder = folderOf(asked.out);
   const { did, kubeconfig } = await makeAccount({ asked, admin: source, folder, config: draft.config, clock });
   if (kubeconfig === undefined) return did;
   const isUsed = (): boolean => draft.config?.cluster?.kubeconfig === resolve(folder, kubeconfig);
@@ -155,7 +162,7 @@ async function enterBases({ asked, draft }: Task, nodes: readonly Seen[], open: 
   const talos = open();
   try {
     const of = (name: string) => talos.of(nodeOf.get(name) ?? name);
-    const { files } = await saveBases({ asked, folder: dirname(resolve(asked.out)), talos: { of }, machines });
+    const { files } = await saveBases({ asked, folder: folderOf(asked.out), talos: { of }, machines });
     const entries = [...files].map(([name, config]) => ({ name, comment: "", keys: { talos: { config } } }));
     draft.insert({}, entries);
     await draft.save();

@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { dirname, isAbsolute, relative, resolve } from "node:path";
+import { resolve } from "node:path";
 import { Failure, type InitOptions } from "#adapters/cli/mod.ts";
 import { type KubeContext, type KubeconfigSource, loadKubeconfig, readPems } from "#adapters/cluster/kubernetes/kubeconfig.ts";
 import { kubeconfigFiles, mergeKubeconfigs } from "#adapters/cluster/kubernetes/kubeconfig-list.ts";
@@ -52,10 +52,4 @@ export function findTalosLogin(asked: InitOptions, env: Environment, config: Con
     asked.say(`Talos is not asked, so disks, serials and MAC addresses stay unknown: ${why}`);
     return undefined;
   }
-}
-
-/** A path as the configuration `from` names it: relative if it is in the same folder or below. */
-export function pathIn(from: string, file: string): string {
-  const way = relative(dirname(resolve(from)), file);
-  return way.startsWith("..") || isAbsolute(way) ? file : `./${way}`;
 }

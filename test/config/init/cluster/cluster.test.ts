@@ -32,10 +32,10 @@ test("one command and four answers give a short file, with which nothing differs
   rack.kube.addLonghorn({ nodes: ["w-1", "w-2"], volumes: {} });
   // As people install: the name comes from DHCP, the disk is /dev/sda, and the installer is that of the first day.
   rack.talos("w-1").os.config = rack.base("worker");
-  const { port } = await bmcsOf(lab, 1, [rack.host("cp-1"), rack.host("w-1")]);
-  await forTest(createIpmiBmc({ ...login, host: rack.host("gpu-1"), clock: rack.clock, address: "127.18.1.3", port }));
+  const { port } = await bmcsOf(lab, 1, [rack.host("cp-1")]);
+  await forTest(createIpmiBmc({ ...login, host: rack.host("gpu-1"), clock: rack.clock, address: "127.18.1.2", port }));
 
-  const { exit, out } = await lab.init(`--scan 127.18.1.0/29 --port ${port} --user lightsout --password-env BMC_PASSWORD`, [..."yyyy"]);
+  const { exit, out } = await lab.init(`--scan 127.18.1.0/30 --port ${port} --user lightsout --password-env BMC_PASSWORD`, [..."yyyy"]);
   expect(out).toMatch(new RegExp(`^Lightsout reads the cluster \\S+ at ${rack.kube.url}`));
   expect(out).toMatch(/w-2: neither BMC nor plug.*\n.*is written.*\ndoctor: \d+ ok, \d+ warnings?, 0 failures\nNext: lightsout serve/s);
   expect(exit).toBe(0);
@@ -44,7 +44,7 @@ test("one command and four answers give a short file, with which nothing differs
     cluster: { kubeconfig: "./lightsout.kubeconfig" },
     storage: "longhorn",
     talos: { version: "v1.13.9", kubernetes: "v1.36.3" },
-    defaults: { talos: { schematic: expect.any(String) }, bmc: { kind: "redfish", user: "lightsout" } },
+    defaults: { talos: { schematic: expect.any(String) }, bmc: { user: "lightsout" } },
     pools: { "control-plane": { role: "control-plane" }, gpu: { gpus: 2, talos: { schematic: expect.any(String) } } },
   });
   const { identity, macs } = rack.host("w-2");
@@ -57,7 +57,7 @@ test("one command and four answers give a short file, with which nothing differs
     talos: { disk: { serial: "DISK-W-2" }, config: "./machine-configs/w-2.yaml" },
     bmc: { kind: "none" },
   });
-  expect(lab.config().machines.map(({ bmc }) => bmc?.address)).toEqual(["127.18.1.1", "127.18.1.3", "127.18.1.2", undefined]);
+  expect(lab.config().machines.map(({ bmc }) => bmc?.address)).toEqual(["127.18.1.1", "127.18.1.2", undefined, undefined]);
 
   const config = { ...lab.config(), http: { ...lab.config().http, listen: { host: "127.0.0.1", port: 0 } } };
   const lightsout = await forTest(compose(config, { log: { fact: () => undefined, note: () => undefined }, osAddress: rack.osAddress }));
@@ -209,4 +209,18 @@ test("takes its logins as kubectl and talosctl do, and refuses another cluster",
     exit: 1,
     out: expect.stringContaining(`is for the cluster at ${server}`),
   });
+});
+
+test("takes what Kubernetes knows of Nodes without Talos, and declares no Talos for them", async () => {
+  const lab = await site([box("w-1")]);
+  const { metadata, status, ...node } = lab.rack.kube.node("w-1");
+  const name = `debian.${"long.".repeat(12)}example`;
+  const nodeInfo = { ...status.nodeInfo, osImage: "Debian GNU/Linux 12", systemUUID: "03000200-0400-0500-0006-000700080009" };
+  const addresses = [{ type: "InternalIP", address: "127.18.6.1" }];
+  lab.rack.kube.put("nodes", { ...node, metadata: { ...metadata, name }, status: { ...status, addresses, nodeInfo } });
+  lab.env.TALOSCONFIG = "/no/such/file";
+  expect(await lab.init()).toMatchObject({ exit: 0, out: expect.stringMatching(/Talos is not asked.*Next: .* --scan </s) });
+  const { machines, talos } = parse(lab.text());
+  expect([talos, machines.debian]).toEqual([undefined, { pool: "worker", address: "127.18.6.1", node: name }]);
+  expect(lab.machine("w-1")).toMatchObject({ uuid: lab.rack.host("w-1").identity.uuid, talos: { version: "v1.13.9" } });
 });

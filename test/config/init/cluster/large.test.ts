@@ -35,7 +35,10 @@ async function cluster(count: number) {
   const createTalos = () => {
     work.open += 1;
     work.mostOpen = Math.max(work.mostOpen, work.open);
-    return { of, close: async () => void (work.open -= 1) };
+    const close = async () => {
+      work.open -= 1;
+    };
+    return { of, close };
   };
   const lab = await site([box("node-1")], { createTalos, osAddress: () => undefined });
   const { kube } = lab.rack;
