@@ -102,9 +102,11 @@ function adviceBefore(verb: string, machine: string, site: SiteRecords): Advice 
   const isControlPlane = (name: string) => site.placeOf(name)?.role === "control-plane";
   if (/repair|cycle/.test(verb) && isControlPlane(machine)) {
     const away = [...site.incidents.keys(), ...site.offOrSilent.flatMap(({ machine: name, state }) => (state === "off" ? name : []))];
-    const other = away.find((name) => name !== machine && isControlPlane(name));
-    if (other !== undefined && !site.incidents.has(machine))
-      return byHand(`Bring ${other} back first: etcd could lose its majority`, machine);
+    // etcd runs on a machine whose kubelet is dead.
+    const hasEtcd = (name: string) => !site.incidents.has(name) || site.isAlive?.(name) === true;
+    const isAway = (name: string) => !hasEtcd(name) || site.power.get(name)?.state === "off";
+    const other = away.find((name) => name !== machine && isControlPlane(name) && isAway(name));
+    if (other !== undefined && hasEtcd(machine)) return byHand(`Bring ${other} back first: etcd could lose its majority`, machine);
   }
   const lacksBmc = site.power.get(machine)?.silent !== undefined && !site.placeOf(machine)?.mains;
   return lacksBmc && !verb.endsWith("repair") ? byHand(`Check the network and the power of the BMC of ${machine}`, machine) : undefined;

@@ -1,7 +1,7 @@
 import { type Clock, createAges } from "../clock.ts";
 import { explain } from "../errors.ts";
 import { isGpusKey } from "../gpus.ts";
-import { isHealthKey } from "../health-key.ts";
+import { healthKey, isHealthKey } from "../health-key.ts";
 import type { Incident } from "../incidents.ts";
 import { leaderOf, workersOf } from "../leases.ts";
 import type { LedgerEntry } from "../ledger.ts";
@@ -210,6 +210,7 @@ async function readSite(
     power: { get: powerOf },
     isReady: (machine) => (nodeOf.has(machine) ? nodeOf.get(machine)?.ready === "true" : undefined),
     isSick: (machine) => nodeOf.get(machine)?.ready === "false",
+    isAlive: (machine) => (seen.get(healthKey(machine))?.value as { os?: { talos?: string } } | undefined)?.os?.talos === "ours",
     offOrSilent,
     specs,
     placeOf,

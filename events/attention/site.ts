@@ -38,6 +38,8 @@ export interface SiteRecords {
   readonly isReady: (machine: string) => boolean | undefined;
   /** Whether its kubelet reports that it is not ready. */
   readonly isSick?: (machine: string) => boolean;
+  /** Whether its Talos has answered while it did not serve. */
+  readonly isAlive?: (machine: string) => boolean;
   /** The machines that were last seen off, or whose BMC does not answer. */
   readonly offOrSilent: readonly PowerSeen[];
   readonly freeze: { readonly reason: string; readonly by: string; readonly since: string } | undefined;

@@ -27,9 +27,11 @@ export function askedAbout(machine: string, { attention, begunAt, runs }: Shown,
   const about = attention.filter(
     ({ id, machines, severity }) => severity !== "news" && !id.startsWith("control-plane/") && machines.includes(machine),
   );
-  // A question from before the machine went down is about something else. It counts only if the machine's recovery waits for it.
+  // A question from before the machine went down is about something else. It counts only if the machine's recovery waits for it, or
+  // if its run had taken the machine out of service already.
+  const isAboutOutage = ({ event, obligations = [] }: RunSummary) => isRecovery(event.type) || obligations.length > 0;
   const keepsWaiting = (run: string) =>
-    runs.some(({ behind, event, key, run: id }) => key === machine && (behind === run || (id === run && isRecovery(event.type))));
+    runs.some((one) => one.key === machine && (one.behind === run || (one.run === run && isAboutOutage(one))));
   return about.find(({ run, since: asked }) => run === undefined || keepsWaiting(run) || Date.parse(asked) - begunAt > since - clockErrorMs)
     ?.what;
 }

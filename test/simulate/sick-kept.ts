@@ -68,4 +68,10 @@ export const mendedInSickness: readonly Kept[] = [
     [happening(900, "Lightsout is upgraded", "gpu-1"), happening(1205, "types poweroff soon after a start", "gpu-1", 20, 1)],
     { days: 0.03, machines: 6, capacity: { min: 0 } },
   ),
+  kept(
+    "the repair of a control plane with a dead kubelet is offered while another is off, and refused again and again",
+    adviceWorks,
+    [happening(600, "off --hard", "cp-1"), happening(900, "its kubelet dies", "cp-3", hours, 2)],
+    { control: "restart" },
+  ),
 ];

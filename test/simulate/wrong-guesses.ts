@@ -49,13 +49,14 @@ export function withWrongGuesses(history: History): History {
 
 /** Finds a workload that Lightsout has given up after fewer than three wakes, while an intact machine of a kind that it needs sleeps. */
 export function givenUpEarly({ attention }: Shown, { observed, world }: Site): string | undefined {
-  const { lastFaultAt, pool, runs } = observed;
+  const { gpuFailures, lastFaultAt, pool, runs } = observed;
+  const isIntact = (name: string) => !lastFaultAt.has(name) && !gpuFailures.some(({ machine }) => machine === name);
   for (const [name, { refusedOn }] of pool.workloads) {
     // The entry names machines only if their wakes have failed.
     const isGivenUp = attention.some(({ id, machines }) => id === `demand/default/Deployment/${name}` && machines.length === 0);
     if (!refusedOn || !isGivenUp || world.workloads.pending(name).length === 0) continue;
     const woken = [...runs.values()].filter((run) => run.function === "wake" && run.planned?.match(/job-\d+/g)?.includes(name));
-    const helps = poolIn(world).find((box) => !refusedOn.includes(box.name) && pool.sleeps(box.name) && !lastFaultAt.has(box.name));
+    const helps = poolIn(world).find((box) => !refusedOn.includes(box.name) && pool.sleeps(box.name) && isIntact(box.name));
     if (helps && woken.length < 3 && woken.every(({ machine }) => refusedOn.includes(machine ?? ""))) {
       return `${name} is given up after ${woken.length} wakes, and ${helps.name} sleeps`;
     }
