@@ -44,10 +44,11 @@ export const failedPart: Rule = (symptoms) => {
     kind === "drive" ? isUnsteady || isDiskBound || conditionOf(symptoms, ...diskConditions) : isDead,
   );
   if (!fault) return undefined;
+  const part = fault.kind === "memory" ? "failed memory" : `a failed ${fault.kind}`;
   return {
     code: fault.kind === "drive" ? "drive-failed" : "part-failed",
     subject: fault.kind,
-    summary: `the BMC reports ${fault.kind === "memory" ? "failed memory" : `a failed ${fault.kind}`}`,
+    summary: `${symptoms.seen.power === "off" ? "the power is off, and " : ""}the BMC reports ${part}`,
     evidence: [ofPart(fault, symptoms), ...ofTimes("restarts", symptoms)],
     remedy: hands,
     hands: `Replace its ${partText(fault)}`,
