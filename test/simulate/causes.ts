@@ -26,7 +26,8 @@ const wordsOf: Readonly<Record<SicknessKind, (sickness: Sickness, box: FakeMachi
   "hung-runtime": () => /container runtime is down/,
   "dead-disk": (_, box) => (hasBmcHealth(box) ? /failed drive/ : /container runtime is down/),
   "full-disk": () => /disk is full/,
-  flapping: () => /again and again/,
+  // With a failed GPU it does not serve between its outages either.
+  flapping: (_, { gpus }) => (gpus.failed() > 0 ? /again and again|GPU/ : /again and again/),
   "keeps-restarting": () => /keeps restarting/,
   "missing-gpus": () => /GPU/,
   // It only takes the GPUs away, so it changes nothing on a machine that takes no GPU pods.

@@ -97,6 +97,7 @@ export async function keepJudging(judging: Judging): Promise<void> {
         unseenAt: isSeen ? before.unseenAt : now,
       });
     }
+    wrong(keepsItsSystem, judgeSystems({ world, observed }));
     if (look % checksPerStoreRead !== 0) continue;
     const { drift = [], other = [] } = Object.groupBy(await attention.all(), ({ id }) => (id.startsWith("drift/") ? "drift" : "other"));
     const shown: Shown = {
@@ -119,7 +120,6 @@ export async function keepJudging(judging: Judging): Promise<void> {
     wrong(namesItsCause, causes?.read(shown));
     operator?.read(shown);
     wrong("no version goes backwards", judgeVersions({ world, observed }));
-    wrong(keepsItsSystem, judgeSystems({ world, observed }));
     wrong("what needs a person is on the list, and nothing stays there", judgeList(shown, { world, observed }));
     for (const [name, judge] of Object.entries({ ...periodicInvariants, ...jobInvariants }))
       wrong(name, judge(shown, [...down.values()], { world, observed }));
