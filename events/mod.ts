@@ -2,6 +2,7 @@ export { type Advice, byHand } from "./attention/advice.ts";
 export { type AmendEntries, keepAttention, type Source } from "./attention/keeper.ts";
 export type { Attention, AttentionEntry, NewEntry, StoredEntry } from "./attention/list.ts";
 export { createAttention } from "./attention/list.ts";
+export { afterRefusal, followRefusals } from "./attention/refusals.ts";
 export { byPlace, type Found, type Place, patienceMs } from "./attention/site.ts";
 export { orderInstead } from "./attention/waits.ts";
 export type { Bus, StoredEvent } from "./bus.ts";

@@ -1,11 +1,20 @@
 // What a person should do next about a machine. The first command is accepted now and helps. It never wipes a disk, and never passes a
 // guard: where only that is left, a person has to look first, and the advice has `hands`.
+
+import { gpuRepairRequested } from "../catalogue/gpu.ts";
+import { recoveryRequested } from "../catalogue/node.ts";
+import { powerCycle, powerOffRequested, powerOnRequested, reviveRequested } from "../catalogue/power.ts";
+import { repairRequested } from "../catalogue/repair.ts";
+import { wakeRequested } from "../catalogue/scale.ts";
 import type { Incident } from "../incidents.ts";
 import type { Obligation } from "../journal.ts";
 import type { LedgerEntry } from "../ledger.ts";
 import { personText } from "../person-text.ts";
+import type { RunSummary } from "../runs.ts";
 import { holdsCovering, releaseCommand } from "../settings.ts";
-import type { AttentionEntry } from "./list.ts";
+import { builtinTypeOf } from "../shadowing.ts";
+import type { AttentionEntry, NewEntry } from "./list.ts";
+import { afterRefusal } from "./refusals.ts";
 import type { Place, SiteRecords } from "./site.ts";
 
 export type Advice = Pick<AttentionEntry, "commands" | "hands">;
@@ -112,11 +121,29 @@ function adviceBefore(verb: string, machine: string, site: SiteRecords): Advice 
   return lacksBmc && !verb.endsWith("repair") ? byHand(`Check the network and the power of the BMC of ${machine}`, machine) : undefined;
 }
 
-/** The same entry, whose advice begins with what stands in the way of its first order. Its source need not know of that. */
-export function withObstacles<Entry extends Advice>(entry: Entry, site: SiteRecords): Entry {
+const eventOf: Readonly<Record<string, string>> = {
+  "power on": powerOnRequested.type,
+  "power off": powerOffRequested.type,
+  "power cycle": powerCycle.type,
+  wake: wakeRequested.type,
+  recover: recoveryRequested.type,
+  repair: repairRequested.type,
+  "gpus repair": gpuRepairRequested.type,
+  revive: reviveRequested.type,
+};
+
+/**
+ * The same entry, whose advice begins with what stands in the way of its first order. Its source need not know of that.
+ *
+ * @param refused the runs that were refused lately, by machine
+ */
+export function withObstacles(entry: NewEntry, site: SiteRecords, refused?: ReadonlyMap<string, readonly RunSummary[]>): NewEntry {
   const { machine, verb } = order.exec(entry.commands[0] ?? "")?.groups ?? {};
-  const first = machine && verb ? adviceBefore(verb, machine, site) : undefined;
-  return first ? { ...entry, ...first, commands: [...new Set([...first.commands, ...entry.commands])] } : entry;
+  if (!machine || !verb) return entry;
+  const first = adviceBefore(verb, machine, site);
+  if (first) return { ...entry, ...first, commands: [...new Set([...first.commands, ...entry.commands])] };
+  const last = refused?.get(machine)?.find(({ event }) => builtinTypeOf(event) === eventOf[verb]);
+  return afterRefusal(entry, last);
 }
 
 /** What a person must do before these guards let a run go on. The others end by themselves, or wait for something with its own entry. */

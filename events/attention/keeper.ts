@@ -17,6 +17,7 @@ import type { Bucket, Stop } from "../store.ts";
 import { withObstacles } from "./advice.ts";
 import type { NewEntry, StoredEntry } from "./list.ts";
 import { entriesOfMachines, lostControlPlanes } from "./machines.ts";
+import { followRefusals } from "./refusals.ts";
 import type { Found, Place, SiteRecords } from "./site.ts";
 import { entriesOfWaits } from "./waits.ts";
 
@@ -48,6 +49,8 @@ const diagnosisSource = "diagnosis";
 const gatherMs = 3000;
 /** An entry about more machines than this stays urgent, even if others do their work. */
 const maxCovered = 3;
+/** An order that was refused is offered first again after this time. */
+const refusalMs = 15 * 60_000;
 /** One update asks the cluster about at most this many machines. */
 const maxAsked = 30;
 
@@ -94,6 +97,7 @@ export function keepAttention(options: {
     find,
     delayed: createDelayFilter(clock),
   }));
+  const readRefusals = followRefusals(runtime, refusalMs);
   const delayedDiagnoses = createDelayFilter(clock);
   /** Failures of the previous round and of this one. A failure is logged only in the first round in which it occurs. */
   let known = new Set<string>();
@@ -131,9 +135,10 @@ export function keepAttention(options: {
     const [pending, raised] = [all.filter(({ id }) => !dueIds.has(id)), entries.filter(({ source }) => source === undefined)];
     const diagnosed = await options.diagnose?.({ due, pending, raised }).catch(cannotFind(diagnosisSource));
     if (diagnosed) current.set(diagnosisSource, delayedDiagnoses(diagnosed.found, ids));
+    const refused = Map.groupBy(await readRefusals(), ({ key }) => key);
     for (const [name, found] of current) {
       const amended = found.map((entry) => diagnosed?.amended.get(entry.id) ?? entry);
-      const advised = amended.map((entry) => (lastSite ? withObstacles(entry, lastSite) : entry));
+      const advised = amended.map((entry) => (lastSite ? withObstacles(entry, lastSite, refused) : entry));
       if (found.length > 0 || listedSources.has(name)) await attention.sync(name, advised);
     }
     const gone = [...listedSources].filter((name) => name.startsWith(workerPrefix) && !workers.includes(name.slice(workerPrefix.length)));

@@ -1,8 +1,10 @@
 import {
   type Advice,
+  afterRefusal,
   byHand,
   endingText,
   type Found,
+  followRefusals,
   isAsleep,
   type LedgerEntry,
   listed,
@@ -15,7 +17,6 @@ import {
 } from "#events";
 import type { Difference } from "../rules/differences.ts";
 import { upgradeObstacle } from "../rules/upgrade-path.ts";
-import { followRefusals } from "./refusals.ts";
 import { type Proposal, readProposals, standingOf } from "./standing.ts";
 import { changing, differs, type Survey, type Surveyed, type Surveying } from "./survey.ts";
 import { type Kind, kinds, targetsOf } from "./targets.ts";
@@ -40,7 +41,7 @@ const maxNamed = 20;
 
 /** Lists the drift that no run and no proposal is about: one entry for the machines that lack the same. */
 export function findDrift(survey: () => Promise<Survey | undefined>, runtime: RuntimeContext, ports: Surveying): Source {
-  const readRefusals = followRefusals(runtime);
+  const readRefusals = followRefusals(runtime, refusalMs);
   return async () => {
     const found = await survey();
     if (!found) {
@@ -53,7 +54,9 @@ export function findDrift(survey: () => Promise<Survey | undefined>, runtime: Ru
       /^(talos|kubernetes|image)/.test(of) ? `drift/${of}/${declared}` : `drift/${of}`,
     );
     const [unfit, refusals] = await Promise.all([unfitOf(found, runtime), readRefusals()]);
-    return [...byCause].map(([id, cases]) => afterRefusal(entryOf(id, cases as [Case, ...Case[]], found, unfit), cases, refusals));
+    return [...byCause].map(([id, cases]) =>
+      afterRefusal(entryOf(id, cases as [Case, ...Case[]], found, unfit), lastRefusal(cases, refusals)),
+    );
   };
 }
 
@@ -63,16 +66,14 @@ const mendedBy: Readonly<Record<Kind, readonly string[]>> = {
   configuration: ["config-apply", "config-rollout"],
 };
 
-/** The picture does not show all that refuses a change, such as storage or a check. So a command that was just refused is not put first. */
-function afterRefusal(entry: Found, cases: readonly Case[], refusals: readonly RunSummary[]): Found {
+/** What has refused a change, such as unhealthy storage, may be over after this time. */
+const refusalMs = 3_600_000;
+
+function lastRefusal(cases: readonly Case[], refusals: readonly RunSummary[]): RunSummary | undefined {
   const kind = cases[0] && kindOf[cases[0].difference.of];
-  if (!kind || entry.hands !== undefined || refusals.length === 0) return entry;
+  if (!kind || refusals.length === 0) return undefined;
   const keys = new Set(["cluster", ...cases.flatMap(({ of: { machine } }) => [machine.name, machine.pool])]);
-  const last = refusals.findLast((run) => keys.has(run.key) && mendedBy[kind].includes(run.function));
-  const outcome = last && outcomeOfRun(last);
-  if (!last || !outcome) return entry;
-  const commands = [...new Set([`lightsout show ${last.run}`, ...entry.commands])];
-  return { why: `The last try was refused: ${endingText(outcome)}`, ...entry, hands: "Mend what has refused it, and try again", commands };
+  return refusals.findLast((run) => keys.has(run.key) && mendedBy[kind].includes(run.function));
 }
 
 /** The machines whose change would be refused: they neither serve nor sleep, or another entry is about them. */

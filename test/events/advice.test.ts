@@ -48,3 +48,14 @@ test("a quarantined machine that is down gets a power cycle only if none was tri
   expect(firstOf(advise(undefined))).toEqual([why, true]);
   expect(firstOf(advise("guard", { isReady: true }))).toEqual([why, true]);
 });
+
+test("an order that was just refused gives way to the reason", () => {
+  const outcome = { status: "refused", detail: "etcd could lose its majority" };
+  const refused = new Map([["w", [{ run: "r1", status: "finished", event: { type: "repair-requested" }, outcome }]]]);
+  const adviceFor = (verb) => withObstacles({ commands: [`lightsout ${verb} w`] }, siteWith({}), refused);
+  expect(adviceFor("repair")).toMatchObject({
+    why: expect.stringContaining("majority"),
+    commands: ["lightsout show r1", "lightsout repair w"],
+  });
+  expect(adviceFor("power on").commands).toEqual(["lightsout power on w"]);
+});

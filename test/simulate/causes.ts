@@ -34,7 +34,7 @@ const wordsOf: Readonly<Record<SicknessKind, (sickness: Sickness, box: FakeMachi
   "failed-extension": ({ service }, { node }) => (node.labels[noGpuPods] ? undefined : new RegExp(service)),
   "startup-taint": ({ taint }, { node }) => (node.taints[taint] ? new RegExp(taint) : undefined),
   "waits-for-time": () => /time is not synced/,
-  "new-address": ({ address }) => new RegExp(address),
+  "new-address": ({ address }) => new RegExp(`${address}|machines are sick: .* another address`),
   "failed-part": () => undefined,
   "hangs-at-shutdown": (_, { system }) => (["rebooting", "shutting-down"].includes(system.stage) ? /shut down|rebooting/ : undefined),
   "hangs-in-kexec": () => undefined,

@@ -74,4 +74,10 @@ export const mendedInSickness: readonly Kept[] = [
     [happening(600, "off --hard", "cp-1"), happening(900, "its kubelet dies", "cp-3", hours, 2)],
     { control: "restart" },
   ),
+  kept(
+    "a repair that the quorum refuses, because another control plane has moved, is offered again and again",
+    adviceWorks,
+    [happening(600, "gets another address", "cp-1", hours), happening(900, "its kubelet dies", "cp-2", hours, 3)],
+    { days: 0.04 },
+  ),
 ];

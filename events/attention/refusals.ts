@@ -1,0 +1,45 @@
+// The fleet picture does not show all that refuses an order, such as etcd, storage or a check. So an order that was just refused is not
+// offered first.
+import { shareReadings } from "../memoize.ts";
+import { endingText, outcomeOfRun } from "../outcome.ts";
+import type { RunSummary } from "../runs.ts";
+import type { RuntimeContext } from "../runtime/context.ts";
+import type { NewEntry } from "./list.ts";
+
+/** How many finished runs a worker reads when it starts. */
+const lookBack = 1000;
+
+/**
+ * Returns a function that lists the runs that were refused lately, and not tried again. Each call reads only the runs that have ended
+ * since the last one.
+ *
+ * @param holdsMs what has refused a run may be over after this time
+ */
+export function followRefusals(
+  { clock, store }: Pick<RuntimeContext, "clock" | "store">,
+  holdsMs: number,
+): () => Promise<readonly RunSummary[]> {
+  const refused = new Map<string, RunSummary>();
+  let after: number | undefined;
+  return shareReadings(async () => {
+    const until = await store.log.position("runs");
+    after ??= Math.max(0, until - lookBack);
+    for (const { data } of until > after ? await store.log.read("runs", "*.*", { after }) : []) {
+      const run = data as unknown as RunSummary;
+      refused.delete(`${run.function} ${run.key}`);
+      if (outcomeOfRun(run)?.status === "refused") refused.set(`${run.function} ${run.key}`, run);
+    }
+    after = until;
+    for (const [key, { updatedAt }] of refused) if (clock.now() - Date.parse(updatedAt) > holdsMs) refused.delete(key);
+    return [...refused.values()];
+  });
+}
+
+/** The same entry, whose advice begins with why its order was refused. */
+export function afterRefusal<Entry extends NewEntry>(entry: Entry, refused: RunSummary | undefined): Entry {
+  const outcome = refused && outcomeOfRun(refused);
+  if (!refused || !outcome || entry.hands !== undefined) return entry;
+  const why = [...(entry.why === undefined ? [] : [entry.why]), `The last try was refused: ${endingText(outcome)}`].join(" · ");
+  const commands = [...new Set([`lightsout show ${refused.run}`, ...entry.commands])];
+  return { ...entry, why, hands: "Mend what has refused it, and try again", commands };
+}
