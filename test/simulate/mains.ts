@@ -224,7 +224,8 @@ export function createMainsJudge({ observed, world }: Site) {
       if (verb !== "mains-off" || !world.machine(machine).up() || observed.runs.get(run)?.hard) return undefined;
       // A machine whose pods cannot end is fenced.
       const box = world.machine(machine);
-      if (/^(repair|node-lost|recover)/.test(sent.function) && (!box.reports() || hasDeadRuntime(box))) return undefined;
+      if (/^(repair|node-lost|recover)/.test(sent.function) && (!box.reports() || !box.node.exists || hasDeadRuntime(box)))
+        return undefined;
       return yesOf(sent).some((yes) => yes.includes("Cut its mains anyway?")) ? undefined : `${machine} loses its mains while it runs`;
     },
 

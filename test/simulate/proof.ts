@@ -66,11 +66,11 @@ export const againstProof = {
 export const proofInvariants: typeof requestInvariants = {
   "an upgrade cuts the power once, and only with consent"(sent, { observed, world }) {
     const { machine, offs, run, verb } = sent;
-    if (sent.function !== "upgrade" || verb !== "force-off") return undefined;
+    if (!["upgrade", "config-apply"].includes(sent.function) || verb !== "force-off") return undefined;
     if (observed.sent.some((one) => one.run === run && one.verb === verb && one.offs < offs))
       return `${machine} is cut twice by one upgrade`;
     const named = [...observed.runs].some(([id, { function: name, yes }]) => {
-      const words = id === run ? "Power-cycle it once" : name === "rollout" ? "is power-cycled once" : undefined;
+      const words = id === run ? "Power-cycle it once" : name.endsWith("rollout") ? "is power-cycled once" : undefined;
       return words !== undefined && yes.some((question) => question.includes(words));
     });
     return named || world.machine(machine).facts.repair === "power-cycle" ? undefined : `${machine} is cut, and nobody has consented`;
