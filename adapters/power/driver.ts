@@ -1,7 +1,8 @@
 import type { z } from "zod";
 import type { Clock, Duration } from "#events";
 import type { Os, Probed } from "../os/port.ts";
-import { duration, host, secret, user, whole } from "../values.ts";
+import { duration, whole } from "../quantities.ts";
+import { host, secret, user } from "../values.ts";
 import type { Capability, Power, SelfDescribing } from "./port.ts";
 import type { Pins, ShownCertificate } from "./tls.ts";
 

@@ -1,7 +1,8 @@
 import { z } from "zod";
 import { type Check, checkOccasions } from "#adapters/checks/port.ts";
 import { compileCondition } from "#adapters/cluster/kubernetes/checks/cel.ts";
-import { choice, duration, like, named, path, Refused, section, text, value, word } from "#adapters/values.ts";
+import { duration } from "#adapters/quantities.ts";
+import { choice, like, named, path, Refused, section, text, value, word } from "#adapters/values.ts";
 import { present } from "#events";
 
 const matching = (grammar: RegExp, what: string, example: string) =>

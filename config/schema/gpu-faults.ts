@@ -1,6 +1,7 @@
 import { z } from "zod";
 import type { GpuFaults } from "#adapters/inventory/port.ts";
-import { choice, duration, flag, like, limit, Refused, section, value } from "#adapters/values.ts";
+import { duration, limit } from "#adapters/quantities.ts";
+import { choice, flag, like, Refused, section, value } from "#adapters/values.ts";
 import { present } from "#events";
 
 const levels = ["report", "reboot", "cold-cycle", "mains"] as const;

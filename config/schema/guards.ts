@@ -1,5 +1,6 @@
 import { z } from "zod";
-import { duration, type Limit, limit, section, share, whole } from "#adapters/values.ts";
+import { duration, type Limit, limit, share, whole } from "#adapters/quantities.ts";
+import { section } from "#adapters/values.ts";
 
 /** How often one machine is recovered before a person is asked. All three limits apply. */
 const perMachine: Limit[] = ["2/6h", "3/24h", "5/7d"];

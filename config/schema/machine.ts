@@ -1,5 +1,6 @@
 import { z } from "zod";
-import { anyWord, choice, duration, flag, host, like, named, Refused, section, text, value, watts, whole, word } from "#adapters/values.ts";
+import { duration, watts, whole } from "#adapters/quantities.ts";
+import { anyWord, choice, flag, host, like, named, Refused, section, text, value, word } from "#adapters/values.ts";
 import { isPlaceholderSerial, isPlaceholderUuid, normaliseUuid, repairLevels } from "#events";
 import { mac } from "./address.ts";
 import { alive } from "./alive.ts";

@@ -1,5 +1,6 @@
 import { z } from "zod";
-import { choice, duration, flag, path, Refused, secret, section, text, urlLike, user, value, word } from "#adapters/values.ts";
+import { duration } from "#adapters/quantities.ts";
+import { choice, flag, path, Refused, secret, section, text, urlLike, user, value, word } from "#adapters/values.ts";
 
 const url = urlLike(
   /^mqtts?:\/\/[A-Za-z0-9.:[\]-]+$/,

@@ -1,6 +1,7 @@
 import type { z } from "zod";
+import { duration } from "#adapters/quantities.ts";
 import { isLoopback } from "#adapters/url-host.ts";
-import { duration, flag, secret, section } from "#adapters/values.ts";
+import { flag, secret, section } from "#adapters/values.ts";
 import { listen } from "./address.ts";
 
 /** `nightwatch`: the listener for the clients of nightwatch. */

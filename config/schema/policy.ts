@@ -1,6 +1,7 @@
 import { z } from "zod";
 import type { Role } from "#adapters/http/mod.ts";
-import { choice, duration, flag, path, Refused, section, text, value, watts, word } from "#adapters/values.ts";
+import { duration, watts } from "#adapters/quantities.ts";
+import { choice, flag, path, Refused, section, text, value, word } from "#adapters/values.ts";
 import type { ApprovalKind, Approvals } from "#events";
 import { cron, quiet } from "./schedule.ts";
 import { storage } from "./storage.ts";

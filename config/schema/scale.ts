@@ -1,5 +1,6 @@
 import { z } from "zod";
-import { choice, duration, flag, section, whole } from "#adapters/values.ts";
+import { duration, whole } from "#adapters/quantities.ts";
+import { choice, flag, section } from "#adapters/values.ts";
 import { type Duration, milliseconds } from "#events";
 import { defaultWakesPerDay } from "#functions/rules/policy.ts";
 import { cron } from "./schedule.ts";

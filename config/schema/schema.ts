@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { nearest, type Trust } from "#adapters/inventory/mod.ts";
-import { choice, duration, path, Refused, section, text, value, whole, word } from "#adapters/values.ts";
+import { duration, whole } from "#adapters/quantities.ts";
+import { choice, path, Refused, section, text, value, word } from "#adapters/values.ts";
 import { builtinEvents, type Duration, present } from "#events";
 import type { PoolUpgrade } from "#functions/rules/policy.ts";
 import { type AutoscalerConfig, autoscaler, scalerProblem } from "./autoscaler.ts";

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { type Schematic, schematicId } from "#adapters/machineconfig/mod.ts";
-import { anyWord, choice, flag, like, Refused, section, text, value, whole, word } from "#adapters/values.ts";
+import { whole } from "#adapters/quantities.ts";
+import { anyWord, choice, flag, like, Refused, section, text, value, word } from "#adapters/values.ts";
 import { LightsoutError } from "#events";
 
 const idForm = like(/^[0-9a-f]{64}$/);

@@ -1,5 +1,6 @@
 import { z } from "zod";
-import { anyWord, like, path, Refused, secret, section, text, user, value, whole, word } from "#adapters/values.ts";
+import { whole } from "#adapters/quantities.ts";
+import { anyWord, like, path, Refused, secret, section, text, user, value, word } from "#adapters/values.ts";
 import { cron } from "./schedule.ts";
 
 const endpoint = value(

@@ -1,7 +1,8 @@
 import { z } from "zod";
 import { serverTls } from "#adapters/power/tls.ts";
+import { whole } from "#adapters/quantities.ts";
 import { ipOf, isInitiator } from "#adapters/storage/gates.ts";
-import { choice, host, named, Refused, secret, section, urlLike, user, value, whole } from "#adapters/values.ts";
+import { choice, host, named, Refused, secret, section, urlLike, user, value } from "#adapters/values.ts";
 
 const kinds = ["auto", "none", "ceph", "longhorn"] as const;
 

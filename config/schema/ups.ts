@@ -1,5 +1,6 @@
 import { z } from "zod";
-import { duration, host, named, section, share, text, whole } from "#adapters/values.ts";
+import { duration, share, whole } from "#adapters/quantities.ts";
+import { host, named, section, text } from "#adapters/values.ts";
 import type { MachineConfig } from "./merge.ts";
 
 const stage = section({

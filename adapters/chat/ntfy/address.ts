@@ -1,5 +1,6 @@
 import type { z } from "zod";
-import { secret, whole } from "../../values.ts";
+import { whole } from "../../quantities.ts";
+import { secret } from "../../values.ts";
 import { ca, shortOrLong } from "../keys.ts";
 
 /** Reads `people.<name>.ntfy`. */

@@ -1,6 +1,7 @@
 import type { z } from "zod";
 import { DeviceError, type Permit } from "#events";
-import { duration, host, secret, text, user, whole } from "../../values.ts";
+import { duration, whole } from "../../quantities.ts";
+import { host, secret, text, user } from "../../values.ts";
 import type { Misfit, ProbeTarget, Recognised } from "../driver.ts";
 import type { PowerStatus } from "../port.ts";
 import type { OutletAbout } from "./port.ts";

@@ -1,5 +1,5 @@
+import { whole } from "../../quantities.ts";
 import { hostInUrl } from "../../url-host.ts";
-import { whole } from "../../values.ts";
 import { login, type Misfit, network, powerDriver } from "../driver.ts";
 import { createConnection, httpDeviceOf } from "../http.ts";
 import { fetchBmcCertificate, tls } from "../tls.ts";
