@@ -100,7 +100,8 @@ function imageOf(before: string, repository: string, version: string, kubelet: b
 /** Whether the kubelet of a host with this name registers as `node`. It leaves out the domain, unless it is told not to. */
 export function givesNodeName(documents: readonly Document[], hostname: unknown, node: string): boolean {
   const isWhole = at(kindOf(documents, "KubeNodeConfig") ?? at(mainOf(documents), "machine", "kubelet"), "registerWithFQDN") === true;
-  return hostname === node || (typeof hostname === "string" && !isWhole && hostname.split(".")[0] === node);
+  const name = typeof hostname === "string" ? hostname.toLowerCase() : "";
+  return name === node || (!isWhole && name.split(".")[0] === node);
 }
 
 /** Whether the NodeRestriction admission plugin refuses this label from a kubelet. It allows only a few labels under `kubernetes.io`. */

@@ -1,7 +1,7 @@
 import { LightsoutError, present } from "#events";
 import { at, isMap, maps } from "../documents.ts";
 import { fromCluster } from "../foreign.ts";
-import { textOf } from "../scalars.ts";
+import { flagOf, readScalar, textOf } from "../scalars.ts";
 import { type ImportedInstaller, installerOf } from "./installer.ts";
 import type { Keys } from "./keys.ts";
 import { lastSet, type Settings } from "./patches.ts";
@@ -11,7 +11,7 @@ import { isKnown, shown, unknown } from "./variables.ts";
 /** What is not known is absent. */
 export interface ImportedMachine extends ImportedInstaller {
   readonly name: string;
-  /** Its host name, if a patch sets another. */
+  /** The name of its Node, if that differs. */
   readonly node?: string;
   readonly role: "worker" | "control-plane";
   readonly address?: string;
@@ -44,7 +44,7 @@ export function machinesOf(node: Keys, index: number, { config, notes, readPatch
   if (hostname === undefined || ipAddress === undefined) throw notTalconfig(`nodes[${index}] has no hostname or no ipAddress`);
   node.in("hostname").take();
   node.in("ipAddress").takeText();
-  const name = shown(hostname);
+  const name = isKnown(hostname) ? hostname.toLowerCase() : shown(hostname);
   const note = (text: string) => void notes.add(`${name}: ${text}`);
   const controls = isControlPlane(node.in("controlPlane"), name);
   const groupName = controls ? "controlPlane" : "worker";
@@ -83,9 +83,16 @@ export function machinesOf(node: Keys, index: number, { config, notes, readPatch
   const addressOf = (address = unknown) => (isKnown(address) ? { address: address.replace(/\/\d+$/, "") } : {});
   // What several machines share identifies none of them.
   if (own.length > 1) return own.map((address, place) => ({ ...alike, ...addressOf(address), name: `${name}-${place + 1}`, macs: [] }));
-  const renamed = patchedName !== hostname && isKnown(patchedName ?? "") ? patchedName : undefined;
-  const identity = present({ node: renamed, disk: diskOf(node.in("installDiskSelector"), patches) });
+  const nodeName = nodeNameOf(patchedName ?? hostname, patches);
+  const identity = present({ node: nodeName === name ? undefined : nodeName, disk: diskOf(node.in("installDiskSelector"), patches) });
   return [{ ...alike, ...addressOf(own[0]), ...identity, name, macs: macsOf(of("networkInterfaces").value) }];
+}
+
+/** Talos registers a Node in lower case, and without its domain unless it is told to keep that. */
+function nodeNameOf(hostname: string, patches: Settings): string | undefined {
+  const whole = lastSet(patches, ["machine", "kubelet", "registerWithFQDN"], ["KubeNodeConfig", "registerWithFQDN"]);
+  const name = flagOf(readScalar(whole ?? "")) ? hostname : (hostname.split(".")[0] ?? "");
+  return isKnown(name) ? name.toLowerCase() : undefined;
 }
 
 /** The role decides which group's settings apply, so it is not guessed. */

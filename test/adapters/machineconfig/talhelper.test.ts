@@ -3,6 +3,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { stringify } from "yaml";
 import { talhelperSection } from "#adapters/cli/imported/talhelper.ts";
+import { givesNodeName } from "#adapters/machineconfig/kubernetes.ts";
 import { createMachineConfigs, emptySchematic, importTalhelper } from "#adapters/machineconfig/mod.ts";
 import { parseConfig } from "#config/load.ts";
 import { declarationsOf } from "#config/wire/machines.ts";
@@ -166,6 +167,16 @@ it("declares what patches make of host name, disk and labels", () => {
   const patches = ["machine: {network: {hostname: n1}, install: {diskSelector: {serial: S2}}, nodeLabels: {a: c}}"];
   const { machines } = imported({ patches, installDiskSelector: { serial: "S1" }, nodeLabels: { a: "b" } });
   expect(machines).toMatchObject([{ name: "owl", node: "n1", talos: { disk: { serial: "S2" }, labels: { a: "c" } } }]);
+});
+
+it("names a Node as Talos registers it", () => {
+  const hostname = "Owl.home.example";
+  expect(imported({ hostname }).machines).toMatchObject([
+    { name: "owl.home.example", node: "owl", talos: { base: "/clusterconfig/lab-Owl.home.example.yaml" } },
+  ]);
+  expect(givesNodeName([], hostname, "owl")).toBe(true);
+  const patches = ["machine: {kubelet: {registerWithFQDN: true}}"];
+  expect(imported({ hostname, patches }).machines).toMatchObject([{ node: "owl.home.example" }]);
 });
 
 it("gives no machine the MAC addresses that its group lists for all", () => {
