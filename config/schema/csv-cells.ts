@@ -36,7 +36,7 @@ function isEmpty(text: string, { kind, name }: Column): boolean {
 const lost: readonly (readonly [RegExp, Refused])[] = [
   [/^#(N\/A|NV|[A-ZÄÖÜ/0]+[!?])$/, new Refused("is the error of a formula", "Correct the formula, or leave the cell empty")],
   [/^#{3,}$/, new Refused("is what a spreadsheet shows in a narrow column", "Widen the column, and save the file again")],
-  [/^=/, new Refused("is a formula", "Save the values of the sheet, not its formulas")],
+  [/^=/, new Refused("is a formula", "Save the values of the sheet, not its formulas. If it is text, write ' before it")],
 ];
 
 /** Reads a cell as the value of a key. `undefined` if it is empty, or a marker for that. */
@@ -46,7 +46,8 @@ export function readCell(cell: string, column: Column): string | string[] | Refu
     return new Refused("may be a choice or no value", "Leave the cell empty, or write the choice in lower case");
   if (text === "" || isEmpty(text, column)) return undefined;
   if (/^\d([.,]\d+)?e\+\d+$/i.test(text) && !numeric.test(column.name)) return readSerial(text);
-  const refused = lost.find(([pattern]) => pattern.test(text))?.[1];
+  // Racks that are named after IEC 81346 begin with =.
+  const refused = cell.startsWith("'=") ? undefined : lost.find(([pattern]) => pattern.test(text))?.[1];
   if (refused || column.kind !== "list") return refused ?? text;
   const items = (column.name === "macs" ? macItems : column.name === "domains" ? nameItems : wordItems)(text);
   return items.length > 0 ? items : undefined;

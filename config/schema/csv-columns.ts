@@ -114,7 +114,11 @@ export function misspelling(name: string): string | undefined {
     .map(([spelling, column]) => ({ column, far: edits(text, spelling), reach: reachOf(spelling, column) }))
     .filter(({ far, reach }) => far <= reach)
     .toSorted((one, other) => one.far - other.far)[0];
-  if (near) return `Did you mean ${near.column.name}?`;
+  if (near) {
+    const key = near.column.name;
+    // Numbered columns cannot all be renamed to one key.
+    return /\d$/.test(text) ? `Did you mean ${key}? Then write columns: { ${shown(name)}: ${key} }.` : `Did you mean ${key}?`;
+  }
   // The name of a section, or a dotted name that begins like one, such as bmc.pass, talso.labels.gpu or disk.id.
   const [first = "", second] = name.slice(0, 100).toLowerCase().split(".");
   const parents = [...byName.values(), ...maps].flatMap(({ kind, path }) => (kind === "map" ? path : path.slice(0, -1)));

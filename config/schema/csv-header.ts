@@ -25,6 +25,9 @@ export const firstLine = "The first line names the columns: name, and other keys
 
 export const isRead = (column: Columns[number] | undefined): column is Column => typeof column === "object";
 
+/** Whether the file was not written for Lightsout. */
+export const isExport = (columns: Columns): boolean => columns.some((column) => column === "unread" || (isRead(column) && column.rank > 0));
+
 /** Finds the header of a text, and reads what its columns hold. */
 export function readSheet(text: string, told: ColumnNames, refuse: Report): Sheet {
   const naming = createNaming(told);
@@ -86,9 +89,10 @@ export function isComment({ cells }: Row, { header, nameAt }: Sheet): boolean {
   return nameAt === 0 || !cells[nameAt] || (first.startsWith("# ") && cells.length < (header?.cells.length ?? 0));
 }
 
-/** Whether a line has only a spreadsheet's totals, or a database's count of rows. */
-export function isTotal({ cells }: Row): boolean {
+/** Whether a line has only a spreadsheet's totals, or a database's count of rows. In a file of our own, a machine may be called `sum`. */
+export function isTotal({ cells }: Row, { columns = [], nameAt }: Sheet): boolean {
   const first = cells.findIndex((cell) => cell !== "");
+  if (first === nameAt && /^[a-z]+$/.test(cells[first] ?? "") && !isExport(columns)) return false;
   const isLabel = /^((grand |sub)?totals?|sum|summe|gesamt|\(\d+ rows?\))( \(.*\))?:?$/i.test(cells[first] ?? "");
   return isLabel && cells.slice(first + 1).every((cell) => /^(\d[\d,.' ]*( ?k?W)?)?$/.test(cell) && !/^(\d+\.){3}\d+$/.test(cell));
 }

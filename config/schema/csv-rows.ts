@@ -2,7 +2,7 @@ import { Refused, shown } from "#adapters/values.ts";
 import type { Row } from "./csv.ts";
 import { bare, fits, readCell, roleIn } from "./csv-cells.ts";
 import { type Column, howToIgnore } from "./csv-columns.ts";
-import { type Columns, isRead, type Report } from "./csv-header.ts";
+import { type Columns, isExport, isRead, type Report } from "./csv-header.ts";
 import { isRawMap, type Raw } from "./document.ts";
 import { writtenMachine } from "./machine.ts";
 
@@ -52,8 +52,8 @@ export function createRowReader(lines: Lines): (row: Row) => Tree {
     .flatMap(([index, column]) => (isRead(column) ? [{ index, column }] : []))
     .toSorted((one, other) => one.column.rank - other.column.rank);
   const width = columns.findLastIndex((column) => column !== "unnamed") + 1;
-  /** The file was not written for Lightsout, so its roles are not ours. */
-  const isExport = columns.some((column) => column === "unread" || (isRead(column) && column.rank > 0));
+  // An export has roles of its own.
+  const hasOurRoles = !isExport(columns);
 
   const checkWidth = (row: Row, name: string): void => {
     const lacks = `only ${row.cells.length} of ${width} cells`;
@@ -73,7 +73,7 @@ export function createRowReader(lines: Lines): (row: Row) => Tree {
       report(refuse, read.why, read.fix);
       return cell;
     }
-    if (read === undefined) return column.name === "address" && cell === name ? cell : undefined;
+    if (read === undefined) return column.name === "address" && cell !== "" && cell === name ? cell : undefined;
     if (column.name === "name") return name;
     if (typeof read !== "string") {
       if (
@@ -86,7 +86,7 @@ export function createRowReader(lines: Lines): (row: Row) => Tree {
       return read;
     }
     if (column.name === "pool") return read.toLowerCase();
-    if (column.name !== "role" || !isExport) return read;
+    if (column.name !== "role" || hasOurRoles) return read;
     const role = roleIn(read);
     const fix = `Name the role in the pool or in a column of its own, and ${howToIgnore(header.cells[index] ?? "")}`;
     if (role === undefined) report(warn, "is neither worker nor control-plane, and is not read", fix);

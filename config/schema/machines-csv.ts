@@ -86,7 +86,7 @@ function createReports(file: string, text: string) {
 /** The lines below the header, without comments and totals. */
 function machineRows(sheet: Sheet, warn?: Report): Row[] {
   return sheet.rows.filter((row) => {
-    if (!isTotal(row)) return !isComment(row, sheet);
+    if (!isTotal(row, sheet)) return !isComment(row, sheet);
     warn?.(row.starts[0] ?? 0, "", "This line is taken for totals, not for a machine", "Remove the line");
     return false;
   });

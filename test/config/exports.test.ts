@@ -141,10 +141,28 @@ it.each([
   ["switch:Core 1, pdu:Rack East", ["switch:Core 1", "pdu:Rack East"]],
   ["switch:Core 1 pdu:Rack A", ["switch:Core 1", "pdu:Rack A"]],
   ["switch:1 pdu:2; pdu:3", ["switch:1", "pdu:2", "pdu:3"]],
+  ["tor-1 a", ["tor-1", "a"]],
   ["tor-1 pdu-a", ["tor-1", "pdu-a"]],
   ["['switch:1', 'pdu:2']", ["switch:1", "pdu:2"]],
 ])("the domains %s are %j", (cell, domains) => {
   expect(machines(`name,domains\na,"${cell}"\n`)).toMatchObject([{ domains }]);
+});
+
+it("a machine may be called sum, and a rack may begin with =", () => {
+  expect(machines("name,rack\nsum,12\nb,'=A1+B2\nTotal,\n")).toMatchObject([{ name: "sum" }, { rack: "=A1+B2" }]);
+  expect(machines("name,gpus,Notes\na,2,\nsum,2,\n")).toHaveLength(1);
+});
+
+it("the advice for numbered columns works", () => {
+  const csv = "name,MAC 1,MAC 2\na,b07b25-aa0101,b07b25-aa0102\n";
+  expect(() => load(csv)).toThrow('Then write columns: { "MAC 2": macs }');
+  expect(machines(csv, 'columns: { "MAC 1": macs, "MAC 2": macs }')[0]?.macs).toHaveLength(2);
+});
+
+it("a device without a name has only that problem", () => {
+  expect(() => load("Name,Status,IP Address\n,Active,\n")).toThrow(
+    expect.objectContaining({ problems: [expect.objectContaining({ line: 2, path: "machines.name" })] }),
+  );
 });
 
 it("words that could be markers keep the meaning that they have", () => {
