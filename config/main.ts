@@ -1,16 +1,13 @@
 import { format } from "node:util";
 import { createCli } from "#adapters/cli/cli.ts";
 import { createPrinter } from "#adapters/cli/terminal.ts";
-import { bareValue } from "#adapters/files/decode.ts";
+import { tidyVariables } from "#adapters/files/decode.ts";
 import { explain } from "#plain";
 
 // Files that Lightsout writes contain tokens, people's plans and the cluster's secrets, so only this user may read them.
 process.umask(0o077);
 
-// A shell that reads a file from Windows leaves a CR at the end of each variable.
-for (const [name, value = ""] of Object.entries(process.env)) {
-  if (/^(LIGHTSOUT_|KUBECONFIG$|TALOSCONFIG$)/.test(name)) process.env[name] = bareValue(value);
-}
+tidyVariables(process.env);
 
 const out = createPrinter(process.stdout);
 const err = createPrinter(process.stderr);

@@ -134,3 +134,10 @@ function tidy(text: string, form: FileRules["form"]): string {
 
 /** A secret or a variable without a byte order mark and one line end. A shell that reads a file from Windows removes only the LF. */
 export const bareValue = (text: string): string => text.replaceAll(/^\uFEFF|(\r?\n|\r)$/g, "");
+
+/** Makes the variables that Lightsout itself reads bare. All others stay, because the programs that it starts inherit them. */
+export function tidyVariables(env: Record<string, string | undefined>): void {
+  for (const [name, value = ""] of Object.entries(env)) {
+    if (/^(LIGHTSOUT_|KUBECONFIG$|TALOSCONFIG$)/.test(name)) env[name] = bareValue(value);
+  }
+}
