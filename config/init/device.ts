@@ -6,6 +6,7 @@ import type { Environment } from "../schema/secret.ts";
 import type { Draft } from "./file.ts";
 import { createLogins, type Logins } from "./logins.ts";
 import { type Answer, defaultPort, driverOf, isPlain } from "./probe.ts";
+import { byKey } from "./signs.ts";
 
 /** What the steps of one `init` share. */
 export interface Task {
@@ -36,6 +37,16 @@ export function setupOf(task: Task, env: Environment, found: readonly { device: 
 export const withinMs = 60_000;
 
 export const machinesIn = ({ config }: Draft): readonly MachineConfig[] => config?.machines ?? [];
+
+const byAddress = new WeakMap<readonly MachineConfig[], ReadonlyMap<string, readonly MachineConfig[]>>();
+
+/** The machines whose BMC or outlet is at an address. The index is made once for each state of the draft. */
+export function machinesAt(draft: Draft, address: string): readonly MachineConfig[] {
+  const machines = machinesIn(draft);
+  const index = byAddress.get(machines) ?? byKey(machines, ({ bmc, mains = [] }) => [bmc, ...mains].flatMap((one) => one?.address ?? []));
+  byAddress.set(machines, index);
+  return [...new Set(index.get(address))];
+}
 
 /** The keys for the file that say how a device is reached, including those of `login`. */
 export function keysOf(device: Answer, legacy: boolean, login: object): Readonly<Record<string, unknown>> {

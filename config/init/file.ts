@@ -14,7 +14,7 @@ import { withMachineCsv, withMachinesCsv } from "../schema/machines-csv.ts";
 import type { Config } from "../schema/schema.ts";
 import { absolute, type Environment } from "../schema/secret.ts";
 import { type Entry, parseWritten, withEntry } from "./edit.ts";
-import { bare, type Keys, Noted, withInserted } from "./insert.ts";
+import { awaitingPool, bare, type Keys, Noted, withInserted } from "./insert.ts";
 
 export type RawMap = Readonly<Record<string, Raw>>;
 
@@ -35,6 +35,8 @@ export interface Draft {
   insert(settings: Keys, entries?: readonly Entry[]): void;
   /** The keys as they are written, without what is inherited. */
   written(): { readonly settings: RawMap; readonly machines: readonly RawMap[] };
+  /** The names of the machines whose `pool` only stands in. A CSV file cannot mark that. */
+  awaitingPool(): ReadonlySet<string>;
   /** Returns a function that undoes all later entries. */
   mark(): () => void;
   /** Writes the file, if something was entered. Refuses if somebody else has changed it meanwhile. */
@@ -83,6 +85,7 @@ export async function openDraft(file: string, add: boolean, env: Environment, bl
       const { inventory } = readInventory(document, contents.main, { ...from, ...(contents.table && { csv: contents.table }) });
       return { settings: isRawMap(document.value) ? document.value : {}, machines: inventory.written.machines.filter(isRawMap) };
     },
+    awaitingPool: () => awaitingPool(textOf(contents.main)),
     requireSecrets: () => void parse(contents, false),
     enter(entry) {
       const { main, table } = contents;

@@ -6,7 +6,7 @@ import { shown } from "#adapters/values.ts";
 import { humanDuration, LightsoutError, listed } from "#events";
 import type { MachineConfig } from "../schema/schema.ts";
 import { isAt, isIdentified } from "./bmc.ts";
-import { machinesIn, type Task } from "./device.ts";
+import { machinesAt, machinesIn, type Task } from "./device.ts";
 import type { Draft } from "./file.ts";
 import { isSameDevice } from "./outlet.ts";
 import { type Answer, allKinds, driverOf, isBmcKind, type Kind, probe } from "./probe.ts";
@@ -28,6 +28,8 @@ export interface Search {
   readonly silent?: readonly SkippedDevice[];
   /** The file is written only if all can be entered. */
   readonly together?: boolean;
+  /** A person has said no to the scan. */
+  readonly isDeclined?: boolean;
 }
 
 function kindsOf({ kind: given }: InitOptions): readonly Kind[] {
@@ -48,7 +50,9 @@ function readAddress(given: string): string {
 /** Of the protocols at one address, chooses the one that the file uses, or else the first. */
 function choose(answers: readonly Answer[], asked: InitOptions, draft: Draft, isAccepted: boolean): Found | undefined {
   for (const device of answers) {
-    const machine = machinesIn(draft).find((one) => one.bmc && isAt(one.bmc, device) && unitOf(one.bmc, one) === asked.system);
+    const machine = machinesAt(draft, device.address).find(
+      (one) => one.bmc && isAt(one.bmc, device) && unitOf(one.bmc, one) === asked.system,
+    );
     if (machine) return { device, isAccepted, machine };
   }
   return answers[0] && { device: answers[0], isAccepted };
@@ -96,15 +100,27 @@ export async function findNamed({ asked, clock, draft }: Task, given: readonly s
 const bmcsFirst = (found: readonly Found[]) =>
   found.toSorted((one, other) => Number(isBmcKind(other.device.kind)) - Number(isBmcKind(one.device.kind)));
 
-/** Scans a subnet, after a person has agreed. Leaves out the devices that are already complete in the file. */
+/** Throws if nobody could agree to a scan. */
+export function requireAskable({ terminal, yes }: InitOptions): void {
+  if (!yes && !terminal) throw noTerminal("A scan asks first", "Add --yes, if this network is yours");
+}
+
+/**
+ * Scans a subnet, after a person has agreed. Leaves out the devices that are already complete in the file. After a no it throws, except for
+ * a whole cluster, where there is more to do.
+ */
 export async function findInSubnet({ asked, clock, draft }: Task, { addresses, name, scanMs }: Subnet): Promise<Search> {
   const kinds = kindsOf(asked);
   const acceptsAll = asked.accept?.includes("all") === true;
   const accepted = (asked.accept ?? []).filter((one) => one !== "all").map(readAddress);
   const what = `${addresses.length} addresses of ${name} what they speak. That takes up to ${humanDuration(scanMs)}, and sends no password`;
-  if (!asked.yes && !asked.terminal) throw noTerminal("A scan asks first", "Add --yes, if this network is yours");
+  requireAskable(asked);
   asked.say(`Lightsout asks ${what}`);
-  if (!asked.yes && !(await agrees(asked.terminal, "Is this network yours to scan?"))) throw new Failure("failed", "Nothing was scanned");
+  if (!asked.yes && !(await agrees(asked.terminal, "Is this network yours to scan?"))) {
+    if (!asked.cluster) throw new Failure("failed", "Nothing was scanned");
+    asked.say("  Nothing was scanned");
+    return { found: [], isDeclined: true };
+  }
   let count = 0;
   const look = (address: string, signal: AbortSignal) => {
     count += 1;
@@ -116,7 +132,9 @@ export async function findInSubnet({ asked, clock, draft }: Task, { addresses, n
   );
   asked.say(all.length === 0 ? `No device answers. ${silence(name, kinds).hint}` : `${all.length} of them answer`);
   const found = all.filter(({ device, machine }) => {
-    const fed = machinesIn(draft).find(({ mains }) => mains?.some((one) => isSameDevice(one, device.id) && one.address === device.address));
+    const fed = machinesAt(draft, device.address).find(({ mains }) =>
+      mains?.some((one) => isSameDevice(one, device.id) && one.address === device.address),
+    );
     const known = machine && isIdentified(machine) ? machine : (device.outlets ?? 1) === 1 ? fed : undefined;
     if (known) asked.say(`${device.address} is in the file, for ${known.name}`);
     return !known;

@@ -25,6 +25,8 @@ export function bare(given: unknown): unknown {
   return isObject(value) ? Object.fromEntries(Object.entries(value).map(([key, inner]) => [key, bare(inner)])) : value;
 }
 
+const parse = (text: string): Document => parseDocument(text, { schema: "failsafe", logLevel: "error", uniqueKeys: false });
+
 /** Text that replaces the characters from `at` to `end`, or is inserted at `at`. */
 interface Splice {
   readonly at: number;
@@ -37,7 +39,7 @@ interface Splice {
  * A map that others share through an anchor gets nothing.
  */
 export function withInserted(text: string, keys: Keys): string {
-  const { contents } = parseDocument(text, { schema: "failsafe", logLevel: "error", uniqueKeys: false });
+  const { contents } = parse(text);
   if (!isMap(contents)) return text;
   const step = indentIn(text);
   const splices = createInserter(text, step)(contents, keys, true);
@@ -51,6 +53,17 @@ export function withInserted(text: string, keys: Keys): string {
       return before + added.replaceAll("\n", lineEnd);
     });
   return parts.join("") + text.slice(done);
+}
+
+/** The names of the machines whose `pool` only stands in. */
+export function awaitingPool(text: string): ReadonlySet<string> {
+  if (!new RegExp(`pool:.*# ${untilInit}`).test(text)) return new Set();
+  const machines = parse(text).get("machines");
+  const named = isMap(machines)
+    ? machines.items.map(({ key, value }) => [nameOf(key), value] as const)
+    : (isSeq(machines) ? machines.items : []).map((item) => [isMap(item) ? String(item.get("name")) : "", item] as const);
+  const awaits = (pool: unknown): boolean => isScalar(pool) && pool.comment?.trim().startsWith(untilInit) === true;
+  return new Set(named.flatMap(([name, keys]) => (isMap(keys) && awaits(keys.get("pool", true)) ? [name] : [])));
 }
 
 /** How far a configuration indents its machines. */
@@ -85,7 +98,7 @@ function createInserter(text: string, step: number): (map: YAMLMap, keys: Keys, 
     const [node, keys] = [pair.value, given instanceof Noted ? given.value : given];
     const isWhole = wholeKeys.includes(nameOf(pair.key));
     const isOneLine = !isFlow && lineEndAt(start + 1) >= end;
-    if (isWhole && isOneLine && text.slice(end, lineEndAt(end)).trim().startsWith(`# ${untilInit}`)) {
+    if ((isWhole || nameOf(pair.key) === "pool") && isOneLine && text.slice(end, lineEndAt(end)).trim().startsWith(`# ${untilInit}`)) {
       const lines = block({ [nameOf(pair.key)]: given }, columnAt(start), step);
       return [{ at: start, end: lineEndAt(end), text: lines.join("\n").trimStart() }];
     }

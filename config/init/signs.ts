@@ -19,10 +19,11 @@ const keysOf = (signs: Signs): string[] => [
   ...of("wwid", signs.disk?.wwid),
 ];
 
-function byKey<Item>(items: readonly Item[], signsOf: (item: Item) => Signs): ReadonlyMap<string, readonly Item[]> {
+/** Groups items of which each has any number of keys. */
+export function byKey<Item>(items: readonly Item[], keysIn: (item: Item) => readonly string[]): ReadonlyMap<string, readonly Item[]> {
   const index = new Map<string, Item[]>();
   for (const item of items) {
-    for (const key of keysOf(signsOf(item))) {
+    for (const key of keysIn(item)) {
       if (!index.get(key)?.push(item)) index.set(key, [item]);
     }
   }
@@ -31,7 +32,7 @@ function byKey<Item>(items: readonly Item[], signsOf: (item: Item) => Signs): Re
 
 /** Returns a function that finds the machines that have one of the given values, without looking at the others. */
 export function createLookup<Item extends Signs>(machines: readonly Item[]): (signs: Signs) => readonly Item[] {
-  const index = byKey(machines, (machine) => machine);
+  const index = byKey(machines, keysOf);
   return (signs) => [...new Set(keysOf(signs).flatMap((key) => index.get(key) ?? []))];
 }
 
@@ -43,7 +44,7 @@ export interface Held {
 
 /** Returns a function that leaves out the values that another owner has too: a value that machines share identifies nothing. */
 export function createUnshared(held: readonly Held[]): <Given extends Signs>(owner: unknown, signs: Given) => Given {
-  const index = byKey(held, ({ signs }) => signs);
+  const index = byKey(held, ({ signs }) => keysOf(signs));
   return (owner, signs) => {
     const isOwn = (keys: readonly string[]): boolean => keys.every((key) => (index.get(key) ?? []).every((one) => one.owner === owner));
     const own = (kind: string, value: string | undefined) => (isOwn(of(kind, value)) ? value : undefined);

@@ -3,7 +3,7 @@ import { outletPort } from "#adapters/power/mains/drivers.ts";
 import { fingerprintOf } from "#adapters/power/tls.ts";
 import { shellWord } from "#events";
 import { isAt, isUnpinned } from "./bmc.ts";
-import { machinesIn, type Setup } from "./device.ts";
+import { machinesAt, type Setup } from "./device.ts";
 import type { Found } from "./find.ts";
 import { type Answer, isPlain } from "./probe.ts";
 import { agrees } from "./questions.ts";
@@ -45,8 +45,9 @@ export async function requireTrust(setup: Setup, { device, isAccepted, machine }
 
 /** The fingerprints that the file and the store have for a device. `undefined` if the store may have one, and cannot be read. */
 async function pinsOf({ draft, stored }: Setup, device: Answer): Promise<readonly string[] | undefined> {
-  const own = machinesIn(draft).flatMap(({ bmc, name }) => (bmc && "tls" in bmc && isAt(bmc, device) ? { name, tls: bmc.tls } : []));
-  const outlets = machinesIn(draft).flatMap(({ mains = [] }) => mains.filter(({ address }) => address === device.address));
+  const machines = machinesAt(draft, device.address);
+  const own = machines.flatMap(({ bmc, name }) => (bmc && "tls" in bmc && isAt(bmc, device) ? { name, tls: bmc.tls } : []));
+  const outlets = machines.flatMap(({ mains = [] }) => mains.filter(({ address }) => address === device.address));
   const ofOutlets = outlets.flatMap((one) => ("tls" in one && one.tls && outletPort(one) === device.port ? { tls: one.tls } : []));
   const written = [...own, ...ofOutlets].flatMap(({ tls }) => (tls.verify === "pin" ? tls.pin : []));
   const unpinned = own.filter(({ tls }) => tls.verify === "first-use");

@@ -123,11 +123,13 @@ function clusterLines(made: InitResult, { checks, next, pools, unswitched }: Ini
     made.machines.flatMap(({ name, notes: own }) => own.map((note) => ({ name, note }))),
     ({ note }) => note,
   );
+  const added = made.machines.filter(({ completed }) => completed === undefined).map(({ name }) => name);
   const plug =
     "neither BMC nor plug. Lightsout watches and drains, and asks you to switch. With a plug it could cycle a machine that hangs";
   return [
     "",
     ...Object.entries(pools).map(([pool, names]) => `${paint("bold", `pool ${pool}`)}: ${listed(names)}`),
+    ...(added.length > 0 && added.length < made.machines.length ? [`${paint("bold", "new")}: ${listed(added)}`] : []),
     ...[...notes].map(([note, some]) => `${paint("yellow", "!")} ${listed(some.map(({ name }) => name))}: ${note}`),
     ...(unswitched.length > 0
       ? [`${paint("yellow", "!")} ${listed(unswitched)}: ${plug}: lightsout init <plug> --add --feeds <machine>`]

@@ -9,7 +9,7 @@ import { writableByOthers } from "../../schema/file-access.ts";
 import type { Environment } from "../../schema/secret.ts";
 import { machinesIn, setupOf, type Task } from "../device.ts";
 import { openDraft } from "../file.ts";
-import { findInSubnet, findNamed } from "../find.ts";
+import { findInSubnet, findNamed, requireAskable } from "../find.ts";
 import { type Keys, Noted, untilInit } from "../insert.ts";
 import { readSubnet } from "../scan.ts";
 import { type Account, makeAccount, pathFrom } from "./account.ts";
@@ -37,6 +37,7 @@ export async function initCluster(asked: InitOptions, env: Environment, around: 
   const { clock = systemClock, osAddress } = around;
   const { addresses, out, say } = asked;
   const subnet = asked.scan === undefined ? undefined : readSubnet(asked.scan);
+  if (subnet) requireAskable(asked);
   const kube = findKubeLogin(asked, env);
   const { cluster, name: context } = kube.context;
   say(`Lightsout reads the cluster ${context} at ${cluster.server}, as ${kube.source.file ?? "KUBECONFIG"} has it`);
@@ -50,7 +51,7 @@ export async function initCluster(asked: InitOptions, env: Environment, around: 
 
   const search = subnet ? await findInSubnet(task, subnet) : addresses.length > 0 ? await findNamed(task, addresses) : undefined;
   const setup = setupOf(task, env, search?.found ?? []);
-  const bmcs = search && (await enterBmcs(setup, search.found, entered.held));
+  const bmcs = search && !search.isDeclined ? await enterBmcs(setup, search.found, entered.held) : undefined;
   await draft.save();
 
   const account = await enterAccount(task, kube);
@@ -67,7 +68,7 @@ export async function initCluster(asked: InitOptions, env: Environment, around: 
   });
   const pools = [...Map.groupBy(machines, ({ pool }) => pool)].map(([pool, some]) => [pool, some.map(({ name }) => name)]);
   const unswitched = machines.filter(({ bmc, mains }) => !bmc && !mains).map(({ name }) => name);
-  const next = nextCommand(asked, checks, !search && unswitched.length === machines.length);
+  const next = nextCommand(asked, checks, !bmcs && unswitched.length === machines.length);
   return {
     file: out,
     ...present({ csv: draft.csv }),

@@ -6,7 +6,7 @@ import { isIdentified } from "../bmc.ts";
 import { machinesIn } from "../device.ts";
 import type { Entry } from "../edit.ts";
 import type { Draft } from "../file.ts";
-import type { Keys } from "../insert.ts";
+import { type Keys, Noted, untilInit } from "../insert.ts";
 import { findMachine } from "../match.ts";
 import { createLookup, createUnshared, type Held } from "../signs.ts";
 import type { Seen } from "./nodes.ts";
@@ -27,6 +27,8 @@ interface Placed {
   readonly machine: MachineConfig | undefined;
 }
 
+const defaultPool = "default";
+
 type Extensions = ReadonlyMap<string, readonly string[]>;
 
 /**
@@ -46,10 +48,12 @@ export function enterNodes(draft: Draft, nodes: readonly Seen[], settings: Keys 
 
   const forAll = sharedByAll(placed, machinesIn(draft));
   const { kubernetes, registry, version, ...defaults } = forAll;
-  const added = addNew(draft, placed, forAll, extensions);
-  const completed = placed.flatMap(({ machine, seen }) =>
-    machine ? { name: machine.name, comment: "", keys: lacking(machine, seen, forAll) } : [],
-  );
+  const awaiting = draft.awaitingPool();
+  const unpooled = new Set(placed.filter(({ machine, name, seen }) => !machine || (seen.isRead && awaiting.has(name))));
+  const added = addToPools(draft, placed, unpooled, forAll, extensions);
+  const completed = placed
+    .filter((one) => !unpooled.has(one))
+    .flatMap(({ machine, seen }) => (machine ? { name: machine.name, comment: "", keys: lacking(machine, seen, forAll) } : []));
   const sections = {
     talos: { ...settings.talos, ...present({ version, kubernetes, registry }) },
     defaults: keysFor(defaults, extensions),
@@ -128,26 +132,51 @@ function sharedByAll(placed: readonly Placed[], machines: readonly MachineConfig
   return beyond({ ...open, ...(isOnly && present({ registry })) }, unwritten);
 }
 
-function addNew(draft: Draft, placed: readonly Placed[], forAll: Traits, extensions: Extensions): { pools: Keys; entries: Entry[] } {
-  const names = new Map(placed.flatMap(({ machine, name, seen }) => (machine ? [] : [[seen, name] as const])));
-  if (names.size === 0) return { pools: {}, entries: [] };
-  const { settings } = draft.written();
-  const existing = new Set([...machinesIn(draft).map(({ pool }) => pool), ...Object.keys(mapAt(settings, "pools"))]);
-  const known = placed.flatMap(({ machine, seen }) => (machine ? { seen, pool: machine.pool } : []));
-  const pools = [...choosePools([...names.keys()], known, new Set(existing))].map(([pool, members]) => {
+const untilRead = new Noted(defaultPool, `${untilInit} --cluster reads its Talos, and finds its pool`);
+
+/** The entries of the machines that get a pool now, and the pools that the file lacks. */
+function addToPools(
+  draft: Draft,
+  placed: readonly Placed[],
+  unpooled: ReadonlySet<Placed>,
+  forAll: Traits,
+  extensions: Extensions,
+): { pools: Keys; entries: Entry[] } {
+  if (unpooled.size === 0) return { pools: {}, entries: [] };
+  const names = new Map([...unpooled].map(({ name, seen }) => [seen, name]));
+  const { machines, settings } = draft.written();
+  const written = new Map(machines.map((machine) => [machine.name, mapAt(machine, "talos")]));
+  const listed = new Set(Object.keys(mapAt(settings, "pools")));
+  const existing = new Set([...machinesIn(draft).map(({ pool }) => pool), ...listed, defaultPool]);
+  const known = placed.flatMap((one) => (one.machine && !unpooled.has(one) ? { seen: one.seen, pool: one.machine.pool } : []));
+  // Where others have answered, a silent worker is like none of them, and a pool of its own would stay for ever.
+  const someAnswer = placed.some(({ seen }) => seen.isRead);
+  const waits = ({ isRead, runsTalos, traits }: Seen): boolean => someAnswer && runsTalos && !isRead && traits.role === "worker";
+  const fresh = Map.groupBy(names.keys(), waits);
+  const chosen = [...choosePools(fresh.get(false) ?? [], known, new Set(existing)), [defaultPool, fresh.get(true) ?? []] as const];
+  const pools = chosen.map(([pool, members]) => {
     const inherited = { ...unwritten, ...forAll, ...inheritedIn(settings, pool) };
     const shared = existing.has(pool) ? {} : beyond(commonTo(members.map(({ traits }) => traits)), inherited);
     const entries = members.map((seen) => {
       const name = names.get(seen) ?? seen.node;
-      const { talos, ...own } = keysFor(beyond(seen.traits, { ...inherited, ...shared }), extensions, { disk: diskOf(seen) });
-      const keys = present({ pool, ...own, ...identityOf(seen), node: name === seen.node ? undefined : seen.node, talos });
+      const { disk, extensions: list, installer } = written.get(name) ?? {};
+      // These would contradict what a person has written meanwhile under other keys.
+      const { image, ...traits } = beyond(seen.traits, { ...inherited, ...shared });
+      const declared = (list ?? installer) === undefined ? { ...traits, ...present({ image }) } : traits;
+      const { talos, ...own } = keysFor(declared, extensions, disk === undefined ? { disk: diskOf(seen) } : {});
+      const node = name === seen.node ? undefined : seen.node;
+      const keys = present({ pool: waits(seen) ? untilRead : pool, ...own, ...identityOf(seen), node, talos });
       return { name, comment: [seen.manufacturer, seen.model].filter(Boolean).join(" "), keys };
     });
     return { pool, keys: keysFor(shared, extensions), entries };
   });
   const order = new Map([...names.values()].map((name, index) => [name, index]));
+  const added = pools.flatMap(({ keys, pool }) => (existing.has(pool) ? [] : [[pool, keys] as const]));
+  // Once a file has `pools`, one that is not there is taken for a typo.
+  const hasPools = listed.size > 0 || added.some(([, keys]) => Object.keys(keys).length > 0);
+  const unlisted = listed.size > 0 ? [] : [...existing].filter((pool) => pool !== defaultPool).map((pool) => [pool, {}] as const);
   return {
-    pools: Object.fromEntries(pools.flatMap(({ keys, pool }) => (Object.keys(keys).length > 0 ? [[pool, keys]] : []))),
+    pools: hasPools ? Object.fromEntries([...unlisted, ...added]) : {},
     entries: pools.flatMap(({ entries }) => entries).toSorted((one, other) => (order.get(one.name) ?? 0) - (order.get(other.name) ?? 0)),
   };
 }

@@ -41,7 +41,7 @@ export function choosePools(
   const isSingle = (seen: Seen): boolean => seen.model === undefined || alike.get(likenessOf(seen))?.length === 1;
   const poolOf = (seen: Seen) => byLikeness?.get(likenessOf(seen)) ?? (isSingle(seen) ? byKind?.get(kindOf(seen)) : undefined);
   const joining = Map.groupBy(fresh, poolOf);
-  // The model of a silent machine is not known, so it goes with the first model of its kind.
+  // A machine whose model is not known goes with the first model of its kind.
   const firstOfKind = new Map(fresh.flatMap((seen) => (isSingle(seen) ? [] : [[kindOf(seen), likenessOf(seen)] as const])).toReversed());
   const groupOf = (seen: Seen): string =>
     isSingle(seen) ? ((seen.model === undefined ? firstOfKind.get(kindOf(seen)) : undefined) ?? kindOf(seen)) : likenessOf(seen);

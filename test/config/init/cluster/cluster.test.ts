@@ -2,6 +2,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { parse, stringify } from "yaml";
+import { loadConfig } from "#config/load.ts";
 import { compose } from "#config/wire/compose.ts";
 import { forTest } from "#test/contracts/chat/rig.ts";
 import { createHost, type Host } from "#test/lab/host.ts";
@@ -91,6 +92,40 @@ test("without a yes nothing changes in the cluster, and a later run completes th
   expect(lab.config().cluster).toEqual({ kubeconfig: join(dirname(lab.file), "lightsout.kubeconfig") });
 });
 
+test("a silent worker gets its pool when it answers", async () => {
+  const lab = await site([box("gpu-1", { gpus: 1 }), box("w-1"), box("w-2"), box("w-3"), box("w-4")], {
+    osAddress: (node) => (silent.has(node) ? undefined : lab.rack.osAddress(node)),
+  });
+  const silent = new Set(["w-2", "w-3", "w-4"]);
+  const pools = () => lab.config().machines.map(({ pool }) => pool);
+  await lab.init();
+  expect(pools()).toEqual(["gpu", "worker", "default", "default", "default"]);
+
+  silent.clear();
+  writeFileSync(
+    lab.file,
+    lab
+      .text()
+      .replace(/(w-3:\n +pool: default).*/, "$1")
+      .replace(/ {2}w-4:.*/s, ""),
+  );
+  expect((await lab.init()).out).toContain("\nnew: w-4\n");
+  expect(pools()).toEqual(["gpu", "worker", "worker", "default", "worker"]);
+  const { machines } = parse(lab.text());
+  expect(machines["w-2"].talos).toEqual({ disk: { serial: "DISK-W-2" } });
+  expect(machines["w-3"].talos.schematic).toBe(lab.machine("w-1")?.talos?.schematic?.id);
+  expect(lab.text()).not.toContain("finds its pool");
+});
+
+test("a scan that nobody can agree to writes nothing, and after a no the rest goes on", async () => {
+  const lab = await site([box("w-1")]);
+  expect(await lab.init("--scan 127.18.6.0/30")).toMatchObject({ exit: 2, out: expect.stringContaining("Add --yes") });
+  expect(existsSync(lab.file)).toBe(false);
+  const { exit, out } = await lab.init("--scan 127.18.6.0/30", [..."nnn"]);
+  expect(out).toMatch(/Nothing was scanned.*Create the account.*Next: lightsout init --cluster/s);
+  expect(exit).toBe(0);
+});
+
 test("adds new Nodes to a file of a person, and keeps every character of it", async () => {
   const lab = await site([box("w-1"), box("w-2"), box("w-3"), box("gpu-1", { gpus: 1 })]);
   const { rack } = lab;
@@ -123,10 +158,11 @@ machines:\r
 test("adds new Nodes to a CSV file, and their pool to the configuration", async () => {
   const lab = await site([box("w-1"), box("gpu-1", { gpus: 1 })]);
   const csv = join(dirname(lab.file), "machines.csv");
-  const [mine, lines] = ["# from the inventory\nmachines: ./machines.csv # exported\n", 'name;rack\nw-1;"A 1"\nspare;B\n'];
+  const [mine, lines] = ["# from the inventory\nmachines: ./machines.csv # exported\n", 'name;rack;pool\nw-1;"A 1";\nspare;B;shelf\n'];
   writeFileSync(lab.file, mine, { mode: 0o600 });
   writeFileSync(csv, lines, { mode: 0o600 });
   await lab.init("", ["n", "y"]);
+  expect(loadConfig(lab.file, { env: lab.env }).warnings).toEqual([]);
   expect([isKeptIn(mine, lab.text()), isKeptIn(lines, readFileSync(csv, "utf8"))]).toEqual([true, true]);
   expect(lab.config().machines).toMatchObject([
     { name: "w-1", rack: "A 1", serial: "SN-W-1", talos: { base: expect.stringContaining("w-1.yaml") } },
@@ -158,6 +194,14 @@ test("a wrong password reaches one BMC only", async () => {
   const { out } = await lab.init(`127.18.5.1 127.18.5.2 --kind redfish --port ${port} --user lightsout`);
   expect(out).toContain("127.18.5.2 was not asked");
   expect(all[1]?.requests.filter(({ method }) => method !== "GET")).toEqual([]);
+});
+
+test("a CR at the end of the password's variable is no part of it", async () => {
+  const lab = await site([box("a")]);
+  const { port } = await bmcsOf(lab, 7, [lab.rack.host("a")]);
+  lab.env.BMC_PASSWORD = `${login.password}\r`;
+  expect(await lab.init(`127.18.7.1 --kind redfish --port ${port} --user lightsout`)).toMatchObject({ exit: 0 });
+  expect(lab.machine("a")?.bmc).toMatchObject({ address: "127.18.7.1" });
 });
 
 test("finds the Nodes among the VMs of Proxmox", async () => {
