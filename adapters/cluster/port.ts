@@ -354,3 +354,9 @@ export function newcomersOn(pods: readonly PodView[], lostAt: number): Pick<Inci
   if (pods.length === 0 || pods.some((pod) => Number.isNaN(ageOf(pod)))) return {};
   return { newcomers: workloadsOn(pods.filter((pod) => ageOf(pod) < newcomerMs)).workloads };
 }
+
+/** The keys of taints that a Node has from its start until an agent on it, or a controller, is ready. */
+const startupKeys =
+  /\/agent-not-ready$|^(node\.cloudprovider\.kubernetes\.io\/uninitialized|node\.cluster\.x-k8s\.io\/uninitialized|node\.kubernetes\.io\/(not-ready|network-unavailable)|karpenter\.sh\/unregistered|cni\.istio\.io\/not-ready)$|^((startup|ignore)-taint\.cluster-autoscaler\.kubernetes\.io|readiness\.k8s\.io)\//;
+
+export const isStartupTaint = (key: string): boolean => startupKeys.test(key);

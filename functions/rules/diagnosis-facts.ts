@@ -1,4 +1,4 @@
-import { keepsGpuPodsOff, type NodeCondition, type NodeView } from "#adapters/cluster/port.ts";
+import { isStartupTaint, keepsGpuPodsOff, type NodeCondition, type NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { MachineStatus } from "#adapters/operator/port.ts";
 import type { TalosPresence, TalosService, MachineStatus as TalosStatus } from "#adapters/os/port.ts";
@@ -112,15 +112,11 @@ export function lackOfGpus({ hasGpuDevices, machine, node, record }: Symptoms): 
   return offered < expected ? { offered, expected } : undefined;
 }
 
-/** The keys of taints that a Node has from its start until an agent on it, or a controller, is ready. */
-const startupKeys =
-  /\/agent-not-ready$|^(node\.cloudprovider\.kubernetes\.io\/uninitialized|node\.cluster\.x-k8s\.io\/uninitialized|node\.kubernetes\.io\/(not-ready|network-unavailable)|karpenter\.sh\/unregistered|cni\.istio\.io\/not-ready)$|^((startup|ignore)-taint\.cluster-autoscaler\.kubernetes\.io|readiness\.k8s\.io)\//;
-
 /** The key of a startup taint that keeps pods off the Node. */
 export function startupTaint(node: NodeView | undefined): string | undefined {
   for (const taint of node?.taints ?? []) {
     const [key = ""] = taint.split(/[=:]/, 1);
-    if (startupKeys.test(key) && !taint.endsWith(":PreferNoSchedule")) return key;
+    if (isStartupTaint(key) && !taint.endsWith(":PreferNoSchedule")) return key;
   }
   return undefined;
 }

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { noGpuPods } from "#adapters/cluster/port.ts";
+import { isStartupTaint, noGpuPods } from "#adapters/cluster/port.ts";
 import type { BoundPod, Load, NodeLoad, Pod, Room, Scheduling } from "#adapters/scheduling/port.ts";
 import type { Clock, Json } from "#events";
 import { nameOf, reach, readyOf, uidOf } from "./cluster.ts";
@@ -42,7 +42,7 @@ export function createFakeScheduling(options: { clock: Clock; machines: readonly
       return { amounts: node.reported ? { ...left, memory: 128 * 2 ** 30, ...gpuAmount(gpus) } : {}, devices: [] };
     };
     const taints = Object.entries(node.taints)
-      .filter(([key]) => !ofAutoscaler(key) && !ofState.test(key))
+      .filter(([key]) => !ofAutoscaler(key) && !ofState.test(key) && !isStartupTaint(key))
       .map(([key, taint]) => ({ key, value: taint.split(":").at(-2) ?? "", effect: taint.split(":").at(-1) ?? "" }));
     const room = beside(machine.pods.filter(staysWithNode));
     const old = shown?.nodes.get(facts.node);

@@ -37,12 +37,15 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
     return ordered.some(({ acted = 0 }) => acted > at && acted < until);
   };
 
+  const wasRepairedAfter = ({ at, machine }: Sent) =>
+    runs.values().some((one) => one.machine === machine && one.function.includes("repair") && (one.acted ?? 0) > at);
+
   const whyUnneeded = (sent: Sent, cause: string, pending: number): string | undefined => {
     const { gpus = 1, neverSchedules, refusedOn } = pool.workloads.get(cause) ?? {};
     if (gpus > world.machine(sent.machine).facts.gpus) return `the pods of ${cause} do not fit`;
     const others = otherWakes(sent, cause).filter((one) => {
       const box = world.machine(one.machine);
-      if (wasTakenBack(one)) return false;
+      if (wasTakenBack(one) || wasRepairedAfter(one)) return false;
       const isRefused = neverSchedules ?? refusedOn?.includes(one.machine);
       // After a machine that did not help, another kind may be tried.
       if (isRefused && box.facts.gpus !== world.machine(sent.machine).facts.gpus) return false;

@@ -49,6 +49,8 @@ export function createWaitJudge(happenings: readonly Happening[], { observed, wo
     [/held by/, (name) => observed.holds.has(name)],
     [/quarantined/, (name) => hasRun(name, ({ ended, ok }) => ended !== undefined && !ok)],
     [/no-gpu-pods/, (name) => hasRun(name, ({ function: of, ok }) => of.startsWith("gpu-repair") && !ok)],
+    // It fell asleep with fewer GPUs.
+    [/it has \d+ nvidia/, (name) => observed.gpuFailures.some(({ machine }) => machine === name) || observed.lastFaultAt.has(name)],
     [/node-retired/, (name) => observed.retired.has(name)],
     [/holds it|wakes for other pods|waits|is at the step/, isBusy],
     [/BMC does not answer/, wasSilent],

@@ -1,5 +1,6 @@
 import { canonical, isSameJson } from "#events";
 import type { Amounts, BoundPod, Device, Neighbour, NodeLoad, Room, Taint, Template } from "../../../scheduling/port.ts";
+import { isStartupTaint } from "../../port.ts";
 import { field, items, strings, textAt } from "../json.ts";
 import { amounts } from "../requests.ts";
 import { isReady, isUnschedulable } from "../view.ts";
@@ -18,9 +19,8 @@ export const isAutoscalerTaint = (key: string): boolean =>
 /** Named one by one, because people use the same prefixes for taints of their own. */
 const ofState = [
   /^node\.kubernetes\.io\/(not-ready|unreachable|unschedulable|(memory|disk|pid)-pressure|network-unavailable|out-of-service)$/,
-  /^node\.cloudprovider\.kubernetes\.io\/(uninitialized|shutdown)$/,
-  /^node\.cilium\.io\/agent-not-ready$/,
-  /^(startup|status|ignore)-taint\.cluster-autoscaler\.kubernetes\.io\//,
+  /^node\.cloudprovider\.kubernetes\.io\/shutdown$/,
+  /^status-taint\.cluster-autoscaler\.kubernetes\.io\//,
 ];
 
 /** Such a Node is Ready, but the scheduler puts no ordinary pod on it. */
@@ -36,7 +36,9 @@ export const taintsOf = (node: unknown): Taint[] =>
 
 /** The taints of a Node, without those that come and go with its state. */
 export const lastingTaints = (node: unknown): Taint[] =>
-  taintsOf(node).filter(({ key }) => key !== "" && !ofState.some((one) => one.test(key)) && !isAutoscalerTaint(key));
+  taintsOf(node).filter(
+    ({ key }) => key !== "" && !ofState.some((one) => one.test(key)) && !isStartupTaint(key) && !isAutoscalerTaint(key),
+  );
 
 /** Converts a Node from the API. */
 export const nodeFacts = (node: unknown, taints = lastingTaints): NodeFacts => ({

@@ -1,0 +1,8 @@
+import { expect, test } from "vitest";
+import { lastingTaints } from "#adapters/cluster/kubernetes/scheduling/node.ts";
+
+test("a taint that an agent removes after the start is no part of what a sleeper offers", () => {
+  const keys = ["node.cilium.io/agent-not-ready", "ebs.csi.aws.com/agent-not-ready", "cni.istio.io/not-ready", "example.com/gpu"];
+  const taints = lastingTaints({ spec: { taints: keys.map((key) => ({ key, effect: "NoSchedule" })) } });
+  expect(taints.map(({ key }) => key)).toEqual(["example.com/gpu"]);
+});
