@@ -242,9 +242,14 @@ export const periodicInvariants: Readonly<Record<string, (shown: Shown, down: re
   },
 
   "only recoveries use up the budget of recoveries"({ runs }, _, { observed }) {
+    // A run reserves its place before it cuts, and keeps it while it waits for a person.
+    const aboutToCut = () =>
+      [...observed.runs].flatMap(([run, { acted, ended = observed.now(), function: name, machine }]) =>
+        acted !== undefined && observed.now() - ended < 20 * minuteMs ? [{ at: ended, function: name, machine, run }] : [],
+      );
     const spent = (by: readonly string[], windowMs: number, machine?: string) =>
       new Set(
-        observed.sent
+        [...observed.sent, ...aboutToCut()]
           .filter(({ at, function: name, machine: on }) => by.includes(name) && at > observed.now() - windowMs && (machine ?? on) === on)
           .map(({ run }) => run),
       ).size;

@@ -251,6 +251,8 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
         one.acts.add(`${fact.attempt} ${fact.step}`);
       }
       if (one && fact.is === "outcome" && fact.result === "not-done") one.acts.delete(`${fact.attempt} ${fact.step}`);
+      // A person's word may follow.
+      if (one && fact.is === "outcome" && fact.result === "done") one.acts.add(`${fact.attempt} ${fact.step}`);
       if (one && (fact.is === "interrupted" || (fact.is === "fenced" && one.interruptions > 0))) one.interruptions += 1;
       if (one && fact.is === "asked") questions.set(`${run} ${fact.digest}`, fact.ask);
       if (one && fact.is === "decided" && fact.approved) one.yes.push(questions.get(`${run} ${fact.digest}`) ?? "");
