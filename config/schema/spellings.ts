@@ -37,7 +37,8 @@ export const macItems = (text: string): string[] =>
 
 /**
  * As `wordItems`, for names that may have spaces. Where commas or semicolons separate the items, a space does so only before a word such as
- * `pdu:a`. A number or a single letter after a name belongs to it, as in `switch:Core 1`, unless the name has its number: `tor-1 a`.
+ * `pdu:a`, or in `tor-1 pdu-a`. A number or a single letter after a name belongs to it, as in `switch:Core 1`,
+ * unless the name has its number: `tor-1 a`.
  */
 export function nameItems(text: string): string[] {
   const parts = partsOf(text);
@@ -46,8 +47,9 @@ export function nameItems(text: string): string[] {
     const items: string[][] = [];
     for (const word of part.split(/\s+/)) {
       const last = items.at(-1);
+      const isOwnName = word.includes(":") || [word, last?.[0] ?? ""].every((one) => /^[^:]+-[^:]+$/.test(one));
       const continues =
-        !word.includes(":") && (parts.length > 1 || (isSuffix(word) && !isSuffix(last?.[0] ?? "") && !/\d$/.test(last?.at(-1) ?? "")));
+        !isOwnName && (parts.length > 1 || (isSuffix(word) && !isSuffix(last?.[0] ?? "") && !/\d$/.test(last?.at(-1) ?? "")));
       if (last && continues) last.push(word);
       else items.push([word]);
     }

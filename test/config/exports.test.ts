@@ -141,6 +141,7 @@ it.each([
   ["switch:Core 1, pdu:Rack East", ["switch:Core 1", "pdu:Rack East"]],
   ["switch:Core 1 pdu:Rack A", ["switch:Core 1", "pdu:Rack A"]],
   ["switch:1 pdu:2; pdu:3", ["switch:1", "pdu:2", "pdu:3"]],
+  ["tor-1 pdu-a, ups", ["tor-1", "pdu-a", "ups"]],
   ["tor-1 a", ["tor-1", "a"]],
   ["tor-1 pdu-a", ["tor-1", "pdu-a"]],
   ["['switch:1', 'pdu:2']", ["switch:1", "pdu:2"]],

@@ -36,7 +36,7 @@ const wordsOf: Readonly<Record<SicknessKind, (sickness: Sickness, box: FakeMachi
   "waits-for-time": () => /time is not synced/,
   "new-address": ({ address }) => new RegExp(`${address}|machines are sick: .* another address`),
   "failed-part": () => undefined,
-  "hangs-at-shutdown": (_, { system }) => (["rebooting", "shutting-down"].includes(system.stage) ? /shut down|rebooting/ : undefined),
+  "hangs-at-shutdown": (_, { system }) => (["rebooting", "shutting-down"].includes(system.stage) ? /shut ?down|rebooting/ : undefined),
   "hangs-in-kexec": () => undefined,
 };
 
@@ -54,7 +54,10 @@ export function causesOf(box: FakeMachine): Cause[] {
   if (box.up() && (box.reports() || !hasMoved(box))) return ofSickness;
   // Only a BMC or an outlet tells a machine that is off from one that is silent.
   const isOff = box.power() === "off" && hasBmcHealth(box);
-  return [...ofSickness, isOff ? { is: "off", words: /\boff\b/ } : { is: "silent", words: new RegExp(`${silence.source}|\\boff\\b`) }];
+  return [
+    ...ofSickness,
+    isOff ? { is: "off", words: /\boff\b|Mains is back, but/ } : { is: "silent", words: new RegExp(`${silence.source}|\\boff\\b`) },
+  ];
 }
 
 /** Whether people want the machine to serve, and nobody has said that they look after it. */
