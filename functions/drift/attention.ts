@@ -8,7 +8,6 @@ import {
   isAsleep,
   type LedgerEntry,
   listed,
-  outcomeOfRun,
   type RunOutcome,
   type RunSummary,
   type RuntimeContext,

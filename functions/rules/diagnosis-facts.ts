@@ -23,7 +23,7 @@ export interface OsReading {
   readonly answering?: readonly ("kubelet" | "talos")[];
   /** It refuses connections, as a kernel does that still runs. Only noted where no Talos is expected to answer. */
   readonly refuses?: true;
-  /** Its Node is Ready at these addresses, while its Talos is not found at the one in the inventory. */
+  /** Its Node reports these addresses, while its Talos is not found at the one in the inventory. */
   readonly movedTo?: readonly string[];
 }
 

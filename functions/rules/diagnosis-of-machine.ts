@@ -27,7 +27,9 @@ export const moved: Rule = (symptoms) => {
   return {
     code: "address-changed",
     summary: "the machine has another address than lightsout.yaml says",
-    evidence: [noted("node", `its Node is Ready at ${to}, and its Talos is not found at ${machine.address}`, symptoms, record?.os?.at)],
+    evidence: [
+      noted("node", `its Node reports the address ${to}, and its Talos is not found at ${machine.address}`, symptoms, record?.os?.at),
+    ],
     remedy: hands,
     hands: `Write address: ${to} for it in lightsout.yaml, or reserve ${machine.address} for it in DHCP`,
   };

@@ -85,11 +85,11 @@ export function createVersionJudge(): (site: Site) => string | undefined {
   return ({ observed, world }) => {
     for (const { function: name, machine } of observed.sent.slice(judged)) if (name === "install") last.delete(machine);
     judged = observed.sent.length;
-    for (const { facts, name, node, system } of world.machines()) {
+    for (const { facts, name, node, reports, system } of world.machines()) {
       const [talos, { configuration }, was] = [system.slots[system.active]?.version, system, last.get(name)];
-      // Without the Node, Lightsout cannot know which versions the machine ran.
+      // Lightsout knows only the versions that a Node has reported.
       if (!node.exists) last.delete(name);
-      if (!node.exists || !talos || !configuration || (talos === was?.talos && configuration === was.configuration)) continue;
+      if (!node.exists || !reports() || !talos || !configuration || (talos === was?.talos && configuration === was.configuration)) continue;
       last.set(name, { talos, configuration });
       const parts = componentsOf(facts.role).map((part) => [part, lineOf(was?.configuration, part), lineOf(configuration, part)]);
       for (const [part, before, now] of [["Talos", was?.talos, talos], ...parts]) {

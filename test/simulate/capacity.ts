@@ -48,7 +48,8 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
       if (wasTakenBack(one) || wasRepairedAfter(one)) return false;
       const isRefused = neverSchedules ?? refusedOn?.includes(one.machine);
       // After a machine that did not help, another kind may be tried.
-      if (isRefused && box.facts.gpus !== world.machine(sent.machine).facts.gpus) return false;
+      const hadFewerGpus = observed.gpuFailures.some(({ machine }) => machine === sent.machine || machine === one.machine);
+      if (isRefused && (hadFewerGpus || box.facts.gpus !== world.machine(sent.machine).facts.gpus)) return false;
       // A wake shows nothing about a workload if the pods of another took the machine, or if it failed afterwards.
       if (isRefused && hasServed(one)) return pool.wasAlone(cause, one.at) && (observed.lastFaultAt.get(one.machine) ?? 0) < one.at;
       return runs.get(one.run)?.ended === undefined && now() - one.at < box.host.bootMs && pool.wasPutToSleep(one.machine);

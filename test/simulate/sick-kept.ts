@@ -80,4 +80,10 @@ export const mendedInSickness: readonly Kept[] = [
     [happening(600, "gets another address", "cp-1", hours), happening(900, "its kubelet dies", "cp-2", hours, 3)],
     { days: 0.04 },
   ),
+  kept(
+    "a changed address is forgotten whenever the Node is not Ready",
+    namesItsCause,
+    [happening(600, "gets another address", "worker-1", hours), happening(780, "flaps", "worker-1", hours, 1)],
+    { days: 0.03 },
+  ),
 ];

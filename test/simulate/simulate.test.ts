@@ -59,7 +59,7 @@ test("a UPS that says OL OB shuts nothing down", { timeout }, async () => {
 test("a wake that begins anew with its machine on goes on, although its pods are gone", { timeout }, async () => {
   const happenings = [happening(1800, "a workload comes", "gpu-1", 90, 8), happening(1830, "Lightsout is upgraded", "gpu-1", 20, 62)];
   const { story } = await simulate({ ...withPool(happenings, { min: 0 }), days: 0.04 });
-  expect(story.join("\n")).toMatch(/wake \w+: restarted[^]*wake \w+: finished ok(?!: it is no longer needed)/);
+  expect(story.join("\n")).toMatch(/wake \w+: restarted.*wake \w+: finished ok(?!: it is no longer needed)/s);
 });
 
 test("nothing is wrong on a quiet day", { timeout }, async () => {

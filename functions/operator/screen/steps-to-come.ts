@@ -92,7 +92,10 @@ const ofFleet: Readonly<Record<string, readonly StepToCome[]>> = {
   ],
   "kubernetes-upgrade": [act("Change the version of each component, one machine at a time"), look("See each one run before the next")],
   "recover-each": [act("Recover each machine, one at a time")],
-  "drill-each": [act("Drain each machine, and switch it off and on as a drill, one at a time"), look("See each one Ready; stop at the first failure")],
+  "drill-each": [
+    act("Drain each machine, and switch it off and on as a drill, one at a time"),
+    look("See each one Ready; stop at the first failure"),
+  ],
   "cold-start": [act("Switch each machine on, in the order of the plan"), look("See each one Ready")],
   bootstrap: [
     act("Install Talos on the control planes"),
