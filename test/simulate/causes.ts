@@ -23,12 +23,13 @@ const hasBmcHealth = ({ bmc, bmcRuns, facts }: FakeMachine) => facts.bmc?.kind =
 /** What a person must read of each sickness. `undefined` while the machine serves in spite of it. */
 const wordsOf: Readonly<Record<SicknessKind, (sickness: Sickness, box: FakeMachine) => RegExp | undefined>> = {
   "dead-kubelet": () => /kubelet is down/,
-  "hung-runtime": () => /container runtime is down/,
+  "hung-runtime": (_, { sickness }) =>
+    sickness.of("failed-part") ? /container runtime is down|failed drive/ : /container runtime is down/,
   "dead-disk": (_, box) => (hasBmcHealth(box) ? /failed drive/ : /container runtime is down/),
   "full-disk": () => /disk is full/,
   // With a failed GPU it does not serve between its outages either.
   flapping: (_, { gpus }) => (gpus.failed() > 0 ? /again and again|GPU/ : /again and again/),
-  "keeps-restarting": () => /keeps restarting/,
+  "keeps-restarting": () => /keeps restarting|restarted by itself \d+ times/,
   "missing-gpus": () => /GPU/,
   // It only takes the GPUs away, so it changes nothing on a machine that takes no GPU pods.
   "failed-extension": ({ service }, { node }) => (node.labels[noGpuPods] ? undefined : new RegExp(service)),
@@ -88,7 +89,9 @@ export function createCauseJudge(site: Site) {
         const causes = isMeantToServe(box, site) ? causesOf(box) : [];
         const before = troubles.get(box.name);
         const isHidden = !canSee || (box.up() && box.system.faults.silent) || (!box.up() && observed.endedBy.has(box.name));
-        if (causes.length === 0 || isHidden) troubles.delete(box.name);
+        // Whoever has cordoned a Node may be restarting it.
+        const isAttended = observed.cordoned.has(box.name) && lasting(causes).every(({ showsMs }) => showsMs);
+        if (causes.length === 0 || isHidden || isAttended) troubles.delete(box.name);
         else
           troubles.set(box.name, {
             causes,

@@ -19,7 +19,7 @@ const minuteMs = 60_000;
 /** A ring or an answer counts for a problem that begins or returns within this time. It allows for a clock that jumps by ten minutes. */
 const countsMs = 30 * minuteMs;
 const maxRingsPerHour = 15;
-const answers = ["approval-decided", "hold-requested", "freeze-requested"];
+const answers = ["approval-decided", "run-cancel-requested", "hold-requested", "freeze-requested"];
 
 /** An event as the store has it. */
 export interface StoredEvent {

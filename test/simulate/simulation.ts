@@ -1,7 +1,17 @@
 import { rmSync } from "node:fs";
 import { machinesOf } from "#config/wire/machines.ts";
 import { openSupplies } from "#config/wire/powers.ts";
-import { type Accepted, createMemoryStore, createRuns, createSettings, type EventStore, freezeReleased, type Hold } from "#events";
+import {
+  type Accepted,
+  createMemoryStore,
+  createRuns,
+  createSettings,
+  type EventStore,
+  freezeReleased,
+  type Hold,
+  holdReleased,
+  holdRequested,
+} from "#events";
 import { hardwareOf } from "#functions/fleet/drills.ts";
 import { outletIds } from "#functions/probes/mains.ts";
 import { createFakeTime, createFakeUps, createFakeWorld, type FakeClock, type FakeWorld } from "#functions/testing/mod.ts";
@@ -229,6 +239,12 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
         if (process.state === "dead" && (await isInForce(type, data as Pick<Hold, "scope" | "name">))) acceptedIds.delete(id);
       });
     }
+    // A process that dies may have set a hold without an answer, or not have ended one.
+    if (type === holdRequested.type || type === holdReleased.type)
+      scene.later(5, async () => {
+        const hold = data as Pick<Hold, "scope" | "name">;
+        if (process.state === "dead" && (await isInForce(type, hold))) observed.accepted(holdRequested.type, hold, []);
+      });
     unanswered.set(id, { type, data });
     const sent = deliver();
     sent.then(

@@ -63,6 +63,14 @@ test("a cordon that a run left on a sick machine waits for the repair", async ()
   expect([...amended.values()].map(({ commands }) => commands[0])).toEqual(["lightsout why a", "lightsout power on b"]);
 });
 
+test("a Node that flaps is listed, although the wait of its repair never lasts long enough for an entry", async () => {
+  const site = await startSite({ machines });
+  site.box("a").sickness.begin("flapping");
+  await site.pass(60);
+  const pending = [{ id: "held/storage/a", severity: "normal", machines: ["a"], commands: [] }];
+  expect((await findSick(site)({ due: [], pending, raised: [] })).found).toMatchObject([{ what: "a is sick: the Node flaps" }]);
+});
+
 test("where trust is observe, no command is offered that would do nothing", async () => {
   const site = await startSite({ machines: [{ name: "a", trust: "observe" }] });
   site.box("a").sickness.begin("hung-runtime");
