@@ -9,6 +9,7 @@ import { createFakeScheduler, type FakeWorkloads, gpusOf, labelsOf } from "./wor
 
 const ofAutoscaler = (key: string) => key.endsWith("ClusterAutoscaler");
 const ofState = /^node\.kubernetes\.io\/(not-ready|unreachable|unschedulable|\w+-pressure|network-unavailable|out-of-service)$/;
+const keepsPodsOff = (key: string) => isStartupTaint(key) || /^node\.kubernetes\.io\/(disk|pid)-pressure$/.test(key);
 const gpuAmount = (gpus: number) => (gpus > 0 ? { "nvidia.com/gpu": gpus } : {});
 const staysWithNode = (pod: FakePod) => pod.daemonSet || pod.mirror || pod.ofMachine;
 /** Keeps the old object if nothing has changed. */
@@ -57,7 +58,7 @@ export function createFakeScheduling(options: { clock: Clock; machines: readonly
       }),
       free: beside(machine.pods),
       pods: machine.pods.filter((pod) => !staysWithNode(pod)).map(boundOf),
-      ready: readyOf(machine, clock.mono()) === "true",
+      ready: readyOf(machine, clock.mono()) === "true" && !Object.keys(node.taints).some(keepsPodsOff),
       cordoned: node.unschedulable,
     });
   };

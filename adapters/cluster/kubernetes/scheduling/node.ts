@@ -24,7 +24,8 @@ const ofState = [
 ];
 
 /** Such a Node is Ready, but the scheduler puts no ordinary pod on it. */
-const underPressure = /^node\.kubernetes\.io\/(disk|pid)-pressure$/;
+const keepsPodsOff = ({ effect, key }: Taint): boolean =>
+  /^node\.kubernetes\.io\/(disk|pid)-pressure$/.test(key) || (isStartupTaint(key) && effect !== "PreferNoSchedule");
 
 /** All taints of a Node. */
 export const taintsOf = (node: unknown): Taint[] =>
@@ -51,7 +52,7 @@ export const nodeFacts = (node: unknown, taints = lastingTaints): NodeFacts => (
       Object.entries(amounts(field(node, "status", "allocatable"), 0)).filter(([, amount]) => Number.isFinite(amount)),
     ),
   },
-  ready: isReady(node) && !taintsOf(node).some(({ key }) => underPressure.test(key)),
+  ready: isReady(node) && !taintsOf(node).some(keepsPodsOff),
   cordoned: isUnschedulable(node),
   ...(field(node, "metadata", "annotations", "cluster-autoscaler.kubernetes.io/scale-down-disabled") === "true" && { staysAwake: true }),
 });
