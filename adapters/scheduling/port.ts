@@ -50,7 +50,7 @@ export interface NodeLoad {
   readonly free: Room;
   /** The pods that keep it awake: all but finished, expendable and mirror pods, and those of DaemonSets or of the machine itself. */
   readonly pods: readonly BoundPod[];
-  /** False also while the Node is short of disk space or process ids. */
+  /** False also while the Node is short of disk space or process ids, or has a startup taint. */
   readonly ready: boolean;
   readonly cordoned: boolean;
   /** Set by the annotation `cluster-autoscaler.kubernetes.io/scale-down-disabled`. */

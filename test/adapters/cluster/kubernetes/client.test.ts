@@ -94,7 +94,7 @@ describe("a silent server", () => {
 describe("a kubeconfig that cannot be used is refused when the client is created", () => {
   test.each([
     ["garbage", "}{: token: s3cret", undefined, "cannot be read"],
-    ["a list", "[]", undefined, "has no current context"],
+    ["a list", "[]", undefined, "is not a kubeconfig"],
     ["an unknown context", kubeconfig("https://kube"), "prod", "has no context prod"],
     ["a context without cluster", kubeconfig("https://kube").replace("cluster: lab", "cluster: gone"), undefined, "names no cluster"],
   ])("%s", (_, text, context, why) => {
