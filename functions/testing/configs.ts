@@ -1,6 +1,6 @@
 import { hash } from "node:crypto";
 import type { ConfigProblem, Declared, KubernetesComponent, MachineConfigs, Stated, Target } from "#adapters/machineconfig/port.ts";
-import { factoryInstaller, LightsoutError, present, publicFactory, versionPlaceholder } from "#events";
+import { factoryInstaller, LightsoutError, memoize, present, publicFactory, versionPlaceholder } from "#events";
 
 /** The declared configurations of the fake world. Everything may be changed at any time. */
 export interface FakeConfigs extends MachineConfigs {
@@ -83,6 +83,19 @@ export function createFakeConfigs(machines: readonly { readonly name: string; re
     ].join("\n");
   };
 
+  const declaredOf = memoize((declaration: Declaration): Declared => {
+    const { arch, extensions, installer, platform, registry, schematic, secureBoot, ...declared } = declaration;
+    const stated = present({ arch, extensions, installer, platform, registry, secureBoot, schematic: installer ? undefined : schematic });
+    return {
+      ...declared,
+      ...(extensions && { extensions }),
+      stated,
+      schematic: stated.schematic ?? emptySchematic,
+      installer: installerOf(stated, declared.version),
+      installerOf: (version) => installerOf(stated, version),
+    };
+  });
+
   const configs: FakeConfigs = {
     wrong: new Map(),
     mistaken: new Set(),
@@ -93,18 +106,7 @@ export function createFakeConfigs(machines: readonly { readonly name: string; re
       if (change) declarations.set(machine, { ...of(machine), ...change } as Declaration);
       else declarations.delete(machine);
     },
-    declared(machine) {
-      const { arch, extensions, installer, platform, registry, schematic, secureBoot, ...declared } = of(machine);
-      const stated = present({ arch, extensions, installer, platform, registry, secureBoot, schematic: installer ? undefined : schematic });
-      return {
-        ...declared,
-        ...(extensions && { extensions }),
-        stated,
-        schematic: stated.schematic ?? emptySchematic,
-        installer: installerOf(stated, declared.version),
-        installerOf: (version) => installerOf(stated, version),
-      };
-    },
+    declared: (machine) => declaredOf(of(machine)),
     digests: async (names) => new Map(names.map((name) => [name, JSON.stringify([configs.patches.get(name), configs.differs.get(name)])])),
     has: (machine) => declarations.has(machine),
     async render(machine, options) {

@@ -20,11 +20,13 @@ interface Cause {
 
 const hasBmcHealth = ({ bmc, bmcRuns, facts }: FakeMachine) => facts.bmc?.kind === "redfish" && !bmc.silent && bmcRuns();
 
+/** From outside, such a drive looks like the cause of a service that has failed at the same time. */
+const hasFailedDrive = ({ sickness }: FakeMachine) => sickness.of("failed-part")?.part === "drive";
+
 /** What a person must read of each sickness. `undefined` while the machine serves in spite of it. */
 const wordsOf: Readonly<Record<SicknessKind, (sickness: Sickness, box: FakeMachine) => RegExp | undefined>> = {
-  "dead-kubelet": () => /kubelet is down/,
-  "hung-runtime": (_, { sickness }) =>
-    sickness.of("failed-part") ? /container runtime is down|failed drive/ : /container runtime is down/,
+  "dead-kubelet": (_, box) => (hasFailedDrive(box) ? /kubelet is down|failed drive/ : /kubelet is down/),
+  "hung-runtime": (_, box) => (hasFailedDrive(box) ? /container runtime is down|failed drive/ : /container runtime is down/),
   "dead-disk": (_, box) => (hasBmcHealth(box) ? /failed drive/ : /container runtime is down/),
   "full-disk": () => /disk is full/,
   // With a failed GPU it does not serve between its outages either.

@@ -179,8 +179,11 @@ export function mendGpus({ gpus }: FakeMachine): void {
   gpus.started("kexec");
 }
 
-/** Does what the attention list suggests for GPUs. */
-export function followGpuAdvice({ send, world }: Scene, listed: readonly AttentionEntry[]): void {
+/** Does what the attention list suggests for GPUs. Whoever has refused NVSentinel's reboot removes its label, as the manual says. */
+export function followGpuAdvice({ observed, send, world }: Scene, listed: readonly AttentionEntry[]): void {
+  const requests = [...observed.runs.values()].filter((run) => run.function === "reboot-request");
+  for (const [machine, { cancelled, ended }] of new Map(requests.map((run) => [run.machine, run])))
+    if (cancelled !== undefined && ended !== undefined) delete world.machine(machine).node.labels[rebootLabel];
   for (const { commands, id, machines } of listed) {
     const suggests = (command: string) => commands.some((one) => one.startsWith(`lightsout ${command} `));
     const isHeld = id.startsWith("held/");

@@ -87,16 +87,21 @@ export function createMessageJudge(onCall: OnCall, site: Site, wrong: (invariant
  * whose orders wait for it. Nobody is woken again for those.
  */
 function createUrgentJudge({ versions }: OnCall, { world }: Site, wrong: (invariant: string, what: string) => void) {
-  const urgent = new Map<string, { readonly firstAt: number; readonly unbrokenSince: number; readonly lastAt: number }>();
+  /** A ring counts for as long as urgent entries name the machine, also if it was up meanwhile. */
+  const named = new Map<string, { readonly firstAt: number; readonly lastAt: number }>();
+  const urgent = new Map<string, { readonly unbrokenSince: number; readonly lastAt: number }>();
   let lookedAt = 0;
   return ({ attention }: Shown, { answeredAt, calmSince, now }: Readonly<Record<"now" | "calmSince" | "answeredAt", number>>) => {
     for (const { id, machines, what } of attention.filter(({ severity }) => severity === "urgent")) {
       const down = machines.filter((name) => now - world.machine(name).lastUp() > minuteMs);
+      for (const key of machines.length > 0 ? machines : [id]) {
+        const last = named.get(key);
+        named.set(key, { firstAt: last && now - last.lastAt <= countsMs ? last.firstAt : now, lastAt: now });
+      }
       for (const key of [down, machines].find(({ length }) => length > 0) ?? [id]) {
-        const last = urgent.get(key);
-        const firstAt = last && now - last.lastAt <= countsMs ? last.firstAt : now;
+        const [last, firstAt] = [urgent.get(key), named.get(key)?.firstAt ?? now];
         const unbrokenSince = last && last.lastAt >= lookedAt ? last.unbrokenSince : now;
-        urgent.set(key, { firstAt, unbrokenSince, lastAt: now });
+        urgent.set(key, { unbrokenSince, lastAt: now });
         if (answeredAt > firstAt - countsMs) continue;
         const rung = versions.filter((one) => one.isFirst && one.message.severity === "urgent" && one.at > firstAt - countsMs);
         const told = rung.filter(({ of }) => key === id || versions.some((one) => one.of === of && one.message.machines.includes(key)));

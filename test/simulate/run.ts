@@ -42,7 +42,8 @@ function ask(asked: Asked, first = false): Promise<Answered> {
 }
 
 async function keepSimulating(): Promise<never> {
-  const child = fork(fileURLToPath(new URL("./unit.ts", import.meta.url)));
+  // Nearly all objects of a history die young.
+  const child = fork(fileURLToPath(new URL("./unit.ts", import.meta.url)), { execArgv: [...process.execArgv, "--max-semi-space-size=32"] });
   for (;;) {
     const next = waiting.shift();
     if (!next) {
