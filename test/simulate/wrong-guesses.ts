@@ -49,8 +49,9 @@ export function withWrongGuesses(history: History): History {
 
 /** Finds a workload that Lightsout has given up after fewer than three wakes, while an intact machine of a kind that it needs sleeps. */
 export function givenUpEarly({ attention }: Shown, { observed, world }: Site): string | undefined {
-  const { gpuFailures, lastFaultAt, pool, runs } = observed;
-  const isIntact = (name: string) => !lastFaultAt.has(name) && !gpuFailures.some(({ machine }) => machine === name);
+  const { gpuFailures, holds, lastFaultAt, pool, retired, runs } = observed;
+  const isIntact = (name: string) =>
+    ![lastFaultAt, holds, retired].some((those) => those.has(name)) && !gpuFailures.some(({ machine }) => machine === name);
   for (const [name, { refusedOn }] of pool.workloads) {
     // The entry names machines only if their wakes have failed.
     const isGivenUp = attention.some(({ id, machines }) => id === `demand/default/Deployment/${name}` && machines.length === 0);
