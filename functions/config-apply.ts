@@ -1,22 +1,18 @@
-import { configApplyRequested, driftCheckRequested, RefusedError, type Step, TerminalError } from "#events";
-import { defineFunction, type Ports } from "./define.ts";
+import { configApplyRequested, driftCheckRequested, RefusedError, TerminalError } from "#events";
+import { defineFunction } from "./define.ts";
 import { flawOf, stage, tryThenKeep } from "./fragments/apply-config.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { checkBeforeChange, checkWhenDrained, conditionsOf, requireChecks, returnChecked } from "./fragments/checks.ts";
-import { digestOf, readChange, runningFingerprint } from "./fragments/config-change.ts";
+import { digestOf, readChange } from "./fragments/config-change.ts";
 import { cordonAndDrain } from "./fragments/drain.ts";
-import { actWhenDrained } from "./fragments/drained.ts";
-import { forfeitLeadership } from "./fragments/etcd.ts";
 import { finishOwnChange } from "./fragments/finish-upgrade.ts";
-import { cycledInVain, cycledText, untilRebooted } from "./fragments/hung-reboot.ts";
-import { orBackInService, uncordon, untaint } from "./fragments/service.ts";
+import { cycledText } from "./fragments/hung-reboot.ts";
+import { restartInto } from "./fragments/restart-into.ts";
+import { orBackInService, uncordon } from "./fragments/service.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
-import { reboot, runningNow } from "./fragments/talos.ts";
-import { requireServing } from "./fragments/upgrade.ts";
+import { renewSnapshot, snapshotIfIndispensable } from "./fragments/small-cluster.ts";
 import { changingPorts, wakeFirst } from "./fragments/wake-first.ts";
 import { alreadyConfigured, storeStep } from "./rules/journals.ts";
-
-const uses = [...changingPorts, "storage"] as const;
 
 /**
  * Give one machine the configuration that a rollout's plan has shown: on trial first wherever Talos accepts that, and with a drain only
@@ -25,10 +21,10 @@ const uses = [...changingPorts, "storage"] as const;
 export default defineFunction(
   {
     id: "config-apply",
-    revision: 1,
+    revision: 2,
     ifInterrupted: { after: ["apply-config", "os-reboot"] },
     on: configApplyRequested,
-    uses,
+    uses: [...changingPorts, "storage", "snapshots"],
     acts: ["cordon", "apply-config", "boot-once", "os-reboot", "force-off", "power-on", "mains-on"],
     certain: ["apply-config"],
     aim: "on",
@@ -51,7 +47,9 @@ export default defineFunction(
 
     const proof = await checkBeforeChange(machine, step, ports);
     if (reboots) {
+      const snapshot = await snapshotIfIndispensable(machine, step, ports);
       await cordonAndDrain(machine, step, ports);
+      await renewSnapshot(snapshot, step, ports);
       await checkWhenDrained(proof, step, ports);
       await clearNextStart(machine, step, ports);
     }
@@ -75,39 +73,3 @@ export default defineFunction(
     return step.endsAs(undefined, `configuration ${change.from} to ${change.to}${boot}${wasCycled ? cycledText : ""}`);
   },
 );
-
-/** Reboots a drained machine, and waits until it is Ready with the configuration `to`. Returns whether that took a power cycle. */
-async function restartInto(
-  machine: string,
-  { isAgreed, to }: { readonly to: string; readonly isAgreed: boolean },
-  step: Step,
-  ports: Pick<Ports, (typeof uses)[number]>,
-): Promise<boolean> {
-  await forfeitLeadership(machine, step, ports);
-  const note = async (signal: AbortSignal) => ({
-    bootId: await ports.talos.of(machine).bootId(signal),
-    cold: ports.inventory.machine(machine).coldUpgrade === true,
-  });
-  const { bootId, cold } = await step.read("note its boot", note, { attempts: 60 });
-  const restart = reboot(machine, bootId, cold ? "power-cycle" : "default", ports);
-  await orBackInService(machine, step, ports, () => actWhenDrained("restart", restart, step, ports));
-  const look = async (signal: AbortSignal) => {
-    const now = await runningNow(machine, ports, signal);
-    return now.bootId !== bootId && now.stage === "running" && now.ready ? await runningFingerprint(machine, ports, signal) : undefined;
-  };
-  const { cycle, found: runs } = await untilRebooted({ machine, bootId, cold, isAgreed }, { look, planned: to }, step, ports);
-  if (runs === undefined) {
-    step.endsAs("not-booted");
-    throw new TerminalError(`${machine} has not come up with the new configuration in time. It stays cordoned`, {
-      hint: cycle ? cycledInVain : `lightsout why ${machine}`,
-    });
-  }
-  if (runs !== to) {
-    throw new TerminalError(`${machine} has come up with the configuration ${runs} instead of ${to}. It stays cordoned`, {
-      hint: `lightsout config diff ${machine}`,
-    });
-  }
-  await requireServing(machine, step, ports);
-  await untaint(machine, step, ports);
-  return cycle !== undefined;
-}

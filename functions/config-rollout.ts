@@ -1,10 +1,11 @@
 import { configRolloutRequested } from "#events";
-import { defineFunction } from "./define.ts";
+import { defineFunction, type Ports } from "./define.ts";
 import { digestOf, readChange, runningFingerprint } from "./fragments/config-change.ts";
 import { rollOut } from "./fragments/rollout.ts";
 import { canariesText, cycleText, type Finding, namedOnly, paceText, planRollout } from "./fragments/rollout-plan.ts";
 import type { RolloutPorts } from "./fragments/rollout-room.ts";
 import { sleepNow } from "./fragments/sleeper.ts";
+import { requireSnapshots } from "./fragments/small-cluster.ts";
 import { alreadyConfigured } from "./rules/journals.ts";
 import { type RolloutPlan, subjects } from "./rules/rollout-plan.ts";
 
@@ -16,7 +17,19 @@ export default defineFunction(
     id: "config-rollout",
     revision: 1,
     on: configRolloutRequested,
-    uses: ["inventory", "cluster", "talos", "configs", "storage", "restrictions", "childRuns", "history", "policy", "capacity"],
+    uses: [
+      "inventory",
+      "cluster",
+      "talos",
+      "configs",
+      "storage",
+      "restrictions",
+      "childRuns",
+      "history",
+      "policy",
+      "capacity",
+      "snapshots",
+    ],
     timeout: "30d",
   },
   async ({ event, step, ports }) => {
@@ -71,7 +84,7 @@ const waitsForBoot =
 async function examine(
   machine: string,
   order: { readonly reboot?: boolean | undefined; readonly confirm?: string | undefined },
-  ports: RolloutPorts,
+  ports: RolloutPorts & Pick<Ports, "snapshots">,
   signal: AbortSignal,
 ): Promise<Finding> {
   if (await sleepNow(machine, ports))
@@ -81,9 +94,8 @@ async function examine(
   const { from, lines, needsReboot, neverAsks, to } = change;
   const reboots = needsReboot || order.reboot === true;
   const special = reboots && order.confirm !== machine ? namedOnly(machine, ports) : undefined;
-  if (special !== undefined) {
-    const command = `lightsout config apply ${machine}${order.reboot ? " --reboot" : ""} --confirm ${machine}`;
-    return { is: "left", why: `${special}, and would be rebooted: ${command}` };
-  }
+  const command = `lightsout config apply ${machine}${order.reboot ? " --reboot" : ""} --confirm ${machine}`;
+  if (special !== undefined) return { is: "left", why: `${special}, and would be rebooted: ${command}` };
+  if (reboots) await requireSnapshots({ machine, change: "rebooted into another configuration", command }, ports);
   return { is: "due", planned: { from, to, reboots }, changes: neverAsks && !reboots ? [...lines, waitsForBoot] : lines };
 }

@@ -38,7 +38,7 @@ const kindOf = ({ id }: NewEntry): string => id.split("/", 1)[0] ?? "";
 const saysDown = (entry: NewEntry): boolean => !aboutWaits.has(kindOf(entry)) && kindOf(entry) !== "quarantine";
 const nameOf = ({ facts }: Diagnosed): string => facts.machine.name;
 const isPlain = ({ diagnosis }: Diagnosed): boolean => plain.includes(diagnosis.code);
-const isChronic = ({ code }: Diagnosis): boolean => code === "flapping" || code === "restarting";
+const comesAndGoes = ({ code }: Diagnosis): boolean => code === "flapping" || code === "restarting";
 const isForRepair = ({ diagnosis: { remedy } }: Diagnosed): boolean => remedy !== undefined && remedy.level !== "hands";
 const idOf = (one: Diagnosed): string => [isPlain(one) ? "down" : "sick", one.diagnosis.code, one.diagnosis.subject ?? []].flat().join("/");
 const isOverdue = ({ health, now }: MachineFacts): boolean => now - (health?.trouble?.downSince ?? now) >= overdueMs;
@@ -79,7 +79,7 @@ export function findSick(sources: DiagnosisSources, isCovered?: (machine: string
     }
     for (const one of raised.flatMap(about)) if (isPlain(one)) told.add(one);
     // What comes and goes may keep another entry pending for ever.
-    for (const one of pending.flatMap(about)) if (!isOverdue(one.facts) && !isChronic(one.diagnosis)) told.add(one);
+    for (const one of pending.flatMap(about)) if (!isOverdue(one.facts) && !comesAndGoes(one.diagnosis)) told.add(one);
     const groups = Map.groupBy(
       [...sick.values()].filter((one) => !told.has(one) && needsPerson(one)),
       // Machines that no repair helps any more need other advice.
@@ -100,12 +100,12 @@ function afterItsCause(entry: NewEntry, sick: ReadonlyMap<string, Diagnosed>): N
 
 function needsPerson({ diagnosis, facts }: Diagnosed): boolean {
   if (facts.hold) return false;
-  return isChronic(diagnosis) || isOverdue(facts) || (diagnosis.lasting && !facts.run);
+  return comesAndGoes(diagnosis) || isOverdue(facts) || (diagnosis.lasting && !facts.run);
 }
 
 /** Whether pods are without their machine, and no others do their work. A machine that never had a Node has no pods. */
 async function isMissed(group: readonly Diagnosed[], isCovered: ((machine: string) => Promise<boolean>) | undefined): Promise<boolean> {
-  const down = group.filter(({ diagnosis, facts: { node } }) => node && node.ready !== "true" && !isChronic(diagnosis));
+  const down = group.filter(({ diagnosis, facts: { node } }) => node && node.ready !== "true" && !comesAndGoes(diagnosis));
   if (down.length > maxCovered || !isCovered) return down.length > 0;
   return (await filterAsync(down.map(nameOf), isCovered)).length < down.length;
 }

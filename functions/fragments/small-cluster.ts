@@ -5,22 +5,33 @@ import { isOld, type Taken, takeSnapshot } from "./snapshot.ts";
 
 type Copying = Pick<Ports, "inventory" | "talos" | "snapshots" | "history">;
 
+const whichOf = (ports: Pick<Ports, "inventory">): string =>
+  controlPlanesOf(ports).length === 1 ? "the only control plane" : "one of only two control planes";
+
 /** Refuses to upgrade one of at most two control planes, unless a person has confirmed its name and a snapshot of etcd can be stored. */
 export async function requireConsent(
   { confirm, machine, version }: { readonly machine: string; readonly version: string; readonly confirm?: string | undefined },
   ports: Pick<Ports, "inventory" | "snapshots">,
 ): Promise<void> {
   if (!isIndispensable(machine, ports)) return;
-  const which = controlPlanesOf(ports).length === 1 ? "the only control plane" : "one of only two control planes";
   const command = `lightsout upgrade ${machine} --to ${version} --confirm ${machine}`;
   if (confirm !== machine) {
-    throw new RefusedError(`${machine} is ${which}: etcd and the cluster's API are away while it restarts`, {
+    throw new RefusedError(`${machine} is ${whichOf(ports)}: etcd and the cluster's API are away while it restarts`, {
       hint: `To take a snapshot of etcd and upgrade it all the same: ${command}`,
     });
   }
+  await requireSnapshots({ machine, change: "upgraded", command }, ports);
+}
+
+/** Refuses to change one of at most two control planes if no snapshot of etcd can be stored. */
+export async function requireSnapshots(
+  { change, command, machine }: { readonly machine: string; readonly change: string; readonly command: string },
+  ports: Pick<Ports, "inventory" | "snapshots">,
+): Promise<void> {
+  if (!isIndispensable(machine, ports)) return;
   await ports.snapshots.list().catch((error: unknown) => {
     if (!(error instanceof LightsoutError && error.code === "LO_NOT_CONFIGURED")) throw error;
-    throw new RefusedError(`${machine} is ${which}, and is upgraded only after a snapshot of etcd. ${error.message}`, {
+    throw new RefusedError(`${machine} is ${whichOf(ports)}, and is ${change} only after a snapshot of etcd. ${error.message}`, {
       hint: `${error.hint}. Then: ${command}`,
     });
   });

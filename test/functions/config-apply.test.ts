@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { LightsoutError } from "#events";
 import configApply from "#functions/config-apply.ts";
 import configRollout from "#functions/config-rollout.ts";
 import { controlPlanes } from "./clusters.ts";
@@ -137,4 +138,13 @@ test.each([1, 2])("reboots one of %i control planes only with its name repeated"
   await rig.answer(run, false);
   expect(await rig.ended(await approved(rig, { machines: ["cp-01"], confirm: "cp-01" }))).toBe("ok");
   expect(having(rig, "motd")).toEqual(["cp-01"]);
+  expect(await rig.world.snapshots.list()).toHaveLength(1);
+});
+
+test("does not reboot the only control plane without a place for snapshots", async () => {
+  const rig = await start(["files: motd"], { others: controlPlanes.slice(0, 1) });
+  rig.world.snapshots.list = () => Promise.reject(new LightsoutError("LO_NOT_CONFIGURED", "No place is set", { hint: "Set snapshots" }));
+  const run = await rig.say("config-rollout-requested", { machines: ["cp-01"], confirm: "cp-01" });
+  expect([await rig.ended(run), await lastOf(rig, run)]).toEqual(["refused", expect.stringContaining("only after a snapshot of etcd")]);
+  expect(having(rig, "motd")).toEqual([]);
 });

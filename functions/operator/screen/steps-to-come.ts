@@ -122,7 +122,8 @@ export function stepsToCome(name: string, journal: readonly Entry[], member: Mem
   const wake = isAsleep(member?.entry) && wakeFirst.includes(name) ? [act("Wake it")] : [];
   if (isGpuRepair(spec.on.type)) return ofGpuRepair(run, !sources.ports.talos.absent);
   if (isSickRepair(spec.on.type)) return stepsOfRepair(journal, member?.machine, !sources.ports.talos.absent);
-  if (name === "config-apply") return [...wake, ...ofConfiguration(run), look("Compare it with what is declared")];
+  if (name === "config-apply")
+    return [...wake, ...snapshotOf(run, sources), ...ofConfiguration(run), look("Compare it with what is declared")];
   if (name === "check") return ofCheck(run);
   if (name === "gpu-release") return [act("Allow GPU pods on it"), act(`${uncordon}, if needed`)];
   if (spec.acts.length === 0) return journal.some(({ is }) => is === "decided") ? [] : [...(ofFleet[name] ?? [])];
@@ -137,10 +138,11 @@ export function stepsToCome(name: string, journal: readonly Entry[], member: Mem
   ];
 }
 
-/** An upgrade copies etcd first if the cluster is away without the machine. */
-function snapshotOf({ journal, member, spec }: Run, { ports }: PlanSources): StepToCome[] {
+/** A change with a reboot copies etcd first if the cluster is away without the machine. */
+function snapshotOf({ journal, member, order, spec }: Run, { ports }: PlanSources): StepToCome[] {
+  const reboots = spec.id === "upgrade" || (spec.id === "config-apply" && order.reboot === true);
   const isTaken = journal.some((entry) => entry.is === "done" && entry.step === snapshotStep);
-  const isDue = spec.id === "upgrade" && !isTaken && member !== undefined && isIndispensable(member.name, ports);
+  const isDue = reboots && !isTaken && member !== undefined && isIndispensable(member.name, ports);
   return isDue ? [look("Take a snapshot of etcd, and verify it")] : [];
 }
 
