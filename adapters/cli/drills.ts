@@ -7,7 +7,7 @@ import { type SelectOptions, type SendOptions, send } from "./orders.ts";
 import { chooseMachines } from "./scope.ts";
 import type { Shell } from "./shell.ts";
 import { valueLines } from "./values.ts";
-import { type Run, watch } from "./watch.ts";
+import { watch } from "./watch.ts";
 
 type Options = SendOptions & SelectOptions & { readonly confirm?: string | undefined; readonly now?: boolean | undefined };
 
@@ -26,25 +26,25 @@ export async function drillGroup(shell: Shell, names: readonly string[], options
   const [run] = (await shell.client.post<Accepted>("/v1/events", event)).runs;
   if (run === undefined) throw new Failure("failed", "No function listens to this: nothing follows");
   shell.say(`Run ${run}; if you end this command, it goes on: lightsout show ${run} --follow`);
-  if (isAskedHere) {
-    const silent: Shell = Object.assign(Object.create(shell) as Shell, { say: () => undefined });
-    await askHere(shell, run, await watch(silent, run, { untilPerson: true }));
-  }
-  const { exit, journal } = await watch(shell, run, { untilPerson: false });
+  const answered = isAskedHere ? await askHere(shell, run) : undefined;
+  const { exit, journal } = await watch(shell, run, { untilPerson: false, answered });
   const ends = journal.flatMap(endOfDrill);
   const begun = new Set(ends.map(({ machine }) => machine));
   shell.show({ run, ends, left: machines.filter((machine) => !begun.has(machine)) }, () => []);
   return exit;
 }
 
-async function askHere(shell: Shell, run: string, { journal }: Run): Promise<void> {
-  const asked = waitsFor(journal);
+/** Returns the id of the question, if it was answered here. */
+async function askHere(shell: Shell, run: string): Promise<Entry["id"] | undefined> {
+  const silent: Shell = Object.assign(Object.create(shell) as Shell, { say: () => undefined });
+  const asked = waitsFor((await watch(silent, run, { untilPerson: true })).journal);
   // If the site wants a second person, this one's yes would not count.
-  if (asked?.is !== "asked" || asked.except !== undefined) return;
+  if (asked?.is !== "asked" || asked.except !== undefined) return undefined;
   const { ask, digest, nonce, plan, step } = asked;
   shell.say(ask, ...valueLines(plan, 4));
   const approve = /^y(es)?$/i.test((await shell.terminal?.ask("Go on? [y/N] "))?.trim() ?? "");
   await shell.client.post(`/v1/runs/${segment(run)}/decide`, { step, nonce, digest, approve });
+  return asked.id;
 }
 
 function endOfDrill(entry: Entry): { machine: string; run: string; exit: Exit; reason: string }[] {

@@ -41,12 +41,13 @@ async function begun(shell: Shell, run: string): Promise<Run> {
 
 /**
  * Shows a run's progress until it has finished, or with `untilPerson` until it waits for a person. After a broken connection it continues
- * where it stopped. The exit code is `failed` for a run that ended in any other way than `ok`.
+ * where it stopped. The exit code is `failed` for a run that ended in any other way than `ok`. The question `answered` is not
+ * shown again.
  */
 export async function watch(
   shell: Shell,
   run: string,
-  options: { untilPerson: boolean; all?: boolean | undefined },
+  options: { untilPerson: boolean; all?: boolean | undefined; answered?: Entry["id"] | undefined },
 ): Promise<{ exit: Exit } & Run> {
   let last = "";
   let breaks = 0;
@@ -59,7 +60,9 @@ export async function watch(
       last = sent.id;
       breaks = 0;
       const entry = JSON.parse(sent.data) as Entry;
-      shell.say(...linesOf(entry));
+      const lines = linesOf(entry);
+      if (entry.id === options.answered) continue;
+      shell.say(...lines);
       const stops = entry.is === "parked" || entry.is === "asked";
       if (!stops && entry.is !== "finished") continue;
       const now = await readRun(shell, run);

@@ -89,6 +89,7 @@ test.each([
   const rig = await start();
   const ran = await command(rig, { answers: [answer], until: "decided" });
   expect(ran).toMatchObject({ exit, questions: ["Go on? [y/N] "], out: expect.stringContaining("Drill 3 machines") });
+  expect(ran.out.match(/Drill 3 machines/g)).toHaveLength(1);
   expect(await passed(rig)).toEqual([drilled, drilled, drilled]);
 });
 
