@@ -38,22 +38,36 @@ export interface Proof {
 export const noteChecks = (machine: string, step: Step, { inventory }: Pick<Ports, "inventory">): Promise<readonly Check[]> =>
   step.read("note its checks", () => inventory.machine(machine).checks ?? [], byNames);
 
+const isAroundChange = ({ when }: Check): boolean => when.includes("before") || when.includes("after");
+
 /** Notes what runs on a machine, and refuses the change unless the conditions for `before` hold. */
 export async function checkBeforeChange(machine: string, step: Step, ports: Checking): Promise<Proof> {
   const checks = await noteChecks(machine, step, ports);
-  const due = checks.filter(({ when }) => when.includes("before") || when.includes("after"));
-  await requireJobsAllowed(machine, due, step, ports);
+  await requireJobsAllowed(machine, checks.filter(isAroundChange), step, ports);
   await requireChecks(machine, conditionsOf(checks), "before", step, ports);
   return { machine, checks, agents: await noteAgents(machine, step, ports) };
 }
 
 /** A missing right or a wrong template says nothing about the machine, so it must show before the machine is drained. */
-export async function requireJobsAllowed(machine: string, checks: readonly Check[], step: Step, { cluster }: Checking): Promise<void> {
-  for (const check of checks.filter(isJobCheck)) {
-    const tried = async (signal: AbortSignal) => (await cluster.checks?.tryJob?.(machine, check, signal).catch(whyNotCreated)) ?? null;
-    const why = await step.read(`see that the Job of ${check.name} may be created`, tried);
-    if (why !== null) throw new RefusedError(`The check ${check.name} cannot run: ${why}`, { hint: "lightsout doctor" });
-  }
+export async function requireJobsAllowed(machine: string, checks: readonly Check[], step: Step, ports: Checking): Promise<void> {
+  for (const check of checks.filter(isJobCheck))
+    refuseJob(
+      check,
+      await step.read(`see that the Job of ${check.name} may be created`, (signal) => tryJob(machine, check, ports, signal)),
+    );
+}
+
+/** The same for the plan of a rollout, so that nobody approves one that its first machine refuses. */
+export async function tryJobs(machine: string, ports: Checking, signal: AbortSignal): Promise<void> {
+  const { checks = [] } = ports.inventory.machine(machine);
+  for (const check of checks.filter(isAroundChange).filter(isJobCheck)) refuseJob(check, await tryJob(machine, check, ports, signal));
+}
+
+const tryJob = async (machine: string, check: JobCheck, { cluster }: Checking, signal: AbortSignal): Promise<string | null> =>
+  (await cluster.checks?.tryJob?.(machine, check, signal).catch(whyNotCreated)) ?? null;
+
+function refuseJob({ name }: JobCheck, why: string | null): void {
+  if (why !== null) throw new RefusedError(`The check ${name} cannot run: ${why}`, { hint: "lightsout doctor" });
 }
 
 /** Rethrows what may pass. */

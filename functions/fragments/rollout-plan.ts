@@ -4,8 +4,9 @@ import type { Ports } from "../define.ts";
 import { controlPlanesOf } from "../probes/etcd-picture.ts";
 import { countOf, groupOf, otherPools, type Planned, type RolloutPlan } from "../rules/rollout-plan.ts";
 import { wavesOf } from "../rules/waves.ts";
+import { tryJobs } from "./checks.ts";
 
-type Planning = Pick<Ports, "inventory" | "configs" | "history" | "restrictions" | "policy" | "storage">;
+type Planning = Pick<Ports, "inventory" | "cluster" | "configs" | "history" | "restrictions" | "policy" | "storage">;
 
 /** The machines of a rollout: those that are named, those of a pool, or else all. */
 export interface Scope {
@@ -43,17 +44,19 @@ export async function planRollout(
   const unfit = new Map<string, string>();
   const look = async ({ name }: Machine) => {
     const why = (await runsTalos(name, ports)) ? await restrictions.whyLeftAlone(name) : "its Talos is not declared";
-    if (why !== undefined) findings.set(name, { is: "left", why });
-    else
-      await examine(name).then(
-        (found) => findings.set(name, found),
-        (error: unknown) => unfit.set(name, explain(error)),
-      );
+    try {
+      const found: Finding = why === undefined ? await examine(name) : { is: "left", why };
+      if (found.is === "due") await tryJobs(name, ports, signal);
+      findings.set(name, found);
+    } catch (error) {
+      unfit.set(name, explain(error));
+    }
   };
   await forEachConcurrently(machines, readAtOnce, look, signal);
   signal.throwIfAborted();
   if (unfit.size > 0) {
-    throw new RefusedError(`the rollout does not start: ${machines.flatMap(({ name }) => unfit.get(name) ?? []).join("; ")}`, {
+    const reasons = new Set(machines.flatMap(({ name }) => unfit.get(name) ?? []));
+    throw new RefusedError(`the rollout does not start: ${[...reasons].join("; ")}`, {
       hint: "Fix this, or leave the machine out with `lightsout hold`",
     });
   }

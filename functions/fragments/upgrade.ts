@@ -1,4 +1,4 @@
-import { DeviceError, explain, RefusedError, type Step, TerminalError, upgradeRolledBack } from "#events";
+import { DeviceError, explain, isOlder, RefusedError, type Step, TerminalError, upgradeRolledBack } from "#events";
 import type { Ports } from "../define.ts";
 import type { Sleep } from "../fleet/records.ts";
 import type { SystemTarget } from "../rules/system-changes.ts";
@@ -79,7 +79,10 @@ export async function requireFit(
   const noDriver = gpuObstacle(gpus, target.extensions);
   if (noDriver !== undefined) refuse(noDriver, "Add the extension with their driver to its schematic in lightsout.yaml");
   const obstacle = upgradeObstacle({ from: now.version, to: target.version, kubernetes, gpus: 0 });
-  if (obstacle !== undefined) refuse(obstacle, "Upgrade Talos through every minor version, always to its latest patch");
+  const next = isOlder(target.version, now.version)
+    ? `Declare ${now.version} or a newer version in lightsout.yaml. Only a rebuild goes back, and it wipes the machine`
+    : "Upgrade Talos through every minor version, always to its latest patch";
+  if (obstacle !== undefined) refuse(obstacle, next);
   const before = (await ports.history.rolledBack(machine)).findLast(({ version }) => version === target.version);
   if (before && !again) {
     const at = new Date(before.at).toISOString();

@@ -37,7 +37,7 @@ export function upgradeObstacle({ from, to, kubernetes, gpus, extensions }: Upgr
   if (next === undefined) return `${to} is not a version of Talos 1`;
   const release = releases[next];
   if (!release) return `Lightsout does not know Talos 1.${next}, so it cannot check whether the upgrade is supported`;
-  if (next < now) return `${to} is older than ${from} and may not be able to read its data. Use lightsout rebuild`;
+  if (next < now) return `${to} is older than ${from} and may not be able to read its data`;
   if (isOlder(to, from)) return `${to} is older than ${from}`;
   if (next > now + 1) return `an upgrade from ${from} to ${to} would skip minor versions: upgrade to the latest 1.${now + 1} first`;
   if (now < release.over[0] || now > release.over[1]) return `${to} cannot be installed over ${from}`;

@@ -139,6 +139,13 @@ describe("the checks of a pool", () => {
     expect([box.did.cordon, box.did.upgrade]).toEqual([0, 0]);
   });
 
+  test("a Job that may not be created refuses a rollout before it asks", async () => {
+    const { rig, checks } = await site({}, workers({ checks: [load] }));
+    Object.assign(checks, { refusesJobs: true });
+    const { reason, status } = await endOf(rig, await rig.say("rollout-requested", { version, pool: "gpu" }));
+    expect([status, reason]).toEqual(["refused", expect.stringContaining("the rollout does not start: The check load cannot run")]);
+  });
+
   test("a Job that fails before the upgrade leaves the machine as it was found", async () => {
     const { rig, box, checks, upgrade } = await site({ checks: [{ ...load, when: ["before"] }] });
     checks.failing.set("load", "too hot");
