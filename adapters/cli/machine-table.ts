@@ -25,6 +25,7 @@ export function machineLines(machines: readonly MachineRow[], { live = false, wi
   if (machines.length === 0) return ["The inventory is empty; add machines to lightsout.yaml"];
   return [
     ...(wide ? table(wideHeads, machines.map(wideCells)) : table(narrowHeads, machines.map(narrowCells), { spare })),
+    ...sickLines(machines),
     ...declaredLines(machines, some),
     ...queuedLines(machines),
     ...(live && !wide ? answerLines(machines) : []),
@@ -127,14 +128,25 @@ function answerLines(machines: readonly MachineRow[]): string[] {
   return ["", "Power, as answered just now:", ...lines];
 }
 
+/** Lists each diagnosis once, because a sick machine may be Ready and on. */
+function sickLines(machines: readonly MachineRow[]): string[] {
+  const all = machines.flatMap(({ name, status }) => (status?.diagnosis ? { name, text: status.diagnosis.summary } : []));
+  return groupedLines("They do not serve (lightsout why <machine>):", all);
+}
+
+/** One line for each text, with the machines that it applies to. */
+function groupedLines(heading: string, all: readonly { readonly name: string; readonly text: string }[]): string[] {
+  const lines = [...Map.groupBy(all, ({ text }) => text)].map(([text, alike]) => `  ${some(alike.map(({ name }) => name))}: ${text}`);
+  return lines.length === 0 ? [] : ["", paint("bold", heading), ...lines];
+}
+
 /** Lists what BMCs and outlets can do and prove, once for all machines that are alike. A full BMC gets a line only in the wide table. */
 function wayLines(machines: readonly MachineRow[], wide: boolean): string[] {
   const isShown = ({ key, limits, proves }: Way) => wide || key === "mains" || (limits.length > 0 && proves.length > 0);
   const all = machines.flatMap(({ name, ways }) =>
     ways.filter(isShown).map((way) => ({ name, text: `${way.key === "bmc" ? way.name : "outlets"} ${wayText(way)}` })),
   );
-  const lines = [...Map.groupBy(all, ({ text }) => text)].map(([text, alike]) => `  ${some(alike.map(({ name }) => name))}: ${text}`);
-  return lines.length === 0 ? [] : ["", paint("bold", "How they are switched:"), ...lines];
+  return groupedLines("How they are switched:", all);
 }
 
 /** Lists each objection once, with all machines that it applies to. Texts that differ only in the machine's name or its BMC's address count as the same. */

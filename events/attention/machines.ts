@@ -23,7 +23,7 @@ export function entriesOfMachines(site: SiteRecords): Found[] {
     ...removedAsleep(site),
     ...foundOff(site, (machine) => unattended(machine) && !stopped.has(machine)),
     ...onSinceBackup(site),
-    ...lost(site, unattended),
+    ...lost(site, unattended, stopped),
     ...silentBmcs(site),
     ...partlyCarriedOut(site),
     ...marked(site),
@@ -222,7 +222,7 @@ function foundOff(site: SiteRecords, unattended: (machine: string) => boolean): 
   return [...ours, ...theirs];
 }
 
-function lost(site: SiteRecords, unattended: (machine: string) => boolean): Found[] {
+function lost(site: SiteRecords, unattended: (machine: string) => boolean, stopped: ReadonlySet<string>): Found[] {
   const mayBeOff = (machine: string) => site.power.get(machine)?.unproven === true && !site.attested.has(machine);
   const gone = [...site.incidents.values()]
     // If a person ended the recovery, people know about the loss. But a machine that is off stays listed, and so does one that may be.
@@ -233,7 +233,7 @@ function lost(site: SiteRecords, unattended: (machine: string) => boolean): Foun
   return byPlace("lost", "switch:", gone, site.placeOf).map(({ first, who, ...found }) => ({
     ...found,
     severity: severityOfDown(found.machines, site),
-    what: `${who} lost, and nothing is being done about it`,
+    what: `${who} lost, and ${found.machines.every((name) => stopped.has(name)) ? "a run waits for a person" : "nothing is being done about it"}`,
     why: first.last ? `${first.machine}: ${first.last.why}` : first.reason,
     ...adviceForLoss(first, site),
     afterMs: patienceMs,

@@ -1,6 +1,7 @@
 import { causeText, type Diagnosis, type DiagnosisCode } from "#adapters/operator/port.ts";
 import { type AmendEntries, type Found, filterAsync, listed, type NewEntry, shellWord } from "#events";
-import type { MachineFacts } from "../fleet/status.ts";
+import { isRecovering, type MachineFacts } from "../fleet/status.ts";
+import { isBeyondRecovery } from "../rules/diagnosis.ts";
 import { type Diagnosed, type DiagnosisSources, readDiagnosed } from "./diagnoses.ts";
 
 /** A machine that has not served for this long is listed, whatever works on it. The list is up to three minutes behind. */
@@ -100,7 +101,8 @@ function afterItsCause(entry: NewEntry, sick: ReadonlyMap<string, Diagnosed>): N
 
 function needsPerson({ diagnosis, facts }: Diagnosed): boolean {
   if (facts.hold) return false;
-  return comesAndGoes(diagnosis) || isOverdue(facts) || (diagnosis.lasting && !facts.run);
+  const mayBeHelped = facts.run !== undefined && !(isRecovering(facts) && isBeyondRecovery(diagnosis.code));
+  return comesAndGoes(diagnosis) || isOverdue(facts) || (diagnosis.lasting && !mayBeHelped);
 }
 
 /** Whether pods are without their machine, and no others do their work. A machine that never had a Node has no pods. */

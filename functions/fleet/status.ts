@@ -3,10 +3,12 @@ import type { Machine } from "#adapters/inventory/port.ts";
 import { type MachineStatus, type StatusState, statusStates } from "#adapters/operator/port.ts";
 import type { NodeLoad } from "#adapters/scheduling/port.ts";
 import {
+  builtinTypeOf,
   type Claim,
   type GpuFault,
   type Hold,
   type Incident,
+  isRecovery,
   type LedgerEntry,
   type MachineGpus,
   type Obligation,
@@ -60,6 +62,10 @@ export function statusOf(facts: MachineFacts): MachineStatus {
 /** Whether nobody has ordered it off, and it does not sleep. */
 export const shouldServe = (facts: MachineFacts): boolean => facts.entry.want !== "off" && !sleeps(facts);
 
+/** Whether its run is a recovery that waits for nobody's answer. */
+export const isRecovering = ({ run }: MachineFacts): boolean =>
+  run !== undefined && isRecovery(builtinTypeOf(run.event)) && !waitsForPerson(run);
+
 /** What the rules of diagnoses see of a machine. */
 export function symptomsOf(facts: MachineFacts): Symptoms {
   const { cluster, hasTalos, health, machine, node, now, repairs } = facts;
@@ -78,6 +84,7 @@ export function symptomsOf(facts: MachineFacts): Symptoms {
     isLost: isLost(facts, seen),
     barred: facts.entry.quarantine ? "quarantined" : facts.hold ? "held" : facts.restraint,
     run: facts.run?.run,
+    isRecovering: isRecovering(facts),
   };
 }
 

@@ -9,7 +9,7 @@ const patienceMs = 10 * 60_000;
 
 const needs: Readonly<Record<Remedy, string>> = {
   none: "",
-  report: "Nothing is done about it",
+  report: "The card gets no repair for this alone",
   reboot: "It needs a reboot through the firmware",
   "cold-cycle": "It needs a power cycle",
   replace: "No restart helps: the card needs service",

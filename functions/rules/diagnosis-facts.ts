@@ -87,6 +87,8 @@ export interface Symptoms {
   readonly barred: "quarantined" | "held" | "frozen" | "observed" | undefined;
   /** The run that works on it or waits to. */
   readonly run: string | undefined;
+  /** That run is a recovery, and waits for nobody's answer. */
+  readonly isRecovering?: boolean;
 }
 
 /** Between two tries of a service that crashes, its state is `Waiting` (Talos's system/runner/restart). */

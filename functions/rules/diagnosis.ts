@@ -14,6 +14,9 @@ const maxEvidence = 10;
 /** With these causes pods hang in Terminating, even if the kubelet reports. */
 const keepPods: readonly DiagnosisCode[] = ["runtime-down", "kubelet-down", "shutdown-stuck", "drive-failed"];
 
+/** With these causes the cluster has lost a machine that still answers. Its recovery only waits for it to fall silent. */
+export const isBeyondRecovery = (code: DiagnosisCode): boolean => code === "kubelet-down" || code === "not-reporting";
+
 /** Why a machine that should serve does not; `undefined` if it serves, or nothing can be known. Reads nothing. */
 export function diagnose(symptoms: Symptoms): Diagnosis | undefined {
   const { cluster, machine, now, record, seen } = symptoms;
@@ -58,12 +61,12 @@ function firstCause(symptoms: Symptoms): Finding | undefined {
 const distinct = (all: readonly Clue[]): Clue[] => all.filter((one, at) => all.findIndex(({ text }) => text === one.text) === at);
 
 function nextStep(finding: Finding, symptoms: Symptoms): NextStep {
-  const { barred, machine, run } = symptoms;
+  const { barred, isRecovering, machine, run } = symptoms;
   const command = orderFor(finding, symptoms);
   if (command === undefined) return { hands: finding.hands };
   if (barred) return { hands: `${unbar[barred](machine.name)}, and then order ${command}` };
   // Only a hard power cycle takes a machine from a run that has taken it down.
-  const isUnderWay = run !== undefined && finding.code !== "shutdown-stuck" && finding.code !== "kubelet-down";
+  const isUnderWay = run !== undefined && finding.code !== "shutdown-stuck" && !(isRecovering && isBeyondRecovery(finding.code));
   return { command: isUnderWay ? `lightsout show ${run}` : command };
 }
 

@@ -138,7 +138,7 @@ test("an unknown code is only reported, and its fault ends after a day without s
   const { box, clock, open, ports, runtime, told } = await start();
   box.gpus.logXid(999);
   expect(await open()).toMatchObject([{ remedy: "report" }]);
-  expect(await told()).toEqual(["news: GPU 0000:10:00.0 of gpu: Xid 999. Nothing is done about it"]);
+  expect(await told()).toEqual(["news: GPU 0000:10:00.0 of gpu: Xid 999. The card gets no repair for this alone"]);
   await createGpuRecords(runtime.store).change("gpu", clock.now(), (record) => ({
     ...record,
     faults: record.faults.map((fault) => ({

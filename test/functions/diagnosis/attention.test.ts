@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { machineLines } from "#adapters/cli/machine-table.ts";
 import { exposition } from "#adapters/http/metrics.ts";
 import { holdRequested } from "#events";
 import { findSick } from "#functions/diagnosis/attention.ts";
@@ -112,3 +113,16 @@ test("a machine on which a run works is listed only when that takes too long", a
     { what: "a is down: the machine is silent", commands: [`lightsout show ${run}`, "lightsout why a"] },
   ]);
 });
+
+test.for([true, false])(
+  "a recovery that only waits for silence does not put off the entry; the kubelet answers: %s",
+  async (kubeletAnswers) => {
+    const site = await startSite({ machines, recovers: true });
+    site.box("a").sickness.begin("dead-kubelet");
+    site.box("a").host.kubeletAnswers = kubeletAnswers;
+    await site.pass(8);
+    expect(await site.runsOf("a")).toMatchObject([{ function: "node-lost", status: "waiting" }]);
+    expect(await site.entries()).toMatchObject([{ machines: ["a"], commands: expect.objectContaining({ 0: "lightsout repair a" }) }]);
+    expect(machineLines((await operatorOf(site).machines({})).machines, {})).toContainEqual(expect.stringMatching(/^ {2}a: .*the kubelet/));
+  },
+);
