@@ -52,6 +52,8 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
       if (isRefused && (hadFewerGpus || box.facts.gpus !== world.machine(sent.machine).facts.gpus)) return false;
       // A wake shows nothing about a workload if the pods of another took the machine, or if it failed afterwards.
       if (isRefused && hasServed(one)) return pool.wasAlone(cause, one.at) && (observed.lastFaultAt.get(one.machine) ?? 0) < one.at;
+      // A machine that has lost its power since is no longer on its way.
+      if (box.power() === "off" && (observed.lastFaultAt.get(one.machine) ?? 0) > one.at) return false;
       return runs.get(one.run)?.ended === undefined && now() - one.at < box.host.bootMs && pool.wasPutToSleep(one.machine);
     });
     // Several workloads share machines, so each machine is sure to take only one pod.
