@@ -37,13 +37,13 @@ export function createMessageJudge(onCall: OnCall, site: Site, wrong: (invariant
   const judgeUrgent = createUrgentJudge(onCall, site, wrong);
   /** When each open message last had a cause. */
   const neededAt = new Map<OnPhone, number>();
-  /** When runs began anew. Their old questions are void, so each may ring once more. */
-  const restartedAt: number[] = [];
+  /** When runs began anew, or went on after a person's answer. Each may then ring once more, with a new question or its end. */
+  const movedAt: number[] = [];
   let [judged, deaths, calmSince, answeredAt] = [0, 0, 0, Number.NEGATIVE_INFINITY];
   return {
     fact(fact: Fact) {
       if (fact.is === "asked") questions.set(fact.nonce, { ask: fact.ask, at: observed.now() });
-      if (fact.is === "restarted") restartedAt.push(observed.now());
+      if (fact.is === "restarted" || (fact.is === "decided" && fact.approved)) movedAt.push(observed.now());
     },
     event(event: StoredEvent) {
       const { data, source, type } = event;
@@ -62,7 +62,7 @@ export function createMessageJudge(onCall: OnCall, site: Site, wrong: (invariant
       for (const version of onCall.versions.slice(judged)) {
         if (now - calmSince > 3 * minuteMs) wrong(promised.back, falselyBack(version, site));
         if (!version.isFirst) continue;
-        wrong(promised.bounded, tooMany(version, onCall, restartedAt));
+        wrong(promised.bounded, tooMany(version, onCall, movedAt));
         // A process that dies between sending and recording leaves a message that nobody knows.
         if (dead === deaths) neededAt.set(version.of, now);
       }
@@ -129,8 +129,8 @@ function falselyBack({ at, message }: Version, { world }: Site): string | undefi
   return down && `${down} is down, and a message says: ${message.text}`;
 }
 
-function tooMany({ at, of: { person } }: Version, { versions }: OnCall, restartedAt: readonly number[]): string | undefined {
-  const allowed = maxRingsPerHour + restartedAt.filter((one) => at - one < 60 * minuteMs).length;
+function tooMany({ at, of: { person } }: Version, { versions }: OnCall, movedAt: readonly number[]): string | undefined {
+  const allowed = maxRingsPerHour + movedAt.filter((one) => at - one < 60 * minuteMs).length;
   const { length } = versions.filter((one) => one.isFirst && one.of.person === person && at - one.at < 60 * minuteMs);
   return length > allowed ? `${person} has got ${length} messages within an hour` : undefined;
 }
