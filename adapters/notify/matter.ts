@@ -16,6 +16,8 @@ export interface Matter {
   /** Later entries join the matter if they share one of these: an entry's id, a machine, a rollout or a place. */
   readonly keys: readonly string[];
   readonly machines: readonly string[];
+  /** Those that its message names now, and those that a person has left alone. Absent in the records of earlier releases. */
+  readonly shown?: readonly string[];
   /** The runs that have waited for a person. */
   readonly runs: readonly string[];
   /** The open questions. */

@@ -53,7 +53,7 @@ export async function readResponses(
   return [
     ...decisions.flat().map((decision) => ({ ...decision, answersAll: decision.answersAll && !othersAsk })),
     ...(active.freeze && active.freeze.by !== frozenByLightsout && machines.length > 0
-      ? responseOf(active.freeze, "froze everything", machines, true)
+      ? responseOf(active.freeze, "froze everything", matter.shown ?? machines, true)
       : []),
     ...(hold ? responseOf(hold, `put a hold on ${listed(held)}`, held, held.length === machines.length) : []),
   ];

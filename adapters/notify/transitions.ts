@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { isSameJson } from "#events";
-import { alarmFor } from "./alarm.ts";
+import { alarmFor, leftAlone } from "./alarm.ts";
 import type { NotifyPolicy } from "./context.ts";
 import { type Item, maxMachines } from "./grouping.ts";
 import type { Action, AskedQuestion, Matter, Offer } from "./matter.ts";
@@ -56,6 +56,7 @@ export function withItems(matter: Matter, items: readonly Item[], now: number, p
     ...{ severity, text, lines, asked, alarm, known },
     keys: joined(matter.keys, keys),
     machines: joined(matter.machines, machines.slice(0, maxMachines), maxMachines),
+    shown: joined(matter.shown?.filter((machine) => leftAlone(machine) in matter.known) ?? [], machines, maxMachines),
     runs: joined(matter.runs, runs, maxMachines),
     offers: offersFor(matter.id, actions, offers, asked, now),
   };
