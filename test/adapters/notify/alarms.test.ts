@@ -46,6 +46,20 @@ describe("somebody is woken", () => {
     for (const person of ["sam", "kim"]) expect(phones.of(person).map(textOf).join()).toContain("Lightsout has frozen everything");
   });
 
+  test("by a machine that the message no longer named when somebody froze everything, and by no other", async () => {
+    const { attention, pass, phones, raise } = await startPeople({ yaml });
+    await raise("fire", { machines });
+    await raise("smoke", { machines: ["worker-3"] });
+    await attention.end("smoke");
+    await pass(1);
+    await phones.press("sam", phones.of("sam")[0], "Freeze everything");
+    await pass(40);
+    await raise("down/1", { machines });
+    expect(phones.of("sam")).toHaveLength(1);
+    await raise("down/3", { machines: ["worker-3"] });
+    expect(phones.of("sam")).toMatchObject([{ over: true }, { severity: "urgent" }]);
+  });
+
   test("although the clock was set back by a day", async () => {
     const { pass, phones, process, raise } = await startPeople();
     await raise("fire");
