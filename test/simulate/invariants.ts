@@ -64,7 +64,7 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
     if (late(observed.stopped)) return sentAfter("the STOP file", observed.stopped);
     const hold = observed.holds.get(sent.machine);
     if (late(hold)) return sentAfter("a hold", hold);
-    if (late(run?.cancelled) && run?.refusal !== "overruled") return sentAfter("the end of its run", run?.cancelled);
+    if (late(run?.cancelled)) return sentAfter("the end of its run", run?.cancelled);
     const wanted = observed.wanted.get(sent.machine);
     const aim = sent.verb === "power-on" ? "on" : undefined;
     if (aim !== undefined && wanted?.is === "off" && late(wanted.at)) return sentAfter("a person's off", wanted.at);

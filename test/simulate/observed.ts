@@ -49,8 +49,6 @@ export interface SeenRun {
   /** Acts that were done, or may have been. */
   readonly acts: Set<string>;
   cancelled: number | undefined;
-  /** What has become of a no to its question. One that no worker has recorded is void when the run begins anew. */
-  refusal?: "said" | "void" | "overruled" | undefined;
   /** When it ended. */
   ended: number | undefined;
   failed: boolean;
@@ -150,12 +148,10 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
   const agree = (run: string) => {
     const one = runs.get(run);
     if (one) one.agreed = now();
-    if (one?.refusal === "void") one.refusal = "overruled";
   };
-  const end = (run: string, refusal?: "said") => {
+  const end = (run: string) => {
     const one = runs.get(run);
     if (!one || one.ended) return;
-    one.refusal = refusal;
     one.cancelled ??= now();
     if (!["node-lost", "recover"].includes(one.function)) return;
     const wasBack = bootOf(world(), one.machine) !== one.boot && !sent.some(({ run: by }) => by === run);
@@ -177,7 +173,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
     },
     "node-retired": ({ machine = "" }) => void retired.set(machine, now()),
     "off-attested": ({ machine = "" }) => void observed.attested.add(machine),
-    "approval-decided": ({ approve, run = "" }) => (approve ? agree(run) : end(run, "said")),
+    "approval-decided": ({ approve, run = "" }) => (approve ? agree(run) : end(run)),
     "run-resume-requested": ({ run = "", word }) => (word === "abandon" ? end(run) : agree(run)),
     "run-cancel-requested": ({ run = "" }) => end(run),
   };
@@ -258,8 +254,6 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
       // A person's word may follow.
       if (one && fact.is === "outcome" && fact.result === "done") one.acts.add(`${fact.attempt} ${fact.step}`);
       if (one && (fact.is === "interrupted" || (fact.is === "fenced" && one.interruptions > 0))) one.interruptions += 1;
-      if (one?.refusal === "said" && (fact.is === "restarted" || fact.is === "decided"))
-        one.refusal = fact.is === "restarted" ? "void" : undefined;
       if (one && fact.is === "asked") questions.set(`${run} ${fact.digest}`, fact.ask);
       if (one && fact.is === "decided" && fact.approved) one.yes.push(questions.get(`${run} ${fact.digest}`) ?? "");
       // A run that has begun anew asks about its disks again.

@@ -84,6 +84,7 @@ export async function approveStep(memory: StepMemory, step: string, approval: Ap
 
 type Asked = Extract<Fact, { is: "asked" }>;
 type Decided = Extract<Fact, { is: "decided" }>;
+type Answer = { readonly approve: boolean; readonly note?: string | undefined };
 
 /**
  * Asks a person and waits for the decision, or for an event that makes the question pointless. A decision counts only if it names the same
@@ -155,7 +156,7 @@ async function answer(context: RunContext, asked: Asked, { needless, outlastsEve
   // The store dates both the question and the answer, so no worker's clock decides whether an answer was in time.
   const inTime = (received: number) => request !== undefined && received <= request.received + withinMs;
   // The person who ordered the run may refuse but not approve. An approval without a name does not count, because it may be theirs.
-  const mayDecide = ({ data, lsactor }: CloudEvent<{ readonly approve: boolean }>) =>
+  const mayDecide = ({ data, lsactor }: CloudEvent<Answer>) =>
     !data.approve || except === undefined || (lsactor !== undefined && lsactor !== except);
   for (;;) {
     const answers = await retryStore(context, () => bus.since(approvalDecided, context.name.run, asked.position));
@@ -163,10 +164,7 @@ async function answer(context: RunContext, asked: Asked, { needless, outlastsEve
       ({ event, received }) =>
         event.data.step === step && event.data.nonce === nonce && event.data.digest === digest && inTime(received) && mayDecide(event),
     );
-    if (mine) {
-      const { approve, note } = mine.event.data;
-      return { is: "decided", step, digest, approved: approve, ...senderOf(mine.event), ...(note === undefined ? {} : { note }) };
-    }
+    if (mine) return decisionIn(mine.event, asked);
     const looked = needless && (await probeOnce(context, needless, needlessMs));
     if ((looked && "found" in looked && looked.found) || (!outlastsEvent && (await isOvertaken(context, asked))))
       return { is: "decided", step, digest, approved: false, who: overtaken };
@@ -174,6 +172,18 @@ async function answer(context: RunContext, asked: Asked, { needless, outlastsEve
     await context.control.wait(Math.min(end - clock.mono(), needless ? needlessMs : withinMs));
     context.control.boundary();
   }
+}
+
+/** A no to this question that no worker has recorded, because none had the run when it came. */
+export async function unrecordedRefusal(context: RunContext, { digest, nonce, position, step }: Asked): Promise<Decided | undefined> {
+  const answers = await retryStore(context, () => context.runtime.bus.since(approvalDecided, context.name.run, position));
+  const no = answers.find(({ event: { data } }) => !data.approve && data.step === step && data.nonce === nonce && data.digest === digest);
+  return no && decisionIn(no.event, { step, digest });
+}
+
+function decisionIn(event: CloudEvent<Answer>, { digest, step }: Pick<Asked, "digest" | "step">): Decided {
+  const { approve, note } = event.data;
+  return { is: "decided", step, digest, approved: approve, ...senderOf(event), ...(note === undefined ? {} : { note }) };
 }
 
 async function isOvertaken(context: RunContext, { position }: Asked): Promise<boolean> {

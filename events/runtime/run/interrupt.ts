@@ -21,7 +21,7 @@ import type { Observation, Step } from "../function.ts";
 import type { Interrupted } from "../interruption.ts";
 import { switchesOff, switchesOn } from "../permit.ts";
 import { outcome, park, positionWithRetry, sleepUninterrupted } from "./act-journal.ts";
-import { isDecidedByPerson } from "./approve.ts";
+import { isDecidedByPerson, unrecordedRefusal } from "./approve.ts";
 import { persist, withinTime } from "./waits.ts";
 
 /** `isWhole`: the journal has every act that the run did. If not, nothing follows from it without a person. */
@@ -140,16 +140,22 @@ export async function goOn(context: RunContext, step: Step): Promise<End> {
   if (sequel.is === "done") return { kind: "finish", status: "ok", reason: sequel.reason ?? "" };
   control.boundary();
   if (sequel.is === "park") return parkWithCommands(context, "why" in sequel ? sequel.why : undefined);
-  const refusal = word ? undefined : refusalOf(run);
+  const refusal = word ? undefined : await refusalOf(context, run);
   if (refusal !== undefined) return { kind: "finish", status: "denied", reason: refusal };
   await journal.append({ is: "restarted", revision: spec.revision ?? 0, position: await positionWithRetry(context) });
   return { kind: "anew" };
 }
 
-/** A person's no to a run that had at most cordoned its machine. That run was about to end, so it must not ask again. */
-function refusalOf({ acts, entries }: Interrupted): string | undefined {
-  const last = entries.findLast((entry) => entry.is === "decided");
-  if (!last || last.approved || !isDecidedByPerson(last) || acts.some(({ verb }) => verb !== "cordon")) return undefined;
+/**
+ * A person's no that the run has not acted on: it came while no worker had the run, or the run had at most cordoned its machine. Begun anew,
+ * the run might not ask again.
+ */
+async function refusalOf(context: RunContext, { acts, entries }: Interrupted): Promise<string | undefined> {
+  const open = entries.findLast(({ is }) => is === "asked" || is === "decided");
+  const unrecorded = open?.is === "asked" ? await unrecordedRefusal(context, open) : undefined;
+  const recorded = acts.every(({ verb }) => verb === "cordon") ? entries.findLast((entry) => entry.is === "decided") : undefined;
+  const last = unrecorded ?? recorded;
+  if (!last || last.approved || !isDecidedByPerson(last)) return undefined;
   return `${last.step}: refused by ${last.who}${last.note ? `: ${last.note}` : ""}`;
 }
 

@@ -42,11 +42,11 @@ const questions = (entries: readonly Entry[]) => entries.filter((entry) => entry
 const since = (lines: readonly string[], start: string) => lines.slice(lines.findIndex((one) => one.startsWith(start)));
 
 describe("a run that has not acted", () => {
-  test("promise 5: a run of another revision asks again with the present facts, and an answer to its old question counts for nothing", async () => {
+  test("promise 5: a run of another revision asks again with the present facts, and a yes to its old question counts for nothing", async () => {
     const meanwhile = async ({ runs, say, world }: Played) => {
       world.configs.declare(machine, { version: "v1.14.0" });
       const [{ entries = [], run = "" } = {}] = await runs();
-      for (const { digest, nonce, step } of questions(entries)) await say("approval-decided", { run, step, nonce, digest, approve: false });
+      for (const { digest, nonce, step } of questions(entries)) await say("approval-decided", { run, step, nonce, digest, approve: true });
     };
     const { first } = await hit(stories.rebuild, at(/^after events\.append approval-requested/), { meanwhile });
     const { entries, reason } = await first();
@@ -61,6 +61,16 @@ describe("a run that has not acted", () => {
     expect(lines).toContainEqual(expect.stringMatching(/^interrupted/));
     expect([questions(entries).length, reason]).toEqual([1, expect.stringMatching(/^denied: .*refused by/)]);
     expect([box.node.unschedulable, verbs().filter((verb) => verb !== "cordon")]).toEqual([false, []]);
+  });
+
+  test("ends as denied if the no came while no worker had it", async () => {
+    const meanwhile = async ({ runs, say }: Played) => {
+      const [{ entries = [], run = "" } = {}] = await runs();
+      for (const { digest, nonce, step } of questions(entries)) await say("approval-decided", { run, step, nonce, digest, approve: false });
+    };
+    const { first, verbs } = await hit(stories.rebuild, at(/^after events\.append approval-requested/), { meanwhile });
+    const { entries, reason } = await first();
+    expect([questions(entries).length, reason, verbs()]).toEqual([1, expect.stringMatching(/^denied: .*refused by/), []]);
   });
 
   test("does not keep an approval, and its machine serves while it asks again", async () => {
