@@ -37,6 +37,9 @@ const maxCovered = 3;
 
 const kindOf = ({ id }: NewEntry): string => id.split("/", 1)[0] ?? "";
 const saysDown = (entry: NewEntry): boolean => !aboutWaits.has(kindOf(entry)) && kindOf(entry) !== "quarantine";
+/** Whether the entry tells all that the diagnosis does. A control plane stays "lost" during its whole recovery, even if it is off. */
+const tellsAll = (entry: NewEntry, one: Diagnosed): boolean =>
+  isPlain(one) && saysDown(entry) && !(one.diagnosis.code === "off" && kindOf(entry) === "control-plane");
 const nameOf = ({ facts }: Diagnosed): string => facts.machine.name;
 const isPlain = ({ diagnosis }: Diagnosed): boolean => plain.includes(diagnosis.code);
 const comesAndGoes = ({ code }: Diagnosis): boolean => code === "flapping" || code === "restarting";
@@ -67,9 +70,7 @@ export function findSick(sources: DiagnosisSources, isCovered?: (machine: string
     for (const entry of due) {
       if (kindOf(entry) === "left") amended.set(entry.id, afterItsCause(entry, sick));
       const all = about(entry);
-      const known = all.filter(
-        (one) => (!isPlain(one) || !saysDown(entry)) && (one.diagnosis.lasting || one.facts.health?.os || isOverdue(one.facts)),
-      );
+      const known = all.filter((one) => !tellsAll(entry, one) && (one.diagnosis.lasting || one.facts.health?.os || isOverdue(one.facts)));
       const causes = [...Map.groupBy(known, idOf).values()].slice(0, maxCauses);
       for (const one of [...all.filter(isPlain), ...causes.flat()]) told.add(one);
       if (all.length === 0 || aboutGpus.has(kindOf(entry))) continue;

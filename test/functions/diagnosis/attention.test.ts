@@ -1,6 +1,7 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { machineLines } from "#adapters/cli/machine-table.ts";
 import { exposition } from "#adapters/http/metrics.ts";
+import { watchPower } from "#adapters/power/watcher.ts";
 import { holdRequested } from "#events";
 import { findSick } from "#functions/diagnosis/attention.ts";
 import powerOff from "#functions/power-off.ts";
@@ -126,3 +127,13 @@ test.for([true, false])(
     expect(machineLines((await operatorOf(site).machines({})).machines, {})).toContainEqual(expect.stringMatching(/^ {2}a: .*the kubelet/));
   },
 );
+
+test("a lost control plane that is off is said to be off", async () => {
+  const site = await startSite({ machines });
+  site.box("a").press("off");
+  onTestFinished(watchPower({ power: site.ports.power, machines: () => ["a"], runtime: site.runtime }));
+  await site.pass(13);
+  const due = [{ id: "control-plane/a", severity: "urgent", what: "The control plane a is lost", machines: ["a"], commands: [] }];
+  const { amended, found } = await findSick(site)({ due, pending: [], raised: [] });
+  expect([amended.get("control-plane/a").why, found]).toEqual([expect.stringMatching(/^a: .*\boff\b/), []]);
+});
