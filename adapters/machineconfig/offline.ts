@@ -59,6 +59,10 @@ export function createOfflineCheck(mayBeAbsent: (patch: string) => boolean): (ma
     }
     const all = await createMachineConfigs(() => declaration).problems(machine);
     const problems = all.filter(({ code }) => !ofSecrets.includes(code));
+    // Composing stops at the first patch that is wrong, and a pull request may have several.
+    const hasStopped = problems.some(({ code }) => code === "unreadable");
+    const ofPatches = hasStopped ? declaration.patches.flatMap((file) => judgePatch(file, declaration)) : [];
+    if (ofPatches.some(({ level }) => level === "error")) return { problems: ofPatches };
     return { problems, lacksSecrets: problems.length < all.length };
   };
 }

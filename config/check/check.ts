@@ -7,6 +7,7 @@ import { createOfflineCheck, type OfflineVerdict } from "#adapters/machineconfig
 import type { MachineProblems, NotChecked } from "#adapters/operator/port.ts";
 import { LightsoutError, listed, milliseconds } from "#events";
 import { shortGrace } from "#functions/recovery/grace.ts";
+import { checkSettings } from "../doctor/settings.ts";
 import { ConfigError, type LoadedConfig, loadConfig } from "../load.ts";
 import { namedFiles } from "../schema/paths.ts";
 import { placed } from "../schema/problem.ts";
@@ -31,7 +32,8 @@ export async function checkFile(asked: { readonly config: string; readonly machi
   const ok = !machines.some(({ problems }) => problems.some(({ level }) => level === "error"));
   const tooShort = shortGrace(milliseconds(loaded.config.grace));
   const ofInventory = loaded.warnings.map((one) => ({ message: placed(one), fix: one.fix }));
-  const warnings = [...ofInventory, ...(tooShort ? [{ message: tooShort.seen, fix: tooShort.todo }] : []), ...standIns];
+  const ofSettings = checkSettings(loaded.config).map(({ name, seen, todo = "" }) => ({ message: `${name}: ${seen}`, fix: todo }));
+  const warnings = [...ofInventory, ...ofSettings, ...(tooShort ? [{ message: tooShort.seen, fix: tooShort.todo }] : []), ...standIns];
   return { ok, file, problems: [], warnings, machines, notChecked: [...notChecked, ...beyondTheFile(loaded, [...references])] };
 }
 
@@ -95,10 +97,12 @@ function beyondTheFile({ config, file }: LoadedConfig, references: readonly stri
   const ofMachines = new Set(config.machines.flatMap(({ talos }) => (talos ? [talos.base, ...talos.patches] : [])));
   const absent = namedFiles(config).filter(({ needed, path }) => needed !== "made" && !ofMachines.has(path) && !existsSync(path));
   const names = absent.map(({ path }) => (path.startsWith(`${dirname(file)}${sep}`) ? relative(dirname(file), path) : path));
+  const extensions = new Set(config.machines.flatMap(({ talos }) => talos?.schematic?.extensions ?? []));
   const gap = (what: string, why: string): NotChecked => ({ what, why, machines: [] });
   return [
     ...(references.length > 0 ? [gap(`the secrets ${listed(references)}`, "this check reads none")] : []),
     ...(names.length > 0 ? [gap(`the files ${listed(names)}`, "they are not here")] : []),
+    ...(extensions.size > 0 ? [gap(`the extensions ${listed([...extensions])}`, "only the Image Factory knows which exist")] : []),
     ...(config.functions === undefined ? [] : [gap("your own functions and their events", "this check runs no code")]),
     gap("logins, devices and the permissions of files", "lightsout doctor checks them where Lightsout runs"),
     gap("whether machines can get there from what they run", "the plan of the rollout shows that"),

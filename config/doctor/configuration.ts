@@ -5,12 +5,12 @@ import { listed } from "#events";
 import { type LoadedConfig, loadConfig } from "../load.ts";
 import { ConfigError, placed } from "../schema/problem.ts";
 import type { Config } from "../schema/schema.ts";
-import { extensionForm } from "../schema/schematic.ts";
 import type { Environment } from "../schema/secret.ts";
 import { isBuiltin, loadFunctions, shadowedBy } from "../wire/functions.ts";
 import { stopFile } from "../wire/policy.ts";
 import { type Finding, findings, ok, warning } from "./check.ts";
 import { checkFiles, checkStop } from "./files.ts";
+import { checkSettings } from "./settings.ts";
 
 /** Reads the configuration, or returns all of its problems. */
 export function readConfig(file: string, env: Environment): LoadedConfig | { readonly checks: readonly Check[] } {
@@ -48,8 +48,7 @@ export async function checkConfig(loaded: LoadedConfig, withinMs: number): Promi
     checkMachines(config),
     ...warnings.map((one) => warning("inventory", placed(one), one.fix)),
     ...(unread.length > 0 ? [ok("columns", `not read: ${unread.map(shown).join(", ")}`)] : []),
-    ...checkWatts(config),
-    ...checkExtensions(config),
+    ...checkSettings(config),
     ok("trust", trustOf(config)),
     ...(await findings("files", withinMs, async () => checkFiles(loaded))),
     ...(await findings("functions", withinMs, () => checkFunctions(config))),
@@ -73,36 +72,6 @@ function checkMachines({ machines }: Config): Finding {
   const pools = counted(machines.map(({ pool }) => pool));
   const bmcs = without.length === 0 ? "all with a BMC" : `without a BMC: ${listed(without)}`;
   return ok("machines", `${machines.length}, ${bmcs}; pools ${pools}`);
-}
-
-/** Finds machines whose draw is a guess, and machines that a limit of watts would always keep off. */
-export function checkWatts({ machines, watts: { limit = Infinity, perRack = Infinity } = {} }: Config): Finding[] {
-  const least = Math.min(limit, perRack);
-  if (least === Infinity) return [];
-  const warn = (applies: (machine: Config["machines"][number]) => boolean, what: string, todo: string) => {
-    const names = machines.filter(applies).map(({ name }) => name);
-    return names.length === 0 ? [] : [warning("watts", `${what}: ${listed(names)}`, todo)];
-  };
-  return [
-    ...warn(({ bmc, watts }) => !bmc && watts === undefined, "without a BMC their draw is a guess", "Declare it with the key watts"),
-    ...warn(({ watts = 0 }) => watts > least, `they draw more than ${least} W, and are never switched on`, "Raise the limit"),
-    ...warn(({ rack }) => perRack < Infinity && rack === undefined, "they have no rack, and count as one", "Write the rack of each"),
-  ];
-}
-
-/** Finds names that no extension can have, such as two names with a comma between them. */
-export function checkExtensions({ machines }: Config): Finding[] {
-  const uses = machines.flatMap(({ name, talos }) => (talos?.schematic?.extensions ?? []).map((extension) => ({ name, extension })));
-  const wrong = uses.filter(({ extension }) => !extensionForm.test(extension));
-  return Array.from(
-    Map.groupBy(wrong, ({ extension }) => extension),
-    ([extension, some]) =>
-      warning(
-        "extensions",
-        `${JSON.stringify(extension)} is not the name of an extension, so there is no image for ${listed(some.map(({ name }) => name))}`,
-        "Write each one like siderolabs/intel-ucode, as an item of its own",
-      ),
-  );
 }
 
 const trustOf = ({ machines }: Config): string =>

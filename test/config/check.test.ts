@@ -126,3 +126,22 @@ test.each(["repair: reboot", "gpuFaults: reboot", "offFor: 20s"])("says where a 
   expect(text).toContain("is not a known key\n  → Write it in defaults, a pool or a machine");
   expect(code).toBe(1);
 });
+
+test.each([undefined, generated("worker")])("names every patch that is wrong (%#)", async (base) => {
+  const patches = { "all.yaml": "machine: { sysctl: {} }", "good.yaml": "machine: {}", "more.yaml": "machine: {" };
+  const { code, text } = await check({ ...changed("./all.yaml", "./all.yaml, ./good.yaml, ./more.yaml"), ...patches, "worker.yaml": base });
+  expect([code, text.match(/\w+(?=\.yaml)/g).filter((name) => `${name}.yaml` in patches)]).toEqual([1, ["all", "more"]]);
+});
+
+test("warns of a power cycle that nothing can do, and passes", async () => {
+  const { code, text } = await check(changed("defaults: {", "defaults: { repair: power-cycle,"));
+  expect(text).toContain("warning: repair: power-cycle is allowed, but no BMC or outlet can switch off w-2\n  → Write bmc or mains");
+  expect(code).toBe(0);
+  expect((await check(changed("defaults: {", "defaults: { repair: reboot,"))).text).not.toContain("warning");
+});
+
+test("warns of a name that no extension can have, and says that it does not know which exist", async () => {
+  const { text } = await check(changed("patches:", "extensions: ['iscsi-tools intel-ucode', siderolabs/iscsi-tols], patches:"));
+  expect(text).toMatch(/warning: extensions: .* is not the name of an extension/);
+  expect(text).toMatch(/the extensions .*siderolabs\/iscsi-tols.*: only the Image Factory knows which exist/);
+});

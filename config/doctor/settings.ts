@@ -1,0 +1,47 @@
+import { listed } from "#events";
+import { cycleOf } from "#functions/rules/repair.ts";
+import type { Config } from "../schema/schema.ts";
+import { extensionForm } from "../schema/schematic.ts";
+import { machinesOf } from "../wire/machines.ts";
+import { type Finding, warning } from "./check.ts";
+
+/** Warns of settings that are valid and cannot work. It needs only the file, so `config check --config` shows them too. */
+export const checkSettings = (config: Config): Finding[] => [...checkWatts(config), ...checkExtensions(config), ...checkRepair(config)];
+
+/** Finds machines whose draw is a guess, and machines that a limit of watts would always keep off. */
+export function checkWatts({ machines, watts: { limit = Infinity, perRack = Infinity } = {} }: Config): Finding[] {
+  const least = Math.min(limit, perRack);
+  if (least === Infinity) return [];
+  const warn = (applies: (machine: Config["machines"][number]) => boolean, what: string, todo: string) => {
+    const names = machines.filter(applies).map(({ name }) => name);
+    return names.length === 0 ? [] : [warning("watts", `${what}: ${listed(names)}`, todo)];
+  };
+  return [
+    ...warn(({ bmc, watts }) => !bmc && watts === undefined, "without a BMC their draw is a guess", "Declare it with the key watts"),
+    ...warn(({ watts = 0 }) => watts > least, `they draw more than ${least} W, and are never switched on`, "Raise the limit"),
+    ...warn(({ rack }) => perRack < Infinity && rack === undefined, "they have no rack, and count as one", "Write the rack of each"),
+  ];
+}
+
+/** Finds names that no extension can have, such as two names with a comma between them. */
+export function checkExtensions({ machines }: Config): Finding[] {
+  const uses = machines.flatMap(({ name, talos }) => (talos?.schematic?.extensions ?? []).map((extension) => ({ name, extension })));
+  const wrong = uses.filter(({ extension }) => !extensionForm.test(extension));
+  return Array.from(
+    Map.groupBy(wrong, ({ extension }) => extension),
+    ([extension, some]) =>
+      warning(
+        "extensions",
+        `${JSON.stringify(extension)} is not the name of an extension, so there is no image for ${listed(some.map(({ name }) => name))}`,
+        "Write each one like siderolabs/intel-ucode, as an item of its own",
+      ),
+  );
+}
+
+/** Finds machines whose repair may cut a power that nothing can cut. */
+function checkRepair(config: Config): Finding[] {
+  const names = machinesOf(config).flatMap((machine) => (machine.repair === "power-cycle" && !cycleOf(machine) ? machine.name : []));
+  if (names.length === 0) return [];
+  const seen = `power-cycle is allowed, but no BMC or outlet can switch off ${listed(names)}`;
+  return [warning("repair", seen, "Write bmc or mains for each, or repair: reboot")];
+}
