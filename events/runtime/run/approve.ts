@@ -1,4 +1,5 @@
 import { createHash, randomUUID } from "node:crypto";
+import type { StoredEvent } from "../../bus.ts";
 import { approvalDecided, approvalRequested } from "../../catalogue/approval.ts";
 import { type CloudEvent, senderOf, stableId } from "../../define-event.ts";
 import { milliseconds } from "../../duration.ts";
@@ -159,11 +160,7 @@ async function answer(context: RunContext, asked: Asked, { needless, outlastsEve
   const mayDecide = ({ data, lsactor }: CloudEvent<Answer>) =>
     !data.approve || except === undefined || (lsactor !== undefined && lsactor !== except);
   for (;;) {
-    const answers = await retryStore(context, () => bus.since(approvalDecided, context.name.run, asked.position));
-    const mine = answers.find(
-      ({ event, received }) =>
-        event.data.step === step && event.data.nonce === nonce && event.data.digest === digest && inTime(received) && mayDecide(event),
-    );
+    const mine = (await answersTo(context, asked)).find(({ event, received }) => inTime(received) && mayDecide(event));
     if (mine) return decisionIn(mine.event, asked);
     const looked = needless && (await probeOnce(context, needless, needlessMs));
     if ((looked && "found" in looked && looked.found) || (!outlastsEvent && (await isOvertaken(context, asked))))
@@ -175,10 +172,15 @@ async function answer(context: RunContext, asked: Asked, { needless, outlastsEve
 }
 
 /** A no to this question that no worker has recorded, because none had the run when it came. */
-export async function unrecordedRefusal(context: RunContext, { digest, nonce, position, step }: Asked): Promise<Decided | undefined> {
+export async function unrecordedRefusal(context: RunContext, asked: Asked): Promise<Decided | undefined> {
+  const no = (await answersTo(context, asked)).find(({ event }) => !event.data.approve);
+  return no && decisionIn(no.event, asked);
+}
+
+/** The answers to exactly this question, in their order. */
+async function answersTo(context: RunContext, { digest, nonce, position, step }: Asked): Promise<StoredEvent<Answer>[]> {
   const answers = await retryStore(context, () => context.runtime.bus.since(approvalDecided, context.name.run, position));
-  const no = answers.find(({ event: { data } }) => !data.approve && data.step === step && data.nonce === nonce && data.digest === digest);
-  return no && decisionIn(no.event, { step, digest });
+  return answers.filter(({ event: { data } }) => data.step === step && data.nonce === nonce && data.digest === digest);
 }
 
 function decisionIn(event: CloudEvent<Answer>, { digest, step }: Pick<Asked, "digest" | "step">): Decided {
