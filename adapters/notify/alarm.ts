@@ -44,7 +44,7 @@ export function alarmFor(matter: Matter, items: readonly Item[], now: number): P
 }
 
 /** An urgent problem has a second name. So a known problem that becomes urgent starts a new alarm. */
-function problemsOf({ id, kind, machines, question, severity }: Item): Problem[] {
+function problemsOf({ hands, id, kind, machines, question, severity }: Item): Problem[] {
   const named = (isUrgent: boolean): Problem[] => {
     const prefix = isUrgent ? "urgent " : "";
     if (question || machines.length === 0) return [{ name: prefix + (question?.nonce ?? id), isUrgent, follows: [] }];
@@ -53,8 +53,11 @@ function problemsOf({ id, kind, machines, question, severity }: Item): Problem[]
     return machines.map((machine) => {
       const follows = [many];
       if (consequences.includes(kind)) follows.push(leftAlone(machine));
-      if (kind === "control-plane" || kind === "down") follows.push(approvedFor(machine));
-      return { name: `${prefix}${kind} ${machine}`, isUrgent, follows };
+      const name = `${prefix}${kind} ${machine}`;
+      // This entry lasts as long as a recovery does, so it also stands for a repair that has failed meanwhile.
+      if (kind === "control-plane" && hands !== undefined) return { name: `${name} needs hands`, isUrgent, follows };
+      if (kind === "control-plane" || kind === "down") follows.push(approvedFor(machine), `${name} needs hands`);
+      return { name, isUrgent, follows };
     });
   };
   // A person who has left a machine alone must still be told when its matter becomes urgent.

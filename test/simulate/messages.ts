@@ -20,6 +20,8 @@ const minuteMs = 60_000;
 const countsMs = 30 * minuteMs;
 const maxRingsPerHour = 15;
 const answers = ["approval-decided", "run-cancel-requested", "hold-requested", "freeze-requested"];
+/** The sources of the simulated people, and of the operator's command line. */
+const ofPeople = ["people", "lightsout/http"];
 
 /** An event as the store has it. */
 export interface StoredEvent {
@@ -48,7 +50,7 @@ export function createMessageJudge(onCall: OnCall, site: Site, wrong: (invariant
     event(event: StoredEvent) {
       const { data, source, type } = event;
       const isOfChat = source === "lightsout/chat";
-      if (answers.includes(type) && (isOfChat || source === "people")) answeredAt = observed.now();
+      if (answers.includes(type) && (isOfChat || ofPeople.includes(source))) answeredAt = observed.now();
       if (!isOfChat) return;
       observed.accepted(type, data, []);
       const open = onCall.presses.filter(({ repliedAt = observed.now() }) => observed.now() - repliedAt < 1000);

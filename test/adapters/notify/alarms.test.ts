@@ -60,6 +60,18 @@ describe("somebody is woken", () => {
     expect(phones.of("sam")).toMatchObject([{ over: true }, { severity: "urgent" }]);
   });
 
+  test("when a lost control plane needs hands after an answer, and not when that ends", async () => {
+    const { pass, phones, raise } = await startPeople();
+    await raise("control-plane/cp-1", { machines: ["cp-1"] });
+    await phones.press("sam", phones.of("sam")[0], "I am on it");
+    await pass(5);
+    await raise("control-plane/cp-1", { machines: ["cp-1"], hands: "Read the log of its kubelet" });
+    expect(phones.of("sam")).toMatchObject([{ over: true }, { severity: "urgent" }]);
+    await pass(20);
+    await raise("control-plane/cp-1", { machines: ["cp-1"] });
+    expect(phones.of("sam")).toHaveLength(2);
+  });
+
   test("although the clock was set back by a day", async () => {
     const { pass, phones, process, raise } = await startPeople();
     await raise("fire");
