@@ -15,6 +15,7 @@ import {
   upgradeRolledBack,
 } from "#events";
 import { targetIn } from "../rules/journals.ts";
+import { longestBoot } from "../rules/patience.ts";
 import { readBoots, recentColdBoots } from "./boots.ts";
 
 /** What happened to machines before, as far back as events are kept. */
@@ -76,7 +77,7 @@ export function createHistory(store: EventStore, now: () => number): History {
       const { cut } = await ledger.of(machine);
       return cut && now() - Date.parse(cut.at);
     },
-    coldBootMs: async (machine) => Math.max(0, ...recentColdBoots(await readBoots(store, machine)).map(({ tookMs = 0 }) => tookMs)),
+    coldBootMs: async (machine) => longestBoot(recentColdBoots(await readBoots(store, machine))),
     now,
     async loss(machine) {
       const known = await incidents.of(machine);

@@ -23,6 +23,20 @@ const margin = 1.25;
 /** What a Node that has announced a shutdown gets on top: as long as Lightsout waits for a shutdown that it has ordered. */
 export const shutdownMs = 5 * 60_000;
 
+/** No firmware takes longer, unless `bootTime` says so. */
+const slowestMs = 20 * 60_000;
+
+/**
+ * The longest of these boots. One that took longer than firmware does has waited for something else, such as its network. It counts only if
+ * all are like that, and then as the slowest firmware.
+ */
+export function longestBoot(boots: readonly ColdBoot[], bootTimeMs = 0): number {
+  const limitMs = Math.max(slowestMs, 2 * bootTimeMs);
+  const times = boots.flatMap(({ tookMs }) => tookMs || []);
+  const usual = times.filter((ms) => ms <= limitMs);
+  return usual.length === 0 && times.length > 0 ? limitMs : Math.max(0, ...usual);
+}
+
 /** The patience that covers a restart with a cold boot of this length. */
 export const patienceFor = (bootMs: number): number => Math.max(leastMs, Math.ceil((beforeBootMs + margin * bootMs) / 1000) * 1000);
 
@@ -33,7 +47,7 @@ export const patienceFor = (bootMs: number): number => Math.max(leastMs, Math.ce
  * @param bootTimeMs the machine's `bootTime`, if that is written
  */
 export function learnPatience(boots: readonly ColdBoot[], now: BootHardware, bootTimeMs = 0): number {
-  const longest = (some: readonly ColdBoot[]) => Math.max(0, ...some.map(({ tookMs = 0 }) => tookMs));
+  const longest = (some: readonly ColdBoot[]) => longestBoot(some, bootTimeMs);
   const measured = longest(boots.filter(({ hardware = {} }) => isSameHardware(hardware, now)));
   return measured > 0 ? patienceFor(measured) : Math.max(unmeasuredMs, patienceFor(Math.max(longest(boots), bootTimeMs)));
 }

@@ -122,6 +122,16 @@ test("other memory or firmware ends what was learned, until a cold boot is measu
   expect(patience()).toBe(300);
 });
 
+test.each([
+  [[1, 56], 0, 105],
+  [[56, 18, 1], 0, 1380],
+  [[56], 0, 1530],
+  [[1, 40], 30, 3030],
+])("a boot that has waited for something else is no measure: boots of %j minutes, bootTime %d", (took, bootTime, seconds) => {
+  const boots = took.map((minutes) => ({ tookMs: minutes * 60_000 }));
+  expect(learnPatience(boots, {}, bootTime * 60_000)).toBe(seconds * 1000);
+});
+
 test("a slow machine does not get less time because its firmware has changed", () => {
   expect(learnPatience([{ tookMs: 600_000, hardware: { bios: "1" } }], { bios: "2" })).toBe(780_000);
 });
