@@ -66,6 +66,8 @@ export function createObservedPool(
       workloads.set(name, workload);
       changedAt.set(name, now());
       world().workloads.set(name, workload);
+      // They may be pending only for seconds.
+      look();
     },
     /** Whether no other workload has had pods since then. */
     wasAlone: (name: string, since: number): boolean =>
