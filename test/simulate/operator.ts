@@ -17,6 +17,8 @@ const hourMs = 60 * minuteMs;
 const [noticeMs, againMs, walkMs] = [10 * minuteMs, 30 * minuteMs, hourMs];
 /** How long the advice may be followed in vain. A run may wait for half an hour, and each step waits for the operator. */
 const inVainMs = 3 * hourMs;
+/** An entry about several machines offers their repairs one by one, and the operator needs this long for each. */
+const turnMs = 15 * minuteMs;
 
 /** The operator works in the first half of each day, so that questions also go unanswered. */
 const isOnDuty = (ms: number): boolean => ms % (24 * hourMs) < 12 * hourMs;
@@ -60,6 +62,8 @@ export function createOperator(scene: Scene, happenings: readonly Happening[], s
   let listedSince = new Map<string, number>();
   const attempts = new Map<string, Attempt>();
   const hopefulAt = new Map<string, number>();
+  /** For each machine, the most that have come before it in an entry since it was last hopeful. */
+  const ahead = new Map<string, number>();
   let [calmSince, isTyping] = [0, false];
   let typing: Attempt | undefined;
 
@@ -112,7 +116,10 @@ export function createOperator(scene: Scene, happenings: readonly Happening[], s
     if (needsHands || isGivenUp || !isOnDuty(now) || !isMeantToServe(box, scene) || serves(box)) hopefulAt.set(box.name, now);
     const disturbedAt = 1000 * (happenings.findLast(({ at }) => at * 1000 <= now)?.at ?? 0);
     const waited = now - Math.max(hopefulAt.get(box.name) ?? 0, calmSince, disturbedAt);
-    if (waited <= inVainMs) return undefined;
+    const places = entries.map(({ id, machines }) => (id.startsWith("sick/") ? machines.indexOf(box.name) : 0));
+    const turns = Math.max(waited === 0 ? 0 : (ahead.get(box.name) ?? 0), ...places);
+    ahead.set(box.name, turns);
+    if (waited <= inVainMs + turns * turnMs) return undefined;
     const offers = entries.map((entry) => `${entry.what} (${entry.commands[0]})`).join(" | ") || "nothing";
     return `${box.name} does not serve after ${ago(waited)} of following the advice, and the list says: ${offers}`;
   };
