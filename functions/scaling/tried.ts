@@ -115,13 +115,18 @@ export function createJudge(
     const open = podsOf(demand.cause).filter((pod) => !triedLike(member, pod, demand));
     return anyFits(open, learned.template);
   };
-  /** Whether a pod has come to a woken machine after all, the pods have changed, or they fit a template that has changed. */
-  const isOutdated = (cause: string, { at, machine = "", shapes = [] }: NonNullable<Demand["stopped"]>): boolean => {
+  /** The machines whose template has changed since then, and fits a pod. */
+  const fitAnew = (cause: string, since: number): Member[] => {
     const pods = podsOf(cause);
-    if (runs(machine, cause) || pods.some((pod) => !shapes.includes(idOf(pod)))) return true;
-    const fitsAnew = ({ learned: { template, templateAt = 0 } }: Member) => template && templateAt > at && anyFits(pods, template);
-    return pods.length > 0 && members.values().some(fitsAnew);
+    const fits = ({ learned: { template, templateAt = 0 } }: Member) => template && templateAt > since && anyFits(pods, template);
+    return pods.length === 0 ? [] : members.values().filter(fits).toArray();
   };
+  /** A machine that was tried and still has room needs no second wake to show what its change is worth. */
+  const isOnTrial = ({ name, node }: Member, { cause, tried = [] }: Demand): boolean =>
+    tried.some(({ machine }) => machine === name) && takesPods(node) && anyFits(podsOf(cause), node.template, node.free);
+  /** Whether a pod has come to a woken machine after all, or the pods have changed. */
+  const isOutdated = (cause: string, { machine = "", shapes = [] }: NonNullable<Demand["stopped"]>): boolean =>
+    runs(machine, cause) || podsOf(cause).some((pod) => !shapes.includes(idOf(pod)));
 
   return {
     wakeOf(cause, machine) {
@@ -149,6 +154,11 @@ export function createJudge(
         return failed.some(({ machine }) => members.get(machine)?.state === "serving") ? { ...afresh, tried } : demand;
       }
       if ((stopped && isOutdated(cause, stopped)) || tried?.some(({ machine }) => runs(machine, cause))) return afresh;
+      const changed = stopped ? fitAnew(cause, stopped.at) : [];
+      if (stopped && changed.length > 0) {
+        const at = Math.max(...changed.map(({ learned }) => learned.templateAt ?? 0));
+        return changed.every((member) => isOnTrial(member, demand)) ? { ...demand, stopped: { ...stopped, at } } : afresh;
+      }
       const pods = podsOf(cause);
       if (!tried || tried.length >= maxTried || pods.length === 0 || demand.dormant) return demand;
       if (!pods.some((pod) => tried.some(({ shapes }) => shapes.includes(idOf(pod))))) return afresh;

@@ -13,6 +13,7 @@ export function createBareFleet(templates: readonly Template[], scheduling: Pick
   const demands = new Map<string, Demand>();
   const wakes = new Map<string, PlannedWake>();
   const woken: string[] = [];
+  const changedAt = new Map<string, number>();
   const records: Pick<ScaleRecords, "changeDemand" | "changeWake"> = {
     async changeDemand(cause, change) {
       const next = change(demands.get(cause));
@@ -32,7 +33,7 @@ export function createBareFleet(templates: readonly Template[], scheduling: Pick
         scale: { by: "lightsout", minAt: () => 0, airing: "30d" },
         state: woken.includes(name) ? "serving" : planned ? "waking" : "asleep",
         entry: { asleep: !woken.includes(name) },
-        learned: { template },
+        learned: { template, templateAt: changedAt.get(name) },
         node: load.nodes.get(name),
         bootMs: 90_000,
         planned,
@@ -71,6 +72,10 @@ export function createBareFleet(templates: readonly Template[], scheduling: Pick
       woken.push(machine);
       const wake = wakes.get(machine);
       if (wake) wakes.set(machine, { ...wake, servesSince: now });
+    },
+    templateChanges(machine: string): void {
+      now += 1000;
+      changedAt.set(machine, now);
     },
     why(name: string, load: Load) {
       const pod = load.pending.find((one) => one.name === `default/${name}`);

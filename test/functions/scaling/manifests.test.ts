@@ -69,6 +69,7 @@ function start({ asleep, awake = [], objects = [], pods: waiting }: Case, stored
     related,
     serve,
     tables,
+    templateChanges: fleet.templateChanges,
     after: (seconds: number) => fleet.after(seconds, load()),
     why: (name: string) => fleet.why(name, load()),
     /** The machines that wake, one plan after another, while no pod is ever bound. */
@@ -101,6 +102,18 @@ test("each kind of machine is tried once, and a person is told when none is left
   const site = start({ asleep: sized(4, 4, 8, 8, 1), pods: pods("a", 1, { cpu: 2 }) });
   expect(await site.inVain()).toEqual(["m0", "m2"]);
   expect(site.why("a-0")?.answer).toMatch(/m0 was woken .*; m2 was woken .*; no other kind of sleeper fits\. Next: lightsout scale retry/);
+});
+
+test("a machine that changes while it has room for the pods is no reason to begin anew, but any other is", async () => {
+  const site = start({ asleep: sized(4, 4, 8), pods: pods("a", 1) });
+  expect(await site.inVain()).toEqual(["m0", "m2"]);
+  site.templateChanges("m0");
+  expect([await site.after(46), site.why("a-0")?.reason]).toEqual([[], "stopped"]);
+  site.change(false, sized(4));
+  expect([await site.after(46), site.why("a-0")?.reason]).toEqual([[], "stopped"]);
+  site.templateChanges("m1");
+  await site.after(1);
+  expect(site.why("a-0")?.reason).not.toBe("stopped");
 });
 
 test("no more than three kinds are tried", async () => {
