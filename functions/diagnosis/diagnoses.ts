@@ -1,3 +1,4 @@
+import type { NodeView } from "#adapters/cluster/port.ts";
 import { causeText, type Diagnosis, nextText } from "#adapters/operator/port.ts";
 import { healthKey, isHealthKey, type RuntimeContext } from "#events";
 import type { Ports } from "../define.ts";
@@ -21,15 +22,15 @@ export interface Diagnosed {
   readonly diagnosis: Diagnosis;
 }
 
-/** The machines that have a diagnosis, by name, from the fleet picture. With `only`, at most that one. */
-export async function readDiagnosed(sources: DiagnosisSources, only?: string): Promise<ReadonlyMap<string, Diagnosed>> {
+/** The machines that have a diagnosis, by name, from the fleet picture. With `only`, at most that one, judged by `node` if that is given. */
+export async function readDiagnosed(sources: DiagnosisSources, only?: string, node?: NodeView): Promise<ReadonlyMap<string, Diagnosed>> {
   const { cluster, inventory } = sources.ports;
   const seen = await sources.runtime.picture.records<HealthRecord>("seen");
   const records = only === undefined ? [...seen.values()].filter(({ key }) => isHealthKey(key)) : [seen.get(healthKey(only))];
   const troubled = records.flatMap((record) => (record?.value.trouble && inventory.has(record.value.machine) ? record.value.machine : []));
   const found = new Map<string, Diagnosed>();
   if (troubled.length === 0) return found;
-  const factsOf = await readFacts(sources, { nodes: nodesSeen(cluster) });
+  const factsOf = await readFacts(sources, { nodes: node && only !== undefined ? new Map([[only, node]]) : nodesSeen(cluster) });
   for (const machine of troubled) {
     const facts = factsOf(inventory.machine(machine));
     const { diagnosis } = statusOf(facts);
@@ -42,7 +43,7 @@ export async function readDiagnosed(sources: DiagnosisSources, only?: string): P
 export function createDiagnoses(sources: DiagnosisSources): Diagnoses {
   const { ports } = sources;
   return {
-    of: async (machine) => (await readDiagnosed(sources, machine)).get(machine)?.diagnosis,
+    of: async (machine, node) => (await readDiagnosed(sources, machine, node)).get(machine)?.diagnosis,
     all: async () => new Map([...(await readDiagnosed(sources))].map(([machine, { diagnosis }]) => [machine, diagnosis])),
     async examine(name, signal) {
       if (ports.cluster.absent) return undefined;

@@ -54,8 +54,8 @@ async function bootNow(machine: string, { cluster, talos }: Pick<Ports, "cluster
 async function examine(repair: Repair, ports: Examining, signal: AbortSignal, atHand?: RepairLevel): Promise<Sickness | null> {
   const { machine, order, run } = repair;
   // Without the cluster no machine has a diagnosis, so this must throw first.
-  const [bootId] = await Promise.all([bootNow(machine, ports, signal), ports.cluster.node(machine, signal)]);
-  const diagnosis = await ports.diagnoses.of(machine);
+  const [bootId, node] = await Promise.all([bootNow(machine, ports, signal), ports.cluster.node(machine, signal)]);
+  const diagnosis = await ports.diagnoses.of(machine, node);
   if (!diagnosis) return null;
   const attempts = (await ports.repairs.triedFor(machine, diagnosis)).filter((one) => one.run !== run || one.level !== atHand);
   const given = { machine: ports.inventory.machine(machine), hasTalos: !ports.talos.absent, diagnosis, attempts, order };
@@ -110,8 +110,8 @@ export async function isMended(machine: string, { level }: Try, step: Step, port
  * time: no stronger one is tried on a guess. A person who orders the first level need not wait.
  */
 export async function examineWhenSure(repair: Repair, step: Step, ports: Examining): Promise<Sickness | null> {
-  const isSure = async () => {
-    const diagnosis = await ports.diagnoses.of(repair.machine);
+  const isSure = async (signal: AbortSignal) => {
+    const diagnosis = await ports.diagnoses.of(repair.machine, await ports.cluster.node(repair.machine, signal));
     const last = diagnosis && (await ports.repairs.triedFor(repair.machine, diagnosis)).at(-1);
     if (!diagnosis || (repair.order && !last)) return true;
     return diagnosis.lasting && ports.history.now() - (last?.at ?? 0) >= milliseconds(serviceStart);

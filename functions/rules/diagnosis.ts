@@ -19,7 +19,7 @@ export const isBeyondRecovery = (code: DiagnosisCode): boolean => code === "kube
 
 /** Why a machine that should serve does not; `undefined` if it serves, or nothing can be known. Reads nothing. */
 export function diagnose(symptoms: Symptoms): Diagnosis | undefined {
-  const { cluster, machine, now, record, seen } = symptoms;
+  const { cluster, machine, node, now, record, seen } = symptoms;
   const trouble = record?.trouble;
   if (!trouble || cluster === "silent") return undefined;
   const [down, chronic] = [isDown(symptoms), isChronic(record, now)];
@@ -28,6 +28,9 @@ export function diagnose(symptoms: Symptoms): Diagnosis | undefined {
   const { code, remedy, subject, summary } = finding;
   const repeats = code === "flapping" || code === "restarting" || !down;
   const downSince = trouble.downSince ?? now;
+  // The record may not have the boot yet that the Node already shows.
+  const isNewBoot = node?.bootID && record.boots && !record.boots.ids.includes(node.bootID);
+  const bootedAt = isNewBoot ? now : (trouble.bootedAt ?? 0);
   const isExamined = record.os !== undefined || seen.power === "off";
   const cause = causeOf(machine.name, trouble);
   const state = {
@@ -43,7 +46,7 @@ export function diagnose(symptoms: Symptoms): Diagnosis | undefined {
     cause,
     causeSince: new Date(trouble.since).toISOString(),
     since: new Date(repeats ? trouble.since : downSince).toISOString(),
-    lasting: repeats || (isExamined && now - Math.max(downSince, trouble.bootedAt ?? 0) >= lastingMs),
+    lasting: repeats || (isExamined && now - Math.max(downSince, bootedAt) >= lastingMs),
     evidence: distinct([...finding.evidence, ...allEvidence(symptoms), ...cluesOfRepair(repair.attempts)]).slice(0, maxEvidence),
     next: insteadOfRepair(repair, finding.hands) ?? nextStep(finding, symptoms),
     ...state,

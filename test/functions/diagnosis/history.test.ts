@@ -79,3 +79,12 @@ test("only machines that do not serve are asked, and few at a time", async () =>
   await site.pass(1.25);
   expect([most, asked.mock.calls.map(([name]) => name).toSorted()]).toEqual([32, names.toSorted()]);
 });
+
+test("a trouble does not last in a boot that its record does not have yet", async () => {
+  const site = await startSite({ machines: [{ name: "w", gpus: 2 }] });
+  site.box("w").sickness.begin("missing-gpus");
+  await site.pass(8);
+  const node = await site.ports.cluster.node("w");
+  const lasts = async (bootID) => (await site.ports.diagnoses.of("w", { ...node, bootID })).lasting;
+  expect([await lasts(node.bootID), await lasts("another")]).toEqual([true, false]);
+});

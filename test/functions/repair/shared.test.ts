@@ -126,3 +126,14 @@ test("a machine with a faulty GPU and a hung runtime gets one run at a time, and
   }
   expect([done().off, box.gpus.failed(), serves(), box.node.labels]).toEqual([1, 0, true, {}]);
 });
+
+test("a repair goes by the Node as it is, and not by a watch that is behind", async () => {
+  const { box, done, order, pass, rests, rig } = await startSite({ gpus: 2 });
+  box.sickness.begin("missing-gpus");
+  await pass(8);
+  const stale = rig.world.ports.cluster.seen();
+  rig.world.ports.cluster.seen = () => stale;
+  box.sickness.mend("missing-gpus");
+  await order();
+  expect([(await rests()).reason, done()]).toEqual([expect.stringContaining("nothing to repair"), nothing]);
+});
