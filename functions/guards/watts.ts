@@ -117,7 +117,9 @@ export function wattsGuard(
     let veto: string | undefined;
     await change((shares) => {
       const own = shares.find((share) => share.machine === machine);
-      veto = own?.run === run || own?.returns || observed.is === "done" ? undefined : judge(shares);
+      // Somebody may have switched another machine on since this run got its share. Later shares yield, or two runs wait for each other.
+      const place = own?.run === run ? shares.indexOf(own) : shares.length;
+      veto = own?.returns || observed.is === "done" ? undefined : judge(shares.filter(({ returns }, at) => returns ?? at < place));
       return veto === undefined && own?.run !== run ? including(shares, { ...own, machine, run }) : undefined;
     });
     return veto;

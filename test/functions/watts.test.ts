@@ -116,6 +116,19 @@ test("a preview shows the limit, and reserves nothing", async () => {
   expect(await runtime.store.kv.get("capacity", "watts-shares.now")).toBeUndefined();
 });
 
+test("a run with a share waits if somebody has switched another machine on since, and the later share yields", async () => {
+  const { clock, runtime, world } = await startRig({ machines: ["a", "b", "c"].map(off) });
+  onTestFinished(watchPower({ power: world.ports.power, machines: () => ["a", "b", "c"], runtime }));
+  await clock.sleep(200_000);
+  const claims = { holder: async (name) => ({ run: `run-${name}` }) };
+  const guard = wattsGuard({ limit: 1000 }, { ...runtime, claims }, world.ports);
+  const verdicts = async () => [(await guard.check(intentOf("a"))).says, (await guard.check(intentOf("b"))).says];
+  expect([await verdicts(), await verdicts()].flat()).toEqual(["allow", "allow", "allow", "allow"]);
+  world.machine("c").press("on");
+  await clock.sleep(600_000);
+  expect(await verdicts()).toEqual(["allow", "wait"]);
+});
+
 test("three workers that reserve at once among 1,200 machines fill the limit exactly", async () => {
   const names = Array.from({ length: 1200 }, (_, index) => `m-${index}`);
   const { runtime, world } = await startRig({ machines: names.map(off) });
