@@ -43,7 +43,8 @@ const wordsOf: Readonly<Record<SicknessKind, (sickness: Sickness, box: FakeMachi
   "hangs-in-kexec": () => undefined,
 };
 
-const silence = /\b(lost|silent|down|no answer|not booted|not answer|without a Node|no Node|half installed|maintenance mode)\b/;
+const silence =
+  /\b(lost|silent|down|no answer|not booted|not load the kernel|not ask for its boot script|not answer|without a Node|no Node|half installed|maintenance mode)\b/;
 
 /** All that keeps a machine from serving now. */
 export function causesOf(box: FakeMachine): Cause[] {
