@@ -70,9 +70,11 @@ export function findSick(sources: DiagnosisSources, isCovered?: (machine: string
     for (const entry of due) {
       if (kindOf(entry) === "left") amended.set(entry.id, afterItsCause(entry, sick));
       const all = about(entry);
-      const known = all.filter((one) => !tellsAll(entry, one) && (one.diagnosis.lasting || one.facts.health?.os || isOverdue(one.facts)));
-      const causes = [...Map.groupBy(known, idOf).values()].slice(0, maxCauses);
-      for (const one of [...all.filter(isPlain), ...causes.flat()]) told.add(one);
+      const isWorthAdding = (one: Diagnosed) =>
+        !tellsAll(entry, one) && (one.diagnosis.lasting || one.facts.health?.os !== undefined || isOverdue(one.facts));
+      // A cause that does not fit gets an entry of its own.
+      const causes = [...Map.groupBy(all.filter(isWorthAdding), idOf).values()].slice(0, maxCauses);
+      for (const one of [...all.filter((one) => isPlain(one) && !isWorthAdding(one)), ...causes.flat()]) told.add(one);
       if (all.length === 0 || aboutGpus.has(kindOf(entry))) continue;
       // The question of a repair takes the place of its machine's entry, and is no less urgent.
       const asksAbout = kindOf(entry) === "question" ? causes.flat().filter((one) => !isPlain(one)) : [];

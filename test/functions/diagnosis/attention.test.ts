@@ -137,3 +137,15 @@ test("a lost control plane that is off is said to be off", async () => {
   const { amended, found } = await findSick(site)({ due, pending: [], raised: [] });
   expect([amended.get("control-plane/a").why, found]).toEqual([expect.stringMatching(/^a: .*\boff\b/), []]);
 });
+
+test("a cause that does not fit into the entry of a wait gets its own, also if it is only silence", async () => {
+  const site = await startSite({ machines });
+  for (const [name, kind] of Object.entries({ a: "full-disk", b: "hung-runtime", c: "dead-kubelet" })) site.box(name).sickness.begin(kind);
+  site.box("d").hang();
+  await site.pass(15);
+  const foundBeside = async (...held) => {
+    const due = [{ id: "held/storm", severity: "urgent", what: "They are held back", machines: held, commands: [] }];
+    return (await findSick(site)({ due, pending: [], raised: [] })).found.flatMap((entry) => entry.machines);
+  };
+  expect([await foundBeside("a", "b", "c", "d"), await foundBeside("a", "b", "d")]).toEqual([["d"], ["c"]]);
+});
