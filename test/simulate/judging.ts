@@ -47,15 +47,15 @@ export async function keepJudging(judging: Judging): Promise<void> {
   const causes = operator && createCauseJudge({ world, observed });
   let workers = "";
   const down = new Map<string, Down>();
-  const foundOff = new Map<string, number>();
+  const foundOff = new Map<string, { readonly at: number; readonly starts: number }>();
   const unfollow = await store.log.follow("events", ">", 0, ({ data }) => {
     messages?.event(data as unknown as StoredEvent);
     const { type, subject } = data as { type: string; subject: string };
     if (type !== "machine-found-off") return;
-    const before = foundOff.get(subject);
-    if (before !== undefined && before > (observed.lastFaultAt.get(subject) ?? 0))
+    const [before, starts] = [foundOff.get(subject), world.machine(subject).did.on];
+    if (before?.starts === starts && before.at > (observed.lastFaultAt.get(subject) ?? 0))
       wrong("news is told once", `${subject} is told to be off a second time`);
-    foundOff.set(subject, clock.mono());
+    foundOff.set(subject, { at: clock.mono(), starts });
   });
   for (let look = 0; !over.aborted; look += 1) {
     await clock.sleep(judgeMs, over).catch(() => undefined);
