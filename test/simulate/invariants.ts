@@ -30,13 +30,15 @@ export const isHandled = (machine: string, { runs }: Shown): boolean =>
 /** Invariants that are checked when a request reaches a machine. Each returns a description of the violation, if there is one. */
 export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site) => string | undefined>> = {
   /** A second restart is allowed only if the first one did not happen, or if a person asks for it. */
-  "no machine is started anew twice for one reason"(sent, { observed }) {
+  "no machine is started anew twice for one reason"(sent, { observed, world }) {
     if (!takesAway.has(sent.verb)) return undefined;
     const run = observed.runs.get(sent.run);
     if (!run || (run.function !== "node-lost" && run.function !== "power-cycle")) return undefined;
     const lastFaultAt = observed.lastFaultAt.get(sent.machine) ?? 0;
     if (run.function === "power-cycle") {
       if (sent.boot === run.boot || run.agreed > run.asked || lastFaultAt > run.asked) return undefined;
+      // Each of its restarts is a fault of its own.
+      if (world.machine(sent.machine).sickness.of("keeps-restarting")) return undefined;
       // A restart does not fulfil the order if the machine failed to come back.
       const isFailed = ({ ended = 0, failed, machine }: SeenRun) => failed && machine === sent.machine && ended > run.asked;
       if ([...observed.runs.values()].some(isFailed)) return undefined;
