@@ -1,6 +1,7 @@
 import { type Gpu, type GpuFault, type GpuSign, type MachineGpus, maxGpuFaults, openFaults, stableId } from "#events";
 import { causeOf, hasFailedToStart, isRecoveryAction, isSerious, judgeFault } from "../rules/gpu-verdict.ts";
 import type { Sighting } from "./kernel-log.ts";
+import { startMs } from "./offered.ts";
 import type { Reports } from "./reports.ts";
 
 /** Signs of one GPU within this time of each other count as one fault. */
@@ -125,8 +126,13 @@ export function withReports(before: MachineGpus, reports: Reports, at: number): 
   const standing = [...known.filter((key) => !Object.hasOwn(reports, key.split("/")[0] ?? "")), ...signs.map(({ key }) => key)].sort();
   // When all GPUs are back, the sign of the low count is dropped, and so is a fault that had no other sign.
   const stands = ({ key = "", kind }: GpuSign) => kind !== "missing" || standing.includes(key);
+  // After a boot the count says nothing yet. A card that has failed to start again keeps its fault, and with it the restarts so far.
+  const failsAgain = ({ signs: all }: GpuFault) =>
+    boot !== undefined && at - boot.at < startMs && hasFailedToStart({ signs: all.filter(({ bootId }) => bootId === boot.id) });
   const faults = before.faults
-    .map((fault) => (fault.ended || fault.repairs.length > 0 ? fault : { ...fault, signs: fault.signs.filter(stands) }))
+    .map((fault) =>
+      fault.ended || fault.repairs.length > 0 || failsAgain(fault) ? fault : { ...fault, signs: fault.signs.filter(stands) },
+    )
     .filter((fault) => fault.signs.length > 0);
   const fresh = signs.filter(({ key }) => !known.includes(key));
   return fresh.reduce<MachineGpus>((sum, sign) => addSign(sum, { ...sign, bootId: boot?.id ?? "", at }), { ...before, faults, standing });

@@ -1,0 +1,20 @@
+import { expect, test } from "vitest";
+import { addSign, withReports } from "#functions/gpus/faults.ts";
+import { seriousFaults } from "#functions/rules/gpu-storms.ts";
+
+const minutes = 60_000;
+const gpu = "0000:10:00.0";
+const unstarted = (bootId, at) => ({ source: "kernel", kind: "init-failed", text: "RmInitAdapter failed!", gpu, bootId, at });
+const low = { source: "count", kind: "missing", text: "the Node offers 0 of 1 GPUs", key: "count/1" };
+
+test.each([
+  [true, 1, [0]],
+  [true, 6, []],
+  [false, 1, []],
+])("a card that the driver could not start, again after a boot (%s), has these faults after %d minutes: %j", (again, after, openedAt) => {
+  const first = { machine: "a", gpus: [{ address: gpu }], faults: [], boot: { id: "one", at: 0, marks: [] } };
+  const faulty = withReports(addSign(first, unstarted("one", 0)), { count: [low] }, 0);
+  const booted = { ...faulty, boot: { id: "two", at: 10 * minutes, marks: [] } };
+  const read = again ? addSign(booted, unstarted("two", 10 * minutes)) : booted;
+  expect(seriousFaults(withReports(read, { count: [] }, (10 + after) * minutes)).map((fault) => fault.openedAt)).toEqual(openedAt);
+});
