@@ -2,7 +2,7 @@ import type { Message } from "#adapters/chat/port.ts";
 import type { Fact } from "#events";
 import type { Shown } from "./attention.ts";
 import type { Site } from "./invariants.ts";
-import type { OnCall, Press, Version } from "./on-call.ts";
+import { type OnCall, type Press, people, type Version } from "./on-call.ts";
 import type { OnPhone } from "./phones.ts";
 
 /** The names of the invariants of messages. */
@@ -88,13 +88,14 @@ export function createMessageJudge(onCall: OnCall, site: Site, wrong: (invariant
  * Follows each urgent machine, and each urgent entry without machines. An entry about machines that are down may also name running ones
  * whose orders wait for it. Nobody is woken again for those.
  */
-function createUrgentJudge({ versions }: OnCall, { world }: Site, wrong: (invariant: string, what: string) => void) {
+function createUrgentJudge(onCall: OnCall, { world }: Site, wrong: (invariant: string, what: string) => void) {
+  const { versions } = onCall;
   /** A ring counts for as long as urgent entries name the machine, also if it was up meanwhile. */
   const named = new Map<string, { readonly firstAt: number; readonly lastAt: number }>();
   const urgent = new Map<string, { readonly unbrokenSince: number; readonly lastAt: number }>();
   let lookedAt = 0;
-  return ({ attention }: Shown, { answeredAt, calmSince, now }: Readonly<Record<"now" | "calmSince" | "answeredAt", number>>) => {
-    for (const { id, machines, what } of attention.filter(({ severity }) => severity === "urgent")) {
+  return (shown: Shown, { answeredAt, calmSince, now }: Readonly<Record<"now" | "calmSince" | "answeredAt", number>>) => {
+    for (const { id, machines, what } of shown.attention.filter(({ severity }) => severity === "urgent")) {
       const down = machines.filter((name) => now - world.machine(name).lastUp() > minuteMs);
       for (const key of machines.length > 0 ? machines : [id]) {
         const last = named.get(key);
@@ -104,7 +105,7 @@ function createUrgentJudge({ versions }: OnCall, { world }: Site, wrong: (invari
         const [last, firstAt] = [urgent.get(key), named.get(key)?.firstAt ?? now];
         const unbrokenSince = last && last.lastAt >= lookedAt ? last.unbrokenSince : now;
         urgent.set(key, { unbrokenSince, lastAt: now });
-        if (answeredAt > firstAt - countsMs) continue;
+        if (answeredAt > firstAt - countsMs || isLeftAlone(key, shown, onCall)) continue;
         const rung = versions.filter((one) => one.isFirst && one.message.severity === "urgent" && one.at > firstAt - countsMs);
         const told = rung.filter(({ of }) => key === id || versions.some((one) => one.of === of && one.message.machines.includes(key)));
         const waited = now - Math.max(unbrokenSince, calmSince);
@@ -114,6 +115,16 @@ function createUrgentJudge({ versions }: OnCall, { world }: Site, wrong: (invari
     }
     lookedAt = now;
   };
+}
+
+/** Whether a hold or a freeze lasts that somebody pressed while a message named the machine. Its outage then only edits that message. */
+function isLeftAlone(machine: string, { freeze, holds }: Shown, { presses, versions }: OnCall): boolean {
+  const wasNamedAt = (does: Press["does"]) => {
+    const press = presses.findLast((one) => one.does === does && !one.wasOver);
+    const newest = new Map(versions.flatMap(({ at, message, of }) => (press && at <= press.at ? [[of, message]] : [])));
+    return newest.values().some(({ machines, over }) => !over && machines.includes(machine));
+  };
+  return (freeze !== undefined && people.includes(freeze.by) && wasNamedAt("freeze")) || (holds.has(machine) && wasNamedAt("hold"));
 }
 
 function allows({ does, read, wasOver }: Press, { data, type }: StoredEvent, question?: { ask: string; at: number }): boolean {

@@ -6,7 +6,7 @@ import type { Happening, Kind } from "./happenings.ts";
 import { createPhones, type OnPhone } from "./phones.ts";
 import type { Scene } from "./scene.ts";
 
-const people = ["sam", "kim"];
+export const people = ["sam", "kim"];
 
 /** The configuration with two people on call. */
 export const withPeople = (config: Config): Config => ({
