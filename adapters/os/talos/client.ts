@@ -230,7 +230,11 @@ export function wholeOrReset(stream: ClientHttp2Stream): ClientHttp2Stream {
   stream.close = (code, done) => {
     if (stream.writableEnded) return close(code, done);
     if (done) stream.once("close", done);
-    stream.destroy(new Error("cancelled before everything was sent"));
+    const reset = () => void stream.destroy(new Error("cancelled before everything was sent"));
+    if (stream.writableLength === 0) return reset();
+    // Node 24 can send without end if a stream is destroyed before its last write has left. Meanwhile nothing may complete the request.
+    Object.assign(stream, { end: () => stream, write: () => false });
+    setImmediate(() => setImmediate(reset));
   };
   const isClosed = () => Reflect.get(Object.getPrototypeOf(stream), "closed", stream) === true;
   Object.defineProperty(stream, "closed", { get: () => stream.destroyed || (stream.readableEnded && isClosed()) });
