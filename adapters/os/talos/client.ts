@@ -230,14 +230,11 @@ export function wholeOrReset(stream: ClientHttp2Stream): ClientHttp2Stream {
   stream.close = (code, done) => {
     if (stream.writableEnded) return close(code, done);
     if (done) stream.once("close", done);
-    const reset = () => void stream.destroy(new Error("cancelled before everything was sent"));
-    if (stream.writableLength === 0) return reset();
-    // Node 24 can send without end if a stream is destroyed before its last write has left. Meanwhile nothing may complete the request.
-    Object.assign(stream, { end: () => stream, write: () => false });
-    setImmediate(() => setImmediate(reset));
+    stream.destroy(new Error("cancelled before everything was sent"));
   };
   const isClosed = () => Reflect.get(Object.getPrototypeOf(stream), "closed", stream) === true;
-  Object.defineProperty(stream, "closed", { get: () => stream.destroyed || (stream.readableEnded && isClosed()) });
+  // Never closed earlier than Node says: `destroy` would send no reset then, and spin over a write that has not left.
+  Object.defineProperty(stream, "closed", { get: () => isClosed() && (stream.destroyed || stream.readableEnded) });
   // A machine may finish its response before our request has ended. Node calls that aborted, and its readers then fail in the same way.
   Object.defineProperty(stream, "aborted", { value: undefined });
   return stream;

@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { connect, createServer, type ServerHttp2Stream } from "node:http2";
+import { connect, constants, createServer, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { finished } from "node:stream/promises";
@@ -23,7 +23,7 @@ async function call() {
     stream.end("ole", () => stream.close());
     await until(() => expect(Reflect.get(Object.getPrototypeOf(answer), "closed", answer)).toBe(true));
   };
-  return { answer, finish };
+  return { answer, finish, session, stream };
 }
 
 test("a complete answer is read although the machine has closed the stream before the client began to read", async () => {
@@ -44,6 +44,25 @@ test("a complete answer is read although the machine has closed the stream befor
     read += chunk;
   }
   expect(read).toBe("whole");
+});
+
+test.each([
+  ["nothing is written", (_) => undefined],
+  ["its first part has left", (request) => new Promise((left) => request.write("12345", left))],
+  ["a write has not left", (request) => void request.write("12345")],
+  ["flow control holds a write back", (request) => nextTurn(request.write(Buffer.alloc(1_000_000)))],
+])("a request that is cancelled while %s is reset and never ended, and its connection goes on", async (_, send) => {
+  const { answer, session, stream } = await call();
+  const seen = { ended: false };
+  stream.on("error", () => undefined);
+  stream.on("end", () => Object.assign(seen, { ended: !stream.aborted }));
+  answer.on("error", () => undefined);
+  await send(answer);
+  answer.close(constants.NGHTTP2_CANCEL);
+  stream.resume();
+  await until(() => expect(stream.closed).toBe(true));
+  expect(seen.ended).toBe(false);
+  expect(await new Promise((answered) => session.ping(answered))).toBeNull();
 });
 
 test("a call leaves nothing in memory after its answer was read", async () => {
