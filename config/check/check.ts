@@ -5,8 +5,7 @@ import type { FileCheck } from "#adapters/cli/shell.ts";
 import { nearest } from "#adapters/inventory/mod.ts";
 import { createOfflineCheck, type OfflineVerdict } from "#adapters/machineconfig/offline.ts";
 import type { MachineProblems, NotChecked } from "#adapters/operator/port.ts";
-import { LightsoutError, listed, milliseconds } from "#events";
-import { shortGrace } from "#functions/recovery/grace.ts";
+import { LightsoutError, listed } from "#events";
 import { checkSettings } from "../doctor/settings.ts";
 import { ConfigError, type LoadedConfig, loadConfig } from "../load.ts";
 import { namedFiles } from "../schema/paths.ts";
@@ -30,10 +29,9 @@ export async function checkFile(asked: { readonly config: string; readonly machi
   }
   const { machines, notChecked, standIns } = await checkMachines(loaded, chosen(loaded.config.machines, asked.machine));
   const ok = !machines.some(({ problems }) => problems.some(({ level }) => level === "error"));
-  const tooShort = shortGrace(milliseconds(loaded.config.grace));
   const ofInventory = loaded.warnings.map((one) => ({ message: placed(one), fix: one.fix }));
   const ofSettings = checkSettings(loaded.config).map(({ name, seen, todo = "" }) => ({ message: `${name}: ${seen}`, fix: todo }));
-  const warnings = [...ofInventory, ...ofSettings, ...(tooShort ? [{ message: tooShort.seen, fix: tooShort.todo }] : []), ...standIns];
+  const warnings = [...ofInventory, ...ofSettings, ...standIns];
   return { ok, file, problems: [], warnings, machines, notChecked: [...notChecked, ...beyondTheFile(loaded, [...references])] };
 }
 

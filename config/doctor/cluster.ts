@@ -9,8 +9,7 @@ import {
 } from "#adapters/cluster/kubernetes/mod.ts";
 import { describePermission } from "#adapters/cluster/kubernetes/permissions.ts";
 import type { NodeView } from "#adapters/cluster/port.ts";
-import { milliseconds, systemClock } from "#events";
-import { shortGrace } from "#functions/recovery/grace.ts";
+import { systemClock } from "#events";
 import { renewKubeconfig } from "../login-expiry.ts";
 import type { Config } from "../schema/schema.ts";
 import { broken, type Finding, failure, judgeClock, judgeExpiry, ok, tryWithin, warning } from "./check.ts";
@@ -56,8 +55,7 @@ export async function checkCluster(config: Config, options: { withinMs: number; 
       expiresAt === undefined
         ? ok("kubeconfig", `${file}: logs in with ${loginKinds[kind]}`)
         : judgeExpiry("kubeconfig", `${file}: its ${kind}`, expiresAt, now, `${hands}: ${command}`);
-    const tooShort = shortGrace(milliseconds(config.grace));
-    return await inspect(config, cluster, [login, ...(tooShort ? [warning("grace", tooShort.seen, tooShort.todo)] : [])], options);
+    return await inspect(config, cluster, login, options);
   } catch (error) {
     return { findings: [broken("kubeconfig", error)], now };
   } finally {
@@ -76,11 +74,11 @@ const loginKinds = {
 async function inspect(
   config: Config,
   cluster: KubernetesCluster,
-  login: Finding[],
+  login: Finding,
   options: { withinMs: number; now: () => number },
 ): Promise<ClusterSeen> {
   const version = await tryWithin(options.withinMs, (signal) => Promise.all([cluster.version(signal), cluster.now(signal)]));
-  if ("error" in version) return { findings: [...login, broken("API", version.error)], now: options.now() };
+  if ("error" in version) return { findings: [login, broken("API", version.error)], now: options.now() };
   const [tag, serverTime] = version.found;
   const now = serverTime ?? options.now();
   const api = [
@@ -90,10 +88,10 @@ async function inspect(
   const may = await tryWithin(options.withinMs, (signal) => checkPermissions(config, cluster, signal));
   const nodes = await tryWithin(options.withinMs, (signal) => cluster.nodes(signal));
   const rights = "found" in may ? may.found : broken("permissions", may.error);
-  if ("error" in nodes) return { findings: [...login, ...api, rights, broken("Nodes", nodes.error)], now };
+  if ("error" in nodes) return { findings: [login, ...api, rights, broken("Nodes", nodes.error)], now };
   const policy = config.machines.some(({ gpuFaults }) => gpuFaults) ? [await checkGpuPolicy(cluster, options.withinMs)] : [];
   const checks = await checkRightsOfChecks(config, cluster, options.withinMs);
-  return { findings: [...login, ...api, rights, ...checks, ...policy, describeNodes(nodes.found)], nodes: nodes.found, now };
+  return { findings: [login, ...api, rights, ...checks, ...policy, describeNodes(nodes.found)], nodes: nodes.found, now };
 }
 
 async function checkGpuPolicy(cluster: KubernetesCluster, withinMs: number): Promise<Finding> {

@@ -1,4 +1,5 @@
-import { listed } from "#events";
+import { listed, milliseconds } from "#events";
+import { shortGrace } from "#functions/recovery/grace.ts";
 import { cycleOf } from "#functions/rules/repair.ts";
 import type { Config } from "../schema/schema.ts";
 import { extensionForm } from "../schema/schematic.ts";
@@ -6,7 +7,8 @@ import { machinesOf } from "../wire/machines.ts";
 import { type Finding, warning } from "./check.ts";
 
 /** Warns of settings that are valid and cannot work. It needs only the file, so `config check --config` shows them too. */
-export const checkSettings = (config: Config): Finding[] => [...checkWatts(config), ...checkExtensions(config), ...checkRepair(config)];
+export const checkSettings = (config: Config): Finding[] =>
+  [checkWatts, checkExtensions, checkRepair, checkGrace].flatMap((check) => check(config));
 
 /** Finds machines whose draw is a guess, and machines that a limit of watts would always keep off. */
 export function checkWatts({ machines, watts: { limit = Infinity, perRack = Infinity } = {} }: Config): Finding[] {
@@ -44,4 +46,9 @@ function checkRepair(config: Config): Finding[] {
   if (names.length === 0) return [];
   const seen = `power-cycle is allowed, but no BMC or outlet can switch off ${listed(names)}`;
   return [warning("repair", seen, "Write bmc or mains for each, or repair: reboot")];
+}
+
+function checkGrace({ grace }: Config): Finding[] {
+  const tooShort = shortGrace(milliseconds(grace));
+  return tooShort ? [warning("grace", tooShort.seen, tooShort.todo)] : [];
 }
