@@ -26,6 +26,10 @@ export function repeated(record: HealthRecord | undefined, what: keyof typeof of
 export const isChronic = (record: HealthRecord | undefined, now: number): boolean =>
   (repeated(record, "outages", now) ?? repeated(record, "restarts", now)) !== undefined;
 
+/** Whether it flaps, and has failed so often since its last restart that restarts do not explain it. */
+export const flapsWithoutRestarts = (record: HealthRecord | undefined, now: number): boolean =>
+  (repeated(record, "outages", now) ?? []).filter((at) => at > (record?.restarts?.at(-1) ?? 0)).length >= often.outages;
+
 const withTime = (times: readonly number[] = [], now: number) => [...times.filter((at) => now - at < windowMs), now].slice(-maxKept);
 
 /** Notes a boot. What the system answered before it says nothing now. */

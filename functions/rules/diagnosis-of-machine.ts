@@ -1,7 +1,7 @@
 import { shellWord } from "#events";
 import { noted, ofPart, ofReadiness, ofService, ofTalos, ofUnmet, partText } from "./diagnosis-evidence.ts";
 import { hasCrashed, lackOfGpus, type Symptoms } from "./diagnosis-facts.ts";
-import { repeated } from "./diagnosis-history.ts";
+import { flapsWithoutRestarts, repeated } from "./diagnosis-history.ts";
 import { hands, ofTimes, type Rule, reboot, restart } from "./diagnosis-rule.ts";
 import { answers, conditionOf, diskConditions, isLongDown, isReady, longOutageMs, reports, says, serviceOf } from "./diagnosis-signs.ts";
 
@@ -78,6 +78,7 @@ export const maintenance: Rule = (symptoms) =>
 
 export const restarting: Rule = (symptoms) =>
   repeated(symptoms.record, "restarts", symptoms.now) &&
+  !flapsWithoutRestarts(symptoms.record, symptoms.now) &&
   (!isLongDown(symptoms) || symptoms.now - (symptoms.record?.restarts?.at(-1) ?? 0) < longOutageMs) && {
     code: "restarting",
     summary: "the machine keeps restarting by itself",
