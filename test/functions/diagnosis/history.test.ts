@@ -40,6 +40,18 @@ test("a machine that keeps restarting is listed, even if it is quick", async () 
   expect(await site.entries()).toMatchObject([{ id: "sick/restarting", why: "it has restarted by itself 3 times within 1 h" }]);
 });
 
+test("restarts of hours ago do not hide that a Node flaps now", async () => {
+  const site = await startSite({ machines: ["w"] });
+  for (const gap of [20, 180, 5]) {
+    site.box("w").goDown("kexec");
+    await site.pass(gap);
+  }
+  expect(await site.entries()).toMatchObject([{ id: "sick/restarting" }]);
+  site.box("w").sickness.begin("flapping");
+  await site.pass(45);
+  expect(await site.entries()).toMatchObject([{ id: "sick/flapping" }]);
+});
+
 test("restarts that people order count for nothing, and leave no record", async () => {
   const site = await startSite({ machines: ["w"] });
   for (let times = 0; times < 5; times += 1) {
