@@ -68,7 +68,7 @@ export function findSick(sources: DiagnosisSources, isCovered?: (machine: string
     };
     const amended = new Map<string, NewEntry>();
     for (const entry of due) {
-      if (kindOf(entry) === "left") amended.set(entry.id, afterItsCause(entry, sick));
+      if (kindOf(entry) === "left" || kindOf(entry) === "order") amended.set(entry.id, afterItsCause(entry, sick));
       const all = about(entry);
       const isWorthAdding = (one: Diagnosed) =>
         !tellsAll(entry, one) && (one.diagnosis.lasting || one.facts.health?.os !== undefined || isOverdue(one.facts));
@@ -94,11 +94,13 @@ export function findSick(sources: DiagnosisSources, isCovered?: (machine: string
   };
 }
 
-/** `power on` removes a cordon only from a machine that serves, and would take over the repair that gets it there. */
+/** `power on` removes a cordon and completes an order only on a machine that serves, and would take over the repair that gets it there. */
 function afterItsCause(entry: NewEntry, sick: ReadonlyMap<string, Diagnosed>): NewEntry {
   const [machine = ""] = entry.machines;
   const one = sick.get(machine);
-  const isTooEarly = one && !isPlain(one) && one.facts.node && entry.commands[0] === `lightsout power on ${machine}`;
+  if (!one || entry.commands[0] !== `lightsout power on ${machine}`) return entry;
+  // The marks on a machine without a Node can go at once.
+  const isTooEarly = kindOf(entry) === "left" ? !isPlain(one) && one.facts.node : !isPlain(one) || isForRepair(one);
   return isTooEarly ? { ...entry, commands: [`lightsout why ${machine}`, ...entry.commands] } : entry;
 }
 

@@ -65,6 +65,18 @@ test("a cordon that a run left on a sick machine waits for the repair", async ()
   expect([...amended.values()].map(({ commands }) => commands[0])).toEqual(["lightsout why a", "lightsout power on b"]);
 });
 
+test("a power-on that failed on a sick machine is not offered first again, unless the machine is off", async () => {
+  const site = await startSite({ machines });
+  site.box("a").sickness.begin("hung-runtime");
+  site.box("b").sickness.begin("dead-kubelet");
+  site.box("b").node.exists = false;
+  site.box("c").press("off");
+  await site.pass(8);
+  const due = ["a", "b", "c"].map((name) => ({ id: `order/${name}`, machines: [name], commands: [`lightsout power on ${name}`] }));
+  const { amended } = await findSick(site)({ due, pending: [], raised: [] });
+  expect([...amended.values()].map(({ commands }) => commands[0])).toEqual(["lightsout why a", "lightsout why b", "lightsout power on c"]);
+});
+
 test("a Node that flaps is listed, although the wait of its repair never lasts long enough for an entry", async () => {
   const site = await startSite({ machines });
   site.box("a").sickness.begin("flapping");
