@@ -174,6 +174,8 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
             (one) =>
               one.function === "node-lost" &&
               cuts.includes(one.verb) &&
+              // A BMC may accept a cut and do nothing, which uses no budget.
+              observed.runs.get(one.run)?.offsAtEnd !== one.offs &&
               one.at > sent.at - windowMs &&
               (machine ?? one.machine) === one.machine,
           )

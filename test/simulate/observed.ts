@@ -51,6 +51,8 @@ export interface SeenRun {
   cancelled: number | undefined;
   /** When it ended. */
   ended: number | undefined;
+  /** How often its machine had been powered off by then. */
+  offsAtEnd?: number;
   failed: boolean;
   ok: boolean;
   /** Why it ended as it did. */
@@ -262,6 +264,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
       if (fact.is === "decided" && fact.approved && fact.step === "wipe it") one?.wrote.clear();
       if (!one || fact.is !== "finished") return;
       one.ended = now();
+      if (one.machine !== "") one.offsAtEnd = world().machine(one.machine).did.off;
       one.failed = fact.status === "failed";
       one.ok = fact.status === "ok";
       one.reason = fact.reason;
