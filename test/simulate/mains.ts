@@ -204,6 +204,7 @@ export function createMainsJudge({ observed, world }: Site) {
   /** The run that has taken the mains from each BMC that is silent for good. */
   const tried = new Map<string, string>();
   const meantOffAt = new Map<string, number>();
+  const listedAt = new Map<string, number>();
   const yesOf = ({ run }: Sent) => observed.runs.get(run)?.yes ?? [];
 
   const ofRequests: Readonly<Record<string, (sent: Sent) => string | undefined>> = {
@@ -273,8 +274,10 @@ export function createMainsJudge({ observed, world }: Site) {
         if (!last || (observed.lastFaultAt.get(box.name) ?? 0) > last.at) continue;
         // A machine that has only outlets is off by them. Its time counts from when it was last meant to be off.
         if (!box.facts.bmc && ledger.get(box.name)?.want === "off") meantOffAt.set(box.name, observed.now());
+        if (attention.some(({ machines }) => machines.includes(box.name))) listedAt.set(box.name, observed.now());
         if (observed.now() - Math.max(last.at, attendedSince, meantOffAt.get(box.name) ?? 0) < 25 * minuteMs) continue;
-        if (!attention.some(({ machines }) => machines.includes(box.name)))
+        // When a question gives way to a wait, the entry of that wait takes some minutes.
+        if (observed.now() - (listedAt.get(box.name) ?? 0) > 10 * minuteMs)
           return `an outlet of ${box.name} has been off for ${ago(observed.now() - last.at)}, and nobody is told`;
       }
       return undefined;
