@@ -207,6 +207,11 @@ const lasting = (template: Template) => ({
 export const isSameSize = ({ room: a }: Template, { room: b }: Template): boolean =>
   a.devices.length === b.devices.length && isAboutAsMuch(a.amounts, b.amounts);
 
+/** Whether a Node offers fewer devices than it did, by DRA or by a device plugin, whose resources have a domain. */
+export const lacksDevicesOf = (known: Template, seen: Template): boolean =>
+  seen.room.devices.length < known.room.devices.length ||
+  Object.entries(known.allocatable).some(([name, had = 0]) => name.includes("/") && (seen.allocatable[name] ?? 0) < had);
+
 /** Whether all amounts are the same, within 2 %. */
 export const isAboutAsMuch = (a: Amounts, b: Amounts): boolean =>
   Object.keys({ ...a, ...b }).every((name) => Math.abs((a[name] ?? 0) - (b[name] ?? 0)) <= 0.02 * (a[name] ?? 0));

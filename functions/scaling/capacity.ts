@@ -20,6 +20,7 @@ import {
   createScaleRecords,
   dayMs,
   type Learned,
+  lacksDevicesOf,
   type PlannedWake,
   provenKey,
   type Sleep,
@@ -91,7 +92,9 @@ export function createCapacity(
       await records.learn(machine, (now) => {
         if (now.sleep && (now.sleep.run === sleep.run || now.sleep.run !== earlier)) return {};
         if (!template && !now.template) throw new RefusedError(`Lightsout has not seen what ${machine} offers, so no pod could wake it`);
-        return { ...withTemplate(now, template, at), sleep: { ...sleep, at }, idleWatts: idleWatts ?? now.idleWatts };
+        // Plugins offer their devices after the Node is Ready. A loss that lasts is learned while the machine serves.
+        const isEarly = template && now.template && lacksDevicesOf(now.template, template);
+        return { ...(!isEarly && withTemplate(now, template, at)), sleep: { ...sleep, at }, idleWatts: idleWatts ?? now.idleWatts };
       });
       const entry = await ledger.change(machine, (now) => {
         if (now.event === sleep.run || now.turn !== sleep.run) return now;
