@@ -176,6 +176,18 @@ test("a poweroff soon after a wake is not taken for the sleep", async () => {
   expect(box.power()).toBe("off");
 });
 
+test.each([0, 3000, 6000])("a machine that sleeps right after a wake is remembered with its GPUs (%i)", async (laterMs) => {
+  const site = await startSite({ machines: alike(1), scale: { idle: "24h" } });
+  site.world.api.watchMs = 10_000;
+  site.world.machine("gpu-1").host.gpusLateMs = 12_000;
+  const remembered = async () => (await site.ports.capacity.of("gpu-1")).learned.template.allocatable["nvidia.com/gpu"];
+  await site.clock.sleep(10 * minutes + laterMs);
+  const had = await remembered();
+  for (const order of ["sleep-requested", "wake-requested", "sleep-requested"])
+    expect(await site.ended(await site.say(order, { machine: "gpu-1" }))).toBe("ok");
+  expect([had > 0, await remembered()]).toEqual([true, had]);
+});
+
 const instanceManager = { name: "instance-manager-1", namespace: "longhorn-system", owner: "InstanceManager/im-1", ofMachine: true };
 const staysOf = async (site, machine) => (await site.ports.capacity.of(machine)).learned.stays;
 
