@@ -12,6 +12,8 @@ import { createNotes, isAttended, twinFinder } from "./notes.ts";
 
 /** How soon the fleet is looked at after a Node has changed, while a machine does not serve, and otherwise. */
 const paceMs = { changed: 5000, troubled: 15_000, quiet: 120_000 };
+/** Between two looks that are further apart, outages may have been missed. */
+const breakMs = 5 * 60_000;
 /** How many records are written at the same time. */
 const atOnce = 16;
 /** A look at so many machines takes long enough to keep timers and sockets waiting. */
@@ -49,6 +51,7 @@ export function watchHealth(
   /** The machines that served at the last look. Only they can have an outage. */
   const served = new Set<string>();
   const looks = new Map<string, NodeView>();
+  const watched = { since: 0, until: Number.NEGATIVE_INFINITY };
 
   const note = async (facts: MachineFacts, twin: string | undefined) => {
     const { machine, node, now, run } = facts;
@@ -62,7 +65,7 @@ export function watchHealth(
     const isUnasked = hasServed && facts.cluster === "answers" && !isAttended(facts) && !isAtWork;
     await notes.change(facts, (before) => {
       const record = withGpus(isNewBoot ? withBoot(before, bootId, now, isUnaskedBoot) : before, symptoms);
-      return withService(symptoms, record, { isUnasked, twin });
+      return withService(symptoms, record, { isUnasked, twin, watchedMs: watched.until - watched.since });
     });
     if (!isDown(symptoms)) served.add(machine.name);
   };
@@ -75,6 +78,8 @@ export function watchHealth(
       return false;
     }
     const [factsOf, pause] = [await readFacts({ runtime, ports }, { nodes }), createPause()];
+    if (clock.now() - watched.until > breakMs) watched.since = clock.now();
+    watched.until = clock.now();
     const twinOf = twinFinder(ports.cluster.seen()?.nodes ?? []);
     const machines = ports.inventory.machines();
     await forEachConcurrently(

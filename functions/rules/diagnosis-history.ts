@@ -60,16 +60,17 @@ export function withGpus(record: HealthRecord, { machine, node, now }: Symptoms)
 /**
  * Notes whether the machine serves.
  *
- * @param seen `isUnasked`: it has served until now, and no run or hold explains an outage
+ * @param seen `isUnasked`: it has served until now, and no run or hold explains an outage. `watchedMs`: for how long outages have been
+ * noted without a break
  */
 export function withService(
   symptoms: Symptoms,
   record: HealthRecord,
-  seen: { isUnasked: boolean; twin: string | undefined },
+  seen: { isUnasked: boolean; twin: string | undefined; watchedMs?: number },
 ): HealthRecord {
   const { node, now } = symptoms;
   const { trouble } = record;
-  if (!isDown({ ...symptoms, record })) return trouble ? withServing(record, trouble, symptoms) : record;
+  if (!isDown({ ...symptoms, record })) return trouble ? withServing(record, trouble, symptoms, seen.watchedMs) : record;
   const fresh: Trouble = { since: now, ...(symptoms.run !== undefined && !seen.isUnasked && { isPlanned: true }) };
   const { isPlanned, servingSince: _, twin: _twin, ...kept } = trouble ?? fresh;
   const text = node?.ready === "false" ? (node.readyMessage ?? node.readyReason) : undefined;
@@ -91,12 +92,18 @@ export function withService(
   };
 }
 
-function withServing(record: HealthRecord, trouble: Trouble, { now, repairs }: Symptoms): HealthRecord {
+/** Outages that nobody has watched are not in the record, so only watched time shows that a Node has stopped flapping. */
+function mayStillFlap(record: HealthRecord, trouble: Trouble, watchedMs: number): boolean {
+  const last = record.outages?.at(-1) ?? 0;
+  return last >= trouble.since && repeated(record, "outages", last + watchedMs) !== undefined;
+}
+
+function withServing(record: HealthRecord, trouble: Trouble, { now, repairs }: Symptoms, watchedMs = Infinity): HealthRecord {
   const { downSince: _, twin: _twin, servingSince = now, ...kept } = trouble;
   const { os: _os, trouble: _trouble, ...rest } = record;
   const wasPlanned = kept.isPlanned && repairs?.cause !== causeOf(record.machine, trouble);
   const isOver = (wasPlanned || now - Math.max(servingSince, kept.bootedAt ?? 0) >= settledMs) && !isChronic(record, now);
-  return isOver ? rest : { ...rest, trouble: { ...kept, servingSince } };
+  return isOver && !mayStillFlap(record, trouble, watchedMs) ? rest : { ...rest, trouble: { ...kept, servingSince } };
 }
 
 /** What stays of a record while its machine is meant to be off. Its next boot is asked for. */
