@@ -89,7 +89,7 @@ export const mendedInSickness: readonly Kept[] = [
   kept(
     "the time in which the cluster's API was away ends the cause of a Node that flaps, and its repair begins again",
     "each level of a repair is tried once for one cause",
-    [happening(600, "flaps", "worker-1", 3 * hours, 2), happening(1.5 * hours, "the API is away", "worker-1", 1900)],
+    [happening(600, "flaps", "worker-1", 3 * hours, 2), happening(1.5 * hours, "the API is away", "worker-1", 2100)],
     { days: 0.1, general: "reboot", operator: false },
   ),
 ];
