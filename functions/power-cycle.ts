@@ -7,7 +7,7 @@ import { detachedOrAgreed } from "./fragments/detached.ts";
 import { takeOutOfService } from "./fragments/drain.ts";
 import type { Cutting } from "./fragments/mains.ts";
 import { stayOff } from "./fragments/power.ts";
-import { onSince, type StartedSince, startedSince } from "./fragments/restarted.ts";
+import { onSince, orUpSince, type StartedSince, startedSince } from "./fragments/restarted.ts";
 import { noteSystem, proveReturned, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
 import { restoreIfAsleep } from "./fragments/sleeper.ts";
 import { askIfSwitchedOff, switchOff } from "./fragments/switch-off.ts";
@@ -55,7 +55,7 @@ export default defineFunction(
     const seen = noted !== null && typeof noted === "object" ? noted : { bootId: noted };
     const before = await noteSystem(machine, seen.bootId, step, ports, { unlessAway: true });
     const since = startedSince(machine, { ...seen, position: step.self.position }, ports);
-    const fulfilled = await step.read("see whether it was started anew since", since);
+    const fulfilled = await step.read("see whether it was started anew since", orUpSince(since, machine, step.self.position, ports));
     const {
       isNeedless,
       message,

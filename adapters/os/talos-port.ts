@@ -56,6 +56,8 @@ export interface Talos {
   version(signal?: AbortSignal): Promise<TalosVersion>;
   /** Changes at every kernel start, including kexec. Needs os:admin before 1.14. */
   bootId(signal?: AbortSignal): Promise<string>;
+  /** How long its kernel has run. Needs os:admin. */
+  uptimeMs?(signal?: AbortSignal): Promise<number>;
   /** The Image Factory schematic of the running image; `undefined` for an image that was not built by a factory. */
   schematic(signal?: AbortSignal): Promise<string | undefined>;
   /** System extensions of the running image. */

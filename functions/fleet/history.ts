@@ -32,6 +32,8 @@ export interface History {
   cutAgo(machine: string): Promise<number | undefined>;
   /** The longest of the machine's recent cold boots, in milliseconds; 0 if none was measured. */
   coldBootMs?(machine: string): Promise<number>;
+  /** How long ago the event at this position was stored, in milliseconds; `undefined` if there is none. */
+  eventAgo?(position: number): Promise<number | undefined>;
   /** The time on the runtime's clock. Use it only inside a step, so that a resumed run sees the same value. */
   now(): number;
   /** The open incident of a machine that Lightsout saw disappear, and when it was opened. */
@@ -78,6 +80,10 @@ export function createHistory(store: EventStore, now: () => number): History {
       return cut && now() - Date.parse(cut.at);
     },
     coldBootMs: async (machine) => longestBoot(recentColdBoots(await readBoots(store, machine))),
+    async eventAgo(position) {
+      const [record] = Number.isFinite(position) ? await store.log.read("events", ">", { after: position - 1, limit: 1 }) : [];
+      return record?.seq === position ? now() - record.time : undefined;
+    },
     now,
     async loss(machine) {
       const known = await incidents.of(machine);

@@ -1,6 +1,6 @@
 import { DeviceError } from "#events";
 import type { Ports } from "../define.ts";
-import { askOs, askPower, type BootSeen, type ByPower, type Witnesses } from "../probes/start.ts";
+import { askOs, askPower, askUptimeMs, type BootSeen, type ByPower, type Witnesses } from "../probes/start.ts";
 import { startedAnew } from "../rules/journals.ts";
 import { givesSign } from "./alive.ts";
 
@@ -32,6 +32,19 @@ export function startedSince(machine: string, order: BootSeen & { readonly posit
 
 /** A machine that hangs takes seconds to say nothing, so it is not asked again sooner than this. No boot is that short. */
 const askAgainMs = 10_000;
+
+/**
+ * Like `known`, for the first look of a run. If Lightsout was away when the order was given, the boot that it has noted may already be the
+ * new one, and only the uptime shows that.
+ */
+export const orUpSince =
+  (known: StartedSince, machine: string, position: number, ports: RestartPorts): StartedSince =>
+  async (signal) => {
+    const found = await known(signal);
+    const agoMs = (await ports.history.eventAgo?.(position)) ?? 0;
+    const uptimeMs = found === undefined && agoMs >= askAgainMs ? await askUptimeMs(machine, ports, signal) : null;
+    return uptimeMs !== null && uptimeMs < agoMs ? `${startedAnew}, ${byItself}` : found;
+  };
 
 /** Whether the Node, Talos, the BMC or a sign of life shows a start since `then`. A boot id from the machine itself overrules the others. */
 async function showsStart(machine: string, then: BootSeen, ports: RestartPorts, signal: AbortSignal): Promise<boolean> {

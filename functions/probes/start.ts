@@ -55,6 +55,12 @@ export async function askPower(machine: string, { power }: Witnesses, signal: Ab
   return { state, lastReset };
 }
 
+/** How long the machine's kernel has run; `null` if it does not say. */
+export function askUptimeMs(machine: string, { talos }: Witnesses, signal: AbortSignal): Promise<number | null> {
+  const soon = withTimeout(signal, lookMs);
+  return orNull(async () => await talos.of(machine).uptimeMs?.(soon), soon);
+}
+
 export async function askOs(machine: string, ports: Witnesses, signal: AbortSignal, soon = withTimeout(signal, lookMs)): Promise<ByOs> {
   const [bootId, answers] = await Promise.all([
     orNull(() => ports.talos.of(machine).bootId(soon), soon),

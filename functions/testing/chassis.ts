@@ -65,6 +65,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
   let reportedBoot = 1;
   let downAt = how === "on" ? timeline.now() : timeline.now() - longAgoMs;
   let reportedAt = downAt;
+  let launchedAt = timeline.now() - longAgoMs;
 
   const reaches = (now = timeline.now()) => power === "on" && !hung && !isolated && now >= upAt;
   const serves = (now = timeline.now()) => reaches(now) && mode === "running";
@@ -111,6 +112,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
     etcd.went(name);
     life += 1;
     boots += 1;
+    launchedAt = timeline.now();
     hung = false;
     stuck = false;
     upAt = Number.POSITIVE_INFINITY;
@@ -209,6 +211,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
       advance();
       return `${name}-boot-${boots}`;
     },
+    uptimeMs: () => advance() - launchedAt,
     isReady() {
       const now = advance();
       return reports(now) && now >= upAt + host.readyMs && notReadyOf(machine, now) === undefined && around.networked();

@@ -56,6 +56,8 @@ export interface FakeMachine {
   bootID(): string;
   /** The real boot id. */
   kernel(): string;
+  /** How long ago its last start began. */
+  uptimeMs(): number;
   /** Whether its Node is Ready. */
   isReady(): boolean;
   /** Makes the operating system hang: nothing answers, but the power stays on. */

@@ -52,6 +52,7 @@ export interface Host {
   /** Whether the operating system serves now. */
   osUp(): boolean;
   bootId(): string;
+  uptimeMs(): number;
   gpusUp(): number;
   posting(): boolean;
   /** A request from a BMC or the power button. `already`: the machine is in that state; `done`: accepted. */
@@ -120,6 +121,7 @@ export function createHost(options: {
   let power: HostPower = options.power ?? "on";
   let up = power === "on";
   let bootId: string = randomUUID();
+  let upSince = clock.mono() - 86_400_000;
   let posting = false;
   let lastReset = clock.now();
   let busy = 0;
@@ -167,6 +169,7 @@ export function createHost(options: {
   const begin = () => {
     up = true;
     bootId = randomUUID();
+    upSince = clock.mono();
     note("os-up", "host");
   };
   const boot = (how: StartHow) => {
@@ -216,6 +219,7 @@ export function createHost(options: {
     reportedPower: () => (faults.liesOff ? "off" : power),
     osUp: () => up && !faults.hang && power !== "off",
     bootId: () => bootId,
+    uptimeMs: () => clock.mono() - upSince,
     gpusUp: () => Math.max(0, gpus - faults.missingGpus - nvidia.failed()),
     posting: () => posting,
     boot: { target: "none", once: false, mode: "UEFI" },

@@ -118,6 +118,7 @@ export function machineService(scene: LabScene): Partial<ServiceImpl<typeof Mach
       const gpu = os.host.nvidia.onBus().find(({ address }) => path === `/proc/driver/nvidia/gpus/${address}/information`);
       if (gpu) yield data(`Model: \t\t ${gpu.model}\nIRQ:   \t\t 151\nGPU UUID: \t ${gpu.uuid}\nBus Location: \t ${gpu.address}\n`);
       else if (path === "/proc/sys/kernel/random/boot_id") yield data(`${os.host.bootId()}\n`);
+      else if (path === "/proc/uptime") yield data(`${(os.host.uptimeMs() / 1000).toFixed(2)} 1207.53\n`);
       else refuse(Code.NotFound, `stat ${path}: no such file or directory`);
     },
     imagePull({ namespace, reference }) {

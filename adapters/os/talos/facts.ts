@@ -38,6 +38,15 @@ export async function readBootId(ask: Ask, machine: string, signal: AbortSignal 
   );
 }
 
+export async function readUptimeMs(ask: Ask, machine: string, signal: AbortSignal | undefined): Promise<number> {
+  const operation = "uptime";
+  const found = await readFileStart(ask, "/proc/uptime", { operation, signal });
+  const [, seconds] = /^(\d+\.\d+) \d/.exec(found) ?? [];
+  if (seconds !== undefined) return Math.round(Number(seconds) * 1000);
+  const seen = found === "" ? "nothing" : `"${found.slice(0, 50)}"`;
+  throw talosError({ machine, operation, sent: false }, "LO_TALOS_PROTOCOL", `the machine answered ${seen}, which is not an uptime`);
+}
+
 /** All extensions except the one that represents the schematic. */
 export async function readExtensions(ask: Ask, signal: AbortSignal | undefined): Promise<readonly Extension[]> {
   return (await extensionStatuses(ask, signal)).flatMap(({ name, version }) => (name === "schematic" ? [] : { name, version }));

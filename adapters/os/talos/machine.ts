@@ -6,7 +6,17 @@ import { type Client, checkedMessage, createClient } from "./client.ts";
 import { applyConfiguration, diffConfiguration, dryRun, judgeConfiguration, readConfiguration, readStoredConfiguration } from "./config.ts";
 import { createEtcd } from "./etcd.ts";
 import { readEvents } from "./events.ts";
-import { readBootId, readExtensions, readMembers, readNode, readSchematic, readStatus, readSystem, readUpgradePending } from "./facts.ts";
+import {
+  readBootId,
+  readExtensions,
+  readMembers,
+  readNode,
+  readSchematic,
+  readStatus,
+  readSystem,
+  readUpgradePending,
+  readUptimeMs,
+} from "./facts.ts";
 import { MachineService } from "./gen/machine_pb.ts";
 import type { TalosAddress } from "./handshake.ts";
 import { isNvidiaGpu, readDisks, readGpus, readMacs, readPciDevices } from "./hardware.ts";
@@ -92,6 +102,7 @@ export function createMachine(options: MachineOptions): { readonly talos: Talos;
     presence: async (signal) => await askPresence(address, trust(), { clock, timeoutMs: timeouts.connect, signal }),
     version: (signal) => readVersion(ask, machine, signal),
     bootId: (signal) => readBootId(ask, machine, signal),
+    uptimeMs: (signal) => readUptimeMs(ask, machine, signal),
     schematic: (signal) => readSchematic(ask, machine, signal),
     extensions: (signal) => readExtensions(ask, signal),
     origin: (signal) => readOrigin(client, signal),

@@ -217,6 +217,9 @@ test("an invalid version and an invalid boot id are refused", async () => {
     code: "LO_TALOS_PROTOCOL",
     message: "m1: boot id: the machine answered nothing, which is not a boot id",
   });
+  expect(await rejection(machine.uptimeMs())).toMatchObject({
+    message: "m1: uptime: the machine answered nothing, which is not an uptime",
+  });
 });
 
 test("accepts a message of 2 MiB and refuses a longer one", async () => {

@@ -12,6 +12,7 @@ describe.each(versions)("Talos %s", (version) => {
     expect(await machine.presence()).toEqual({ is: "ours", seen: "a certificate signed by the cluster's CA" });
     expect(await machine.version()).toEqual({ tag: version, arch: "amd64", mode: "metal" });
     expect(await machine.bootId()).toBe(host.bootId());
+    expect(Math.round((await machine.uptimeMs()) / 3_600_000)).toBe(24);
     expect(await machine.schematic()).toBe(schematic);
     expect(await machine.extensions()).toEqual([{ name: "iscsi-tools", version: "v0.2.0" }]);
     expect(await machine.upgradePending()).toBe(false);
