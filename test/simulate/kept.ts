@@ -43,7 +43,8 @@ export const mended: readonly Kept[] = [
     kept("a hard cycle without the API misses a reset by hand", twice, [happening(600, "is reset while its hard cycle waits", "worker-4")]),
     kept("a hard cycle whose worker dies before it has noted the boot misses a reset by hand", twice, [
       happening(600, "is reset while its hard cycle waits", "worker-4"),
-      happening(612, "a worker dies", "worker-4", 120),
+      happening(609, "a worker dies in the middle", "worker-4", 20, 10),
+      happening(645, "a worker dies", "worker-4", 120),
     ]),
     kept("a hard order waits ten minutes for a drain", takesOver, [happening(600, "a hard order behind a drain", "worker-4", 20, 1)]),
     kept("a hard cycle waits for a reboot that hangs", takesOver, [happening(600, "a hard cycle behind an upgrade", "worker-4")]),
