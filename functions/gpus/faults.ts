@@ -126,9 +126,9 @@ export function withReports(before: MachineGpus, reports: Reports, at: number): 
   const standing = [...known.filter((key) => !Object.hasOwn(reports, key.split("/")[0] ?? "")), ...signs.map(({ key }) => key)].sort();
   // When all GPUs are back, the sign of the low count is dropped, and so is a fault that had no other sign.
   const stands = ({ key = "", kind }: GpuSign) => kind !== "missing" || standing.includes(key);
-  // After a boot the count says nothing yet. A card that has failed to start again keeps its fault, and with it the restarts so far.
-  const failsAgain = ({ signs: all }: GpuFault) =>
-    boot !== undefined && at - boot.at < startMs && hasFailedToStart({ signs: all.filter(({ bootId }) => bootId === boot.id) });
+  // A card that has failed to start again keeps its fault, and with it the restarts so far, until the count of this boot is complete.
+  const mayLack = at - (boot?.at ?? 0) < startMs || standing.some((key) => key.startsWith("count/"));
+  const failsAgain = ({ signs: all }: GpuFault) => mayLack && hasFailedToStart({ signs: all.filter(({ bootId }) => bootId === boot?.id) });
   const faults = before.faults
     .map((fault) =>
       fault.ended || fault.repairs.length > 0 || failsAgain(fault) ? fault : { ...fault, signs: fault.signs.filter(stands) },
