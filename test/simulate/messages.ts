@@ -85,8 +85,8 @@ export function createMessageJudge(onCall: OnCall, site: Site, wrong: (invariant
 }
 
 /**
- * Follows each urgent machine, and each urgent entry without machines. An entry about machines that are down may also name running ones
- * whose orders wait for it. Nobody is woken again for those.
+ * Follows each urgent machine, and each urgent entry without machines. An entry about machines that are down or sick may also name running
+ * ones whose orders wait for it. Nobody is woken again for those.
  */
 function createUrgentJudge(onCall: OnCall, { world }: Site, wrong: (invariant: string, what: string) => void) {
   const { versions } = onCall;
@@ -101,7 +101,8 @@ function createUrgentJudge(onCall: OnCall, { world }: Site, wrong: (invariant: s
         const last = named.get(key);
         named.set(key, { firstAt: last && now - last.lastAt <= countsMs ? last.firstAt : now, lastAt: now });
       }
-      for (const key of [down, machines].find(({ length }) => length > 0) ?? [id]) {
+      const sick = machines.filter((name) => !world.machine(name).isReady());
+      for (const key of [down, sick, machines].find(({ length }) => length > 0) ?? [id]) {
         const [last, firstAt] = [urgent.get(key), named.get(key)?.firstAt ?? now];
         const unbrokenSince = last && last.lastAt >= lookedAt ? last.unbrokenSince : now;
         urgent.set(key, { unbrokenSince, lastAt: now });
