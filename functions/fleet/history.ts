@@ -26,6 +26,8 @@ export interface History {
   unfinishedUpgrades?(machine: string, runs: readonly string[]): Promise<readonly string[]>;
   /** What the system of a machine was made of when its Talos last answered; `undefined` if it never has. */
   lastBuild?(machine: string): Promise<Build | undefined>;
+  /** The version of Talos that it ran then. */
+  lastVersion?(machine: string): Promise<string | undefined>;
   /** The run that last restarted the machine, with the event positions of the restart and of the run's end. */
   started(machine: string): Promise<LedgerEntry["anew"]>;
   /** How long ago a run last switched the machine off, in milliseconds; `undefined` if none has. */
@@ -66,15 +68,18 @@ export function createHistory(store: EventStore, now: () => number): History {
   const ledger = createLedger(store);
   const incidents = createIncidents(store);
   const runs = createRuns(store);
+  const lastSeen = async (machine: string) =>
+    (await store.kv.get("seen", encodeToken(machine)))?.value as
+      | { build?: Build; boot?: { schematic?: string; version?: string } }
+      | undefined;
   return {
     started: async (machine) => (await ledger.of(machine)).anew,
     async lastBuild(machine) {
-      const seen = (await store.kv.get("seen", encodeToken(machine)))?.value as
-        | { build?: Build; boot?: { schematic?: string } }
-        | undefined;
+      const seen = await lastSeen(machine);
       // Earlier versions have noted only the schematic.
       return seen?.build ?? (seen?.boot && { schematic: seen.boot.schematic ?? null });
     },
+    lastVersion: async (machine) => (await lastSeen(machine))?.boot?.version,
     async cutAgo(machine) {
       const { cut } = await ledger.of(machine);
       return cut && now() - Date.parse(cut.at);

@@ -74,7 +74,8 @@ export async function lookBeforeWiping(machine: string, ports: Looking, signal: 
   if (saved && !agreed) await requireNoOlderKubernetes(machine, [{ component: "kubelet", version: saved.kubelet }], ports);
   else if (node && !agreed) await requireNoOlderKubernetes(machine, await ports.cluster.components(machine, signal), ports);
   const pods = await ports.cluster.pods(machine, signal);
-  const runs = talosVersionIn(node?.osImage || saved?.osImage);
+  // People delete the Node of a dead machine.
+  const runs = talosVersionIn(node?.osImage || saved?.osImage) ?? (await ports.history.lastVersion?.(machine));
   return {
     serves: reports(node),
     answers: (await ports.talos.of(machine).presence(signal)).is === "ours",

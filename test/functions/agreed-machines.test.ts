@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { encodeToken } from "#events";
 import { cluster, endOf, inService } from "./clusters.ts";
 import { question, questions } from "./reload.ts";
 
@@ -114,6 +115,16 @@ test("the question says if a rebuild installs an older Talos, and is asked for a
   rig.world.configs.declare("gpu-02", { version: "v1.13.2" });
   const run = await rig.say("rebuild-requested", { machine: "gpu-02" });
   expect(await question(rig, run)).toContain("This version is older than v1.13.9");
+});
+
+test("a dead machine whose Node was deleted counts with the version that its Talos last reported", async () => {
+  const rig = await cluster({ worker: { disposable: true } });
+  await rig.runtime.store.kv.put("seen", encodeToken("gpu-02"), { presence: "ours", boot: { bootId: "one", version: "v1.14.0" } });
+  rig.box.hang();
+  rig.box.node.exists = false;
+  await rig.clock.sleep(60_000);
+  const run = await rig.say("rebuild-requested", { machine: "gpu-02" });
+  expect(await question(rig, run)).toContain("This version is older than v1.14.0");
 });
 
 test("a rebuild does not install an older kubelet", async () => {
