@@ -119,7 +119,7 @@ test("the question says if a rebuild installs an older Talos, and is asked for a
 
 test("a dead machine whose Node was deleted counts with the version that its Talos last reported", async () => {
   const rig = await cluster({ worker: { disposable: true } });
-  await rig.runtime.store.kv.put("seen", encodeToken("gpu-02"), { presence: "ours", boot: { bootId: "one", version: "v1.14.0" } });
+  await rig.runtime.store.kv.put("seen", encodeToken("gpu-02"), { presence: "ours", boot: { bootId: "one", version: "v1.14.0" } }, 0);
   rig.box.hang();
   rig.box.node.exists = false;
   await rig.clock.sleep(60_000);

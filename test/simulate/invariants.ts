@@ -280,7 +280,8 @@ export const periodicInvariants: Readonly<Record<string, (shown: Shown, down: re
       if (/ ended (ok|cancelled|denied|superseded|observed): /.test(reason))
         return `${machine} is quarantined for what a person ordered: ${reason}`;
       // A check that cannot be read when its time is over has failed.
-      if (reason.includes("HTTP 429") && !/ failed the check \S+: after /.test(reason)) return `${machine} is quarantined because the API was busy: ${reason}`;
+      if (reason.includes("HTTP 429") && !/ failed the check \S+: after /.test(reason))
+        return `${machine} is quarantined because the API was busy: ${reason}`;
       if (reason.includes("quarantined since")) return `${machine} is quarantined for being quarantined: ${reason}`;
     }
     return undefined;
