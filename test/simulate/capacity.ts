@@ -174,7 +174,9 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
       givenUpEarly(shown, { observed, world }),
     ),
     "no sleeper has an open incident": lasting(0, ({ incidents }) => {
-      const lost = poolIn(world).find(({ name }) => pool.sleeps(name) && incidents.get(name)?.state === "open");
+      // A wake that is parked has not uncordoned its machine, which served all the same until somebody shut it down.
+      const sleeps = ({ kernel, name }: FakeMachine) => pool.sleeps(name) && observed.shutDownByHand.get(name) !== kernel();
+      const lost = poolIn(world).find((box) => sleeps(box) && incidents.get(box.name)?.state === "open");
       return lost && `${lost.name} sleeps, and counts as lost`;
     }),
     "only a machine that is off waits for watts": lasting(20 * minuteMs, ({ runs: shown }) => {
