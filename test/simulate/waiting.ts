@@ -35,9 +35,8 @@ export function createWaitJudge(happenings: readonly Happening[], { observed, wo
     wasSilent(name) ||
     now() - Math.max(lastUp(), observed.lastFaultAt.get(name) ?? 0) < readMs;
 
-  /** Whether a GPU failed during this wake, or before the scheduler had had its time, and too few were left for the pod. */
-  const hasLostGpu = ({ asked, ended = now(), machine }: SeenRun, needed: number) =>
-    world.machine(machine).facts.gpus === needed &&
+  /** Whether a GPU failed during this wake, or before the scheduler had had its time. */
+  const hasLostGpu = ({ asked, ended = now(), machine }: SeenRun) =>
     observed.gpuFailures.some((one) => one.machine === machine && one.at >= asked && one.at < ended + 2 * minuteMs);
 
   /** The reasons not to wake a sleeper, each with what makes it true. */
@@ -76,7 +75,12 @@ export function createWaitJudge(happenings: readonly Happening[], { observed, wo
     if (reason === "waking") return unless(machine !== undefined && (isBusy(machine) || awaitsItsTurn(machine)));
     if (reason === "has-room") return unless(machine !== undefined && isRefusedOn(machine) && takesPods(world.machine(machine)));
     const changed = /(\S+) was woken for it, but has changed/.exec(answer)?.[1];
-    if (changed !== undefined) return unless(wakes.some((wake) => wake.machine === changed && hasLostGpu(wake, gpus)));
+    if (changed !== undefined) {
+      if (!wakes.some((wake) => wake.machine === changed && hasLostGpu(wake))) return answer;
+      if (world.machine(changed).facts.gpus === gpus) return undefined;
+      // Other GPUs are left for the pod, so only the label of their repair keeps it off.
+      if (!/has changed: it has \S+no-gpu-pods/.test(answer)) return answer;
+    }
     const wasRefused = wakes.some((wake) => isRefusedOn(wake.machine));
     if (reason === "stopped") return unless(answer.includes("the scheduler") ? wasRefused : wakes.filter(({ ok }) => !ok).length >= 2);
     for (const { name } of sleepers) {
