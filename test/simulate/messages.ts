@@ -1,5 +1,5 @@
 import type { Message } from "#adapters/chat/port.ts";
-import type { Fact } from "#events";
+import { type Fact, frozenByLightsout } from "#events";
 import type { Shown } from "./attention.ts";
 import type { Site } from "./invariants.ts";
 import { type OnCall, type Press, people, type Version } from "./on-call.ts";
@@ -42,6 +42,7 @@ export function createMessageJudge(onCall: OnCall, site: Site, wrong: (invariant
   /** When runs began anew, or went on after a person's answer. Each may then ring once more, with a new question or its end. */
   const movedAt: number[] = [];
   let [judged, deaths, calmSince, answeredAt] = [0, 0, 0, Number.NEGATIVE_INFINITY];
+  let frozenAt: number | undefined;
   return {
     fact(fact: Fact) {
       if (fact.is === "asked") questions.set(fact.nonce, { ask: fact.ask, at: observed.now() });
@@ -51,6 +52,7 @@ export function createMessageJudge(onCall: OnCall, site: Site, wrong: (invariant
       const { data, source, type } = event;
       const isOfChat = source === "lightsout/chat";
       if (answers.includes(type) && (isOfChat || ofPeople.includes(source))) answeredAt = observed.now();
+      if (type === "freeze-requested" && ofPeople.includes(source)) frozenAt = observed.now();
       if (!isOfChat) return;
       observed.accepted(type, data, []);
       const open = onCall.presses.filter(({ repliedAt = observed.now() }) => observed.now() - repliedAt < 1000);
@@ -74,7 +76,7 @@ export function createMessageJudge(onCall: OnCall, site: Site, wrong: (invariant
     read(shown: Shown) {
       const now = observed.now();
       const pressedAt = onCall.presses.findLast(({ does, wasOver }) => does === "acknowledge" && !wasOver)?.at ?? answeredAt;
-      judgeUrgent(shown, { now, calmSince, answeredAt: Math.max(answeredAt, pressedAt) });
+      judgeUrgent(shown, { now, calmSince, answeredAt: Math.max(answeredAt, pressedAt) }, frozenAt);
       for (const [one, at] of neededAt) {
         if (one.message.over) neededAt.delete(one);
         else if (hasCause(one.message, shown)) neededAt.set(one, now);
@@ -93,8 +95,14 @@ function createUrgentJudge(onCall: OnCall, { world }: Site, wrong: (invariant: s
   /** A ring counts for as long as urgent entries name the machine, also if it was up meanwhile. */
   const named = new Map<string, { readonly firstAt: number; readonly lastAt: number }>();
   const urgent = new Map<string, { readonly unbrokenSince: number; readonly lastAt: number }>();
+  /** When each machine was last left alone. Like a ring, that counts for as long as urgent entries name it. */
+  const leftAloneAt = new Map<string, number>();
   let lookedAt = 0;
-  return (shown: Shown, { answeredAt, calmSince, now }: Readonly<Record<"now" | "calmSince" | "answeredAt", number>>) => {
+  return (
+    shown: Shown,
+    { answeredAt, calmSince, now }: Readonly<Record<"now" | "calmSince" | "answeredAt", number>>,
+    frozenAt?: number,
+  ) => {
     for (const { id, machines, what } of shown.attention.filter(({ severity }) => severity === "urgent")) {
       const down = machines.filter((name) => now - world.machine(name).lastUp() > minuteMs);
       for (const key of machines.length > 0 ? machines : [id]) {
@@ -106,7 +114,8 @@ function createUrgentJudge(onCall: OnCall, { world }: Site, wrong: (invariant: s
         const [last, firstAt] = [urgent.get(key), named.get(key)?.firstAt ?? now];
         const unbrokenSince = last && last.lastAt >= lookedAt ? last.unbrokenSince : now;
         urgent.set(key, { unbrokenSince, lastAt: now });
-        if (answeredAt > firstAt - countsMs || isLeftAlone(key, shown, onCall)) continue;
+        if (isLeftAlone(key, shown, onCall, frozenAt)) leftAloneAt.set(key, now);
+        if (answeredAt > firstAt - countsMs || (leftAloneAt.get(key) ?? -1) >= firstAt) continue;
         const rung = versions.filter((one) => one.isFirst && one.message.severity === "urgent" && one.at > firstAt - countsMs);
         const told = rung.filter(({ of }) => key === id || versions.some((one) => one.of === of && one.message.machines.includes(key)));
         const waited = now - Math.max(unbrokenSince, calmSince);
@@ -118,14 +127,19 @@ function createUrgentJudge(onCall: OnCall, { world }: Site, wrong: (invariant: s
   };
 }
 
-/** Whether a hold or a freeze lasts that somebody pressed while a message named the machine. Its outage then only edits that message. */
-function isLeftAlone(machine: string, { freeze, holds }: Shown, { presses, versions }: OnCall): boolean {
-  const wasNamedAt = (does: Press["does"]) => {
-    const press = presses.findLast((one) => one.does === does && !one.wasOver);
-    const newest = new Map(versions.flatMap(({ at, message, of }) => (press && at <= press.at ? [[of, message]] : [])));
+/**
+ * Whether a hold or a freeze lasts that somebody set while a message named the machine. Its outage then only edits that message.
+ *
+ * @param frozenAt when somebody last froze everything without a button
+ */
+function isLeftAlone(machine: string, { freeze, holds }: Shown, { presses, versions }: OnCall, frozenAt: number | undefined): boolean {
+  const pressedAt = (does: Press["does"]) => presses.findLast((one) => one.does === does && !one.wasOver)?.at;
+  const wasNamedAt = (time: number | undefined) => {
+    const newest = new Map(versions.flatMap(({ at, message, of }) => (time !== undefined && at <= time ? [[of, message]] : [])));
     return newest.values().some(({ machines, over }) => !over && machines.includes(machine));
   };
-  return (freeze !== undefined && people.includes(freeze.by) && wasNamedAt("freeze")) || (holds.has(machine) && wasNamedAt("hold"));
+  if (holds.has(machine) && wasNamedAt(pressedAt("hold"))) return true;
+  return freeze !== undefined && freeze.by !== frozenByLightsout && wasNamedAt(people.includes(freeze.by) ? pressedAt("freeze") : frozenAt);
 }
 
 function allows({ does, read, wasOver }: Press, { data, type }: StoredEvent, question?: { ask: string; at: number }): boolean {
