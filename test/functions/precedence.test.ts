@@ -31,3 +31,22 @@ test("a recovery takes a machine from an upgrade that waits, but not from one th
   expect(precedence(run("node-lost", [], loss), run("upgrade", [{ is: "done", step: "cordon" } as unknown as Entry]))).toBe(false);
   expect(precedence(run("node-lost", [], loss), run("upgrade", [restarted, waiting("a new boot id")]))).toBe(false);
 });
+
+const order = (name: string, position: number, data: object = {}, entries: readonly Entry[] = []) =>
+  run(name, [{ is: "started", position } as unknown as Entry, ...entries], { lsactor: "alice", data: { machine: "worker-1", ...data } });
+
+test.each(["power-cycle", "power-off"])("a hard %s takes the machine from a later gentle one, but from no other later order", (name) => {
+  const asks = [{ is: "asked", step: "break a disruption budget" } as unknown as Entry];
+  const hard = order(name, 1, { hard: true });
+  expect(precedence(hard, order(name, 2, {}, asks))).toBe(true);
+  expect(precedence(order(name, 2), order(name, 1, { hard: true }, [waiting("cordon")]))).toBe(false);
+  expect(precedence(hard, order(name, 2, { hard: true }, asks))).toBe(false);
+  expect(precedence(hard, order("power-on", 2, {}, asks))).toBe(false);
+});
+
+test("a recovery leaves a machine to the power cycle that has found it off, and is about to switch it on", () => {
+  const foundOff = { is: "outcome", step: "power off", result: "already", seen: "power Off" } as unknown as Entry;
+  const recovery = run("node-lost", [], loss);
+  expect(precedence(recovery, order("power-cycle", 1, {}, [foundOff, waiting("let it be off long enough")]))).toBe(false);
+  expect(precedence(recovery, order("power-cycle", 1, {}, [waiting("drain")]))).toBe(true);
+});
