@@ -1,9 +1,10 @@
 import { forEachConcurrently, gpuFaultsDismissed, type HardwareSeen, hardwareKey, isSameJson, type RuntimeContext } from "#events";
 import type { Ports } from "../define.ts";
 import { type MachineFacts, symptomsOf } from "../fleet/status.ts";
+import { otherAddresses } from "../rules/addresses.ts";
 import { lackOfGpus } from "../rules/diagnosis-facts.ts";
 import { isChronic, withBoot } from "../rules/diagnosis-history.ts";
-import { examineBmc, examineOs, otherAddresses } from "./examine.ts";
+import { examineBmc, examineOs } from "./examine.ts";
 import type { Notes } from "./notes.ts";
 
 /** How long a machine must not have served before it is asked, how often it is asked then, and how many are asked at the same time. */
@@ -58,7 +59,7 @@ export function createExaminations(options: ExaminationOptions) {
 
   const os = queue(osPace, reasonForOs, async (facts) => {
     const { health, machine } = facts;
-    const { bootId, os } = await examineOs(machine, ports, clock.now(), signal);
+    const { bootId, os } = await examineOs(machine, ports, clock.now(), signal, facts.node);
     const isUnasked = bootId !== undefined && (await notes.isUnasked(facts, bootId));
     const lacksGpus = lackOfGpus(symptomsOf(facts)) !== undefined || health?.draGpus !== undefined;
     const draGpus = lacksGpus ? await ports.cluster.draGpus(machine.name, signal).catch(() => 0) : 0;

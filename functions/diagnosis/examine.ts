@@ -2,8 +2,9 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { Talos, TalosService } from "#adapters/os/port.ts";
 import type { LogEntry } from "#adapters/power/port.ts";
-import { compareIdentity, type Hardware, messageOf, plainAddress } from "#events";
+import { compareIdentity, type Hardware, messageOf } from "#events";
 import type { Ports } from "../define.ts";
+import { otherAddresses } from "../rules/addresses.ts";
 import { type BmcReading, hasCrashed, type OsReading } from "../rules/diagnosis-facts.ts";
 
 // What is asked of a machine that does not serve. Nothing here changes it, and what does not answer is left out.
@@ -19,19 +20,17 @@ async function tried<Answer>(read: () => Promise<Answer> | undefined): Promise<A
   }
 }
 
-/** The IP addresses that a kubelet reports, if the one in the inventory is not among them. A machine with two networks looks like this too. */
-export function otherAddresses({ address }: Machine, node: NodeView | undefined): readonly string[] | undefined {
-  if (address === undefined || !node || node.ready === "unknown" || node.addresses.includes(address)) return undefined;
-  const [declared, all] = [plainAddress(address), node.addresses.flatMap((one) => plainAddress(one) ?? [])];
-  return declared !== undefined && all.length > 0 && !all.includes(declared) ? all : undefined;
-}
-
-/** Asks Talos, the machine's ports, and the DRA driver. `bootId` shows a restart that no kubelet lives to report. */
+/**
+ * Asks Talos, the machine's ports, and the DRA driver. `bootId` shows a restart that no kubelet lives to report.
+ *
+ * @param known its Node as it was last seen
+ */
 export async function examineOs(
   machine: Machine,
   ports: Asked,
   now: number,
   signal: AbortSignal | undefined,
+  known?: NodeView,
 ): Promise<{ readonly os: OsReading; readonly bootId: string | undefined }> {
   const { name } = machine;
   const talos = ports.talos.absent ? undefined : await tried(async () => ports.talos.of(name));
@@ -39,7 +38,9 @@ export async function examineOs(
   const isOurs = talos !== undefined && presence?.is === "ours";
   const { bootId, isOther, ...said } = isOurs ? await askTalos(machine, talos, ports, now, signal) : noAnswers;
   const isElsewhere = presence !== undefined && (!isOurs || isOther);
-  const movedTo = isElsewhere && machine.address ? otherAddresses(machine, await tried(() => ports.cluster.node(name, signal))) : undefined;
+  // A machine that serves is asked only once, so a busy API must not hide its move.
+  const nodeOf = async () => (await tried(() => ports.cluster.node(name, signal))) ?? known;
+  const movedTo = isElsewhere && machine.address ? otherAddresses(machine, await nodeOf()) : undefined;
   const os: OsReading = {
     at: now,
     ...(presence && { talos: isOther ? "foreign" : presence.is }),

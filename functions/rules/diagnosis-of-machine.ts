@@ -39,8 +39,10 @@ export const moved: Rule = (symptoms) => {
 export const failedPart: Rule = (symptoms) => {
   const { now, record } = symptoms;
   const isUnsteady = repeated(record, "restarts", now) !== undefined;
-  const isDead = isUnsteady || (!reports(symptoms) && !answers(symptoms));
-  const isDiskBound = !isReady(symptoms) && !says(symptoms, "network") && !awaited(symptoms);
+  // A cause that shows only during each short outage would take the Node's flapping off the list again and again.
+  const flaps = repeated(record, "outages", now) !== undefined && !isLongDown(symptoms);
+  const isDead = isUnsteady || (!flaps && !reports(symptoms) && !answers(symptoms));
+  const isDiskBound = !flaps && !isReady(symptoms) && !says(symptoms, "network") && !awaited(symptoms);
   const failed = record?.trouble?.bmc?.faults.filter(({ health }) => health === "failed") ?? [];
   const fault = failed.find(({ kind }) =>
     kind === "drive" ? isUnsteady || isDiskBound || conditionOf(symptoms, ...diskConditions) : isDead,

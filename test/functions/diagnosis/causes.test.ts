@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { LightsoutError } from "#events";
 import { startSite } from "./site.ts";
 
@@ -140,4 +140,25 @@ test("a Node at a second address is no trouble while its Talos answers at the fi
   site.showNodes((nodes) => nodes.map((node) => ({ ...node, addresses: ["192.168.7.2"] })));
   await site.pass(15);
   expect(await site.diagnosis("w")).toBeUndefined();
+});
+
+test("a Node that flaps stays on the list during its outages, also with a failed drive", async () => {
+  const site = await startSite({ machines });
+  site.box("w").sickness.begin("failed-part", { part: "drive" });
+  site.box("w").sickness.begin("flapping");
+  await site.pass(45);
+  for (let minute = 0; minute < 20; minute++) {
+    await site.pass(1);
+    expect(await site.entries()).toMatchObject([{ id: "sick/flapping", why: expect.stringContaining("Disk0") }]);
+  }
+});
+
+test("a changed address is found although the API refuses to read the Node at that moment", async () => {
+  const site = await startSite({ machines });
+  const read = vi.spyOn(site.ports.cluster, "node").mockRejectedValue(new Error("HTTP 429"));
+  site.box("w").sickness.begin("new-address");
+  await site.pass(3);
+  read.mockRestore();
+  await site.pass(8);
+  expect(await site.diagnosis("w")).toMatchObject({ code: "address-changed" });
 });
