@@ -1,6 +1,7 @@
 import { type Act, DeviceError, explain, RefusedError, type Step, withTimeout } from "#events";
 import { bootTimeout } from "../probes/lost.ts";
 import { bmcAnswers, requireOutlets, revivalFailed, whatAnswersOn } from "../probes/mains.ts";
+import { otherAddresses } from "../rules/addresses.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { finishSleep } from "./falling-asleep.ts";
 import type { Cutting } from "./mains.ts";
@@ -87,7 +88,10 @@ export async function conditionOf(machine: string, ports: Cutting, signal: Abort
   const [isMeantToBeOff, node] = await Promise.all([ports.restrictions.isMeantToBeOff(machine), nodeIfReachable(machine, ports, signal)]);
   // A Node stays Ready for a while after its machine was shut down, but it was cordoned before.
   if ((node?.ready === "true" || node?.ready === "false") && !(isMeantToBeOff && node.unschedulable)) return "runs";
-  return isMeantToBeOff ? "rests" : "hangs";
+  if (!isMeantToBeOff) return "hangs";
+  // Silence at an address that the machine has left does not show that it has shut down.
+  const last = node ?? ports.cluster.seen()?.nodes.find((one) => one.machine === machine);
+  return otherAddresses(ports.inventory.machine(machine), last) ? "runs" : "rests";
 }
 
 /** Makes a cut without a drain end its run if the machine has come back. */

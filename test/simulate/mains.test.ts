@@ -168,3 +168,18 @@ test("an old off and a shared meter break no promise", { timeout: 120_000 }, asy
 test("only high seeds have outlets, so that the histories of the others stay as they are", () => {
   expect([10_001, 100_001, 100_002].map((seed) => historyOf(seed, 1).outlets)).toEqual([undefined, true, undefined]);
 });
+
+test.for(["revive, agreed", "revive, and the API is away"])(
+  "mended: a machine that is meant to be off and runs at another address loses its mains (%s)",
+  { timeout: 120_000 },
+  async (revive) => {
+    const happenings = [
+      happening(300, "gets another address", "worker-3", 3600, 1),
+      happening(400, "off", "worker-3"),
+      happening(800, "its BMC is silent", "worker-3", 3600),
+      happening(900, "presses its button", "worker-3"),
+      happening(1500, revive, "worker-3", 100),
+    ];
+    await expectNoViolation(happenings, 0.03);
+  },
+);
