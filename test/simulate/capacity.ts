@@ -40,6 +40,13 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
   const wasRepairedAfter = ({ at, machine }: Sent) =>
     runs.values().some((one) => one.machine === machine && one.function.includes("repair") && (one.acted ?? 0) > at);
 
+  /** Whether the larger pods of another workload, which are placed first, leave a machine with `has` GPUs fewer than `needs`. */
+  const isFilledByLarger = (has: number, needs: number) =>
+    [...pool.pendingLately()].some(([other, pending]) => {
+      const { gpus = 1 } = pool.workloads.get(other) ?? {};
+      return gpus > needs && has - gpus * Math.min(pending, Math.floor(has / gpus)) < needs;
+    });
+
   const whyUnneeded = (sent: Sent, cause: string, pending: number): string | undefined => {
     const { gpus = 1, neverSchedules, refusedOn } = pool.workloads.get(cause) ?? {};
     if (gpus > world.machine(sent.machine).facts.gpus) return `the pods of ${cause} do not fit`;
@@ -56,9 +63,10 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
       if (box.power() === "off" && (observed.lastFaultAt.get(one.machine) ?? 0) > one.at) return false;
       return runs.get(one.run)?.ended === undefined && now() - one.at < box.host.bootMs && pool.wasPutToSleep(one.machine);
     });
-    // Several workloads share machines, so each machine is sure to take only one pod.
+    // Several workloads share machines, so each machine is sure to take one pod at most.
     const isAlone = pool.pendingLately().size === 1 && !neverSchedules;
-    const room = others.reduce((sum, { machine }) => sum + (isAlone ? Math.floor(world.machine(machine).facts.gpus / gpus) : 1), 0);
+    const roomOn = ({ facts }: FakeMachine) => (isAlone ? Math.floor(facts.gpus / gpus) : Number(!isFilledByLarger(facts.gpus, gpus)));
+    const room = others.reduce((sum, { machine }) => sum + roomOn(world.machine(machine)), 0);
     return room < pending ? undefined : `${others.map(({ machine }) => machine).join(", ")} woke for the ${pending} pods of ${cause}`;
   };
   const isKnownOn = ({ asked, did, name, power }: FakeMachine) => {
