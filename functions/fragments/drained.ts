@@ -12,7 +12,7 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 import { takesDown } from "../rules/acts.ts";
-import { hasNewPods, takesPods } from "../rules/journals.ts";
+import { hasNewPods, needsDrain, takesPods } from "../rules/journals.ts";
 import { detachedOrAgreed } from "./detached.ts";
 import { cordonAndDrain } from "./drain.ts";
 import { nodeIfReachable } from "./restarted.ts";
@@ -22,8 +22,6 @@ type Draining = Pick<Ports, "inventory" | "cluster" | "storage">;
 
 /** How often one act cordons and drains its machine before it gives up. */
 const mostDrains = 2;
-
-const needsDrain = ({ seen }: ActOutcome): boolean => seen === takesPods || seen === hasNewPods;
 
 /**
  * Performs an act that takes a drained machine down, but only while it is as the drain has left it and as people were told. An act may wait

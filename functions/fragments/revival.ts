@@ -80,8 +80,8 @@ export function whileBmcIsSilent(machine: string, step: Step, ports: Cutting): S
 }
 
 /**
- * `runs`: something on it answers, or its kubelet reports to the cluster. `rests`: it is silent, and meant to be off. `hangs`: it is silent
- * otherwise.
+ * `runs`: something on it answers, or its kubelet reports to the cluster, or it is meant to be off and has left its address. `rests`: it is
+ * silent, and meant to be off. `hangs`: it is silent otherwise.
  */
 export async function conditionOf(machine: string, ports: Cutting, signal: AbortSignal): Promise<"runs" | "rests" | "hangs"> {
   if ((await whatAnswersOn(machine, ports, signal)) !== undefined) return "runs";

@@ -3,7 +3,18 @@ import { noted, ofPart, ofReadiness, ofService, ofTalos, ofUnmet, partText } fro
 import { hasCrashed, lackOfGpus, type Symptoms } from "./diagnosis-facts.ts";
 import { flapsWithoutRestarts, repeated } from "./diagnosis-history.ts";
 import { hands, ofTimes, type Rule, reboot, restart } from "./diagnosis-rule.ts";
-import { answers, conditionOf, diskConditions, isLongDown, isReady, longOutageMs, reports, says, serviceOf } from "./diagnosis-signs.ts";
+import {
+  answers,
+  conditionOf,
+  diskConditions,
+  isFlapping,
+  isLongDown,
+  isReady,
+  longOutageMs,
+  reports,
+  says,
+  serviceOf,
+} from "./diagnosis-signs.ts";
 
 // Causes in a machine's hardware, its identity and its Talos. `causes` has their order.
 
@@ -40,7 +51,7 @@ export const failedPart: Rule = (symptoms) => {
   const { now, record } = symptoms;
   const isUnsteady = repeated(record, "restarts", now) !== undefined;
   // A cause that shows only during each short outage would take the Node's flapping off the list again and again.
-  const flaps = repeated(record, "outages", now) !== undefined && !isLongDown(symptoms);
+  const flaps = isFlapping(symptoms);
   const isDead = isUnsteady || (!flaps && !reports(symptoms) && !answers(symptoms));
   const isDiskBound = !flaps && !isReady(symptoms) && !says(symptoms, "network") && !awaited(symptoms);
   const failed = record?.trouble?.bmc?.faults.filter(({ health }) => health === "failed") ?? [];

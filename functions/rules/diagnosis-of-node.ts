@@ -1,9 +1,8 @@
 import type { Remedy } from "#adapters/operator/port.ts";
 import { noted, ofCondition, ofGpus, ofReadiness, ofService } from "./diagnosis-evidence.ts";
 import { lackOfGpus, problemsOf, type Symptoms, startupTaint } from "./diagnosis-facts.ts";
-import { repeated } from "./diagnosis-history.ts";
 import { type Finding, hands, ofTimes, podsOf, type Rule, reboot, restart } from "./diagnosis-rule.ts";
-import { answers, conditionOf, diskConditions, isLongDown, isReady, reports, says, serviceOf } from "./diagnosis-signs.ts";
+import { answers, conditionOf, diskConditions, isFlapping, isReady, reports, says, serviceOf } from "./diagnosis-signs.ts";
 
 // Causes that its Node and its kubelet show. `causes` has their order.
 
@@ -51,7 +50,7 @@ export const pressure = ifCondition(["MemoryPressure", "PIDPressure"], (type, sy
 }));
 
 export const flapping: Rule = (symptoms) => {
-  if (!repeated(symptoms.record, "outages", symptoms.now) || isLongDown(symptoms)) return undefined;
+  if (!isFlapping(symptoms)) return undefined;
   const said = symptoms.record?.trouble?.said;
   return {
     code: "flapping",

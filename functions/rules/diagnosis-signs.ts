@@ -1,5 +1,6 @@
 import { kubeletSays } from "./diagnosis-evidence.ts";
 import { problemsOf, type Symptoms } from "./diagnosis-facts.ts";
+import { repeated } from "./diagnosis-history.ts";
 
 // What the rules of diagnoses ask about a machine's symptoms.
 
@@ -27,5 +28,7 @@ export const serviceOf = ({ record }: Symptoms, ...names: string[]) => record?.o
 /** An outage that lasts this long has a cause of its own, whatever came before. */
 export const longOutageMs = 10 * 60_000;
 export const isLongDown = ({ now, record }: Symptoms): boolean => now - (record?.trouble?.downSince ?? now) >= longOutageMs;
+export const isFlapping = (symptoms: Symptoms): boolean =>
+  repeated(symptoms.record, "outages", symptoms.now) !== undefined && !isLongDown(symptoms);
 
 export const diskConditions = ["ReadonlyFilesystem", "XfsShutdown"];

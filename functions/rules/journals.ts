@@ -28,6 +28,17 @@ export const isFulfilled = (seen: string): boolean => seen.startsWith(startedAne
 export const takesPods = "nothing was sent: its Node is not cordoned";
 export const hasNewPods = "nothing was sent: pods have started on it since its drain";
 
+export const needsDrain = ({ seen }: { readonly seen: string }): boolean => seen === takesPods || seen === hasNewPods;
+
+const endsPowerOff = (entry: Entry, result: "already" | "done"): boolean =>
+  entry.is === "outcome" && entry.step === "power off" && entry.result === result && !needsDrain(entry);
+
+/** Whether the step that switches a machine off has found it off. */
+export const foundOff = (entry: Entry): boolean => endsPowerOff(entry, "already");
+
+/** Whether that step has left it off, with or without an act. */
+export const wentOff = (entry: Entry): boolean => foundOff(entry) || endsPowerOff(entry, "done");
+
 /** Marks a request that Talos has carried out, after which etcd has failed to start. */
 export const failedToStart = "etcd has failed to start";
 

@@ -17,7 +17,7 @@ import {
   waitsFor,
 } from "#events";
 import { incidentOf, isPlanned, obeysQuietHours } from "./acts.ts";
-import { hasNewPods, installerStep, takesPods } from "./journals.ts";
+import { foundOff, installerStep } from "./journals.ts";
 import { decidedIn } from "./repair.ts";
 
 /**
@@ -78,9 +78,7 @@ const cutOnTheirWay = ["revive", "upgrade", "config-apply"];
 export const precedence: Precedence = (by, holder) => {
   if (by.function === "battery-off") return yieldsToBattery(holder);
   if (holder.function === "battery-back") return isOrder(by) || ["rebuild", "etcd-bootstrap", "revive"].includes(by.function);
-  // An earlier order does not take the machine from a later one, unless that is a weaker form of the same.
-  const isStronger = by.function === holder.function && strength(by) > strength(holder);
-  if (isOrder(holder) && positionOf(by) < positionOf(holder) && !isStronger) return false;
+  if (isOrder(holder) && positionOf(by) < positionOf(holder) && !passesLater(by, holder)) return false;
   if (always[by.function]?.includes(holder.function)) return true;
   // The cluster has lost a machine whose kubelet is dead, but that is what its repair is about. It ends by itself if the machine goes silent.
   if (by.function === "node-lost" && isSickRepair(builtinTypeOf(holder.event)) && !decidedIn(holder.entries).podsCanEnd) return false;
@@ -107,6 +105,13 @@ export const precedence: Precedence = (by, holder) => {
   if (holder.function === "revive" && by.function === "power-on") return waits && hasCut(holder.entries);
   return waits && (answered[by.function]?.includes(holder.function) ?? false);
 };
+
+/** Only a hard order passes a later one: a weaker form of the same, or one that wants the same state and waits for an answer. */
+function passesLater(by: Contender, holder: Contender): boolean {
+  if (by.function === holder.function && strength(by) > strength(holder)) return true;
+  const wantsTheSame = (by.function === "power-off") === (holder.function === "power-off");
+  return isOrder(by) && strength(by) > 0 && wantsTheSame && waitsFor(holder.entries) !== undefined;
+}
 
 /** A hard order that comes sooner after a power cycle is about the hang that this cycle has ended, and not about the new boot. */
 const sameOrderMs = 60_000;
@@ -151,7 +156,7 @@ function isOvertaken(by: Contender, holder: Contender): boolean {
   // An operator's order to switch the machine on wants the same result, and already asks a person if it cannot continue.
   if (holder.function === "power-on") return false;
   // So does a power cycle that has found its machine off.
-  if (holder.function === "power-cycle" && hasFoundOff(holder.entries) && waitsFor(holder.entries) === undefined) return false;
+  if (holder.function === "power-cycle" && holder.entries.some(foundOff) && waitsFor(holder.entries) === undefined) return false;
   // A machine that is waking is not lost.
   if (holder.function === "wake") return false;
   // No machine can be seen to return before etcd runs.
@@ -159,12 +164,6 @@ function isOvertaken(by: Contender, holder: Contender): boolean {
   if (!recoveries.includes(holder.function)) return isLoss(by) && onlyWaits(holder.entries) && lastDisruption(holder.entries) === undefined;
   return by.function === "recover" && holder.function === "node-lost" && lastDisruption(holder.entries) === undefined;
 }
-
-const hasFoundOff = (entries: readonly Entry[]): boolean =>
-  entries.some(
-    (entry) =>
-      entry.is === "outcome" && entry.step === "power off" && entry.result === "already" && ![takesPods, hasNewPods].includes(entry.seen),
-  );
 
 /**
  * Whether the recovery was ordered by a person, or begun by Lightsout for a loss that it has seen. Another program's `node-lost` is only a

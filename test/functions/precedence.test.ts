@@ -35,13 +35,29 @@ test("a recovery takes a machine from an upgrade that waits, but not from one th
 const order = (name: string, position: number, data: object = {}, entries: readonly Entry[] = []) =>
   run(name, [{ is: "started", position } as unknown as Entry, ...entries], { lsactor: "alice", data: { machine: "worker-1", ...data } });
 
-test.each(["power-cycle", "power-off"])("a hard %s takes the machine from a later gentle one, but from no other later order", (name) => {
-  const asks = [{ is: "asked", step: "break a disruption budget" } as unknown as Entry];
-  const hard = order(name, 1, { hard: true });
-  expect(precedence(hard, order(name, 2, {}, asks))).toBe(true);
-  expect(precedence(order(name, 2), order(name, 1, { hard: true }, [waiting("cordon")]))).toBe(false);
-  expect(precedence(hard, order(name, 2, { hard: true }, asks))).toBe(false);
-  expect(precedence(hard, order("power-on", 2, {}, asks))).toBe(false);
+test.each(["power-cycle", "power-off"])(
+  "a hard %s takes the machine from a later gentle one, but from no later order that works",
+  (name) => {
+    const asks = [{ is: "asked", step: "break a disruption budget" } as unknown as Entry];
+    const hard = order(name, 1, { hard: true });
+    expect(precedence(hard, order(name, 2, {}, asks))).toBe(true);
+    expect(precedence(order(name, 2), order(name, 1, { hard: true }, [waiting("cordon")]))).toBe(false);
+    expect(precedence(hard, order(name, 2, { hard: true }, [waiting("a new boot id")]))).toBe(false);
+    expect(precedence(hard, order("power-on", 2, {}, [waiting("a new boot id")]))).toBe(false);
+  },
+);
+
+test.each([
+  ["power-cycle", "power-on", {}, true],
+  ["power-cycle", "power-cycle", { hard: true }, true],
+  ["power-cycle", "power-off", {}, false],
+  ["power-off", "power-off", { hard: true }, true],
+  ["power-off", "power-on", {}, false],
+  ["power-off", "power-cycle", {}, false],
+])("a hard %s passes a later %s %j that asks only if both want the same state", (name, later, data, passes) => {
+  const asks = order(later, 2, data, [{ is: "asked", step: "switch it on by hand" } as unknown as Entry]);
+  expect(precedence(order(name, 1, { hard: true }), asks)).toBe(passes);
+  expect(precedence(order(name, 1), asks)).toBe(false);
 });
 
 test("a recovery leaves a machine to the power cycle that has found it off, and is about to switch it on", () => {

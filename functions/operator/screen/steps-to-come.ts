@@ -16,7 +16,7 @@ import {
 import type { Ports } from "../../define.ts";
 import type { Member } from "../../fleet/fleet.ts";
 import { isIndispensable } from "../../probes/etcd-picture.ts";
-import { cutQuestion, hungPrefix, isOfWake, sawReady, snapshotStep, storeStep, takesPods } from "../../rules/journals.ts";
+import { cutQuestion, hungPrefix, isOfWake, sawReady, snapshotStep, storeStep, wentOff } from "../../rules/journals.ts";
 import { allowedLevels, hasBmcThatCuts, type RestartLevel, restartLevels } from "../../rules/ladder.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../../rules/mains.ts";
 import { allowsRepair } from "../../rules/repair.ts";
@@ -301,8 +301,6 @@ function pastActs({ journal, spec: { acts } }: Run): ActVerb[] {
   const past = acts.filter((verb) => hasActed(journal, verb));
   // An installation may start a machine to read its disks, and switch it again later.
   if (acts.includes("configure") && !past.includes("configure")) return [];
-  const wentOff = (entry: Entry) =>
-    entry.is === "outcome" && entry.step === "power off" && ["already", "done"].includes(entry.result) && entry.seen !== takesPods;
   if (journal.some(wentOff) || past.includes("force-off") || past.includes("mains-off")) past.push("os-shutdown", "power-off", "force-off");
   if (past.includes("power-on") || past.includes("mains-on")) past.push(...offVerbs, "taint-out-of-service", "boot-once", "os-reset");
   return past;
