@@ -65,11 +65,14 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
   let reportedBoot = 1;
   let downAt = how === "on" ? timeline.now() : timeline.now() - longAgoMs;
   let reportedAt = downAt;
+  let reportedReady = true;
   let launchedAt = timeline.now() - longAgoMs;
 
   const reaches = (now = timeline.now()) => power === "on" && !hung && !isolated && now >= upAt;
   const serves = (now = timeline.now()) => reaches(now) && mode === "running";
   const reports = (now: number) => serves(now) && !stuck && !sickness.of("dead-kubelet") && !sickness.of("waits-for-time");
+  const isReady = (now: number) =>
+    reports(now) && now >= upAt + host.readyMs && notReadyOf(machine, now) === undefined && around.networked();
   /** Records when the machine was last up, and in which boot, before something changes. */
   const note = (now = timeline.now()) => {
     if (!serves(now)) return;
@@ -80,7 +83,9 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
     node.reported = true;
   };
   const change = (work: () => void) => {
-    note();
+    const now = timeline.now();
+    note(now);
+    if (reports(now)) reportedReady = isReady(now);
     work();
     wakeFollowers();
   };
@@ -212,9 +217,10 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
       return `${name}-boot-${boots}`;
     },
     uptimeMs: () => advance() - launchedAt,
-    isReady() {
+    isReady: () => isReady(advance()),
+    wasReady() {
       const now = advance();
-      return reports(now) && now >= upAt + host.readyMs && notReadyOf(machine, now) === undefined && around.networked();
+      return reports(now) ? isReady(now) : reportedReady;
     },
     hang() {
       advance();

@@ -198,8 +198,8 @@ export function reach({ api, machines }: { api: FakeApi; machines: readonly Fake
 
 /** The Ready condition of a machine's Node. */
 export function readyOf(machine: FakeMachine, now: number): NodeView["ready"] {
-  if (machine.reports()) return machine.isReady() ? "true" : "false";
-  return !machine.node.reported || now - machine.lastReport() >= monitorGraceMs ? "unknown" : "true";
+  if (!machine.reports() && (!machine.node.reported || now - machine.lastReport() >= monitorGraceMs)) return "unknown";
+  return machine.wasReady() ? "true" : "false";
 }
 
 /** The uid of a machine's Node. */

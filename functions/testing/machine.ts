@@ -46,6 +46,8 @@ export interface FakeMachine {
   reports(): boolean;
   /** When its kubelet last reported, on the monotonic clock; the current time while it does. */
   lastReport(): number;
+  /** Whether its kubelet said Ready in that report. */
+  wasReady(): boolean;
   /** In which mode its Talos API answers, apart from faults; `undefined` while it cannot be reached. */
   answers(): "running" | "maintenance" | undefined;
   /** When the system of this boot has opened its Talos port or will open it, on the monotonic clock. */

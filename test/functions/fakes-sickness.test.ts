@@ -44,6 +44,16 @@ test("pods cannot end while the runtime hangs", async () => {
   expect(await node()).toMatchObject({ ready: "false" });
 });
 
+test("a Node that is not Ready stays so when its kubelet falls silent, until Kubernetes gives it up", async () => {
+  const { box, node, pass } = sick("hung-runtime");
+  await pass(minutes);
+  box.hang();
+  await pass(10_000);
+  expect(await node()).toMatchObject({ ready: "false" });
+  await pass(minutes);
+  expect(await node()).toMatchObject({ ready: "unknown" });
+});
+
 test("a machine with a dead disk does not start again, and its BMC names the drive", async () => {
   const { box, cures, pass, power } = sick("dead-disk");
   cures["power-cycle"]();

@@ -69,6 +69,8 @@ export function createObservedPool(
       // They may be pending only for seconds.
       look();
     },
+    /** When the workload got the pods that it has now. */
+    deployedAt: (name: string): number => changedAt.get(name) ?? 0,
     /** Whether no other workload has had pods since then. */
     wasAlone: (name: string, since: number): boolean =>
       workloads.entries().every(([other, { replicas }]) => other === name || (replicas === 0 && (changedAt.get(other) ?? 0) < since)),

@@ -101,8 +101,8 @@ export function createWaitJudge(happenings: readonly Happening[], { observed, wo
       if (pod === undefined || sleepers.length === 0) continue;
       const said = await ask(pod);
       const wrong = said && untrue(workload, sleepers, said);
-      // The wait may have begun right after the last check, so it counts from there.
-      const since = wrong === undefined ? now() : (before.get(pod) ?? now() - minuteMs);
+      // The wait may have begun right after the last check, so it counts from there, but not from before the pod came.
+      const since = wrong === undefined ? now() : Math.max(before.get(pod) ?? now() - minuteMs, pool.deployedAt(workload));
       excusedAt.set(pod, since);
       if (now() - since >= Math.min(...sleepers.map(({ host }) => host.bootMs)) + minuteMs)
         return `${pod} fits ${sleepers.map(({ name }) => name).join(", ")} and has waited up to ${ago(now() - since)}. Lightsout says: ${wrong}`;
