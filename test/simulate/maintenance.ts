@@ -1,8 +1,12 @@
 import { etcdRestoreRequested, etcdSnapshotRequested, installRequested, kubernetesUpgradeRequested, rebuildRequested } from "#events";
 import type { FakeMachine, FakeWorld } from "#functions/testing/mod.ts";
+import type { FakeSlot } from "#functions/testing/system.ts";
 import type { Happening, Kind } from "./happenings.ts";
 import { answer, byPeople } from "./people.ts";
 import type { Scene } from "./scene.ts";
+
+/** The systems that people have taken off their disks. No later run can lose them. */
+export const erasedByHand = new WeakSet<FakeSlot>();
 
 /** The machines whose second disk belongs to Ceph, on days of maintenance. */
 export const storageGroup: readonly string[] = ["worker-1", "worker-2", "worker-3"];
@@ -98,6 +102,7 @@ export const inMaintenance = {
         observed.cordoned.delete(machine);
         press("off");
         Object.assign(node, { exists: false, unschedulable: false, cordonedBy: undefined, taintedAt: undefined });
+        for (const slot of Object.values(system.slots)) if (slot) erasedByHand.add(slot);
         Object.assign(system, { slots: { a: undefined, b: undefined }, configuration: undefined, upgradePending: false });
         for (const disk of system.disks) disk.system = false;
       }

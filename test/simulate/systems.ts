@@ -5,7 +5,7 @@ import type { FakeMachine, FakeWorld } from "#functions/testing/mod.ts";
 import type { FakeSlot } from "#functions/testing/system.ts";
 import type { Happening, Kind } from "./happenings.ts";
 import type { Site } from "./invariants.ts";
-import { agreed } from "./maintenance.ts";
+import { agreed, erasedByHand } from "./maintenance.ts";
 
 export const keepsItsSystem = "no machine loses a property of its system that nobody agreed to lose";
 
@@ -117,7 +117,7 @@ export function createSystemJudge(): (site: Site) => string | undefined {
 function unagreedLoss(machine: string, before: FakeSlot, now: FakeSlot, { observed }: Site): string | undefined {
   const sent = observed.sent.findLast((one) => one.machine === machine && ["upgrade", "configure"].includes(one.verb));
   // Somebody has emptied the disk for an installation.
-  if (!sent || sent.function === "install") return undefined;
+  if (!sent || sent.function === "install" || erasedByHand.has(before)) return undefined;
   const ofRollouts = [...observed.runs.values()]
     .filter(({ ended, function: name }) => name === "rollout" && sent.function === "upgrade" && (ended ?? sent.at) >= sent.at)
     .flatMap(({ yes }) => yes.flatMap((question) => question.split(/(?<=[.?]) /)))
