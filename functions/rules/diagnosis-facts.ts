@@ -42,6 +42,10 @@ export interface Trouble {
   readonly isPlanned?: true;
   /** Set while it does not serve. */
   readonly downSince?: number;
+  /** Set while its Node is Ready although it does not serve. */
+  readonly isReady?: true;
+  /** When such a Node ceased to be Ready. That has a cause of its own, which may pass. */
+  readonly unreadySince?: number;
   /** Set while it serves again. */
   readonly servingSince?: number;
   /** When a new boot was last seen. */

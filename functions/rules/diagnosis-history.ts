@@ -72,7 +72,7 @@ export function withService(
   const { trouble } = record;
   if (!isDown({ ...symptoms, record })) return trouble ? withServing(record, trouble, symptoms, seen.watchedMs) : record;
   const fresh: Trouble = { since: now, ...(symptoms.run !== undefined && !seen.isUnasked && { isPlanned: true }) };
-  const { isPlanned, servingSince: _, twin: _twin, ...kept } = trouble ?? fresh;
+  const { isPlanned, servingSince: _, twin: _twin, ...kept } = withReadiness(trouble ?? fresh, symptoms);
   const text = node?.ready === "false" ? (node.readyMessage ?? node.readyReason) : undefined;
   const begins = kept.downSince === undefined;
   const { os, ...rest } = record;
@@ -92,6 +92,13 @@ export function withService(
   };
 }
 
+/** Notes the readiness of a Node whose machine does not serve. */
+export function withReadiness(trouble: Trouble, { now, seen }: Symptoms): Trouble {
+  const { isReady, unreadySince: _, ...rest } = trouble;
+  if (seen.node === "ready") return { ...rest, isReady: true };
+  return isReady ? { ...rest, unreadySince: now } : trouble;
+}
+
 /** Outages that nobody has watched are not in the record, so only watched time shows that a Node has stopped flapping. */
 function mayStillFlap(record: HealthRecord, trouble: Trouble, watchedMs: number): boolean {
   const last = record.outages?.at(-1) ?? 0;
@@ -99,7 +106,7 @@ function mayStillFlap(record: HealthRecord, trouble: Trouble, watchedMs: number)
 }
 
 function withServing(record: HealthRecord, trouble: Trouble, { now, repairs }: Symptoms, watchedMs = Infinity): HealthRecord {
-  const { downSince: _, twin: _twin, servingSince = now, ...kept } = trouble;
+  const { downSince: _, isReady: _ready, unreadySince: _unready, twin: _twin, servingSince = now, ...kept } = trouble;
   const { os: _os, trouble: _trouble, ...rest } = record;
   const wasPlanned = kept.isPlanned && repairs?.cause !== causeOf(record.machine, trouble);
   const isOver = (wasPlanned || now - Math.max(servingSince, kept.bootedAt ?? 0) >= settledMs) && !isChronic(record, now);

@@ -10,6 +10,20 @@ describe("by itself", () => {
     expect((await entries())[0]?.commands[0]).toBe(`lightsout repair ${machine}`);
   });
 
+  test.for([
+    [3, "is no reason to fence it", 0],
+    [12, "is a matter for a repair", 1],
+  ] as const)("on a machine that has long had another trouble, a runtime that hangs for %i minutes %s", async ([length, , off]) => {
+    const { box, done, pass } = await startSite({ repair: "power-cycle" });
+    box.sickness.begin("startup-taint", { taint: "node.cloudprovider.kubernetes.io/uninitialized", curedBy: "hands" });
+    await pass(20);
+    box.host.sick = "PLEG is not healthy: pleg was last seen active 3m4s ago; threshold is 3m0s";
+    await pass(length);
+    box.host.sick = undefined;
+    await pass(5);
+    expect(done()).toMatchObject({ off });
+  });
+
   test("the question of a repair is as urgent as its machine's entry was", async () => {
     const { box, entries, pass } = await startSite({ repair: "reboot" });
     box.sickness.begin("hung-runtime");
