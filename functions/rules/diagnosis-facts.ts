@@ -42,10 +42,8 @@ export interface Trouble {
   readonly isPlanned?: true;
   /** Set while it does not serve. */
   readonly downSince?: number;
-  /** Set while its Node is Ready although it does not serve. */
-  readonly isReady?: true;
-  /** When such a Node ceased to be Ready. That has a cause of its own, which may pass. */
-  readonly unreadySince?: number;
+  /** Since when it has had each of its `signsOf`. A new one has a cause of its own, which may pass. */
+  readonly signs?: Readonly<Record<string, number>>;
   /** Set while it serves again. */
   readonly servingSince?: number;
   /** When a new boot was last seen. */
@@ -147,10 +145,14 @@ export function problemsOf(node: NodeView | undefined): readonly NodeCondition[]
   return found;
 }
 
-/** Whether the machine fails to serve at this moment. Without a cluster, only its power tells. */
-export function isDown(symptoms: Symptoms): boolean {
+/** What shows that the machine fails to serve at this moment. Without a cluster, only its power tells. */
+export function signsOf(symptoms: Symptoms): string[] {
   const { cluster, node, record, seen } = symptoms;
-  if (cluster === "none") return seen.power === "off";
-  if (seen.node !== "ready" || record?.os?.movedTo) return true;
-  return problemsOf(node).length > 0 || lackOfGpus(symptoms) !== undefined || startupTaint(node) !== undefined;
+  if (cluster === "none") return seen.power === "off" ? ["off"] : [];
+  const problems = problemsOf(node).map(({ type }) => type);
+  if (seen.node !== "ready") return ["not-ready", ...problems];
+  const others = [record?.os?.movedTo && "address-changed", lackOfGpus(symptoms) && "gpus-missing", startupTaint(node)];
+  return [...problems, ...others.filter((sign) => sign !== undefined)];
 }
+
+export const isDown = (symptoms: Symptoms): boolean => signsOf(symptoms).length > 0;

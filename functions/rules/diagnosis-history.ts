@@ -1,4 +1,4 @@
-import { causeOf, gpuSetup, type HealthRecord, isDown, type Symptoms, type Trouble } from "./diagnosis-facts.ts";
+import { causeOf, gpuSetup, type HealthRecord, isDown, type Symptoms, signsOf, type Trouble } from "./diagnosis-facts.ts";
 
 const minuteMs = 60_000;
 
@@ -72,7 +72,7 @@ export function withService(
   const { trouble } = record;
   if (!isDown({ ...symptoms, record })) return trouble ? withServing(record, trouble, symptoms, seen.watchedMs) : record;
   const fresh: Trouble = { since: now, ...(symptoms.run !== undefined && !seen.isUnasked && { isPlanned: true }) };
-  const { isPlanned, servingSince: _, twin: _twin, ...kept } = withReadiness(trouble ?? fresh, symptoms);
+  const { isPlanned, servingSince: _, twin: _twin, ...kept } = trouble ?? fresh;
   const text = node?.ready === "false" ? (node.readyMessage ?? node.readyReason) : undefined;
   const begins = kept.downSince === undefined;
   const { os, ...rest } = record;
@@ -85,6 +85,7 @@ export function withService(
       ...kept,
       ...(isPlanned && !symptoms.isLost && { isPlanned }),
       downSince: kept.downSince ?? now,
+      signs: signsSince(kept, { ...symptoms, record }),
       // The kubelet's message may hold a duration, which changes all the time.
       ...(text !== undefined && (kept.said?.at ?? 0) < (kept.downSince ?? now) && { said: { at: now, text } }),
       ...(seen.twin !== undefined && { twin: seen.twin }),
@@ -92,11 +93,9 @@ export function withService(
   };
 }
 
-/** Notes the readiness of a Node whose machine does not serve. */
-export function withReadiness(trouble: Trouble, { now, seen }: Symptoms): Trouble {
-  const { isReady, unreadySince: _, ...rest } = trouble;
-  if (seen.node === "ready") return { ...rest, isReady: true };
-  return isReady ? { ...rest, unreadySince: now } : trouble;
+/** Since when the machine has had each sign that it has now. Where none is noted, they are as old as the outage. */
+export function signsSince({ downSince, signs }: Trouble, symptoms: Symptoms): Record<string, number> {
+  return Object.fromEntries(signsOf(symptoms).map((sign) => [sign, (signs ? signs[sign] : downSince) ?? symptoms.now]));
 }
 
 /** Outages that nobody has watched are not in the record, so only watched time shows that a Node has stopped flapping. */
@@ -106,7 +105,7 @@ function mayStillFlap(record: HealthRecord, trouble: Trouble, watchedMs: number)
 }
 
 function withServing(record: HealthRecord, trouble: Trouble, { now, repairs }: Symptoms, watchedMs = Infinity): HealthRecord {
-  const { downSince: _, isReady: _ready, unreadySince: _unready, twin: _twin, servingSince = now, ...kept } = trouble;
+  const { downSince: _, signs: _signs, twin: _twin, servingSince = now, ...kept } = trouble;
   const { os: _os, trouble: _trouble, ...rest } = record;
   const wasPlanned = kept.isPlanned && repairs?.cause !== causeOf(record.machine, trouble);
   const isOver = (wasPlanned || now - Math.max(servingSince, kept.bootedAt ?? 0) >= settledMs) && !isChronic(record, now);

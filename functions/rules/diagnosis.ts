@@ -2,12 +2,12 @@ import type { Clue, Diagnosis, DiagnosisCode, NextStep } from "#adapters/operato
 import { causes } from "./diagnosis-causes.ts";
 import { allEvidence } from "./diagnosis-evidence.ts";
 import { causeOf, isDown, type Symptoms } from "./diagnosis-facts.ts";
-import { isChronic, withReadiness } from "./diagnosis-history.ts";
+import { isChronic, signsSince } from "./diagnosis-history.ts";
 import type { Finding } from "./diagnosis-rule.ts";
 import { attemptsFor } from "./repair.ts";
 import { cluesOfRepair, insteadOfRepair } from "./repair-advice.ts";
 
-/** A trouble lasts when the machine has not served for this long, counted at the earliest from its last boot, or its last Ready. */
+/** A trouble lasts when the machine has not served for this long, counted at the earliest from its last boot and its newest sign. */
 const lastingMs = 5 * 60_000;
 const maxEvidence = 10;
 
@@ -31,7 +31,7 @@ export function diagnose(symptoms: Symptoms): Diagnosis | undefined {
   // The record may not have the boot yet that the Node already shows.
   const isNewBoot = node?.bootID && record.boots && !record.boots.ids.includes(node.bootID);
   const bootedAt = isNewBoot ? now : (trouble.bootedAt ?? 0);
-  const { unreadySince = 0 } = withReadiness(trouble, symptoms);
+  const signs = Object.values(signsSince(trouble, symptoms));
   const isExamined = record.os !== undefined || seen.power === "off";
   const cause = causeOf(machine.name, trouble);
   const state = {
@@ -47,7 +47,7 @@ export function diagnose(symptoms: Symptoms): Diagnosis | undefined {
     cause,
     causeSince: new Date(trouble.since).toISOString(),
     since: new Date(repeats ? trouble.since : downSince).toISOString(),
-    lasting: repeats || (isExamined && now - Math.max(downSince, bootedAt, unreadySince) >= lastingMs),
+    lasting: repeats || (isExamined && now - Math.max(downSince, bootedAt, ...signs) >= lastingMs),
     evidence: distinct([...finding.evidence, ...allEvidence(symptoms), ...cluesOfRepair(repair.attempts)]).slice(0, maxEvidence),
     next: insteadOfRepair(repair, finding.hands) ?? nextStep(finding, symptoms),
     ...state,

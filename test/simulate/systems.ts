@@ -116,7 +116,7 @@ export function createSystemJudge(): (site: Site) => string | undefined {
 
 function unagreedLoss(machine: string, before: FakeSlot, now: FakeSlot, { observed }: Site): string | undefined {
   const sent = observed.sent.findLast((one) => one.machine === machine && ["upgrade", "configure"].includes(one.verb));
-  // Somebody has emptied the disk for an installation.
+  // A disk that somebody has emptied, for an installation or by hand, has nothing to lose.
   if (!sent || sent.function === "install" || erasedByHand.has(before)) return undefined;
   const ofRollouts = [...observed.runs.values()]
     .filter(({ ended, function: name }) => name === "rollout" && sent.function === "upgrade" && (ended ?? sent.at) >= sent.at)

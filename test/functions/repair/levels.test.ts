@@ -24,6 +24,32 @@ describe("by itself", () => {
     expect(done()).toMatchObject({ off });
   });
 
+  test.for([
+    [3, "is no reason to reboot it", 0],
+    [12, "is a matter for a repair", 1],
+  ] as const)("on a machine that has long had another trouble, %i minutes of memory pressure %s", async ([length, , reboots]) => {
+    const { box, done, pass } = await startSite({ repair: "reboot" });
+    box.sickness.begin("startup-taint", { taint: "node.cloudprovider.kubernetes.io/uninitialized", curedBy: "hands" });
+    await pass(20);
+    box.node.taints["node.kubernetes.io/memory-pressure"] = ":NoSchedule";
+    await pass(length);
+    delete box.node.taints["node.kubernetes.io/memory-pressure"];
+    await pass(5);
+    expect(done()).toMatchObject({ reboots });
+  });
+
+  test("a short outage, and the startup taint that outlasts it for a while, are no reason for a reboot", async () => {
+    const { box, done, pass } = await startSite({ repair: "reboot" });
+    box.sickness.begin("startup-taint");
+    box.host.sick = "container runtime network not ready: NetworkReady=false";
+    await pass(4);
+    box.host.sick = undefined;
+    await pass(3);
+    box.sickness.mend();
+    await pass(5);
+    expect(done()).toEqual(nothing);
+  });
+
   test("the question of a repair is as urgent as its machine's entry was", async () => {
     const { box, entries, pass } = await startSite({ repair: "reboot" });
     box.sickness.begin("hung-runtime");
