@@ -48,7 +48,7 @@ export function watchHealth(
   };
   const notes = createNotes(runtime);
   const examinations = createExaminations({ runtime, ports, notes, withLowPriority, onAnswers: lookSoon, onError, signal });
-  /** The machines that served at the last look. Only they can have an outage. */
+  /** The machines that served or were Ready at the last look. Only they can have an outage. */
   const served = new Set<string>();
   const looks = new Map<string, NodeView>();
   const watched = { since: 0, until: Number.NEGATIVE_INFINITY };
@@ -67,7 +67,7 @@ export function watchHealth(
       const record = withGpus(isNewBoot ? withBoot(before, bootId, now, isUnaskedBoot) : before, symptoms);
       return withService(symptoms, record, { isUnasked, twin, watchedMs: watched.until - watched.since });
     });
-    if (!isDown(symptoms)) served.add(machine.name);
+    if (symptoms.seen.node === "ready" || !isDown(symptoms)) served.add(machine.name);
   };
 
   /** Returns whether a machine does not serve. */

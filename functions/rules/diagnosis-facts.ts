@@ -44,6 +44,8 @@ export interface Trouble {
   readonly downSince?: number;
   /** Since when it has had each of its `signsOf`. A new one has a cause of its own, which may pass. */
   readonly signs?: Readonly<Record<string, number>>;
+  /** Its Node has not been Ready at some time since `downSince`. */
+  readonly wasUnready?: true;
   /** Set while it serves again. */
   readonly servingSince?: number;
   /** When a new boot was last seen. */

@@ -60,7 +60,7 @@ export function withGpus(record: HealthRecord, { machine, node, now }: Symptoms)
 /**
  * Notes whether the machine serves.
  *
- * @param seen `isUnasked`: it has served until now, and no run or hold explains an outage. `watchedMs`: for how long outages have been
+ * @param seen `isUnasked`: it has served or been Ready until now, and no run or hold explains an outage. `watchedMs`: for how long outages have been
  * noted without a break
  */
 export function withService(
@@ -75,17 +75,22 @@ export function withService(
   const { isPlanned, servingSince: _, twin: _twin, ...kept } = trouble ?? fresh;
   const text = node?.ready === "false" ? (node.readyMessage ?? node.readyReason) : undefined;
   const begins = kept.downSince === undefined;
+  const signs = signsSince(kept, { ...symptoms, record });
+  const isUnready = "not-ready" in signs;
+  // A Node can flap while it does not serve for another reason. The first time belongs to the outage that is counted already.
+  const isUnreadyAgain = isUnready && kept.wasUnready && kept.signs?.["not-ready"] === undefined;
   const { os, ...rest } = record;
   return {
     ...rest,
     // What it answered before this outage says nothing about it.
     ...(os && (!begins || os.movedTo) && { os }),
-    ...(begins && seen.isUnasked && { outages: withTime(record.outages, now) }),
+    ...((begins || isUnreadyAgain) && seen.isUnasked && { outages: withTime(record.outages, now) }),
     trouble: {
       ...kept,
       ...(isPlanned && !symptoms.isLost && { isPlanned }),
       downSince: kept.downSince ?? now,
-      signs: signsSince(kept, { ...symptoms, record }),
+      signs,
+      ...(isUnready && { wasUnready: true }),
       // The kubelet's message may hold a duration, which changes all the time.
       ...(text !== undefined && (kept.said?.at ?? 0) < (kept.downSince ?? now) && { said: { at: now, text } }),
       ...(seen.twin !== undefined && { twin: seen.twin }),
@@ -105,7 +110,7 @@ function mayStillFlap(record: HealthRecord, trouble: Trouble, watchedMs: number)
 }
 
 function withServing(record: HealthRecord, trouble: Trouble, { now, repairs }: Symptoms, watchedMs = Infinity): HealthRecord {
-  const { downSince: _, signs: _signs, twin: _twin, servingSince = now, ...kept } = trouble;
+  const { downSince: _, signs: _signs, twin: _twin, wasUnready: _was, servingSince = now, ...kept } = trouble;
   const { os: _os, trouble: _trouble, ...rest } = record;
   const wasPlanned = kept.isPlanned && repairs?.cause !== causeOf(record.machine, trouble);
   const isOver = (wasPlanned || now - Math.max(servingSince, kept.bootedAt ?? 0) >= settledMs) && !isChronic(record, now);

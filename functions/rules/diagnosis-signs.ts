@@ -27,7 +27,8 @@ export const serviceOf = ({ record }: Symptoms, ...names: string[]) => record?.o
 
 /** An outage that lasts this long has a cause of its own, whatever came before. */
 export const longOutageMs = 10 * 60_000;
-export const isLongDown = ({ now, record }: Symptoms): boolean => now - (record?.trouble?.downSince ?? now) >= longOutageMs;
+export const isLongDown = ({ now, record }: Symptoms): boolean =>
+  now - Math.max(record?.trouble?.downSince ?? now, record?.outages?.at(-1) ?? 0) >= longOutageMs;
 export const isFlapping = (symptoms: Symptoms): boolean =>
   repeated(symptoms.record, "outages", symptoms.now) !== undefined && !isLongDown(symptoms);
 

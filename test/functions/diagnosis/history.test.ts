@@ -29,6 +29,38 @@ test("a Node that flaps has one cause and one entry, across restarts and with tw
   expect(await site.entries()).toEqual([]);
 });
 
+test.each([
+  ["missing-gpus", { count: 1 }],
+  ["startup-taint", {}],
+])("a Node that flaps is named as that while it never serves: %s", async (other, options) => {
+  const site = await startSite({ machines: [{ name: "w", gpus: 2 }] });
+  site.box("w").sickness.begin(other, options);
+  await site.pass(15);
+  site.box("w").sickness.begin("flapping");
+  await site.pass(35);
+  const ids = new Set();
+  for (let minute = 0; minute < 30; minute += 1) {
+    ids.add((await site.entries()).map(({ id }) => id).join());
+    await site.pass(1);
+  }
+  expect([...ids]).toEqual(["sick/flapping"]);
+});
+
+test("an outage in which a Node first lacks its GPUs and then is not Ready counts once", async () => {
+  const site = await startSite({ machines: [{ name: "w", gpus: 2 }] });
+  let allocatable = 2;
+  site.showNodes((nodes) => nodes.map((node) => ({ ...node, gpus: { allocatable, capacity: 2 } })));
+  for (let times = 0; times < 3; times += 1) {
+    allocatable = 1;
+    await site.pass(3);
+    site.box("w").host.sick = "PLEG is not healthy";
+    await site.pass(2);
+    [allocatable, site.box("w").host.sick] = [2, undefined];
+    await site.pass(10);
+  }
+  expect(await site.diagnosis("w")).toBeUndefined();
+});
+
 test("a machine that keeps restarting is listed, even if it is quick", async () => {
   const site = await startSite({ machines: ["w"] });
   for (let times = 0; times < 3; times += 1) {
