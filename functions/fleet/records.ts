@@ -208,9 +208,24 @@ export const isSameSize = ({ room: a }: Template, { room: b }: Template): boolea
   a.devices.length === b.devices.length && isAboutAsMuch(a.amounts, b.amounts);
 
 /** Whether a Node offers fewer devices than it did, by DRA or by a device plugin, whose resources have a domain. */
-export const lacksDevicesOf = (known: Template, seen: Template): boolean =>
+const lacksDevicesOf = (known: Template, seen: Template): boolean =>
   seen.room.devices.length < known.room.devices.length ||
   Object.entries(known.allocatable).some(([name, had = 0]) => name.includes("/") && (seen.allocatable[name] ?? 0) < had);
+
+/** DaemonSets and labels arrive one by one after a boot, so a template counts when it has not changed for this long. */
+export const steadyMs = 5 * 60_000;
+
+/**
+ * Whether a Node is seen before all that it had has come back. Plugins offer their devices after it is Ready, and the watch may not show
+ * the labels and taints yet that a wake has just restored. A loss that lasts is learned while the machine serves.
+ */
+export function isSeenEarly({ lately, template: known }: Learned, seen: Template | undefined, now: number): boolean {
+  if (!known || !seen) return false;
+  const lacksMarks =
+    Object.keys(known.labels).some((key) => !Object.hasOwn(seen.labels, key)) ||
+    known.taints.some(({ key }) => !seen.taints.some((taint) => taint.key === key));
+  return lacksDevicesOf(known, seen) || (lacksMarks && now - (lately?.at(-1)?.at ?? Number.NEGATIVE_INFINITY) < steadyMs);
+}
 
 /** Whether all amounts are the same, within 2 %. */
 export const isAboutAsMuch = (a: Amounts, b: Amounts): boolean =>

@@ -19,8 +19,8 @@ import { readFleet } from "../fleet/read-fleet.ts";
 import {
   createScaleRecords,
   dayMs,
+  isSeenEarly,
   type Learned,
-  lacksDevicesOf,
   type PlannedWake,
   provenKey,
   type Sleep,
@@ -92,8 +92,7 @@ export function createCapacity(
       await records.learn(machine, (now) => {
         if (now.sleep && (now.sleep.run === sleep.run || now.sleep.run !== earlier)) return {};
         if (!template && !now.template) throw new RefusedError(`Lightsout has not seen what ${machine} offers, so no pod could wake it`);
-        // Plugins offer their devices after the Node is Ready. A loss that lasts is learned while the machine serves.
-        const isEarly = template && now.template && lacksDevicesOf(now.template, template);
+        const isEarly = isSeenEarly(now, template, at);
         return { ...(!isEarly && withTemplate(now, template, at)), sleep: { ...sleep, at }, idleWatts: idleWatts ?? now.idleWatts };
       });
       const entry = await ledger.change(machine, (now) => {

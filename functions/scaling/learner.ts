@@ -2,11 +2,9 @@ import type { Template } from "#adapters/scheduling/port.ts";
 import { type Clock, createAges, forEachConcurrently } from "#events";
 import type { Ports } from "../define.ts";
 import { type Fleet, isSwitchedOn, type Member } from "../fleet/fleet.ts";
-import { dayMs, type Learned, type ScaleRecords, withTemplate } from "../fleet/records.ts";
+import { dayMs, type Learned, type ScaleRecords, steadyMs, withTemplate } from "../fleet/records.ts";
 import type { IdleVerdict } from "./down.ts";
 
-/** DaemonSets and labels arrive one by one after a boot, so a template counts when it has not changed for this long. */
-const steadyMs = 5 * 60_000;
 /** The time at which a machine falls asleep is not written again if it has moved by less than this. */
 const toleranceMs = 10_000;
 

@@ -188,6 +188,25 @@ test.each([0, 3000, 6000])("a machine that sleeps right after a wake is remember
   expect([had > 0, await remembered()]).toEqual([true, had]);
 });
 
+test("a machine that sleeps before the watch shows what its wake has restored is remembered with its labels and taints", async () => {
+  const site = await startSite({ machines: alike(1), scale: { idle: "24h" } });
+  const box = site.world.machine("gpu-1");
+  box.node.labels.accelerator = "gpu";
+  box.node.taints.dedicated = "ml:NoSchedule";
+  await site.clock.sleep(10 * minutes);
+  const remembered = async () => (await site.ports.capacity.of("gpu-1")).learned.template;
+  const had = await remembered();
+  expect(await site.ended(await site.say("sleep-requested", { machine: "gpu-1" }))).toBe("ok");
+  expect(await site.ended(await site.say("wake-requested", { machine: "gpu-1" }))).toBe("ok");
+  const { scheduling } = site.world.ports;
+  const load = scheduling.seen();
+  const node = load.nodes.get("gpu-1");
+  const asRegistered = { ...node, ready: true, template: { ...had, labels: {}, taints: [] } };
+  scheduling.seen = () => ({ ...load, nodes: new Map([["gpu-1", asRegistered]]) });
+  expect(await site.ended(await site.say("sleep-requested", { machine: "gpu-1" }))).toBe("ok");
+  expect([had.labels.accelerator, had.taints.length, await remembered()]).toEqual(["gpu", 1, had]);
+});
+
 const instanceManager = { name: "instance-manager-1", namespace: "longhorn-system", owner: "InstanceManager/im-1", ofMachine: true };
 const staysOf = async (site, machine) => (await site.ports.capacity.of(machine)).learned.stays;
 
