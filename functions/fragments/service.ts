@@ -1,8 +1,9 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import { type Act, DeniedError, DeviceError, type Duration, explain, RefusedError, type Step, TerminalError } from "#events";
+import { type Act, DeniedError, DeviceError, type Duration, explain, RefusedError, type Step, TerminalError, withTimeout } from "#events";
 import type { Ports } from "../define.ts";
 import { isServing, nodeWithGpus } from "../gpus/offered.ts";
 import { bootTimeout } from "../probes/lost.ts";
+import { outletStates } from "../probes/mains.ts";
 import { readySteps } from "../rules/journals.ts";
 import { clearNextStart } from "./boot.ts";
 import { nodeIfReachable } from "./restarted.ts";
@@ -193,11 +194,16 @@ export async function untaint(machine: string, step: Step, ports: Serving): Prom
 }
 
 /** Clears what earlier runs left on a machine that came back by itself, once it serves. What remains is reported to people. */
-export async function returnToService(machine: string, step: Step, ports: Switching & Pick<Ports, "netboot">): Promise<void> {
+export async function returnToService(machine: string, step: Step, ports: Switching & Pick<Ports, "mains" | "netboot">): Promise<void> {
   if (step.self.marks.length === 0 || !(await untilItServes(machine, step, ports, "5s"))) return;
   await clearNextStart(machine, step, ports);
   await untaint(machine, step, ports);
   await uncordon(machine, step, ports);
+  if (!step.self.marks.includes("no-mains")) return;
+  const areOn = async (signal: AbortSignal) =>
+    (await outletStates(machine, ports, withTimeout(signal, 10_000))).every(({ state }) => state === "on");
+  if (await step.read("see whether somebody has switched its outlets on", areOn))
+    await step.run("its outlets are on", () => undefined, { clears: "no-mains" });
 }
 
 /**

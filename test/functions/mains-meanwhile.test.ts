@@ -106,3 +106,14 @@ test("the plan of a revival waits for the silent BMC once, so that the API answe
   expect([plan?.steps.at(-1)?.step, clock.mono() - begun]).toEqual(["note that its BMC answers", 9000]);
   expect(plan?.stops ?? "").not.toContain("cannot be checked");
 });
+
+test("a recovery that finds a machine back, with outlets that somebody has switched on, leaves no mark on it", async () => {
+  const site = await startFed(pi, "drilled");
+  const marks = async () => (await site.runtime.ledger.of(machine)).left?.obligations.map(({ kind }) => kind) ?? [];
+  expect(await site.ended(await site.order("power-off-requested"))).toBe("ok");
+  expect(await marks()).toContain("no-mains");
+  outletOf(site.box).press("on");
+  await site.clock.sleep(10 * minutes);
+  expect(await site.ended(await site.order("recovery-requested"))).toBe("ok");
+  expect([await marks(), serves(site.box)]).toEqual([[], true]);
+});
