@@ -20,6 +20,7 @@ export function createWaitJudge(happenings: readonly Happening[], { observed, wo
   let excusedAt = new Map<string, number>();
   const hasRun = (name: string, is: (run: SeenRun) => boolean) => observed.runs.values().some((run) => run.machine === name && is(run));
   const isBusy = (name: string) => hasRun(name, ({ ended }) => ended === undefined);
+  const hasFailed = (name: string) => hasRun(name, ({ ended, ok }) => ended !== undefined && !ok);
   const awaitsItsTurn = (name: string) =>
     pool.shed.has(name) && pool.batteryMs() === 0 && (observed.frozen ?? observed.stopped) === undefined;
   const wasSilent = (name: string) =>
@@ -46,7 +47,8 @@ export function createWaitJudge(happenings: readonly Happening[], { observed, wo
     [/frozen by .* reads Off/, () => observed.sent.some(({ verb }) => verb === "force-off")],
     [/STOP file/, () => observed.stopped !== undefined],
     [/held by/, (name) => observed.holds.has(name)],
-    [/quarantined/, (name) => hasRun(name, ({ ended, ok }) => ended !== undefined && !ok)],
+    [/quarantined/, hasFailed],
+    [/the last wakes in the pool have failed/, () => poolIn(world).filter(({ name }) => hasFailed(name)).length >= 4],
     [/no-gpu-pods/, (name) => hasRun(name, ({ function: of, ok }) => of.startsWith("gpu-repair") && !ok)],
     // It fell asleep with fewer GPUs.
     [/it has \d+ nvidia/, (name) => observed.gpuFailures.some(({ machine }) => machine === name) || observed.lastFaultAt.has(name)],
