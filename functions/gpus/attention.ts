@@ -1,4 +1,13 @@
-import { encodeToken, type Found, type GpuFault, listed, type MachineGpus, openFaults, type RuntimeContext } from "#events";
+import {
+  encodeToken,
+  type Found,
+  type GpuFault,
+  type LedgerEntry,
+  listed,
+  type MachineGpus,
+  openFaults,
+  type RuntimeContext,
+} from "#events";
 import type { Ports } from "../define.ts";
 import { setAside } from "../rules/gpu-repair.ts";
 import { causeCodeOf, type GpuVerdict, judgeFault, needsRepair } from "../rules/gpu-verdict.ts";
@@ -50,9 +59,8 @@ function entryOf(id: string, [first, ...more]: readonly Judged[]): Found[] {
   ];
 }
 
-function ofUnread(records: readonly MachineGpus[], { cluster }: Pick<Ports, "cluster">, now: number): Found[] {
+function ofUnread(records: readonly MachineGpus[], ready: ReadonlySet<string>, now: number): Found[] {
   // A machine that is down has an entry of its own.
-  const ready = new Set(cluster.seen()?.nodes.map((node) => node.ready === "true" && node.machine));
   const blind = records.filter(({ machine, unread }) => unread && now - unread.since >= patienceMs && ready.has(machine));
   const why = blind[0]?.unread?.why;
   if (why === undefined) return [];
@@ -66,8 +74,15 @@ export async function findInGpus(
   { clock, picture }: Pick<RuntimeContext, "clock" | "picture">,
   ports: Pick<Ports, "cluster" | "gpus" | "inventory">,
 ): Promise<Found[]> {
-  const [records, claims] = await Promise.all([ports.gpus.all(), picture.records("claims")]);
-  const judged = records.flatMap((record) => {
+  const [records, claims, ledger] = await Promise.all([
+    ports.gpus.all(),
+    picture.records("claims"),
+    picture.records<LedgerEntry>("ledger"),
+  ]);
+  const ready = new Set(ports.cluster.seen()?.nodes.flatMap((node) => (node.ready === "true" && node.machine) || []));
+  // An entry offers the repair of its first machine, so one that cannot be repaired now must not come before the others.
+  const isAway = ({ machine }: MachineGpus) => !ready.has(machine) || ledger.get(encodeToken(machine))?.value.want === "off";
+  const judged = [...records.filter((record) => !isAway(record)), ...records.filter(isAway)].flatMap((record) => {
     const { machine } = record;
     const mayRepair = ports.inventory.machine(machine).gpuFaults !== undefined;
     if (mayRepair && claims.has(encodeToken(machine))) return [];
@@ -81,5 +96,5 @@ export async function findInGpus(
     judged.filter(({ remedy }) => remedy !== "none"),
     idOf,
   );
-  return [...[...groups].flatMap(([id, faults]) => entryOf(id, faults)), ...ofUnread(records, ports, clock.now())];
+  return [...[...groups].flatMap(([id, faults]) => entryOf(id, faults)), ...ofUnread(records, ready, clock.now())];
 }

@@ -43,6 +43,18 @@ async function start(machines: readonly FakeMachineOptions[] = [{ name: "gpu", g
   return { ...rig, box, record, open, told, cycle, watch, stopWatching };
 }
 
+test.each(["meant to be off", "not Ready"])("a machine that is %s does not keep the advice from others with its fault", async (state) => {
+  const site = await start(["gpu", "second"].map((name) => ({ name, gpus: 4 })));
+  for (const name of ["gpu", "second"]) site.world.machine(name).gpus.fail({ gpu: 2 });
+  await site.clock.sleep(3 * minutes);
+  const offered = async () => (await findInGpus(site.runtime, site.ports)).map(({ commands, machines }) => [commands[0], machines.length]);
+  expect(await offered()).toEqual([["lightsout power cycle gpu", 2]]);
+  if (state === "not Ready") site.box.host.sick = "PLEG is not healthy";
+  else await site.runtime.ledger.change("gpu", (now) => ({ ...now, want: "off" }));
+  await site.clock.sleep(minutes);
+  expect(await offered()).toEqual([["lightsout power cycle second", 2]]);
+});
+
 test("a GPU that falls off the bus is one fault, however many signs and repeats it has", async () => {
   const { box, open, say, ended, told } = await start();
   const { address, serial, uuid } = box.gpus.cards[2] ?? expect.unreachable();
