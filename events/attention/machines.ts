@@ -243,17 +243,18 @@ function lost(site: SiteRecords, unattended: (machine: string) => boolean, stopp
 /** Lost control planes that no equally urgent entry names. People must know of them, because etcd may not survive another loss. */
 export function lostControlPlanes(site: SiteRecords, others: readonly Found[]): Found[] {
   const recoveries = site.runs.filter(({ event, key }) => isRecovery(builtinTypeOf(event)) && site.placeOf(key)?.role === "control-plane");
-  return recoveries.flatMap(({ key: machine, run }) => {
+  return recoveries.flatMap(({ key: machine, reason, run, status, switched }): Found | [] => {
     const severity = severityOfDown([machine], site);
     const namesIt = (other: Found) => [severity, "urgent"].includes(other.severity) && other.machines.includes(machine);
     if (!site.incidents.has(machine) || [...others, ...site.raised].some(namesIt)) return [];
-    return {
-      id: `control-plane/${machine}`,
-      severity,
-      what: `The control plane ${machine} is lost, and its recovery has begun`,
-      machines: [machine],
-      commands: [`lightsout show ${run}`],
-      afterMs: 2 * 60_000,
-    };
+    const about = { severity, machines: [machine], afterMs: 2 * 60_000 };
+    const show = `lightsout show ${run}`;
+    // The recovery may wait for the cluster's API, which may need this control plane.
+    if (status === "waiting" && !switched && isOff(machine, site)) {
+      const what = `The control plane ${machine} is off, and its recovery waits. Check that nobody is working on it`;
+      return { ...about, id: `off/${machine}`, what, why: reason, commands: [`lightsout power on ${machine}`, show] };
+    }
+    const what = `The control plane ${machine} is lost, and its recovery has begun`;
+    return { ...about, id: `control-plane/${machine}`, what, commands: [show] };
   });
 }

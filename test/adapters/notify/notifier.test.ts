@@ -144,6 +144,19 @@ describe("who is told, and when", () => {
     expect(phones.of("sam")).toMatchObject([{ severity: "urgent", text: "The control plane cp-1 is lost, and its recovery has begun" }]);
   });
 
+  test("a control plane that is off is named while its recovery waits for the API, and the first command starts it", async () => {
+    const { attention, pass, process, world } = await startPeople({ yaml });
+    world.machine("cp-1").press("off");
+    while (!(await process.worker.runtime.claims.holder("cp-1"))) await pass(0.1);
+    world.api.reachable = false;
+    await pass(6);
+    const entry = (await attention.all()).find(({ machines }) => machines.includes("cp-1"));
+    expect([entry.id, entry.severity, entry.commands[0]]).toEqual(["off/cp-1", "urgent", "lightsout power on cp-1"]);
+    await process.submit("power-on-requested", { machine: "cp-1" }, "on");
+    await pass(1);
+    expect(world.machine("cp-1").power()).toBe("on");
+  });
+
   test("news and what was done are one digest at 09:00, also after a restart", async () => {
     const { pass, phones, process, raise, start } = await startPeople({ yaml: "timezone: Asia/Shanghai", notify: { news: ["vic"] } });
     await raise("dust", { severity: "news" });
