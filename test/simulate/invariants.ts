@@ -39,6 +39,8 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
       if (sent.boot === run.boot || run.agreed > run.asked || lastFaultAt > run.asked) return undefined;
       // Each of its restarts is a fault of its own.
       if (world.machine(sent.machine).sickness.of("keeps-restarting")) return undefined;
+      // Without the API and a BMC, nothing shows a start at another address.
+      if (!world.api.reachable && !world.machine(sent.machine).facts.bmc && hasMoved(world.machine(sent.machine))) return undefined;
       // A restart does not fulfil the order if the machine failed to come back.
       const isFailed = ({ ended = 0, failed, machine }: SeenRun) => failed && machine === sent.machine && ended > run.asked;
       if ([...observed.runs.values()].some(isFailed)) return undefined;
