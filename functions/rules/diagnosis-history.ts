@@ -30,6 +30,10 @@ export const isChronic = (record: HealthRecord | undefined, now: number): boolea
 export const flapsWithoutRestarts = (record: HealthRecord | undefined, now: number): boolean =>
   (repeated(record, "outages", now) ?? []).filter((at) => at > (record?.restarts?.at(-1) ?? 0)).length >= often.outages;
 
+/** Whether its outages are too many, and are not those of a machine that kept restarting. */
+export const flaps = (record: HealthRecord | undefined, now: number): boolean =>
+  (record?.restarts?.length ?? 0) >= often.restarts ? flapsWithoutRestarts(record, now) : repeated(record, "outages", now) !== undefined;
+
 const withTime = (times: readonly number[] = [], now: number) => [...times.filter((at) => now - at < windowMs), now].slice(-maxKept);
 
 /** Notes a boot. What the system answered before it says nothing now. */
@@ -114,7 +118,14 @@ function withServing(record: HealthRecord, trouble: Trouble, { now, repairs }: S
   const { os: _os, trouble: _trouble, ...rest } = record;
   const wasPlanned = kept.isPlanned && repairs?.cause !== causeOf(record.machine, trouble);
   const isOver = (wasPlanned || now - Math.max(servingSince, kept.bootedAt ?? 0) >= settledMs) && !isChronic(record, now);
-  return isOver && !mayStillFlap(record, trouble, watchedMs) ? rest : { ...rest, trouble: { ...kept, servingSince } };
+  return isOver && !mayStillFlap(record, trouble, watchedMs) ? withoutSeries(rest) : { ...rest, trouble: { ...kept, servingSince } };
+}
+
+/** Forgets a series that has ended: one more outage would revive it, whatever its cause. A few are kept, because they may become one. */
+function withoutSeries({ outages, restarts, ...rest }: HealthRecord): HealthRecord {
+  const restarted = (restarts?.length ?? 0) >= often.restarts;
+  const keepsOutages = outages && !restarted && outages.length < often.outages;
+  return { ...rest, ...(keepsOutages && { outages }), ...(restarts && !restarted && { restarts }) };
 }
 
 /** What stays of a record while its machine is meant to be off. Its next boot is asked for. */

@@ -60,10 +60,11 @@ export const failedPart: Rule = (symptoms) => {
   );
   if (!fault) return undefined;
   const part = fault.kind === "memory" ? "failed memory" : `a failed ${fault.kind}`;
+  const state = symptoms.seen.power === "off" ? "the power is off, and " : isDead && !isUnsteady ? "the machine is silent, and " : "";
   return {
     code: fault.kind === "drive" ? "drive-failed" : "part-failed",
     subject: fault.kind,
-    summary: `${symptoms.seen.power === "off" ? "the power is off, and " : ""}the BMC reports ${part}`,
+    summary: `${state}the BMC reports ${part}`,
     evidence: [ofPart(fault, symptoms), ...ofTimes("restarts", symptoms)],
     remedy: hands,
     hands: `Replace its ${partText(fault)}`,
@@ -89,10 +90,19 @@ export const maintenance: Rule = (symptoms) =>
       "Check that its system disk is there and first in the boot order, and that no installation medium is in it. A new or wiped machine needs its configuration",
   };
 
+/** Whether it has been down for so long since its last restart that this has a cause of its own. */
+function hasOutlastedRestarts(symptoms: Symptoms): boolean {
+  const { now, record } = symptoms;
+  const [beforeLast = 0, last = 0] = record?.restarts?.slice(-2) ?? [];
+  // Otherwise a machine that restarts and is never Ready would change its diagnosis after each restart.
+  const goOn = beforeLast > (record?.trouble?.downSince ?? now) && (reports(symptoms) || answers(symptoms));
+  return isLongDown(symptoms) && now - last >= longOutageMs && !goOn;
+}
+
 export const restarting: Rule = (symptoms) =>
   repeated(symptoms.record, "restarts", symptoms.now) &&
   !flapsWithoutRestarts(symptoms.record, symptoms.now) &&
-  (!isLongDown(symptoms) || symptoms.now - (symptoms.record?.restarts?.at(-1) ?? 0) < longOutageMs) && {
+  !hasOutlastedRestarts(symptoms) && {
     code: "restarting",
     summary: "the machine keeps restarting by itself",
     evidence: ofTimes("restarts", symptoms),

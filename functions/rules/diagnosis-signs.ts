@@ -1,6 +1,6 @@
 import { kubeletSays } from "./diagnosis-evidence.ts";
 import { problemsOf, type Symptoms } from "./diagnosis-facts.ts";
-import { repeated } from "./diagnosis-history.ts";
+import { flaps } from "./diagnosis-history.ts";
 
 // What the rules of diagnoses ask about a machine's symptoms.
 
@@ -29,7 +29,6 @@ export const serviceOf = ({ record }: Symptoms, ...names: string[]) => record?.o
 export const longOutageMs = 10 * 60_000;
 export const isLongDown = ({ now, record }: Symptoms): boolean =>
   now - Math.max(record?.trouble?.downSince ?? now, record?.outages?.at(-1) ?? 0) >= longOutageMs;
-export const isFlapping = (symptoms: Symptoms): boolean =>
-  repeated(symptoms.record, "outages", symptoms.now) !== undefined && !isLongDown(symptoms);
+export const isFlapping = (symptoms: Symptoms): boolean => flaps(symptoms.record, symptoms.now) && !isLongDown(symptoms);
 
 export const diskConditions = ["ReadonlyFilesystem", "XfsShutdown"];

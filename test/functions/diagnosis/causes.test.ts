@@ -162,3 +162,11 @@ test("a changed address is found although the API refuses to read the Node at th
   await site.pass(8);
   expect(await site.diagnosis("w")).toMatchObject({ code: "address-changed" });
 });
+
+test("a failed drive does not hide that its machine is silent", async () => {
+  const site = await startSite({ machines });
+  site.box("w").sickness.begin("failed-part", { part: "drive" });
+  site.box("w").hang();
+  await site.pass(10);
+  expect(await site.diagnosis("w")).toMatchObject({ summary: "the machine is silent, and the BMC reports a failed drive" });
+});

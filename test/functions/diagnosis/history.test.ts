@@ -84,6 +84,53 @@ test("restarts of hours ago do not hide that a Node flaps now", async () => {
   expect(await site.entries()).toMatchObject([{ id: "sick/flapping" }]);
 });
 
+test("a machine that has stopped restarting is not taken for one that flaps", async () => {
+  const site = await startSite({ machines: ["w"] });
+  site.box("w").host.sick = "PLEG is not healthy";
+  await site.pass(2);
+  site.box("w").host.sick = undefined;
+  await site.pass(100);
+  for (let times = 0; times < 4; times += 1) {
+    site.box("w").goDown("kexec");
+    site.box("w").host.sick = "PLEG is not healthy";
+    await site.pass(3);
+    site.box("w").host.sick = undefined;
+    await site.pass(12);
+  }
+  const codes = new Set();
+  for (let minute = 0; minute < 60; minute += 1) {
+    codes.add((await site.diagnosis("w"))?.code);
+    await site.pass(1);
+  }
+  expect([...codes]).toEqual(["restarting", undefined]);
+});
+
+test.each(["flapping", "keeps-restarting"])("a later outage has a cause of its own, and a short one is quiet, after %s", async (kind) => {
+  const site = await startSite({ machines: ["w"] });
+  site.box("w").sickness.begin(kind);
+  await site.pass(100);
+  expect(await site.entries()).toHaveLength(1);
+  site.box("w").sickness.mend();
+  await site.pass(90);
+  site.box("w").goDown("kexec");
+  site.box("w").host.sick = "container runtime is down";
+  await site.pass(4);
+  expect([await site.entries(), await site.diagnosis("w")]).toMatchObject([[], { code: "runtime-down", lasting: false }]);
+});
+
+test("a machine that keeps restarting and is never Ready keeps one entry", async () => {
+  const site = await startSite({ machines: ["w"] });
+  site.box("w").sickness.begin("hung-runtime", { curedBy: "hands" });
+  site.box("w").sickness.begin("keeps-restarting");
+  await site.pass(70);
+  const ids = new Set();
+  for (let minute = 0; minute < 45; minute += 1) {
+    ids.add((await site.entries()).map(({ id }) => id).join());
+    await site.pass(1);
+  }
+  expect([...ids]).toEqual(["sick/restarting"]);
+});
+
 test("restarts that people order count for nothing, and leave no record", async () => {
   const site = await startSite({ machines: ["w"] });
   for (let times = 0; times < 5; times += 1) {
