@@ -28,7 +28,8 @@ const wordsOf: Readonly<Record<SicknessKind, (sickness: Sickness, box: FakeMachi
   "dead-kubelet": (_, box) => (hasFailedDrive(box) ? /kubelet is down|failed drive/ : /kubelet is down/),
   "hung-runtime": (_, box) => (hasFailedDrive(box) ? /container runtime is down|failed drive/ : /container runtime is down/),
   "dead-disk": (_, box) => (hasBmcHealth(box) ? /failed drive/ : /container runtime is down/),
-  "full-disk": () => /disk is full/,
+  // Only a Node shows it, and a machine without one does not serve anyway.
+  "full-disk": (_, { node }) => (node.exists ? /disk is full/ : /disk is full|no Node/),
   // With a failed GPU it does not serve between its outages either.
   flapping: (_, { gpus }) => (gpus.failed() > 0 ? /again and again|GPU/ : /again and again/),
   "keeps-restarting": () => /keeps restarting|restarted by itself \d+ times/,

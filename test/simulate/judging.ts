@@ -47,15 +47,16 @@ export async function keepJudging(judging: Judging): Promise<void> {
   const causes = operator && createCauseJudge({ world, observed });
   let workers = "";
   const down = new Map<string, Down>();
-  const foundOff = new Map<string, { readonly at: number; readonly starts: number }>();
+  const foundOff = new Map<string, { readonly id: string; readonly at: number; readonly starts: number }>();
   const unfollow = await store.log.follow("events", ">", 0, ({ data }) => {
     messages?.event(data as unknown as StoredEvent);
-    const { type, subject } = data as { type: string; subject: string };
-    if (type !== "machine-found-off") return;
+    const { id, type, subject } = data as { id: string; type: string; subject: string };
+    // A worker that takes over from a dead one may publish its last event again. The same id starts no second run.
+    if (type !== "machine-found-off" || foundOff.get(subject)?.id === id) return;
     const [before, starts] = [foundOff.get(subject), world.machine(subject).did.on];
     if (before?.starts === starts && before.at > (observed.lastFaultAt.get(subject) ?? 0))
       wrong("news is told once", `${subject} is told to be off a second time`);
-    foundOff.set(subject, { at: clock.mono(), starts });
+    foundOff.set(subject, { id, at: clock.mono(), starts });
   });
   for (let look = 0; !over.aborted; look += 1) {
     await clock.sleep(judgeMs, over).catch(() => undefined);
