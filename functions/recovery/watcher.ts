@@ -174,7 +174,15 @@ export function watchCluster(options: {
 
   /** The incident of a machine that is gone; `undefined` if the machine is not lost, or not yet. */
   const lossOf = async (machine: string, one: Watched): Promise<Incident | undefined> => {
-    const { asleep, before: underWay, by = "somebody", switched, want, why = "no reason given" } = await runtime.ledger.of(machine);
+    const {
+      asleep,
+      before: underWay,
+      by = "somebody",
+      since = "",
+      switched,
+      want,
+      why = "no reason given",
+    } = await runtime.ledger.of(machine);
     if (want === "off") {
       // A machine that wakes counts as asleep until it serves, and nobody wants it off.
       if (one.checkAt === 0 && !asleep) log.note("info", `${machine} is down, but not lost: ${by} wants it off (${why})`);
@@ -184,7 +192,9 @@ export function watchCluster(options: {
       if (!underWay && lastHealthy.has(machine)) await lastHealthy.noteOffOnRequest(machine);
       return undefined;
     }
-    if (isAsleep(underWay) || (underWay && lastHealthy.isOffOnRequest(machine)) || (await isTakenAway(machine, one))) {
+    // An order to switch it on may come before any worker has seen it off.
+    const wasOff = underWay?.want === "off" && !underWay.before && one.healthyAt <= Date.parse(since);
+    if (wasOff || isAsleep(underWay) || (underWay && lastHealthy.isOffOnRequest(machine)) || (await isTakenAway(machine, one))) {
       one.wasExcused = true;
       one.checkAt = clock.mono() + heldMs;
       return undefined;

@@ -255,6 +255,18 @@ test("a machine that the ledger wants off is not lost", async () => {
   expect(notes.filter((note) => note.includes("wants it off"))).toEqual(["gpu-02 is down, but not lost: alice wants it off (maintenance)"]);
 });
 
+test("an order to switch it on makes no loss of a machine that was off on request, also where no worker has seen it off", async () => {
+  const { clock, world, lost, runtime } = await watching();
+  await clock.sleep(60_000);
+  world.machine("gpu-02").press("off");
+  await clock.sleep(10_000);
+  // The worker that took the order has died before it stored the event.
+  const order = { want: "on", event: "never-stored", since: new Date(clock.now()).toISOString() } as const;
+  await runtime.ledger.change("gpu-02", (now) => ({ ...now, ...order, before: { want: "off", by: "alice" } }));
+  await clock.sleep(600_000);
+  expect(await lost()).toEqual([]);
+});
+
 test("a machine that sleeps or wakes is not lost, and the log does not say that somebody wants it off", async () => {
   const { clock, world, lost, runtime, notes } = await watching();
   await clock.sleep(60_000);
