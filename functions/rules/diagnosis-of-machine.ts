@@ -95,7 +95,8 @@ function hasOutlastedRestarts(symptoms: Symptoms): boolean {
   const { now, record } = symptoms;
   const [beforeLast = 0, last = 0] = record?.restarts?.slice(-2) ?? [];
   // Otherwise a machine that restarts and is never Ready would change its diagnosis after each restart.
-  const goOn = beforeLast > (record?.trouble?.downSince ?? now) && (reports(symptoms) || answers(symptoms));
+  const isNextDue = beforeLast > (record?.trouble?.downSince ?? now) && now - last < 2 * (last - beforeLast);
+  const goOn = isNextDue && (reports(symptoms) || answers(symptoms));
   return isLongDown(symptoms) && now - last >= longOutageMs && !goOn;
 }
 

@@ -1,9 +1,10 @@
 import type { Clue, Diagnosis, DiagnosisCode, NextStep } from "#adapters/operator/port.ts";
 import { causes } from "./diagnosis-causes.ts";
-import { allEvidence } from "./diagnosis-evidence.ts";
+import { allEvidence, noted } from "./diagnosis-evidence.ts";
 import { causeOf, isDown, type Symptoms } from "./diagnosis-facts.ts";
 import { isChronic, signsSince } from "./diagnosis-history.ts";
-import type { Finding } from "./diagnosis-rule.ts";
+import type { Finding, Rule } from "./diagnosis-rule.ts";
+import { isLongDown } from "./diagnosis-signs.ts";
 import { attemptsFor } from "./repair.ts";
 import { cluesOfRepair, insteadOfRepair } from "./repair-advice.ts";
 
@@ -54,12 +55,21 @@ export function diagnose(symptoms: Symptoms): Diagnosis | undefined {
   };
 }
 
-function firstCause(symptoms: Symptoms): Finding | undefined {
-  for (const rule of causes) {
+function firstCause(symptoms: Symptoms, rules: readonly Rule[] = causes): Finding | undefined {
+  for (const [at, rule] of rules.entries()) {
     const finding = rule(symptoms);
-    if (finding) return finding;
+    if (finding) return finding.code === "restarting" ? withNextCause(finding, symptoms, rules.slice(at + 1)) : finding;
   }
   return undefined;
+}
+
+/** Restarts do not explain why a machine never serves between them. */
+function withNextCause(finding: Finding, symptoms: Symptoms, rules: readonly Rule[]): Finding {
+  const next = isLongDown(symptoms) ? firstCause(symptoms, rules) : undefined;
+  if (!next || next.code === "silent") return finding;
+  const [clue] = next.evidence;
+  const text = `between its restarts, ${next.summary}${clue ? `: ${clue.text}` : ""}`;
+  return { ...finding, evidence: [noted(clue?.source ?? "history", text, symptoms), ...finding.evidence] };
 }
 
 const distinct = (all: readonly Clue[]): Clue[] => all.filter((one, at) => all.findIndex(({ text }) => text === one.text) === at);

@@ -131,6 +131,25 @@ test("a machine that keeps restarting and is never Ready keeps one entry", async
   expect([...ids]).toEqual(["sick/restarting"]);
 });
 
+test("a machine that keeps restarting and is never Ready is listed with both causes", async () => {
+  const site = await startSite({ machines: ["w"] });
+  site.box("w").sickness.begin("hung-runtime", { curedBy: "hands" });
+  site.box("w").sickness.begin("keeps-restarting");
+  await site.pass(70);
+  expect(await site.entries()).toMatchObject([{ why: expect.stringContaining("between its restarts, the container runtime is down") }]);
+});
+
+test("a few quick restarts do not hide the cause of an outage that goes on after them", async () => {
+  const site = await startSite({ machines: ["w"] });
+  site.box("w").sickness.begin("hung-runtime", { curedBy: "hands" });
+  site.box("w").sickness.begin("keeps-restarting", { everyMs: 240_000 });
+  await site.pass(18);
+  expect(await site.entries()).toMatchObject([{ id: "sick/restarting" }]);
+  site.box("w").sickness.mend("keeps-restarting");
+  await site.pass(14);
+  expect(await site.entries()).toMatchObject([{ id: "sick/runtime-down" }]);
+});
+
 test("restarts that people order count for nothing, and leave no record", async () => {
   const site = await startSite({ machines: ["w"] });
   for (let times = 0; times < 5; times += 1) {
