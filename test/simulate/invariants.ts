@@ -137,7 +137,9 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
     const first = observed.sent.find((one) => {
       const its = observed.runs.get(one.run);
       const together = near(observed.lastFaultAt.get(one.machine), observed.lastFaultAt.get(sent.machine)) && near(its?.asked, run.asked);
-      return one.machine !== sent.machine && one.function === "node-lost" && takesAway.has(one.verb) && together && !its?.ended;
+      // While a person works on a machine, it does not show whether the others can come back.
+      const isOpen = !its?.ended && !observed.holds.has(one.machine);
+      return one.machine !== sent.machine && one.function === "node-lost" && takesAway.has(one.verb) && together && isOpen;
     });
     // One recovered machine proves that a power cycle helps, even if the others were lost a little later.
     const isShown = observed.sent.some((one) => {
