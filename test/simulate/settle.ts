@@ -184,8 +184,9 @@ async function reinstall({ send, unfinished, world }: Scene, commands: readonly 
     if (!facts.bmc) system.unbootable = false;
     const isWanted = !starts(machine) || commands.includes(`lightsout rebuild ${name}`);
     if (!isWanted || runs.some((run) => run.key === name && run.function === "rebuild")) continue;
-    // A rebuild refuses an installer that may not be signed, so somebody takes it out of the file.
-    if (system.slots[system.active]?.secureBoot) configs.declare(name, { installer: undefined });
+    // A rebuild refuses an installer that may not be signed, so somebody takes it out of the file. A wiped machine may have had Secure Boot.
+    const slot = system.slots[system.active];
+    if (!slot || slot.secureBoot) configs.declare(name, { installer: undefined });
     const confirmed = `lightsout power on ${name} --confirm ${name}`;
     if (starts(machine) && !etcd.replaced.has(name) && commands.includes(confirmed))
       send(powerOnRequested.type, { machine: name, confirm: name });
