@@ -57,9 +57,10 @@ export function createObservedPool(
     },
     finished({ function: name, machine, ok }: SeenRun): void {
       if (ok && name === "battery-off" && isOffInCycle(machine)) shed.add(machine);
-      // A sleeper that somebody has switched on may need no uncordon.
-      if (ok && ["wake", "upgrade", "component-upgrade", "config-apply"].includes(name) && world().machine(machine).up())
-        shutDown.delete(machine);
+      // A sleeper that somebody has switched on may need no uncordon. One whose shutdown hangs is up too, and stays a sleeper.
+      if (!ok || !["wake", "upgrade", "component-upgrade", "config-apply"].includes(name)) return;
+      const box = world().machine(machine);
+      if (box.up() && box.system.stage !== "shutting-down") shutDown.delete(machine);
     },
     deploy(name: string, workload: FakeWorkload): void {
       look();
