@@ -179,10 +179,10 @@ export function mendGpus({ gpus }: FakeMachine): void {
   gpus.started("kexec");
 }
 
-/** Does what the attention list suggests for GPUs. Whoever has refused NVSentinel's reboot removes its label, as the manual says. */
+/** Does what the attention list suggests for GPUs. Whoever has refused a reboot or a repair removes NVSentinel's label. */
 export function followGpuAdvice({ observed, send, world }: Scene, listed: readonly AttentionEntry[]): void {
-  const requests = [...observed.runs.values()].filter((run) => run.function === "reboot-request");
-  for (const [machine, { cancelled, ended }] of new Map(requests.map((run) => [run.machine, run])))
+  const requests = [...observed.runs.values()].filter((run) => run.function === "reboot-request" || repairs.includes(run.function));
+  for (const { cancelled, ended, machine } of new Map(requests.map((run) => [`${run.machine} ${run.function}`, run])).values())
     if (cancelled !== undefined && ended !== undefined) delete world.machine(machine).node.labels[rebootLabel];
   for (const { commands, id, machines } of listed) {
     const suggests = (command: string) => commands.some((one) => one.startsWith(`lightsout ${command} `));
