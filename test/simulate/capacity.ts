@@ -37,8 +37,11 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
     return ordered.some(({ acted = 0 }) => acted > at && acted < until);
   };
 
-  const wasRepairedAfter = ({ at, machine }: Sent) =>
+  const wasRepairedAfter = ({ at, machine }: Pick<Sent, "at" | "machine">) =>
     runs.values().some((one) => one.machine === machine && one.function.includes("repair") && (one.acted ?? 0) > at);
+
+  /** A repair changes the template of its machine, and a workload that was given up then begins anew. */
+  const wasAnyRepairedAfter = ({ at }: Sent) => poolIn(world).some(({ name }) => wasRepairedAfter({ at, machine: name }));
 
   /** Whether the larger pods of another workload, which are placed first, leave a machine with `has` GPUs fewer than `needs`. */
   const isFilledByLarger = (has: number, needs: number) =>
@@ -54,6 +57,7 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
       const box = world.machine(one.machine);
       if (wasTakenBack(one) || wasRepairedAfter(one)) return false;
       const isRefused = neverSchedules ?? refusedOn?.includes(one.machine);
+      if (isRefused && hasServed(one) && wasAnyRepairedAfter(one)) return false;
       // After a machine that did not help, another kind may be tried.
       const hadFewerGpus = observed.gpuFailures.some(({ machine }) => machine === sent.machine || machine === one.machine);
       if (isRefused && (hadFewerGpus || box.facts.gpus !== world.machine(sent.machine).facts.gpus)) return false;
