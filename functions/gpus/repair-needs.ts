@@ -52,17 +52,20 @@ export function gpuNeedOf(
     isFulfilled,
   };
   if (!inventory.machine(machine).gpuFaults) return reboot;
+  // This run restarts nothing. It only removes the label, which would hide every later request.
+  const unlabel = isFulfilled ? reboot : undefined;
   const repair = (reason: string, since: number): Need => ({
     event: gpuRepairDue as EventDefinition,
     order: gpuRepairRequested as EventDefinition,
     data: { machine, reason },
     source,
     since,
+    otherwise: unlabel,
   });
   const [aside] = setAside(record);
   if (aside?.lemon && !keepsGpuPodsOff(node)) return repair(`its Node has lost the label ${noGpuPods}`, aside.lemon.at);
-  // A GPU that is set aside gets no further restart. So a run starts only to remove the label of a request that is already fulfilled.
-  if (aside) return isFulfilled ? reboot : undefined;
+  // A GPU that is set aside gets no further restart.
+  if (aside) return unlabel;
   const faults = seriousFaults(record);
   const isMarked = keepsGpuPodsOffForUs(node) || entry?.left?.obligations.some(({ kind }) => kind === "no-gpu-pods");
   const since = Math.max(...faults.map(({ openedAt }) => openedAt));

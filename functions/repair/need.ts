@@ -30,6 +30,8 @@ export interface Need {
   readonly isFulfilled?: boolean;
   /** When Lightsout first saw the machine's present boot. */
   readonly bootAt?: number | undefined;
+  /** What the machine needs while this run may not begin. */
+  readonly otherwise?: Need | undefined;
 }
 
 const minuteMs = 60_000;

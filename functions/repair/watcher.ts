@@ -93,7 +93,7 @@ function createRound(runtime: RuntimeContext, ports: Watching) {
         // The picture may still show the labels from before the last run.
         const live = await ports.cluster.node(machine, signal);
         const confirmed = live && gpuNeedOf(machine, live, known, ports);
-        if (confirmed) await begin(confirmed, runtime, ports);
+        if (confirmed && !(await begin(confirmed, runtime, ports)) && confirmed.otherwise) await begin(confirmed.otherwise, runtime, ports);
       }
       judged.set(machine, { about, at: clock.mono() });
     };

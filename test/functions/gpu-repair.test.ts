@@ -692,6 +692,21 @@ describe("NVSentinel's label", () => {
     expect([box.node.labels, restarts().on]).toEqual([{}, 0]);
   });
 
+  test("waits behind a repair that a person has cancelled, and goes with a restart that does not cure the fault", async () => {
+    const { at, box, clock, end, fail, nth, restarts, rig, runs } = await start(answering);
+    box.pods = [job];
+    await fail({ xid: 79, curedBy: "never" });
+    await at(await nth(), "its GPU jobs have ended");
+    await rig.say("run-cancel-requested", { run: await nth() });
+    box.node.labels[label] = "requested-by-nvsentinel";
+    await clock.sleep(10 * minute);
+    expect([box.node.labels[label], restarts()]).toEqual(["requested-by-nvsentinel", none]);
+    box.goDown("firmware");
+    await clock.sleep(10 * minute);
+    expect([box.node.labels[label], restarts(), (await runs()).length]).toEqual([undefined, none, 1]);
+    expect(await end(nth(1, machine, "reboot-request"))).toBe("ok: it was restarted since the request");
+  });
+
   test("on a lost machine is fulfilled by its recovery, and no repair can be ordered meanwhile", async () => {
     const { box, clock, end, nth, restarts, rig } = await start({ ...answering, count: 6 });
     await rig.say("hold-requested", { scope: "machine", name: machine, reason: "looking" });
