@@ -2,6 +2,7 @@ import type { FakeMachine } from "#functions/testing/mod.ts";
 import { clockErrorMs, type Shown } from "./attention.ts";
 import { type Site, switches, takesAway } from "./invariants.ts";
 import type { Sent } from "./observed.ts";
+import { createOffers } from "./offers.ts";
 import { airingDays, type Capacity, limitIn, minimumAt, poolIn, takesPods } from "./pool.ts";
 import { ago } from "./story.ts";
 import { givenUpEarly } from "./wrong-guesses.ts";
@@ -18,6 +19,7 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
   const readable = new Map<string, { readonly starts: number; readonly minutes: number }>();
   /** Since when all processes have run undisturbed. */
   let calmSince = 0;
+  const offers = createOffers(world, now);
   const minimum = () => Math.min(minimumAt(capacity, now() - clockErrorMs), minimumAt(capacity, now() + clockErrorMs));
   const causesOf = ({ run }: Sent): readonly string[] =>
     runs
@@ -37,11 +39,8 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
     return ordered.some(({ acted = 0 }) => acted > at && acted < until);
   };
 
-  const wasRepairedAfter = ({ at, machine }: Pick<Sent, "at" | "machine">) =>
+  const wasRepairedAfter = ({ at, machine }: Sent) =>
     runs.values().some((one) => one.machine === machine && one.function.includes("repair") && (one.acted ?? 0) > at);
-
-  /** A repair changes the template of its machine, and a workload that was given up then begins anew. */
-  const wasAnyRepairedAfter = ({ at }: Sent) => poolIn(world).some(({ name }) => wasRepairedAfter({ at, machine: name }));
 
   /** Whether the larger pods of another workload, which are placed first, leave a machine with `has` GPUs fewer than `needs`. */
   const isFilledByLarger = (has: number, needs: number) =>
@@ -57,7 +56,8 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
       const box = world.machine(one.machine);
       if (wasTakenBack(one) || wasRepairedAfter(one)) return false;
       const isRefused = neverSchedules ?? refusedOn?.includes(one.machine);
-      if (isRefused && hasServed(one) && wasAnyRepairedAfter(one)) return false;
+      // A workload that was given up begins anew when a template changes.
+      if (isRefused && hasServed(one) && offers.changedAt() > one.at) return false;
       // After a machine that did not help, another kind may be tried.
       const hadFewerGpus = observed.gpuFailures.some(({ machine }) => machine === sent.machine || machine === one.machine);
       if (isRefused && (hadFewerGpus || box.facts.gpus !== world.machine(sent.machine).facts.gpus)) return false;
@@ -210,6 +210,7 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
     /** Call this once a minute. `isCalm` says that no process has died or stood still since the last call. */
     look(isCalm: boolean): void {
       pool.look();
+      offers.look();
       if (!isCalm) calmSince = now();
       for (const { bmc, did, name } of world.machines()) {
         const before = readable.get(name);

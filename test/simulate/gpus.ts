@@ -10,6 +10,8 @@ import { ago } from "./story.ts";
 const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;
 const rebootLabel = "nke.nvidia.com/reboot";
+/** The label's value names the boot, so that the simulated people can tell whether a restart has fulfilled the request. */
+const askedIn = (box: FakeMachine): string => `asked-in-${box.kernel()}`;
 
 /** What a site with sick GPUs adds to each machine that has GPUs, and to lightsout.yaml. */
 export const gpuFaultsYaml = "gpuFaults: { upTo: cold-cycle, wait: 20m, soak: 5m }";
@@ -93,9 +95,9 @@ export const inGpus = {
   "NVSentinel insists": {
     weight: 2,
     happen({ later, world }, { machine }) {
-      const { facts, node } = world.machine(machine);
-      if (facts.gpus > 0)
-        for (const times of [0, 1, 2, 3]) later(times * 900, () => Object.assign(node.labels, { [rebootLabel]: "asked" }));
+      const box = world.machine(machine);
+      if (box.facts.gpus > 0)
+        for (const times of [0, 1, 2, 3]) later(times * 900, () => Object.assign(box.node.labels, { [rebootLabel]: askedIn(box) }));
     },
     tell: ({ machine }) => `NVSentinel asks for a reboot of ${machine}, four times in an hour`,
   },
@@ -179,11 +181,14 @@ export function mendGpus({ gpus }: FakeMachine): void {
   gpus.started("kexec");
 }
 
-/** Does what the attention list suggests for GPUs. Whoever has refused a reboot or a repair removes NVSentinel's label. */
+/** Does what the attention list suggests for GPUs. Whoever has refused a reboot, or a repair behind which one waits, withdraws NVSentinel's request. */
 export function followGpuAdvice({ observed, send, world }: Scene, listed: readonly AttentionEntry[]): void {
   const requests = [...observed.runs.values()].filter((run) => run.function === "reboot-request" || repairs.includes(run.function));
-  for (const { cancelled, ended, machine } of new Map(requests.map((run) => [`${run.machine} ${run.function}`, run])).values())
-    if (cancelled !== undefined && ended !== undefined) delete world.machine(machine).node.labels[rebootLabel];
+  for (const run of new Map(requests.map((one) => [`${one.machine} ${one.function}`, one])).values()) {
+    const box = world.machine(run.machine);
+    const isRefused = run.function === "reboot-request" || box.node.labels[rebootLabel] === askedIn(box);
+    if (isRefused && run.cancelled !== undefined && run.ended !== undefined) delete box.node.labels[rebootLabel];
+  }
   for (const { commands, id, machines } of listed) {
     const suggests = (command: string) => commands.some((one) => one.startsWith(`lightsout ${command} `));
     const isHeld = id.startsWith("held/");
