@@ -55,7 +55,6 @@ export function dashboardRoutes(screen: ScreenApi): readonly PageRoute[] {
   const get = (path: string, needs: PageRoute["needs"], handle: PageRoute["handle"]) => ({ method: "GET", path, needs, handle }) as const;
   const follow = async ({ method, streams, who }: RouteRequest) => {
     if (method === "HEAD") return new Response();
-    // The stream opens before anything is awaited, so that a reload cannot miss it.
     const [stream, { version }] = await Promise.all([streams.send(async (send) => feed(who.name, send), who), assets()]);
     stream.headers.set("lightsout-page", version);
     return stream;

@@ -51,12 +51,11 @@ export interface App extends Hono {
  */
 export function createApp(operator: OperatorApi, options: AppOptions): App {
   const { clock = systemClock, log, tokens } = options;
-  const streams = createStreams({ clock, heartbeatMs: options.heartbeatMs ?? 15_000 });
+  const allStreams = createStreams({ clock, heartbeatMs: options.heartbeatMs ?? 15_000 });
   const app = new Hono();
   let document: object | undefined;
   const shared = {
     operator,
-    streams,
     triggers: options.triggers ?? {},
     backup: options.backup,
     clock,
@@ -76,6 +75,7 @@ export function createApp(operator: OperatorApi, options: AppOptions): App {
   const access = createAccess(options, clock, operator);
   for (const spec of [...routes, ...(options.pages ?? [])]) {
     app.on(spec.method, spec.path, async (c) => {
+      const streams = allStreams.forRequest();
       // Authorisation comes first. The query and the body are read only after it.
       const [cookie, from] = [cookieOf(c.req.raw, operator.site), addressOf(socketOf(c))];
       const note: RouteRequest["note"] = (noted) => operator.note({ ...noted, from });
@@ -91,7 +91,7 @@ export function createApp(operator: OperatorApi, options: AppOptions): App {
         const { method, raw } = c.req;
         return spec.handle({
           ...shared,
-          ...{ access, cookie, from, note },
+          ...{ access, cookie, from, note, streams },
           who,
           method,
           headers: raw.headers,
@@ -123,7 +123,7 @@ export function createApp(operator: OperatorApi, options: AppOptions): App {
     if (statusOf(error) === 500) log?.note("error", `${c.req.method} ${c.req.path} failed: ${error.stack ?? error.message}`);
     return problemResponse(error instanceof LightsoutError ? error : undefined);
   });
-  return Object.assign(app, { guarded: tokens.length > 0, specs: routes, endStreams: () => streams.end() });
+  return Object.assign(app, { guarded: tokens.length > 0, specs: routes, endStreams: () => allStreams.end() });
 }
 
 /** The socket of a request, if it arrived over one. */

@@ -17,7 +17,13 @@ export interface Streams {
   open(follow: Follow, after: number, reader: Caller): Promise<Response>;
   /** Like `open`, for events of any kind. */
   send(source: Source, reader: Caller): Promise<Response>;
-  /** Ends all streams, because the server stops. */
+}
+
+/** The streams of one app. */
+interface AllStreams {
+  /** The streams of a request that arrives now. */
+  forRequest(): Streams;
+  /** Ends all streams, also those that a request under way is yet to open, because the server stops or has a new configuration. */
   end(): void;
 }
 
@@ -28,46 +34,56 @@ const maxBuffered = 1024 * 1024;
 /**
  * @param options.heartbeatMs how often an idle stream sends a heartbeat
  */
-export function createStreams(options: { clock: Clock; heartbeatMs: number }): Streams {
+export function createStreams(options: { clock: Clock; heartbeatMs: number }): AllStreams {
   const open = new Set<AbortController>();
-  const streams: Streams = {
+  let ends = 0;
+  const start: Streams["send"] = async (source, { expires = Number.POSITIVE_INFINITY, role }) => {
+    if (open.size >= maxStreams[role]) {
+      throw new ProblemError(503, "LO_HTTP_STREAMS", `${open.size} streams are open already`, { hint: "Close some, and try again" });
+    }
+    const over = new AbortController();
+    open.add(over);
+    over.signal.addEventListener("abort", () => open.delete(over), { once: true });
+    const { body, pipe } = createPipe(over);
+    try {
+      const stop = await source(pipe, () => over.abort());
+      if (over.signal.aborted) void stop();
+      else over.signal.addEventListener("abort", () => void stop(), { once: true });
+    } catch (error) {
+      over.abort();
+      throw error;
+    }
+    const { clock, heartbeatMs } = options;
+    void sendHeartbeats(
+      clock,
+      () => Math.min(heartbeatMs, expires - clock.now()),
+      over.signal,
+      () => {
+        if (clock.now() < expires) pipe(": still here\n\n");
+        else over.abort();
+      },
+    );
+    return new Response(body, {
+      headers: { "content-type": "text/event-stream", "cache-control": "no-store, no-transform", "x-accel-buffering": "no" },
+    });
+  };
+  return {
+    forRequest() {
+      const before = ends;
+      const send: Streams["send"] = (source, reader) => start(ends === before ? source : nothing, reader);
+      return { send, open: (follow, after, reader) => send(journalAfter(follow, after), reader) };
+    },
     end() {
+      ends += 1;
       for (const stream of open) stream.abort();
     },
-    open: (follow, after, reader) => streams.send(journalAfter(follow, after), reader),
-    async send(source, { expires = Number.POSITIVE_INFINITY, role }) {
-      if (open.size >= maxStreams[role]) {
-        throw new ProblemError(503, "LO_HTTP_STREAMS", `${open.size} streams are open already`, { hint: "Close some, and try again" });
-      }
-      const over = new AbortController();
-      open.add(over);
-      over.signal.addEventListener("abort", () => open.delete(over), { once: true });
-      const { body, pipe } = createPipe(over);
-      try {
-        const stop = await source(pipe, () => over.abort());
-        if (over.signal.aborted) void stop();
-        else over.signal.addEventListener("abort", () => void stop(), { once: true });
-      } catch (error) {
-        over.abort();
-        throw error;
-      }
-      const { clock, heartbeatMs } = options;
-      void sendHeartbeats(
-        clock,
-        () => Math.min(heartbeatMs, expires - clock.now()),
-        over.signal,
-        () => {
-          if (clock.now() < expires) pipe(": still here\n\n");
-          else over.abort();
-        },
-      );
-      return new Response(body, {
-        headers: { "content-type": "text/event-stream", "cache-control": "no-store, no-transform", "x-accel-buffering": "no" },
-      });
-    },
   };
-  return streams;
 }
+
+const nothing: Source = async (_, end) => {
+  end();
+  return async () => undefined;
+};
 
 const journalAfter =
   (follow: Follow, after: number): Source =>

@@ -15,7 +15,11 @@ export async function openPage(browser: Browser, url: string, options: BrowserCo
   page.on("pageerror", (error) => faults.push(String(error.stack)));
   page.on("console", (line) => /Content Security|Trusted/.test(line.text()) && faults.push(line.text()));
   page.on("request", (request) => request.url().startsWith(new URL(url).origin) || faults.push(request.url()));
-  onTestFinished(async () => {
+  onTestFinished(async ({ task }) => {
+    if (task.result?.state === "fail") {
+      const shown = await page.locator("body").innerText({ timeout: 5000 }).catch(String);
+      console.error(`${page.url()} showed: ${shown.slice(0, 1000)}`);
+    }
     await page.close();
     expect(faults).toEqual([]);
   });

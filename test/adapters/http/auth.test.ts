@@ -231,6 +231,29 @@ it("viewers cannot take the streams that operators need", async () => {
   app.endStreams();
 });
 
+it("a request that was under way during a reload gets no stream of the old configuration", async () => {
+  const { app, operator, raw } = createRig({ tokens });
+  operator.begin("run-1");
+  const open = () => raw("GET", "/v1/runs/run-1/events", { headers: bearer("viewer") });
+  const [run, arrived, reloaded] = [operator.run, Promise.withResolvers(), Promise.withResolvers()];
+  operator.run = async (id) => {
+    arrived.resolve();
+    await reloaded.promise;
+    return run(id);
+  };
+  const late = open();
+  await arrived.promise;
+  app.endStreams();
+  reloaded.resolve();
+  const reply = await late;
+  expect(operator.followers()).toBe(0);
+  expect([reply.status, await reply.text()]).toEqual([200, ""]);
+  // The old configuration answers again if the new one cannot be served.
+  await open();
+  expect(operator.followers()).toBe(1);
+  app.endStreams();
+});
+
 describe("web pages, while no tokens are configured", () => {
   it("Lightsout's own page works over TLS", async () => {
     const { app } = createRig();
