@@ -59,14 +59,15 @@ export function createFeed(screen: Pick<ScreenApi, "board" | "now">, clock: Cloc
 function createReader(screen: Pick<ScreenApi, "board" | "now">, clock: Clock): () => Promise<Pick<Message, "board" | "now" | "stale">> {
   let last: { readonly board: Board; readonly now: number } | undefined;
   let reading: Promise<Board> | undefined;
+  const keep = (board: Board) => (last = { board, now: screen.now() });
   return async () => {
     // A store that hangs is not asked again until it has answered.
     reading ??= screen.board().finally(() => {
       reading = undefined;
     });
     try {
-      last = { board: await withDeadline(clock, timeoutMs, reading, () => undefined), now: screen.now() };
-      return last;
+      // A late board is kept too, or a store that is always slow would never show one.
+      return keep(await withDeadline(clock, timeoutMs, reading, keep));
     } catch (error) {
       return { now: screen.now(), ...last, stale: error instanceof ProblemError ? `no answer in ${timeoutMs / 1000} s` : explain(error) };
     }

@@ -69,6 +69,14 @@ test("while the store hangs, pages get the last board with its own time and the 
   expect(got.at(-1)).not.toHaveProperty("stale");
 });
 
+test("a store that always answers late still shows its boards, as stale", async () => {
+  const { clock, open, site } = start();
+  site.store = () => clock.sleep(7000);
+  const { got } = open("anna");
+  await clock.sleep(20_000);
+  expect(got.at(-1)).toMatchObject({ board: { machines: site.machines }, stale: "no answer in 5 s" });
+});
+
 test("a page that was opened while the store failed gets the board when it is back", async () => {
   const { clock, open, site } = start();
   site.store = () => Promise.reject(new Error("not connected"));
