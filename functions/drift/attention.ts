@@ -205,6 +205,8 @@ function upgradeAdvice(cases: readonly Case[], { machines }: Survey, unfit: Read
   const scope = morePools.length > 0 ? machines : machines.filter(({ machine }) => machine.pool === pool);
   const byName = others.length === 1 || scope.some((one) => differs(one, "talos-ahead") || unfit.has(one.machine.name));
   const names = others.slice(0, maxNamed).map(({ name }) => name);
-  const whom = byName ? names.join(" ") : morePools.length > 0 ? "--all" : `--pool ${pool}`;
+  // Without --rollout, named machines would go without a canary and a question.
+  const some = names.length > 1 ? `${names.join(" ")} --rollout` : names[0];
+  const whom = byName ? some : morePools.length > 0 ? "--all" : `--pool ${pool}`;
   return { commands: [`lightsout upgrade ${whom}`, ...named.map(confirmed)] };
 }

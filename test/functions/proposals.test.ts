@@ -234,6 +234,14 @@ test("offers no upgrade of a machine that is down", async () => {
   expect(await offersWithout("w-2")).toEqual(["lightsout why w-1", "lightsout upgrade w-1"]);
 });
 
+test("offers a rollout for the others while one machine is down, so that they get a canary and a question", async () => {
+  const site = await start({ propose: false, machines: [...workers, { name: "w-3" }] });
+  await site.declare({ version: "v1.13.10" });
+  site.world.machine("w-1").press("off");
+  await site.settle();
+  expect(await site.drift()).toMatchObject([{ commands: ["lightsout upgrade w-2 w-3 --rollout"] }]);
+});
+
 test("points to the reason of a refusal for an hour, before it offers the upgrade again", async () => {
   const site = await start({ propose: false });
   await site.declare({ version: "v1.13.10" }, ["w-1"]);

@@ -10,6 +10,7 @@ interface Options extends SendOptions {
   readonly rack?: string;
   readonly yes?: boolean;
   readonly all?: boolean;
+  readonly rollout?: boolean;
   readonly to?: string;
   readonly now?: boolean;
   readonly cold?: boolean;
@@ -26,12 +27,13 @@ export function upgradeCommand(program: Command, shell: Shell): void {
     .option("--rack <rack>", "every machine in this rack, as if each were named")
     .option("--yes", "do not ask for confirmation of all machines of a rack")
     .option("--all", "every machine")
+    .option("--rollout", "treat the named machines as a pool: canaries first, after one question")
     .option("--to <version>", "the version, such as v1.13.9 (default: the declared one)")
     .option("--cold", "restart through the firmware instead of by kexec, as canaries always do")
     .option("--now", "do not wait for the end of quiet hours")
     .option("--confirm <machine>", "for one machine: its name again; needed if it runs Lightsout or is the only control plane");
   addSendOptions(command).action(
-    shell.action(async (names: readonly string[], { pool, all, to, cold, confirm, now, ...rest }: Options) => {
+    shell.action(async (names: readonly string[], { pool, all, to, cold, confirm, now, rollout, ...rest }: Options) => {
       const [machine] = names;
       if ([machine, rest.rack, pool, all].filter((one) => one !== undefined).length !== 1) {
         throw new Failure("usage", "It is not clear what to upgrade", {
@@ -40,10 +42,12 @@ export function upgradeCommand(program: Command, shell: Shell): void {
       }
       const version = to === undefined ? undefined : readVersion(to, "v1.13.9");
       const goal = version === undefined ? "" : ` to ${version}`;
-      if (names.length > 1 || rest.rack !== undefined) {
+      if (rollout && rest.rack !== undefined)
+        throw new Failure("usage", "--rollout does not go with --rack", { hint: "Name the machines, or use --pool <pool>" });
+      if (!rollout && (names.length > 1 || rest.rack !== undefined)) {
         return sendToEach(shell, names, { what: "upgrade", type: "upgrade-requested", data: { version, cold, confirm, now } }, rest);
       }
-      if (machine !== undefined) {
+      if (!rollout && machine !== undefined) {
         const data = { machine: readMachine(machine), version, cold, confirm, now };
         return send(shell, `upgrade ${machine}${goal}`, { type: "upgrade-requested", data }, rest);
       }
@@ -52,10 +56,11 @@ export function upgradeCommand(program: Command, shell: Shell): void {
           hint: `lightsout upgrade ${shellWord(confirm)} --confirm ${shellWord(confirm)}`,
         });
       const asks = "If several machines are due it asks you, and shows their order";
+      const machines = machine === undefined ? undefined : names.map(readMachine);
       return send(
         shell,
-        `upgrade of ${pool === undefined ? "all machines" : `the pool ${pool}`}${goal}`,
-        { type: "rollout-requested", data: { pool, version, cold, now } },
+        `upgrade of ${machines?.join(", ") ?? (pool === undefined ? "all machines" : `the pool ${pool}`)}${goal}`,
+        { type: "rollout-requested", data: { pool, machines, version, cold, now } },
         { ...rest, asks },
       );
     }),

@@ -16,6 +16,7 @@ describe("what is sent", () => {
     ["upgrade r740-01", "upgrade-requested", { machine: "r740-01" }],
     ["upgrade r740-01 --to 1.13.9 --cold", "upgrade-requested", { machine: "r740-01", version: "v1.13.9", cold: true }],
     ["upgrade --pool gpu --to v1.14.0", "rollout-requested", { pool: "gpu", version: "v1.14.0" }],
+    ["upgrade r740-01 cp-01 --rollout", "rollout-requested", { machines: ["r740-01", "cp-01"] }],
     ["upgrade --all --reason spring", "rollout-requested", { reason: "spring" }],
     ["config apply r740-01 cp-01 --reboot", "config-rollout-requested", { machines: ["r740-01", "cp-01"], reboot: true }],
     ["config apply --pool gpu", "config-rollout-requested", { pool: "gpu" }],
