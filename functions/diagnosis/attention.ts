@@ -101,7 +101,9 @@ function afterItsCause(entry: NewEntry, sick: ReadonlyMap<string, Diagnosed>): N
   if (!one || entry.commands[0] !== `lightsout power on ${machine}`) return entry;
   // The marks on a machine without a Node can go at once.
   const isTooEarly = kindOf(entry) === "left" ? !isPlain(one) && one.facts.node : !isPlain(one) || isForRepair(one);
-  return isTooEarly ? { ...entry, commands: [`lightsout why ${machine}`, ...entry.commands] } : entry;
+  if (!isTooEarly) return entry;
+  const why = [entry.why, `power on helps only when this is mended: ${one.diagnosis.summary}`].filter(Boolean).join(" · ");
+  return { ...entry, why, commands: [`lightsout why ${machine}`, ...entry.commands] };
 }
 
 function needsPerson({ diagnosis, facts }: Diagnosed): boolean {

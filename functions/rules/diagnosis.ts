@@ -41,6 +41,8 @@ export function diagnose(symptoms: Symptoms): Diagnosis | undefined {
     ...(!down && { failedLastAt: new Date(Math.max(...(record.outages ?? []), ...(record.restarts ?? []))).toISOString() }),
   };
   const repair = { machine, hasTalos: symptoms.hasTalos !== false, diagnosis: state, attempts: attemptsFor(symptoms.repairs, cause) };
+  // Whether an attempt has helped is known only when its run has ended.
+  const isBeingTried = repair.attempts.some(({ run }) => run === symptoms.run);
   return {
     code,
     ...(subject !== undefined && { subject }),
@@ -50,7 +52,7 @@ export function diagnose(symptoms: Symptoms): Diagnosis | undefined {
     since: new Date(repeats ? trouble.since : downSince).toISOString(),
     lasting: repeats || (isExamined && now - Math.max(downSince, bootedAt, ...signs) >= lastingMs),
     evidence: distinct([...finding.evidence, ...allEvidence(symptoms), ...cluesOfRepair(repair.attempts)]).slice(0, maxEvidence),
-    next: insteadOfRepair(repair, finding.hands) ?? nextStep(finding, symptoms),
+    next: (isBeingTried ? undefined : insteadOfRepair(repair, finding.hands)) ?? nextStep(finding, symptoms),
     ...state,
   };
 }

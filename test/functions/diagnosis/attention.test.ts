@@ -63,6 +63,7 @@ test("a cordon that a run left on a sick machine waits for the repair", async ()
   const due = ["a", "b"].map((name) => ({ id: `left/${name}`, machines: [name], commands: [`lightsout power on ${name}`] }));
   const { amended } = await findSick(site)({ due, pending: [], raised: [] });
   expect([...amended.values()].map(({ commands }) => commands[0])).toEqual(["lightsout why a", "lightsout power on b"]);
+  expect(amended.get("left/a").why).toMatch(/^power on helps only when this is mended: .*runtime/);
 });
 
 test("a power-on that failed on a sick machine is not offered first again, unless the machine is off", async () => {

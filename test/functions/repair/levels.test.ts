@@ -165,6 +165,20 @@ describe("by itself", () => {
     expect([done().off, box.node.unschedulable, box.node.taintedAt, await entries()]).toEqual([1, false, undefined, []]);
   });
 
+  test("the last level is not said to have failed while its run waits for the result", async () => {
+    const { box, done, rig, runs } = await startSite({ repair: "power-cycle" });
+    box.sickness.begin("hung-runtime", { curedBy: "hands" });
+    const nextSteps = new Set();
+    await rig.until("its power is cut", async () => done().off === 1);
+    await rig.until("the repair has ended", async () => {
+      const [{ next } = {}, { status }] = [await rig.ports.diagnoses.of(machine), (await runs()).at(-1)];
+      if (status !== "finished" && next) nextSteps.add(next.hands ?? next.command);
+      return status === "finished";
+    });
+    expect(nextSteps).toContain(`lightsout show ${(await runs()).at(-1).run}`);
+    expect([...nextSteps].join()).not.toContain("did not help");
+  });
+
   test("a cause that returns soon gets the next level, and one that returns after an hour begins anew", async () => {
     const { box, done, pass } = await startSite({ repair: "restart" });
     for (const [after, restarts] of [
