@@ -29,6 +29,7 @@ export default defineFunction(
       "policy",
       "capacity",
       "snapshots",
+      "diagnoses",
     ],
     timeout: "30d",
   },

@@ -1,4 +1,4 @@
-import { DeniedError, type Duration, humanDuration, isDecidedByPerson, type Json, milliseconds, type Step } from "#events";
+import { DeniedError, DeviceError, type Duration, humanDuration, isDecidedByPerson, type Json, milliseconds, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { answerOrReason } from "../probes/lost.ts";
 import { hungPrefix, notNeeded } from "../rules/journals.ts";
@@ -40,6 +40,12 @@ type Hang = { readonly hangs: boolean; readonly seen: string; readonly isInstall
 
 const seconds = (ms: number): Duration => `${Math.ceil(ms / 1000)}s`;
 
+/** A machine that restarts is silent. Lists must not show that as an error. */
+function unlessSilent(error: unknown): undefined {
+  if (error instanceof DeviceError && ["LO_TALOS_UNREACHABLE", "LO_TALOS_TIMEOUT"].includes(error.code)) return undefined;
+  throw error;
+}
+
 /** Waits until `look` finds the machine in a new boot, and returns what it has found. A reboot that hangs is ended on the way. */
 export async function untilRebooted<Found extends Json>(
   reboot: Reboot,
@@ -47,7 +53,8 @@ export async function untilRebooted<Found extends Json>(
   step: Step,
   ports: Cycling,
 ): Promise<Pick<Rebooted, "cycle"> & { readonly found: Found | undefined }> {
-  const wait = (name: string, within: Duration) => step.until<Found>(name, look, { every: "5s", within, planned });
+  const probe = (signal: AbortSignal) => look(signal).catch(unlessSilent);
+  const wait = (name: string, within: Duration) => step.until<Found>(name, probe, { every: "5s", within, planned });
   const usual = await step.read("how long its reboot may take", () => rebootTime(reboot.machine, ports));
   const found = await wait("it runs in a new boot", usual);
   if (found !== undefined) return { found };

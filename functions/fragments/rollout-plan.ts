@@ -1,12 +1,13 @@
 import type { Machine } from "#adapters/inventory/port.ts";
-import { explain, forEachConcurrently, RefusedError } from "#events";
+import type { Diagnosis } from "#adapters/operator/port.ts";
+import { explain, forEachConcurrently, listed, RefusedError } from "#events";
 import type { Ports } from "../define.ts";
 import { controlPlanesOf } from "../probes/etcd-picture.ts";
 import { countOf, groupOf, otherPools, type Planned, type RolloutPlan } from "../rules/rollout-plan.ts";
 import { wavesOf } from "../rules/waves.ts";
 import { tryJobs } from "./checks.ts";
 
-type Planning = Pick<Ports, "inventory" | "cluster" | "configs" | "history" | "restrictions" | "policy" | "storage">;
+type Planning = Pick<Ports, "inventory" | "cluster" | "configs" | "history" | "restrictions" | "policy" | "storage" | "diagnoses">;
 
 /** The machines of a rollout: those that are named, those of a pool, or else all. */
 export interface Scope {
@@ -19,7 +20,7 @@ export type Finding = { readonly is: "left"; readonly why: string } | { readonly
 
 interface Due {
   readonly is: "due";
-  readonly planned: Omit<Planned, "machine" | "role" | "profile" | "canary" | "soaks" | "pool">;
+  readonly planned: Omit<Planned, "machine" | "role" | "profile" | "canary" | "soaks" | "pool" | "sick">;
   /** What changes beyond `from` and `to`, in words. */
   readonly changes?: readonly string[];
   readonly sleeps?: boolean;
@@ -67,12 +68,14 @@ export async function planRollout(
     });
   // Machines under different limits are never away together, so those of one limit follow each other.
   const due = [...Map.groupBy(all("due"), ({ group }) => group).values()].flat();
+  const diagnoses = await ports.diagnoses.all();
   const members = due.map(({ group, machine, planned, role }) => ({
     machine,
     role,
     profile: configs.declared(machine).profile,
     ...planned,
     ...(group !== otherPools && { pool: group }),
+    ...sickness(diagnoses.get(machine)),
   }));
   const asleep = due.flatMap(({ machine, sleeps }) => (sleeps ? machine : []));
   const changes = alike(due);
@@ -87,6 +90,8 @@ export async function planRollout(
     left: Object.fromEntries(all("left").map(({ machine, why }) => [machine, why])),
   };
 }
+
+const sickness = (diagnosis: Diagnosis | undefined): Pick<Planned, "sick"> => (diagnosis?.lasting ? { sick: diagnosis.summary } : {});
 
 /** A machine without a declared image may run another system, and inherit only the site's version. It counts once its Talos was seen. */
 const runsTalos = async (machine: string, { configs, history }: Planning): Promise<boolean> =>
@@ -125,10 +130,12 @@ export function canariesText({ order }: RolloutPlan): string {
 }
 
 /** What the question of every rollout says of its order. */
-export function paceText({ asleep, maxUnavailable = {} }: RolloutPlan): string {
+export function paceText({ asleep, maxUnavailable = {}, order }: RolloutPlan): string {
+  const sick = order.flatMap((one) => (one.sick === undefined ? [] : one.machine));
+  const warns = sick.length > 0 ? ` Sick already, and may stop the rollout unless held: ${listed(sick)}.` : "";
   const most = Math.max(1, ...Object.values(maxUnavailable));
   const wakes = asleep ? ` ${asleep.length} of them sleep, and are woken ${most > 1 ? "for their turn" : "one at a time"}.` : "";
-  return `${most > 1 ? ` After the canaries, up to ${most} workers go at a time.` : ""}${wakes}`;
+  return `${most > 1 ? ` After the canaries, up to ${most} workers go at a time.` : ""}${wakes}${warns}`;
 }
 
 /** The sentence by which a yes to a rollout covers the power cycle of a machine. */

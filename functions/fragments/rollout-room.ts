@@ -7,7 +7,7 @@ import { scales, sleepNow } from "./sleeper.ts";
 
 export type RolloutPorts = Pick<
   Ports,
-  "inventory" | "cluster" | "talos" | "configs" | "storage" | "restrictions" | "childRuns" | "history" | "policy" | "capacity"
+  "inventory" | "cluster" | "talos" | "configs" | "storage" | "restrictions" | "childRuns" | "history" | "policy" | "capacity" | "diagnoses"
 >;
 
 /** Where a rollout stands. */

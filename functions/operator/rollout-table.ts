@@ -25,9 +25,10 @@ export interface Course {
 export function tableOf(course: Course): RolloutTable {
   const { plan, rest, subject, turns } = course;
   const asleep = new Set(plan.asleep);
-  const ordered = plan.order.map(({ canary, from, machine, reboots, to }): RolloutRow => {
+  const ordered = plan.order.map(({ canary, from, machine, reboots, sick, to }): RolloutRow => {
     const { note, run, state } = turns.get(machine) ?? { state: rest };
-    const traits = [canary && "canary", reboots && "reboots", !turns.has(machine) && asleep.has(machine) && "asleep"];
+    const before = turns.has(machine) ? [] : [asleep.has(machine) && "asleep", sick && `sick: ${sick}`];
+    const traits = [canary && "canary", reboots && "reboots", ...before];
     const text = note ?? traits.filter(Boolean).join(", ");
     return { machine, from, to, state, ...(text !== "" && { note: text }), ...(run !== undefined && { run }) };
   });

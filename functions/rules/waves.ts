@@ -3,6 +3,8 @@ export interface RolloutMachine {
   readonly machine: string;
   readonly role: "worker" | "control-plane";
   readonly profile: string;
+  /** Why it did not serve when the plan was made. */
+  readonly sick?: string;
 }
 
 /** A machine with its role in the rollout. A canary goes first, and tests the version for the machines like it. */
@@ -17,7 +19,9 @@ export interface Placed extends RolloutMachine {
  * for a control plane, so the first control plane of each profile is a canary too. Control planes come before most workers, so that
  * problems that only show in etcd or an API server are found while most machines still run the old version.
  */
-export function wavesOf<Member extends RolloutMachine>(members: readonly Member[]): (Member & Placed)[] {
+export function wavesOf<Member extends RolloutMachine>(given: readonly Member[]): (Member & Placed)[] {
+  // A sick machine shows little about a version, and its failure would keep those after it waiting.
+  const members = given.toSorted((a, b) => Number(a.sick !== undefined) - Number(b.sick !== undefined));
   const kindOf = ({ profile, role }: RolloutMachine) => `${role} ${profile}`;
   const byKind = Map.groupBy(members, kindOf);
   const placed = members.map((one) => {

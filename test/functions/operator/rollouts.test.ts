@@ -5,6 +5,7 @@ import { planEvent } from "#events";
 import { createRollouts } from "#functions/operator/rollouts.ts";
 import rollout from "#functions/rollout.ts";
 import upgrade from "#functions/upgrade.ts";
+import { startSite } from "../diagnosis/site.ts";
 import { startRig } from "../rig.ts";
 
 const data = { version: "v1.14.0" };
@@ -81,4 +82,31 @@ test("a machine that goes on after its rollout is cancelled is shown as its own 
   expect(await states(run)).toMatch(/^under-way not-started/);
   await rig.clock.sleep(1_800_000);
   expect(await states(run)).toMatch(/^done not-started/);
+});
+
+test("a sick machine is named in the plan, and goes after the healthy ones like it", async () => {
+  const site = await startSite({ machines: ["g-1", "g-2", "g-3"].map((name) => ({ name, gpus: 2 })), functions: [rollout, upgrade] });
+  site.box("g-1").gpus.fail({ xid: 79, curedBy: "never" });
+  await site.pass(20);
+  const run = await site.say("rollout-requested", data);
+  await site.until("it asks", async () => (await site.summary(run))?.status === "asking");
+  const summary = await site.summary(run);
+  const { rows } = await createRollouts({ runtime: site.runtime, runs: site.worker.runs, ports: site.ports }).rollout(summary);
+  expect(rows.map(({ machine, note }) => [machine, note])).toEqual([
+    ["g-2", "canary"],
+    ["g-3", undefined],
+    ["g-1", expect.stringMatching(/^sick: .*GPU/)],
+  ]);
+  expect(summary.reason).toContain("Sick already, and may stop the rollout unless held: g-1.");
+});
+
+test("a machine that is silent while it restarts shows no error", async () => {
+  const { rig, table } = await start();
+  const run = await rig.say("rollout-requested", { ...data, machines: ["w-1"] });
+  const notes = new Set();
+  await rig.until("it has ended", async () => {
+    if (!rig.world.machine("w-1").up()) notes.add((await table(run))?.rows[0].note);
+    return (await rig.summary(run))?.status === "finished";
+  });
+  expect([...notes]).toEqual(["os-reboot on w-1", "it runs in a new boot"]);
 });
