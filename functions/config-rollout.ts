@@ -3,7 +3,7 @@ import { defineFunction, type Ports } from "./define.ts";
 import { digestOf, readChange, runningFingerprint } from "./fragments/config-change.ts";
 import { rollOut } from "./fragments/rollout.ts";
 import { canariesText, cycleText, type Finding, namedOnly, paceText, planRollout } from "./fragments/rollout-plan.ts";
-import type { RolloutPorts } from "./fragments/rollout-room.ts";
+import { type RolloutPorts, rolloutUses } from "./fragments/rollout-room.ts";
 import { sleepNow } from "./fragments/sleeper.ts";
 import { requireSnapshots } from "./fragments/small-cluster.ts";
 import { alreadyConfigured } from "./rules/journals.ts";
@@ -17,20 +17,7 @@ export default defineFunction(
     id: "config-rollout",
     revision: 1,
     on: configRolloutRequested,
-    uses: [
-      "inventory",
-      "cluster",
-      "talos",
-      "configs",
-      "storage",
-      "restrictions",
-      "childRuns",
-      "history",
-      "policy",
-      "capacity",
-      "snapshots",
-      "diagnoses",
-    ],
+    uses: [...rolloutUses, "snapshots"],
     timeout: "30d",
   },
   async ({ event, step, ports }) => {

@@ -3,7 +3,7 @@ import { defineFunction } from "./define.ts";
 import { runningAnywhere } from "./fragments/moved.ts";
 import { rollOut } from "./fragments/rollout.ts";
 import { canariesText, cycleText, type Finding, namedOnly, paceText, planRollout } from "./fragments/rollout-plan.ts";
-import type { RolloutPorts } from "./fragments/rollout-room.ts";
+import { type RolloutPorts, rolloutUses } from "./fragments/rollout-room.ts";
 import { sleepNow, systemBeforeSleep } from "./fragments/sleeper.ts";
 import { changesText, planUpgrade, toAgreeTo } from "./fragments/system-question.ts";
 import { runningNow } from "./fragments/talos.ts";
@@ -19,19 +19,7 @@ export default defineFunction(
     id: "rollout",
     revision: 2,
     on: rolloutRequested,
-    uses: [
-      "inventory",
-      "cluster",
-      "talos",
-      "configs",
-      "storage",
-      "restrictions",
-      "childRuns",
-      "history",
-      "policy",
-      "capacity",
-      "diagnoses",
-    ],
+    uses: rolloutUses,
     timeout: "30d",
   },
   async ({ event, step, ports }) => {

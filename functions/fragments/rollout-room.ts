@@ -5,10 +5,21 @@ import { limitOf, type Planned, type RolloutPlan, type Subject } from "../rules/
 import { etcdNow } from "./etcd.ts";
 import { scales, sleepNow } from "./sleeper.ts";
 
-export type RolloutPorts = Pick<
-  Ports,
-  "inventory" | "cluster" | "talos" | "configs" | "storage" | "restrictions" | "childRuns" | "history" | "policy" | "capacity" | "diagnoses"
->;
+/** The ports that every rollout uses. */
+export const rolloutUses = [
+  "inventory",
+  "cluster",
+  "talos",
+  "configs",
+  "storage",
+  "restrictions",
+  "childRuns",
+  "history",
+  "policy",
+  "capacity",
+  "diagnoses",
+] as const;
+export type RolloutPorts = Pick<Ports, (typeof rolloutUses)[number]>;
 
 /** Where a rollout stands. */
 export interface Standing {
