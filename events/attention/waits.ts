@@ -116,7 +116,9 @@ function ofWait(id: string, { root, runs }: Wait, site: SiteRecords): Found[] {
       const hands = handsForGuard[root.guard ?? ""];
       const advice = isForPerson
         ? byHand(
-            "Find out why machines fail so often, before you order one more restart",
+            spent
+              ? "Find out why machines fail so often, before you order one more restart"
+              : "Look at what these machines share, before you order a restart",
             root.key,
             orderInstead(builtinTypeOf(root.event), root.key),
             cancel,

@@ -2,6 +2,7 @@ import { causeText, type Diagnosis, type DiagnosisCode } from "#adapters/operato
 import { type AmendEntries, type Found, filterAsync, listed, type NewEntry, shellWord } from "#events";
 import { isRecovering, type MachineFacts } from "../fleet/status.ts";
 import { isBeyondRecovery } from "../rules/diagnosis.ts";
+import { attemptsFor } from "../rules/repair.ts";
 import { type Diagnosed, type DiagnosisSources, readDiagnosed } from "./diagnoses.ts";
 
 /** A machine that has not served for this long is listed, whatever works on it. The list is up to three minutes behind. */
@@ -28,6 +29,8 @@ const aboutOutages = new Set([
 const aboutWaits = new Set(["held", "behind", "freeze", "question", "parked"]);
 /** The kinds of entries that say why GPUs are missing. */
 const aboutGpus = new Set(["gpu-fault", "gpu-aside"]);
+/** The kinds of entries that say that a machine is down, and that nothing can switch it. Any other cause needs its own advice. */
+const aboutSwitches = new Set(["bmc-lost", "outlets-lost"]);
 /** These say no more than that a machine is down. */
 const plain: readonly DiagnosisCode[] = ["silent", "off", "no-node"];
 /** So many causes fit into another entry. */
@@ -62,8 +65,9 @@ export function findSick(sources: DiagnosisSources, isCovered?: (machine: string
       const kind = kindOf(entry);
       // News reaches nobody, and offers no repair.
       if (entry.severity === "news" && (aboutGpus.has(kind) || aboutWaits.has(kind))) return [];
-      const all =
-        sick.size > 0 && (aboutOutages.has(kind) || aboutGpus.has(kind)) ? entry.machines.flatMap((name) => sick.get(name) ?? []) : [];
+      const isAbout = sick.size > 0 && [aboutOutages, aboutGpus, aboutSwitches].some((kinds) => kinds.has(kind));
+      const all = isAbout ? entry.machines.flatMap((name) => sick.get(name) ?? []) : [];
+      if (aboutSwitches.has(kind)) return all.filter(isPlain);
       return aboutGpus.has(kind) ? all.filter(({ diagnosis }) => diagnosis.code === "gpus-missing") : all;
     };
     const amended = new Map<string, NewEntry>();
@@ -108,7 +112,9 @@ function afterItsCause(entry: NewEntry, sick: ReadonlyMap<string, Diagnosed>): N
 
 function needsPerson({ diagnosis, facts }: Diagnosed): boolean {
   if (facts.hold) return false;
-  const mayBeHelped = facts.run !== undefined && !(isRecovering(facts) && isBeyondRecovery(diagnosis.code));
+  // A sick machine whose run a guard holds back is not being helped.
+  const isHeldBack = facts.run?.guard !== undefined && !plain.includes(diagnosis.code);
+  const mayBeHelped = facts.run !== undefined && !isHeldBack && !(isRecovering(facts) && isBeyondRecovery(diagnosis.code));
   return comesAndGoes(diagnosis) || isOverdue(facts) || (diagnosis.lasting && !mayBeHelped);
 }
 
@@ -147,13 +153,14 @@ function entryOf(id: string, group: readonly Diagnosed[], isUrgent: boolean): Fo
 }
 
 /** The diagnosis's next step comes first. Then come the ways to restart the machine without a repair. */
-function adviceFor({ diagnosis: { next, remedy }, facts }: Diagnosed): Pick<NewEntry, "commands" | "hands"> {
+function adviceFor({ diagnosis: { cause, next, remedy }, facts }: Diagnosed): Pick<NewEntry, "commands" | "hands"> {
   const { address, bmc, mains, name, node } = facts.machine;
   const why = `lightsout why ${name}`;
   const hands = next.hands === undefined ? {} : { hands: next.hands };
   if (next.command === undefined) return { ...hands, commands: [why] };
+  const wasRestarted = attemptsFor(facts.repairs, cause).some(({ level }) => level === "restart");
   const others = [
-    ...(remedy?.level === "restart" && facts.health?.os?.status
+    ...(remedy?.level === "restart" && !wasRestarted && facts.health?.os?.status
       ? [`talosctl -n ${shellWord(address ?? node)} service ${shellWord(remedy.service)} restart`]
       : []),
     ...(remedy && (bmc ?? mains) ? [`lightsout power cycle ${name}${facts.node?.ready === "true" ? "" : " --hard"}`] : []),

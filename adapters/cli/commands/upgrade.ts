@@ -52,7 +52,7 @@ export function upgradeCommand(program: Command, shell: Shell): void {
         return send(shell, `upgrade ${machine}${goal}`, { type: "upgrade-requested", data }, rest);
       }
       if (confirm !== undefined)
-        throw new Failure("usage", "--confirm is for one machine", {
+        throw new Failure("usage", "--confirm is for one machine, and does not go with --rollout, --pool or --all", {
           hint: `lightsout upgrade ${shellWord(confirm)} --confirm ${shellWord(confirm)}`,
         });
       const asks = "If several machines are due it asks you, and shows their order";

@@ -179,6 +179,15 @@ describe("by itself", () => {
     expect([...nextSteps].join()).not.toContain("did not help");
   });
 
+  test("a restart that was tried is not offered again while the next level waits for a yes", async () => {
+    const { box, done, entries, pass } = await startSite({ repair: "reboot" });
+    box.sickness.begin("dead-kubelet", { curedBy: "hands" });
+    await pass(30);
+    const offered = (await entries()).flatMap(({ commands }) => commands).join();
+    expect([done().restarts, offered]).toEqual([["kubelet"], expect.stringContaining("lightsout approve")]);
+    expect(offered).not.toContain("service kubelet restart");
+  });
+
   test("a cause that returns soon gets the next level, and one that returns after an hour begins anew", async () => {
     const { box, done, pass } = await startSite({ repair: "restart" });
     for (const [after, restarts] of [
