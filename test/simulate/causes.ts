@@ -27,7 +27,8 @@ const hasFailedDrive = ({ sickness }: FakeMachine) => sickness.of("failed-part")
 const wordsOf: Readonly<Record<SicknessKind, (sickness: Sickness, box: FakeMachine) => RegExp | undefined>> = {
   "dead-kubelet": (_, box) => (hasFailedDrive(box) ? /kubelet is down|failed drive/ : /kubelet is down/),
   "hung-runtime": (_, box) => (hasFailedDrive(box) ? /container runtime is down|failed drive/ : /container runtime is down/),
-  "dead-disk": (_, box) => (hasBmcHealth(box) ? /failed drive/ : /container runtime is down/),
+  // A BMC that is silent now may have reported the drive before.
+  "dead-disk": (_, box) => (hasBmcHealth(box) ? /failed drive/ : /container runtime is down|failed drive/),
   // Only a Node shows it, and a machine without one does not serve anyway.
   "full-disk": (_, { node }) => (node.exists ? /disk is full/ : /disk is full|no Node/),
   // With a failed GPU it does not serve between its outages either.
