@@ -172,7 +172,9 @@ function stateOf({ bootMs, entry, node, planned, power, run }: Facts, sleepsOn: 
   // Pods must not wait with a run that waits for a person or for a BMC.
   const waitsForBmc = entry.asleep && power?.silent && run?.guard !== undefined;
   if (waitsForPerson(run) || waitsForBmc) return otherwise;
-  if (planned || (run && isWake(run) && run.guard !== "watts")) return "waking";
+  // A wake may wait for hours behind a recovery that is held back.
+  const isStuck = run?.behind !== undefined && !isOnTime(run, bootMs, now);
+  if (planned || (run && isWake(run) && run.guard !== "watts" && !isStuck)) return "waking";
   if (run && aims.get(run.function) === "on" && run.guard === undefined && isOnTime(run, bootMs, now)) return "returning";
   return otherwise;
 }

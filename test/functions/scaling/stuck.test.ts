@@ -53,6 +53,17 @@ test.each(["held", "silent"])("pods do not wait for a sleeper that is %s after i
   expect(site.world.workloads.running("train")).toEqual([machine, "gpu-3"]);
 });
 
+test("a wake that waits behind the recovery of its machine does not stand for the pool's minimum", async () => {
+  const site = await startAsleep({ machines: alike(6), scale: { min: 3 } });
+  const hung = site.on();
+  for (const name of hung) site.world.machine(name).hang();
+  const recovery = await site.running("node-lost", hung[0]);
+  await site.until("a storm holds it back", async () => (await site.summary(recovery))?.guard === "storm");
+  await site.say("wake-requested", { machine: hung[0] });
+  await site.clock.sleep(40 * minutes);
+  expect(site.on().filter((name) => !hung.includes(name))).toHaveLength(3);
+});
+
 test("when most pods are gone, the rest get the next turns and not the last ones", async () => {
   const site = await startAsleep({ machines: alike(12) });
   site.world.workloads.set("train", { replicas: 12, gpus: 1 });
