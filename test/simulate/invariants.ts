@@ -72,7 +72,9 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
     const wanted = observed.wanted.get(sent.machine);
     const aim = sent.verb === "power-on" ? "on" : undefined;
     if (aim !== undefined && wanted?.is === "off" && late(wanted.at)) return sentAfter("a person's off", wanted.at);
-    if (sent.function === "power-off" && wanted?.is === "on" && late(wanted.at)) return sentAfter("a person's on", wanted.at);
+    // Whoever resumes a power-off has the last word, also if a rebuild waits behind it.
+    if (sent.function === "power-off" && wanted?.is === "on" && late(wanted.at) && (run?.agreed ?? 0) <= wanted.at)
+      return sentAfter("a person's on", wanted.at);
     const retired = observed.retired.get(sent.machine);
     const meantAgain = Math.max(observed.ordered.get(sent.machine) ?? 0, run?.agreed ?? 0);
     if (sent.function === "node-lost" && late(retired) && meantAgain < (retired ?? 0)) return sentAfter("its retirement", retired);
