@@ -127,10 +127,11 @@ function findDueBack({ feedsOf, ledger }: Round, inventory: Ports["inventory"]) 
   for (const { value } of ledger.values()) {
     const { machine, quarantine, shed, since = "" } = value;
     if (!shed || !inventory.has(machine)) continue;
-    if (feedsOf(machine).length === 0) stuck.push({ machine, why: "no UPS in the configuration feeds it any more" });
-    if (!feedsOf(machine).some(({ steady }) => steady)) continue;
-    if (quarantine) stuck.push({ machine, why: `it is quarantined: ${quarantine.reason}` });
-    else causes.set(machine, since);
+    const feeds = feedsOf(machine);
+    if (feeds.length === 0) stuck.push({ machine, why: "no UPS in the configuration feeds it any more" });
+    // A missed reading takes `steady` away, but only a new outage ends this entry.
+    if (quarantine && feeds.some(({ outage }) => !outage)) stuck.push({ machine, why: `it is quarantined: ${quarantine.reason}` });
+    if (!quarantine && feeds.some(({ steady }) => steady)) causes.set(machine, since);
   }
   return { causes, stuck };
 }

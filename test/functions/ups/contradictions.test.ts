@@ -69,3 +69,21 @@ test("a person is told why nothing comes back with a charge of 0", async () => {
   expect(on()).toBe("cp");
   expect(await runtime.attention.all()).toMatchObject([{ why: expect.stringContaining("override.battery.charge") }]);
 });
+
+test.each(["OL OB", "nothing"])("a quarantined machine that stays off after an outage stays listed while the UPS says %s", async (says) => {
+  const { on, pass, report, say, ups, urgent, world } = await startCloset();
+  world.machine("gpu").host.neverBoots = true;
+  await say("power-cycle", { machine: "gpu", hard: true });
+  await pass(30);
+  await report("OB", 10);
+  const entry = "these machines have not come back: gpu. gpu: it is quarantined";
+  expect(await urgent()).not.toContain(entry);
+  await report("OL", 15);
+  expect([on(), await urgent()]).toEqual(["cp web osd", expect.stringContaining(entry)]);
+  ups.silent = says === "nothing";
+  await report("OL OB", 1);
+  expect(await urgent()).toContain(entry);
+  ups.silent = false;
+  await report("OL", 1);
+  expect(await urgent()).toContain(entry);
+});
