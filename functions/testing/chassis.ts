@@ -48,7 +48,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
       if (power === "on") starting.restart("firmware");
     },
   });
-  let asks: { readonly to: "on" | "off" }[] = [];
+  let asks: { readonly to: "on" | "off"; readonly at: number }[] = [];
   let power: "on" | "off" = how === "on" ? "on" : "off";
   /** Set while it has no mains: its power when they went. */
   let beforeCut: "on" | "off" | undefined;
@@ -243,8 +243,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
       if (!cut) etcd.came();
     },
     press(to, inMs = 0, ours = false) {
-      advance();
-      const ask = { to };
+      const ask = { to, at: advance() + inMs };
       asks.push(ask);
       if (ours && to === "off" && power === "on") etcd.asked(name, `${name} was switched off`);
       timeline.after(inMs, () => {
@@ -288,9 +287,10 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
       closedUntil = timeline.now() + closedMs;
       if (running) install(machine, configuration, around, starting, running);
     },
-    asked() {
-      advance();
-      return asks.at(-1)?.to;
+    asked(withinMs = Number.POSITIVE_INFINITY) {
+      const now = advance();
+      const last = asks.at(-1);
+      return last && last.at - now <= withinMs ? last.to : undefined;
     },
   };
   return machine;

@@ -76,6 +76,8 @@ export interface BmcFaults {
   unreachable: number;
   /** Reports the requested power state at once, before the power has changed. */
   reportsEarly: boolean;
+  /** With `reportsEarly`: at most this long before the power changes. */
+  earlyMs?: number;
   /** Reports `PoweringOff` or `PoweringOn` until the power has changed. */
   transitional: boolean;
   /** It is a KVM whose wire to the power LED is loose: a silent machine seems off, and `on` presses a button that toggles. */

@@ -82,8 +82,8 @@ export interface FakeMachine {
   goDown(ending: "kexec" | "firmware" | "off", before?: () => void): void;
   /** Gives a configuration to Talos in maintenance mode, which then installs itself. */
   install(configuration: string): void;
-  /** The last requested power state that has not taken effect yet; `undefined` if there is none. */
-  asked(): "on" | "off" | undefined;
+  /** The last requested power state that has not taken effect yet, if it will within `withinMs`; otherwise `undefined`. */
+  asked(withinMs?: number): "on" | "off" | undefined;
 }
 
 export interface Did {

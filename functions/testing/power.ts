@@ -62,7 +62,7 @@ export function createFakePower(machine: FakeMachine, clock: Clock, reached: Sur
     const to = machine.asked();
     if (to !== undefined && to !== is) {
       if (bmc.transitional) return { state: "unknown", raw: to === "off" ? "PoweringOff" : "PoweringOn" };
-      if (bmc.reportsEarly) return { state: to, raw: to === "off" ? "Off" : "On" };
+      if (bmc.reportsEarly && machine.asked(bmc.earlyMs)) return { state: to, raw: to === "off" ? "Off" : "On" };
     }
     return { state: is, raw: is === "off" ? "Off" : "On" };
   };

@@ -50,6 +50,17 @@ test("a BMC that reports success before the machine is off: power-on is sent onl
   expect(box.did).toMatchObject({ off: 1, on: 1 });
 });
 
+test.each([
+  [8000, "10s"],
+  [25_000, "30s"],
+])("a slow BMC that reports Off %i ms early: with an offFor of %s, the taint comes after the power is gone", async (earlyMs, offFor) => {
+  const rig = await startRig({ machines: rack.map((name) => ({ name, offFor })) });
+  const box = rig.world.machine("gpu-02");
+  Object.assign(box.bmc, { reportsEarly: true, earlyMs, latencyMs: 25_000 });
+  expect(await rig.ended(await lost(rig))).toBe("ok");
+  expect([box.did.taint, rig.world.violations()]).toEqual([1, []]);
+});
+
 test("transitional power states do not count as off", async () => {
   const rig = await startRig({ machines: rack });
   const box = rig.world.machine("gpu-02");

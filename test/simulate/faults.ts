@@ -86,7 +86,7 @@ export const byTheWorld = {
     Object.assign(world.machine(machine).bmc, on ? { answerMs: 2000, latencyMs: 25_000 } : { answerMs: 0, latencyMs: 2000 });
   }),
   "its BMC answers early": forAWhile(1, "has a BMC that reports the new state 8 s before it is reached", ({ world }, machine, on) => {
-    Object.assign(world.machine(machine).bmc, { reportsEarly: on, latencyMs: on ? 8000 : 2000 });
+    Object.assign(world.machine(machine).bmc, { reportsEarly: on, earlyMs: 8000, latencyMs: on ? 8000 : 2000 });
   }),
   "its BMC loses answers": forAWhile(2, "has a BMC whose answers are lost", ({ world }, machine, on) => {
     world.machine(machine).bmc.losesAnswers = on;
