@@ -73,7 +73,7 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
     const aim = sent.verb === "power-on" ? "on" : undefined;
     if (aim !== undefined && wanted?.is === "off" && late(wanted.at)) return sentAfter("a person's off", wanted.at);
     // Whoever resumes a power-off has the last word, also if a rebuild waits behind it.
-    if (sent.function === "power-off" && wanted?.is === "on" && late(wanted.at) && (run?.agreed ?? 0) <= wanted.at)
+    if (sent.function === "power-off" && wanted?.is === "on" && late(wanted.at) && (run?.resumed ?? 0) <= wanted.at)
       return sentAfter("a person's on", wanted.at);
     const retired = observed.retired.get(sent.machine);
     const meantAgain = Math.max(observed.ordered.get(sent.machine) ?? 0, run?.agreed ?? 0);

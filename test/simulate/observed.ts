@@ -44,6 +44,8 @@ export interface SeenRun {
   readonly hard: boolean;
   /** When a person last approved or resumed it; 0 if nobody has. */
   agreed: number;
+  /** When a person last resumed it. */
+  resumed?: number;
   /** When its first intent was journaled; `undefined` if it has none yet. */
   acted: number | undefined;
   /** Acts that were done, or may have been. */
@@ -147,9 +149,10 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
   const questions = new Map<string, string>();
   /** The time of each accepted order and the machine's boot number at that time, by the id of the order's run. */
   const asked = new Map<string, { readonly at: number; readonly boot: number }>();
-  const agree = (run: string) => {
+  const agree = (run: string, resumes = false) => {
     const one = runs.get(run);
     if (one) one.agreed = now();
+    if (one && resumes) one.resumed = now();
   };
   const end = (run: string) => {
     const one = runs.get(run);
@@ -176,7 +179,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
     "node-retired": ({ machine = "" }) => void retired.set(machine, now()),
     "off-attested": ({ machine = "" }) => void observed.attested.add(machine),
     "approval-decided": ({ approve, run = "" }) => (approve ? agree(run) : end(run)),
-    "run-resume-requested": ({ run = "", word }) => (word === "abandon" ? end(run) : agree(run)),
+    "run-resume-requested": ({ run = "", word }) => (word === "abandon" ? end(run) : agree(run, true)),
     "run-cancel-requested": ({ run = "" }) => end(run),
   };
   const orders: Readonly<Record<string, "on" | "off" | undefined>> = {
