@@ -8,7 +8,7 @@ import { type Finding, warning } from "./check.ts";
 
 /** Warns of settings that are valid and cannot work. It needs only the file, so `config check --config` shows them too. */
 export const checkSettings = (config: Config): Finding[] =>
-  [checkWatts, checkExtensions, checkRepair, checkGrace].flatMap((check) => check(config));
+  [checkWatts, checkExtensions, checkRepair, checkGrace, checkPatience, checkNeeds].flatMap((check) => check(config));
 
 /** Finds machines whose draw is a guess, and machines that a limit of watts would always keep off. */
 export function checkWatts({ machines, watts: { limit = Infinity, perRack = Infinity } = {} }: Config): Finding[] {
@@ -51,4 +51,26 @@ function checkRepair(config: Config): Finding[] {
 function checkGrace({ grace }: Config): Finding[] {
   const tooShort = shortGrace(milliseconds(grace));
   return tooShort ? [warning("grace", tooShort.seen, tooShort.todo)] : [];
+}
+
+/** A written patience is never lengthened, so it must outlast a boot. */
+function checkPatience({ machines }: Config): Finding[] {
+  const names = machines.flatMap(({ name, written: { bootTime, patience } = {} }) =>
+    bootTime && patience && milliseconds(patience) < milliseconds(bootTime) ? name : [],
+  );
+  if (names.length === 0) return [];
+  const seen = `it is shorter than bootTime, so a machine that restarts by itself may be cut while it boots: ${listed(names)}`;
+  return [warning("patience", seen, "Raise patience, or remove it so that it is learned")];
+}
+
+/** Finds settings that do nothing without another key. */
+function checkNeeds({ cluster, machines, upgrade }: Config): Finding[] {
+  const checked = cluster ? [] : machines.flatMap(({ checks, name }) => (checks ? name : []));
+  const proposesNothing = upgrade.propose && !machines.some(({ talos }) => talos);
+  return [
+    ...(checked.length > 0
+      ? [warning("checks", `without a cluster, those of ${listed(checked)} cannot pass`, "Write cluster.kubeconfig")]
+      : []),
+    ...(proposesNothing ? [warning("upgrade.propose", "nothing is declared that it could propose", "Write talos.version")] : []),
+  ];
 }

@@ -15,6 +15,7 @@ machines:
   w-1: { serial: A1, talos: { disk: { serial: S1 } }, bmc: { kind: ipmi, address: 10.0.0.1, user: "\${env:USER_1}", password: "\${file:./w-1}" } }
   w-2: { macs: ["3c:ec:ef:00:00:02"], talos: { disk: { serial: S2 } }, bmc: { kind: wol, password: "\${env:SECURE_ON}" } }
 `;
+const nodeCheck = "defaults: { checks: { load: { job: /etc/lightsout/load.yaml } } }";
 const sops = "machine:\n  token: ENC[AES256_GCM,data:abc,iv:d,tag:e,type:str]\nsops:\n  version: 3.9.0\n";
 
 /** Runs the command on a checkout that everybody may write to, without variables, and without a way to a server. */
@@ -138,6 +139,16 @@ test("warns of a power cycle that nothing can do, and passes", async () => {
   expect(text).toContain("warning: repair: power-cycle is allowed, but no BMC or outlet can switch off w-2\n  → Write bmc or mains");
   expect(code).toBe(0);
   expect((await check(changed("defaults: {", "defaults: { repair: reboot,"))).text).not.toContain("warning");
+});
+
+test.each([
+  ["defaults: { bootTime: 8m }\npatience: 3m", "patience: it is shorter than bootTime", "defaults: { bootTime: 3m }\npatience: 3m"],
+  ["upgrade: { propose: true }", "upgrade.propose: nothing is declared", "upgrade: { propose: true }\ntalos: { version: v1.13.9 }"],
+  [nodeCheck, "checks: without a cluster, those of w-1 cannot pass", `${nodeCheck}\ncluster: { kubeconfig: ./kubeconfig }`],
+])("warns of %j, and passes", async (settings, warning, mended) => {
+  const withIt = (text) => check({ "lightsout.yaml": `${text}\nmachines: { w-1: { serial: A1 } }` });
+  expect(await withIt(settings)).toEqual({ code: 0, text: expect.stringContaining(`warning: ${warning}`) });
+  expect(await withIt(mended)).toEqual({ code: 0, text: expect.not.stringContaining(warning) });
 });
 
 test("warns of a name that no extension can have, and says that it does not know which exist", async () => {
