@@ -185,6 +185,18 @@ test("an order that was carried out only in part is reported until a run has bro
   expect((await said()).partly).toBeUndefined();
 });
 
+test("a machine that hangs while it is meant to be off is meant to be on after an order that finds it on", async () => {
+  const rig = await startRig({ machines: rack, functions: [powerOff, powerOn] });
+  const box = rig.world.machine("gpu-02");
+  await rig.ended(await rig.say("power-off-requested", { machine: "gpu-02" }));
+  box.host.neverBoots = true;
+  box.press("on");
+  await rig.clock.sleep(60_000);
+  expect(await rig.ended(await rig.say("power-on-requested", { machine: "gpu-02" }))).toBe("failed");
+  await rig.clock.sleep(60_000);
+  expect(await rig.runtime.ledger.of("gpu-02")).toMatchObject({ want: "on", partly: expect.stringContaining("has not booted") });
+});
+
 test.each(["refuses", "never gets"])(
   "an order whose event the store %s leaves nothing in the ledger, and the machine is recovered as before",
   async (how) => {

@@ -7,6 +7,8 @@ import { builtinEvents, definitionOf } from "../../shadowing.ts";
 import type { RunName, RuntimeContext } from "../context.ts";
 import type { ActVerb } from "../permit.ts";
 
+const isReached = (entry: Entry): boolean => entry.is === "outcome" && (entry.result === "already" || entry.result === "done");
+
 /**
  * Settles the order that started the run when the run has ended: keeps it in the ledger, or reverts it if the run ended before it did
  * anything. An order that was carried out in part is kept with the reason in `partly`. Idempotent.
@@ -29,10 +31,13 @@ export async function settleOrder(
     });
   }
   const { id } = started.event;
-  if (definitionOf(runtime.bus.known, started.event)?.intends === undefined) return;
+  const intends = definitionOf(runtime.bus.known, started.event)?.intends;
+  if (intends === undefined) return;
   // A person who ends the run before it has done more than cordon the machine withdraws the order.
   const withdrawn = ["cancelled", "denied"].includes(status) && !lastAct(entries, (verb) => verb !== "cordon");
-  const untouched = status !== "ok" && (withdrawn || !hasActed(entries));
+  // A machine that was on already needs no act, and is still meant to serve if it then fails its proof.
+  const wasOn = intends === "on" && status === "failed" && (finished.code === "not-booted" || entries.some(isReached));
+  const untouched = status !== "ok" && !wasOn && (withdrawn || !hasActed(entries));
   // If another run took the machine over, that run settles the order.
   const partly = untouched || ["ok", "superseded"].includes(status) ? undefined : `${name.function} ended ${status}: ${reason ?? status}`;
   const before = await runtime.ledger.of(machine);
