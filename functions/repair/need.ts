@@ -6,6 +6,7 @@ import {
   isEndedByPerson,
   isRepair,
   isSickRepair,
+  maxClockSkewMs,
   outcomeOfRun,
   type RunStatus,
   type RuntimeContext,
@@ -51,8 +52,15 @@ export async function begin(need: Need, runtime: RuntimeContext, { inventory }: 
   const open = (await runs.open(machine)).map((run) => builtinTypeOf(run.event));
   const comesFirst = source === "repair" ? isSickRepair : (type: string) => isRepair(type) || type === gpuReleaseRequested.type;
   if (open.some(comesFirst)) return false;
-  const earlier = (await runs.since(since, machine)).filter((run) => [event.type, order?.type].includes(builtinTypeOf(run.event)));
-  const [last] = earlier;
+  // The id is stable, so workers that reach the same decision publish only one event.
+  const idAfter = (run = "") => stableId(event.type, machine, since, run);
+  const alike = (await runs.since(since - maxClockSkewMs, machine)).filter((run) =>
+    [event.type, order?.type].includes(builtinTypeOf(run.event)),
+  );
+  // A worker whose clock is behind gives its run too early a time. The ids show which runs were for this need, and in which order.
+  const [ids, begun] = [new Set([idAfter(), ...alike.map(({ run }) => idAfter(run))]), new Set(alike.map((run) => run.event.id))];
+  const earlier = alike.filter((run) => run.status !== "finished" || Date.parse(run.updatedAt) >= since || ids.has(run.event.id));
+  const last = earlier.find(({ run }) => !begun.has(idAfter(run)));
   const outcome = last && outcomeOfRun(last);
   // If the last repair was refused and a person has restarted the machine since, it is checked at once.
   const isOvertaken = last && outcome?.status === "refused" && Date.parse(last.updatedAt) < bootAt;
@@ -61,8 +69,7 @@ export async function begin(need: Need, runtime: RuntimeContext, { inventory }: 
   if (last && !isOvertaken && (isDeclined || now - Date.parse(last.updatedAt) < restMs(outcome?.status, earlier.length))) return false;
   if (isFault && outcome?.code === "unknown-gpu") return false;
   if (outcome?.status === "observed" && (await trustNow(machine, settings, inventory, undefined)).set === "observe") return false;
-  // The id is stable, so workers that reach the same decision publish only one event.
-  await bus.publish(event, data, { id: stableId(event.type, machine, since, last?.run ?? ""), source: `lightsout/${site}/${source}` });
+  await bus.publish(event, data, { id: idAfter(last?.run), source: `lightsout/${site}/${source}` });
   return true;
 }
 

@@ -680,6 +680,20 @@ describe("NVSentinel's label", () => {
     expect([await end(nth(3, machine, "reboot-request")), box.node.labels]).toEqual(["ok: it was restarted since the request", {}]);
   });
 
+  test("is answered after a refusal that a clock dates before the request", async () => {
+    const { box, clock, end, nth, restarts, rig } = await start(answering);
+    await rig.say("freeze-requested", { reason: "wait" });
+    box.node.labels[label] = "requested-by-nvsentinel";
+    const first = await nth(1, machine, "reboot-request");
+    clock.set(-20 * minute);
+    await rig.say("hold-requested", { scope: "machine", name: machine, reason: "new fan" });
+    await rig.say("freeze-released", {});
+    expect(await end(first)).toMatch(/^refused/);
+    await rig.say("hold-released", { scope: "machine", name: machine });
+    await clock.sleep(10 * minute);
+    expect([restarts().reboot, box.node.labels]).toEqual([1, {}]);
+  });
+
   test("stays when a person cancels the reboot, and goes with the next restart, so that NVSentinel can ask again", async () => {
     const { box, clock, nth, restarts, rig } = await start(answering);
     await rig.say("trust-changed", { scope: "machine", name: machine, trust: "ask" });
