@@ -6,7 +6,7 @@ import { readFacts } from "../fleet/read-facts.ts";
 import { type MachineFacts, shouldServe, symptomsOf } from "../fleet/status.ts";
 import { nodesSeen } from "../operator/fleet-view.ts";
 import { type HealthRecord, isDown } from "../rules/diagnosis-facts.ts";
-import { withBoot, withGpus, withoutTrouble, withService } from "../rules/diagnosis-history.ts";
+import { whileAsleep, withBoot, withGpus, withoutTrouble, withService } from "../rules/diagnosis-history.ts";
 import { createExaminations, type ExaminationOptions, isOfInterest } from "./examinations.ts";
 import { createNotes, isAttended, twinFinder } from "./notes.ts";
 
@@ -56,6 +56,7 @@ export function watchHealth(
   const note = async (facts: MachineFacts, twin: string | undefined) => {
     const { machine, node, now, run } = facts;
     const hasServed = served.delete(machine.name);
+    if (facts.entry.asleep) return await notes.change(facts, (record) => whileAsleep(record, facts.repairs));
     if (!shouldServe(facts)) return await notes.change(facts, withoutTrouble);
     const symptoms = symptomsOf(facts);
     const bootId = node?.bootID;

@@ -61,6 +61,8 @@ export interface Trouble {
 export interface HealthRecord {
   readonly machine: string;
   readonly trouble?: Trouble;
+  /** The `since` of a trouble that a repair had not ended when the machine fell asleep. If it wakes sick, that trouble goes on. */
+  readonly sleptWith?: number;
   readonly os?: OsReading;
   /** The last boot ids, and when the newest was first seen. */
   readonly boots?: { readonly ids: readonly string[]; readonly at: number };

@@ -69,13 +69,13 @@ export function withGpus(record: HealthRecord, { machine, node, now }: Symptoms)
  */
 export function withService(
   symptoms: Symptoms,
-  record: HealthRecord,
+  { sleptWith, ...record }: HealthRecord,
   seen: { isUnasked: boolean; twin: string | undefined; watchedMs?: number },
 ): HealthRecord {
   const { node, now } = symptoms;
   const { trouble } = record;
   if (!isDown({ ...symptoms, record })) return trouble ? withServing(record, trouble, symptoms, seen.watchedMs) : record;
-  const fresh: Trouble = { since: now, ...(symptoms.run !== undefined && !seen.isUnasked && { isPlanned: true }) };
+  const fresh: Trouble = { since: sleptWith ?? now, ...(symptoms.run !== undefined && !seen.isUnasked && { isPlanned: true }) };
   const { isPlanned, servingSince: _, twin: _twin, ...kept } = trouble ?? fresh;
   const text = node?.ready === "false" ? (node.readyMessage ?? node.readyReason) : undefined;
   const begins = kept.downSince === undefined;
@@ -129,10 +129,21 @@ function withoutSeries({ outages, restarts, ...rest }: HealthRecord): HealthReco
 }
 
 /** What stays of a record while its machine is meant to be off. Its next boot is asked for. */
-export function withoutTrouble({ trouble: _, os: _os, boots: _boots, draGpus: _dra, ...rest }: HealthRecord): HealthRecord {
+export function withoutTrouble({ trouble: _, sleptWith: _s, os: _os, boots: _b, draGpus: _dra, ...rest }: HealthRecord): HealthRecord {
   return rest;
 }
 
+/** What stays of a record while its machine sleeps. Nobody works on a sleeper, so what a repair has tried in vain still counts. */
+export function whileAsleep(record: HealthRecord, repairs: Symptoms["repairs"]): HealthRecord {
+  const { machine, trouble } = record;
+  const isUnmended = trouble?.downSince !== undefined && repairs?.cause === causeOf(machine, trouble);
+  const sleptWith = isUnmended ? trouble.since : record.sleptWith;
+  return { ...withoutTrouble(record), ...(sleptWith !== undefined && { sleptWith }) };
+}
+
 /** Whether a record holds anything that a later diagnosis needs. */
-export const isWorthKeeping = ({ draGpus, gpus, os, outages = [], restarts = [], trouble }: HealthRecord, now: number): boolean =>
-  (trouble ?? gpus ?? draGpus ?? os?.movedTo) !== undefined || [...outages, ...restarts].some((at) => now - at < windowMs);
+export const isWorthKeeping = (
+  { draGpus, gpus, os, outages = [], restarts = [], sleptWith, trouble }: HealthRecord,
+  now: number,
+): boolean =>
+  (trouble ?? sleptWith ?? gpus ?? draGpus ?? os?.movedTo) !== undefined || [...outages, ...restarts].some((at) => now - at < windowMs);

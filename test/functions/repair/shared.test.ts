@@ -137,3 +137,23 @@ test("a repair goes by the Node as it is, and not by a watch that is behind", as
   await order();
   expect([(await rests()).reason, done()]).toEqual([expect.stringContaining("nothing to repair"), nothing]);
 });
+
+test.for([
+  ["wakes with the same sickness is not rebooted again", false, 1],
+  ["wakes well and falls sick later is rebooted again", true, 2],
+] as const)("a machine that sleeps after a reboot in vain and %s", async ([, isMended, reboots]) => {
+  const pool = { minAt: () => 0, idle: "1d", airing: "30d", drain: false, node: "keep", by: "lightsout" } as const;
+  const { box, done, pass, rests, rig } = await startSite({ repair: "reboot" }, undefined, { scale: new Map([["workers", pool]]) });
+  const sicken = () => box.sickness.begin("startup-taint", { curedBy: "hands" });
+  Object.assign(box, { pods: [], volumes: [] });
+  sicken();
+  await rests();
+  expect(await rig.ended(await rig.say("sleep-requested", { machine }))).toBe("ok");
+  await pass(120);
+  expect(await rig.ended(await rig.say("wake-requested", { machine }))).toBe("ok");
+  if (isMended) box.sickness.mend();
+  await pass(40);
+  if (isMended) sicken();
+  await pass(20);
+  expect(done().reboots).toBe(reboots);
+});

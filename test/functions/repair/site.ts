@@ -13,9 +13,10 @@ const functions = await loadFunctions(undefined);
 export async function startSite(
   all: Partial<FakeMachineOptions> = {},
   others: readonly (string | FakeMachineOptions)[] = ["w-02", "w-03"],
+  policy = {},
 ) {
   const machines = [machine, ...others].map((one) => (typeof one === "string" ? { ...all, name: one } : one));
-  const rig = await startRig({ machines, functions, etcd: machines.some(({ role }) => role === "control-plane"), patience: "2m" });
+  const rig = await startRig({ machines, functions, policy, etcd: machines.some(({ role }) => role === "control-plane"), patience: "2m" });
   const entries = machines.map(({ name }, at) => ({
     name,
     serial: `S${at}X`,
