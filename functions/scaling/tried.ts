@@ -10,13 +10,14 @@ const maxTried = 3;
 
 const idOf = ({ shape }: Pod): string => shape.basis ?? shape.id;
 const digests = new WeakMap<Template, string>();
-const isSerial = (key: string): boolean => /uuid|serial|timestamp$/i.test(key);
+/** Serial numbers, times and a request for a reboot say nothing about the kind of a machine. */
+const isIncidental = (key: string): boolean => /uuid|serial|timestamp$|\/reboot$/i.test(key);
 
 /** What a pod can see of a machine apart from its size, without what only names it. */
 function digestOf(template: Template): string {
   const { labels, node, room, taints } = template;
   const names = (value: string) => value === node || value === labels["kubernetes.io/hostname"];
-  const general = (record: unknown) => Object.fromEntries(Object.entries(record ?? {}).filter(([key]) => !isSerial(key)));
+  const general = (record: unknown) => Object.fromEntries(Object.entries(record ?? {}).filter(([key]) => !isIncidental(key)));
   if (!digests.has(template)) {
     const devices = room.devices.map(({ attributes, capacity, driver }) => canonical([driver, general(attributes), capacity])).sort();
     const shared = Object.entries(labels).map(([key, value]) => [key, names(value) ? "" : value]);

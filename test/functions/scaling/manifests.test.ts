@@ -122,6 +122,11 @@ test("no more than three kinds are tried", async () => {
   expect(site.why("a-0")?.reason).toBe("stopped");
 });
 
+test("a request for a reboot makes no other kind", async () => {
+  const asleep = [node("a", 4), node("b", 4, { "nke.nvidia.com/reboot": "requested-by-nvsentinel" }), node("c", 8)];
+  expect(await start({ asleep, pods: pods("a", 1) }).inVain()).toEqual(["a", "c"]);
+});
+
 test("a label makes another kind, unless it only names the machine", async () => {
   const asleep = [node("a", 4, { disk: "a" }), node("b", 4, { disk: "b" }), node("c", 4, { disk: "ssd" })];
   expect(await start({ asleep, pods: pods("a", 1) }).inVain()).toEqual(["a", "c"]);
