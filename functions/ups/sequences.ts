@@ -102,11 +102,13 @@ export function createReturn(worker: Worker, ports: Pick<Ports, "inventory" | "p
   return async (round) => {
     const { causes, stuck } = findDueBack(round, inventory);
     await orders.update(causes);
+    const frozen = [...causes.keys()].map(orders.of).find((order) => order && isFrozen(order));
+    // Otherwise all machines would start at once when the freeze ends.
+    if (frozen) lastAt = clock.mono();
     for (const machine of causes.keys()) {
-      const order = orders.of(machine);
+      // The freeze also holds back those whose turn has not come.
+      const order = orders.of(machine) ?? frozen;
       if (!order) continue;
-      // Otherwise all machines would start at once when the freeze ends.
-      if (isFrozen(order)) lastAt = clock.mono();
       const isLate = order.attempt > 0 || clock.mono() - order.at > 2 * milliseconds(bootTimeout(machine, ports));
       stuck.push(...stuckOf(machine, order, isLate));
     }

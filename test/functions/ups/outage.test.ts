@@ -94,6 +94,15 @@ test("a freeze and a hold stop the shutdown, urgently, until they end", async ()
   expect([on(), await urgent()]).toEqual(["", "UPS eaton is on battery. OB LB, 100 %, 30m left, 900 W"]);
 });
 
+test("a freeze keeps machines off when mains is back, and the entry names all of them", async () => {
+  const { on, report, runtime, say } = await startCloset();
+  await report("OB LB", 3);
+  await say("freeze-requested", { reason: "audit" });
+  await report("OL", 10, { charge: 100 });
+  const entry = (await runtime.attention.all()).find(({ id }) => id === "battery-back");
+  expect([on(), entry?.machines.toSorted(), entry?.why]).toEqual(["", ["cp", "gpu", "osd", "web"], expect.stringContaining("audit")]);
+});
+
 test.each([{ trust: "observe" }, { carriesLightsout: true }] as const)("a machine with %o stays on", async (gpu) => {
   const { on, report, runtime } = await startCloset(gpu);
   await report("OB LB", 2);
