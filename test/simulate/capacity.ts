@@ -9,6 +9,7 @@ import { givenUpEarly } from "./wrong-guesses.ts";
 
 const minuteMs = 60_000;
 
+const takingBack = new Set(["sleep", "power-off", "power-cycle"]);
 const isWake = ({ function: name, verb }: Sent) => name === "wake" && verb === "power-on";
 const isSleep = ({ function: name, verb }: Sent) => name === "sleep" && takesAway.has(verb);
 
@@ -19,6 +20,8 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
   const readable = new Map<string, { readonly starts: number; readonly minutes: number }>();
   /** Since when all processes have run undisturbed. */
   let calmSince = 0;
+  /** The minutes in which the cluster's API did not answer. */
+  const blindAt: number[] = [];
   const offers = createOffers(world, now);
   const minimum = () => Math.min(minimumAt(capacity, now() - clockErrorMs), minimumAt(capacity, now() + clockErrorMs));
   const causesOf = ({ run }: Sent): readonly string[] =>
@@ -32,10 +35,11 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
     return [...new Map(all.map((one) => [one.run, one])).values()];
   };
   const hasServed = ({ run }: Sent) => runs.get(run)?.ok === true;
-  /** Whether a person put the machine to sleep again before the scheduler had had a minute to use it. */
+  /** Whether a person took the machine away again before the scheduler had had a minute, in plain sight, to use it. */
   const wasTakenBack = ({ at, machine, run }: Sent) => {
-    const until = (runs.get(run)?.ended ?? 0) + minuteMs;
-    const ordered = [...runs.values()].filter((one) => one.function === "sleep" && one.machine === machine && one.planned === undefined);
+    let until = (runs.get(run)?.ended ?? 0) + minuteMs;
+    for (const blind of blindAt) if (blind <= until) until = Math.max(until, blind + 2 * minuteMs);
+    const ordered = [...runs.values()].filter((one) => takingBack.has(one.function) && one.machine === machine && !one.planned);
     return ordered.some(({ acted = 0 }) => acted > at && acted < until);
   };
 
@@ -212,6 +216,7 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
       pool.look();
       offers.look();
       if (!isCalm) calmSince = now();
+      if (!world.api.reachable) blindAt.push(now());
       for (const { bmc, did, name } of world.machines()) {
         const before = readable.get(name);
         const minutes = before?.starts === did.on ? before.minutes : 0;

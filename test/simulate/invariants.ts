@@ -230,7 +230,8 @@ export const periodicInvariants: Readonly<Record<string, (shown: Shown, down: re
   "a loss is noticed within minutes"({ incidents }, down, { observed, world }) {
     for (const { machine, excusedAt, handledAt, since, listedAt, unseenAt } of down) {
       // A sleeper that somebody has switched on never served, so it is no loss. A person must still be told within the hour.
-      if (observed.pool.wasPutToSleep(machine)) continue;
+      // Nor is a machine that was shut down for the battery, and waits for steady mains or for its turn.
+      if (observed.pool.wasPutToSleep(machine) || observed.pool.shed.has(machine)) continue;
       // Any outage of the API restarts the grace period. A deleted Node is reported later, because the person may create it again.
       const patience = world.machine(machine).node.exists ? 7 * minuteMs : 15 * minuteMs;
       if (observed.now() - Math.max(since, excusedAt, listedAt, unseenAt, handledAt) < patience || incidents.get(machine)?.state === "open")
@@ -275,8 +276,13 @@ export const periodicInvariants: Readonly<Record<string, (shown: Shown, down: re
     return undefined;
   },
 
-  "nobody is asked about what runs everywhere"({ runs }) {
-    const asking = runs.find(({ reason, status }) => status === "asking" && /ReplicaSet\/web.* may be the cause/.test(reason));
+  "nobody is asked about what runs everywhere"({ runs }, _, { world }) {
+    const isBlamed = (reason: string) => {
+      const [, service] = /(ReplicaSet\/web-\d+).* may be the cause/.exec(reason) ?? [];
+      // Nothing replaces its pods, so in the end it may have only one.
+      return service && world.machines().filter(({ pods }) => pods.some(({ owner }) => owner === service)).length > 1;
+    };
+    const asking = runs.find(({ reason, status }) => status === "asking" && isBlamed(reason));
     return asking && `${asking.key}: ${asking.reason}`;
   },
 

@@ -17,8 +17,8 @@ const hourMs = 60 * minuteMs;
 const [noticeMs, againMs, walkMs] = [10 * minuteMs, 30 * minuteMs, hourMs];
 /** How long the advice may be followed in vain. A run may wait for half an hour, and each step waits for the operator. */
 const inVainMs = 3 * hourMs;
-/** An entry about several machines offers their repairs one by one, and the operator needs this long for each. */
-const turnMs = 15 * minuteMs;
+/** An entry about several machines offers their repairs one by one, and the operator needs this long for each: its order and its question. */
+const turnMs = 25 * minuteMs;
 
 /** The operator works in the first half of each day, so that questions also go unanswered. */
 const isOnDuty = (ms: number): boolean => ms % (24 * hourMs) < 12 * hourMs;

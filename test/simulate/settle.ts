@@ -45,7 +45,8 @@ export async function settle(scene: Scene, story: Story, pass: (ms: number) => P
   for (const { name } of world.machines()) send(holdReleased.type, { scope: "machine", name });
 
   let left: readonly string[] = [];
-  for (let tenMinutes = 0; tenMinutes < 6 * 12; tenMinutes += 1) {
+  // It goes on past noon, when the minimum of a pool falls and leaves watts to a machine that waits for them.
+  for (let tenMinutes = 0; tenMinutes < 6 * 12 + 3; tenMinutes += 1) {
     if (!(await pass(10 * minuteMs))) return undefined;
     left = await remainingProblems(scene);
     if (left.length === 0) break;

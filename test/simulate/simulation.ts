@@ -8,6 +8,7 @@ import {
   createSettings,
   type EventStore,
   freezeReleased,
+  freezeRequested,
   type Hold,
   holdReleased,
   holdRequested,
@@ -239,11 +240,11 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
         if (process.state === "dead" && (await isInForce(type, data as Pick<Hold, "scope" | "name">))) acceptedIds.delete(id);
       });
     }
-    // A process that dies may have set a hold without an answer, or not have ended one.
-    if (type === holdRequested.type || type === holdReleased.type)
+    // A process that dies may have set a hold without an answer, or not have ended a hold or a freeze.
+    if (type === holdRequested.type || type === holdReleased.type || type === freezeReleased.type)
       scene.later(5, async () => {
-        const hold = data as Pick<Hold, "scope" | "name">;
-        if (process.state === "dead" && (await isInForce(type, hold))) observed.accepted(holdRequested.type, hold, []);
+        const [hold, set] = [data as Pick<Hold, "scope" | "name">, type === freezeReleased.type ? freezeRequested : holdRequested];
+        if (process.state === "dead" && (await isInForce(type, hold))) observed.accepted(set.type, hold, []);
       });
     unanswered.set(id, { type, data });
     const sent = deliver();
