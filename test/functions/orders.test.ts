@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { coldStartRequested, driftCheckRequested, powerOnRequested } from "#events";
 import { defineFunction } from "#functions/define.ts";
+import drill from "#functions/drill.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import powerOff from "#functions/power-off.ts";
 import powerOn from "#functions/power-on.ts";
@@ -195,6 +196,17 @@ test("a machine that hangs while it is meant to be off is meant to be on after a
   expect(await rig.ended(await rig.say("power-on-requested", { machine: "gpu-02" }))).toBe("failed");
   await rig.clock.sleep(60_000);
   expect(await rig.runtime.ledger.of("gpu-02")).toMatchObject({ want: "on", partly: expect.stringContaining("has not booted") });
+  expect((await rig.runtime.ledger.of("gpu-02")).cut).toMatchObject({ over: true });
+});
+
+test("a drill that finds a machine off leaves the order to be off in force", async () => {
+  const rig = await startRig({ machines: rack, functions: [powerOff, drill] });
+  await rig.ended(await rig.say("power-off-requested", { machine: "gpu-02" }));
+  const run = await rig.say("drill-requested", { machine: "gpu-02" });
+  await rig.answer(run, true, "bob");
+  expect(await rig.ended(run)).toBe("failed");
+  await rig.clock.sleep(60_000);
+  expect(await rig.runtime.ledger.of("gpu-02")).toMatchObject({ want: "off" });
 });
 
 test.each(["refuses", "never gets"])(

@@ -74,7 +74,7 @@ export async function recordLeftovers(
     await endQuarantine("failedCheck", runtime, name, machine);
   const { aim, keeps = [] } = runtime.specs.find((spec) => spec.id === name.function) ?? {};
   // The run may have found the machine on, before any watcher has. An earlier power-off then explains no later one.
-  if (aim === "on" && status === "ok" && finished.code !== "needless")
+  if (aim === "on" && ((status === "ok" && code !== "needless") || code === "not-booted"))
     await runtime.ledger.change(machine, (now) => (now.cut?.run === name.run ? now : endCut(now, finished.position)));
   const obligations = openObligations(entries);
   const before = obligations.some(({ run }) => run !== undefined) ? inheritedRuns(entries) : [];

@@ -7,8 +7,6 @@ import { builtinEvents, definitionOf } from "../../shadowing.ts";
 import type { RunName, RuntimeContext } from "../context.ts";
 import type { ActVerb } from "../permit.ts";
 
-const isReached = (entry: Entry): boolean => entry.is === "outcome" && (entry.result === "already" || entry.result === "done");
-
 /**
  * Settles the order that started the run when the run has ended: keeps it in the ledger, or reverts it if the run ended before it did
  * anything. An order that was carried out in part is kept with the reason in `partly`. Idempotent.
@@ -35,8 +33,8 @@ export async function settleOrder(
   if (intends === undefined) return;
   // A person who ends the run before it has done more than cordon the machine withdraws the order.
   const withdrawn = ["cancelled", "denied"].includes(status) && !lastAct(entries, (verb) => verb !== "cordon");
-  // A machine that was on already needs no act, and is still meant to serve if it then fails its proof.
-  const wasOn = intends === "on" && status === "failed" && (finished.code === "not-booted" || entries.some(isReached));
+  // A machine that was on already needs no act, and is still meant to serve if it then does not boot.
+  const wasOn = intends === "on" && finished.code === "not-booted";
   const untouched = status !== "ok" && !wasOn && (withdrawn || !hasActed(entries));
   // If another run took the machine over, that run settles the order.
   const partly = untouched || ["ok", "superseded"].includes(status) ? undefined : `${name.function} ended ${status}: ${reason ?? status}`;
