@@ -36,7 +36,7 @@ const three: readonly RackMachine[] = [
 
 /** A rack that runs in real time, because certificates and clocks are checked against it. */
 export async function examine(machines: readonly RackMachine[] = three): Promise<Examined> {
-  const rack = await createRack({ machines, scale: 1, clock: systemClock });
+  const rack = await createRack({ machines: machines.map((machine) => ({ bootMs: 60_000, ...machine })), scale: 1, clock: systemClock });
   const folder = mkdtempSync(join(tmpdir(), "lightsout-doctor-"));
   onTestFinished(async () => {
     await rack.close();
