@@ -39,8 +39,9 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
       if (sent.boot === run.boot || run.agreed > run.asked || lastFaultAt > run.asked) return undefined;
       // Each of its restarts is a fault of its own.
       if (world.machine(sent.machine).sickness.of("keeps-restarting")) return undefined;
-      // Without the API and a BMC, nothing shows a start at another address.
-      if (!world.api.reachable && !world.machine(sent.machine).facts.bmc && hasMoved(world.machine(sent.machine))) return undefined;
+      // Without the API and a BMC, nothing shows a start at another address, or one that is still in its firmware.
+      const box = world.machine(sent.machine);
+      if (!world.api.reachable && !box.facts.bmc && (hasMoved(box) || !box.up())) return undefined;
       // A restart does not fulfil the order if the machine failed to come back.
       const isFailed = ({ ended = 0, failed, machine }: SeenRun) => failed && machine === sent.machine && ended > run.asked;
       if ([...observed.runs.values()].some(isFailed)) return undefined;
@@ -54,6 +55,8 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
         other.function === "node-lost" &&
         takesAway.has(other.verb) &&
         other.at > reason &&
+        // The outlets of a machine are one cut, also if the first of them was enough.
+        !(other.run === sent.run && other.verb === "mains-off" && sent.verb === "mains-off" && sent.at - other.at < 5 * secondMs) &&
         other.offs < sent.offs,
     );
     return earlier && `${sent.machine} is cut, and was cut ${ago(sent.at - earlier.at)} ago for the same loss`;

@@ -275,7 +275,8 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
       // If the order was never carried out, the previous order applies again. A successful run keeps its order even without an act. A
       // person who ends a run that has only cordoned its machine withdraws the order.
       const isTakenBack = ["cancelled", "denied"].includes(fact.status) && [...one.acts].every((act) => act.endsWith(" cordon"));
-      if ((one.acts.size > 0 && !isTakenBack) || fact.status === "ok") return;
+      // An order to switch on that found the machine on is carried out, whether or not it then boots.
+      if ((one.acts.size > 0 && !isTakenBack) || fact.status === "ok" || fact.code === "not-booted") return;
       const order = without(wanted.get(one.machine), run);
       if (order) wanted.set(one.machine, order);
       else wanted.delete(one.machine);

@@ -12,6 +12,7 @@ import {
   type Hold,
   holdReleased,
   holdRequested,
+  offAttested,
 } from "#events";
 import { hardwareOf } from "#functions/fleet/drills.ts";
 import { outletIds } from "#functions/probes/mains.ts";
@@ -240,11 +241,15 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
         if (process.state === "dead" && (await isInForce(type, data as Pick<Hold, "scope" | "name">))) acceptedIds.delete(id);
       });
     }
-    // A process that dies may have set a hold without an answer, or not have ended a hold or a freeze.
+    // A process that dies may have set a hold or an attestation without an answer, or not have ended a hold or a freeze.
     if (type === holdRequested.type || type === holdReleased.type || type === freezeReleased.type)
       scene.later(5, async () => {
         const [hold, set] = [data as Pick<Hold, "scope" | "name">, type === freezeReleased.type ? freezeRequested : holdRequested];
         if (process.state === "dead" && (await isInForce(type, hold))) observed.accepted(set.type, hold, []);
+      });
+    if (type === offAttested.type)
+      scene.later(5, () => {
+        if (process.state === "dead") observed.accepted(type, data as Readonly<Record<string, unknown>>, []);
       });
     unanswered.set(id, { type, data });
     const sent = deliver();
