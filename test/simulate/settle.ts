@@ -163,7 +163,11 @@ async function reinstall({ send, unfinished, world }: Scene, commands: readonly 
   const runs = await unfinished();
   const starts = ({ system }: FakeMachine) => !system.unbootable && system.configuration !== undefined;
   const voters = etcd.members.filter(({ learner }) => !learner);
-  if (voters.filter(({ lost, machine }) => !lost && starts(world.machine(machine))).length * 2 <= voters.length) {
+  // Of two voters none can be spared, so one that runs but would not start again waits until the third has joined.
+  const isNeeded = ({ name, up }: FakeMachine) =>
+    up() && etcd.quorate() && voters.length === 2 && voters.some(({ machine }) => machine === name);
+  const lasts = (machine: FakeMachine) => starts(machine) || isNeeded(machine);
+  if (voters.filter(({ lost, machine }) => !lost && lasts(world.machine(machine))).length * 2 <= voters.length) {
     for (const machine of controlPlanesIn(world)) {
       clearEtcd(world, machine);
       if (!machine.up()) machine.press("off");
@@ -184,7 +188,13 @@ async function reinstall({ send, unfinished, world }: Scene, commands: readonly 
     // Somebody installs a machine without a BMC by hand.
     if (!facts.bmc) system.unbootable = false;
     const isWanted = !starts(machine) || commands.includes(`lightsout rebuild ${name}`);
-    if (!isWanted || runs.some((run) => run.key === name && run.function === "rebuild")) continue;
+    const rebuild = runs.find((run) => run.key === name && run.function === "rebuild");
+    if (!starts(machine) && isNeeded(machine)) {
+      if (rebuild) send(runCancelRequested.type, { run: rebuild.run, confirm: name });
+      else send(powerOnRequested.type, { machine: name, confirm: name });
+      continue;
+    }
+    if (!isWanted || rebuild) continue;
     // A rebuild refuses an installer that may not be signed, so somebody takes it out of the file. A wiped machine may have had Secure Boot.
     const slot = system.slots[system.active];
     if (!slot || slot.secureBoot) configs.declare(name, { installer: undefined });
