@@ -106,11 +106,16 @@ export function createCauseJudge(site: Site) {
     },
     read({ attention, runs }: Shown): string | undefined {
       for (const [machine, { causes, since }] of troubles) {
+        const box = world.machine(machine);
         const entries = attention.filter(({ machines, severity }) => severity !== "news" && machines.includes(machine));
         // A failed service is true also where it takes no GPU away, and may be why a taint stays.
-        const failed = world.machine(machine).sickness.of("failed-extension")?.service;
+        const failed = box.sickness.of("failed-extension")?.service;
         const hidesTaint = (text: string) => failed && text.includes(failed) && causes.every(({ is }) => is === "startup-taint");
-        const isNamed = entries.map(textOf).some((text) => hidesTaint(text) || causes.some(({ words }) => words.test(text)));
+        // Whoever has attested that it is off need not be told so.
+        const isRest = (text: string) => observed.attested.has(machine) && !box.up() && /without a Node/.test(text);
+        const isNamed = entries
+          .map(textOf)
+          .some((text) => hidesTaint(text) || isRest(text) || causes.some(({ words }) => words.test(text)));
         const isOrdered = runs.some(
           ({ function: name, key, status }) => key === machine && status !== "finished" && !unordered.includes(name),
         );
