@@ -92,13 +92,18 @@ export function keepAttention(options: {
     const covered = options.isCovered ? await filterAsync([...down].slice(0, maxAsked), options.isCovered) : [];
     return covered.length === 0 ? found : entriesOf({ ...site, covered: new Set(covered) });
   };
+  /** When the next round is due, on the monotonic clock. An entry that must last for a while is listed as soon as it has. */
+  let dueAt = Number.POSITIVE_INFINITY;
+  const lookAgainIn = (ms: number) => {
+    dueAt = Math.min(dueAt, clock.mono() + ms);
+  };
   const sources = Object.entries({ store: ofStore, ...options.sources }).map(([name, find]) => ({
     name,
     find,
-    delayed: createDelayFilter(clock),
+    delayed: createDelayFilter(clock, lookAgainIn),
   }));
   const readRefusals = followRefusals(runtime, refusalMs);
-  const delayedDiagnoses = createDelayFilter(clock);
+  const delayedDiagnoses = createDelayFilter(clock, lookAgainIn);
   /** Failures of the previous round and of this one. A failure is logged only in the first round in which it occurs. */
   let known = new Set<string>();
   let failures = new Set<string>();
@@ -147,12 +152,12 @@ export function keepAttention(options: {
 
   const keeping = (async () => {
     while (!control.ended) {
-      changed = false;
+      [changed, dueAt] = [false, Number.POSITIVE_INFINITY];
       await syncOwn()
         .then(syncAll)
         .catch((error: unknown) => noteFailure("cannot update the list of what needs a person", error));
       [known, failures] = [failures, new Set()];
-      await control.wait(everyMs);
+      await control.wait(Math.min(everyMs, Math.max(gatherMs, dueAt - clock.mono())));
       if (changed && !control.ended) await clock.sleep(gatherMs, control.signal).catch(() => undefined);
     }
   })();
@@ -169,12 +174,16 @@ function entriesOf(site: SiteRecords): Found[] {
   return [...found, ...lostControlPlanes(site, found)];
 }
 
-/** Returns a filter that passes what has lasted for its `afterMs`, and what is on the list already. */
-function createDelayFilter(clock: Clock) {
+/** Returns a filter that passes what has lasted for its `afterMs`, and what is on the list already. It tells how long the others need. */
+function createDelayFilter(clock: Clock, onPending: (ms: number) => void) {
   const ages = createAges<string>(clock);
   return (found: readonly Found[], listed: ReadonlySet<string>): NewEntry[] => {
     const ageOf = ages(found.map(({ id }) => id));
-    return found.filter(({ afterMs = 0, id }) => listed.has(id) || ageOf(id) >= afterMs).map(({ afterMs: _, ...entry }) => entry);
+    return found.flatMap(({ afterMs = 0, ...entry }) => {
+      const leftMs = listed.has(entry.id) ? 0 : afterMs - ageOf(entry.id);
+      if (leftMs > 0) onPending(leftMs);
+      return leftMs > 0 ? [] : [entry];
+    });
   };
 }
 
