@@ -37,6 +37,16 @@ async function watched(
   return Object.assign(rig, { entry, ids, over });
 }
 
+test("an entry that must last for a while is listed as soon as it has, also while nothing else changes", async () => {
+  const { clock, runtime } = await startRig({ machines: rack });
+  const late = async () => [{ id: "late", severity: "normal" as const, what: "It lasts", machines: [], commands: [], afterMs: 60_000 }];
+  onTestFinished(keepAttention({ runtime, placeOf, sources: { late }, own: () => [] }));
+  await clock.sleep(55_000);
+  expect(await runtime.attention.all()).toEqual([]);
+  await clock.sleep(10_000);
+  expect(await runtime.attention.all()).toMatchObject([{ id: "late" }]);
+});
+
 test("a question is on the list with the commands that answer it, until it is answered", async () => {
   const rig = await watched();
   await rig.say("trust-changed", { scope: "machine", name: "gpu-02", trust: "ask" });
