@@ -45,8 +45,10 @@ export async function tryLevel(repair: Repair, found: Sickness, course: Try, ste
     return true;
   }
   if (found.podsCanEnd) {
-    await drain(machine, step, ports);
-    await detachedOrAgreed(machine, step, ports);
+    // A Node that flaps is Ready again and again, so only the diagnosis ends a question about its pods.
+    const asking: Step = { ...step, approve: (name, asked) => step.approve(name, { needless: whyNot, ...asked, outlastsEvent: true }) };
+    await drain(machine, asking, ports);
+    await detachedOrAgreed(machine, asking, ports);
   }
   const how = level === "reboot" ? level : await step.read("what cycles its power", () => cycleOf(ports.inventory.machine(machine)));
   if (how) await restart(how, { machine, bootId: found.bootId, note }, step, ports);

@@ -144,6 +144,18 @@ describe("by itself", () => {
     expect(done().reboots).toBe(1);
   });
 
+  test("the question about the pods of a Node that flaps stays open while it is Ready now and then", async () => {
+    const { box, done, pass, rests, rig } = await startSite({ repair: "power-cycle" });
+    box.pods.push({ name: "quorum-0", owner: "StatefulSet/quorum", blockedBy: "quorum" });
+    box.sickness.begin("flapping");
+    await pass(60);
+    const asking = await rests();
+    await pass(30);
+    expect(await rig.summary(asking.run)).toMatchObject({ status: "asking", reason: expect.stringMatching(/budget|still runs/) });
+    await rig.answer(asking.run, true, "bob");
+    await rig.until("it is rebooted", () => done().reboots === 1, 20 * minutes);
+  });
+
   test.each(["dead-disk", "full-disk"] as const)("a %s goes to a person, and nothing is restarted", async (kind) => {
     const { box, done, entries, pass, runs } = await startSite({ repair: "power-cycle" });
     box.sickness.begin(kind);
