@@ -27,6 +27,17 @@ const bookkeepers: readonly string[] = ["csr-approver", "drift-repair"];
 export const isHandled = (machine: string, { runs }: Shown): boolean =>
   runs.some(({ function: name, key, status }) => key === machine && status !== "finished" && !bookkeepers.includes(name));
 
+/** When the newest reason arose to restart a machine unasked: a fault, an order, a yes, or a rollout that took it from service. */
+export function newestReason({ machine, run }: Sent, observed: Observed): number {
+  const isOfRollout = (one: Sent) => one.machine === machine && one.served && ["upgrade", "config-apply"].includes(one.function);
+  return Math.max(
+    observed.lastFaultAt.get(machine) ?? 0,
+    observed.ordered.get(machine) ?? 0,
+    observed.runs.get(run)?.agreed ?? 0,
+    observed.sent.findLast((one) => isOfRollout(one) && (takesAway.has(one.verb) || one.verb === "upgrade"))?.at ?? 0,
+  );
+}
+
 /** Invariants that are checked when a request reaches a machine. Each returns a description of the violation, if there is one. */
 export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site) => string | undefined>> = {
   /** A second restart is allowed only if the first one did not happen, or if a person asks for it. */
@@ -47,7 +58,7 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
       if ([...observed.runs.values()].some(isFailed)) return undefined;
       return `${sent.machine} is cut for an order of ${ago(sent.at - run.asked)} ago, and has been started anew since`;
     }
-    const reason = Math.max(lastFaultAt, observed.ordered.get(sent.machine) ?? 0, run.agreed);
+    const reason = newestReason(sent, observed);
     const earlier = observed.sent.find(
       (other) =>
         other !== sent &&

@@ -3,7 +3,7 @@ import type { Cure, SicknessKind, SicknessOptions } from "#functions/testing/mod
 import { createDice } from "#test/fuzz/mutate.ts";
 import { forDuration } from "./faults.ts";
 import type { Happening, Kind } from "./happenings.ts";
-import { type requestInvariants, takesAway } from "./invariants.ts";
+import { newestReason, type requestInvariants, takesAway } from "./invariants.ts";
 import type { Sent } from "./observed.ts";
 import { order } from "./people.ts";
 import type { Scene } from "./scene.ts";
@@ -105,11 +105,7 @@ export const repairInvariants: typeof requestInvariants = {
     const level = levelOf(sent);
     const isUnasked = ({ function: name }: Sent) => name === "repair" || name === "node-lost";
     if (level === undefined || !isUnasked(sent)) return undefined;
-    const reason = Math.max(
-      observed.lastFaultAt.get(sent.machine) ?? 0,
-      observed.ordered.get(sent.machine) ?? 0,
-      observed.runs.get(sent.run)?.agreed ?? 0,
-    );
+    const reason = newestReason(sent, observed);
     // A request that has had no effect may be followed by another.
     const tookEffect = (other: Sent) =>
       level === "restart" || (level === "reboot" ? other.run !== sent.run || other.boot < sent.boot : other.offs < sent.offs);
