@@ -219,7 +219,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
         function: runs.get(run)?.function ?? "?",
         boot: bootOf(world(), machine),
         offs: world().machine(machine).did.off,
-        served: world().machine(machine).isReady(),
+        served: world().machine(machine).isReady() && world().machine(machine).node.exists,
       };
       sent.push(one);
       observed.pool.reached(one);
