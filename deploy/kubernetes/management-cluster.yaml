@@ -60,7 +60,7 @@ spec:
         # Some provisioners make a volume that everybody may write to, which Lightsout refuses. So it gets a private folder in it.
         - name: private-folder
           # The image of deploy/Dockerfile, in a registry of yours. A name without a registry would be somebody else's image.
-          image: registry.example/lightsout:0.4.0
+          image: registry.example/lightsout:0.5.0
           command: [mkdir, -p, -m, "0700", /volume/state]
           securityContext:
             allowPrivilegeEscalation: false
@@ -70,7 +70,7 @@ spec:
             - { name: state, mountPath: /volume }
       containers:
         - name: lightsout
-          image: registry.example/lightsout:0.4.0
+          image: registry.example/lightsout:0.5.0
           resources:
             requests: { cpu: 100m, memory: 256Mi }
           securityContext:
