@@ -60,6 +60,26 @@ export interface TalosService {
   readonly message?: string;
 }
 
+/** Kernel settings that the running configuration requests and that are not in effect. Talos stays ready without them. */
+export interface UnappliedSettings {
+  /** Sysctls and sysfs keys as Talos names them, such as `proc.sys.net.core.somaxconn`. */
+  readonly parameters: readonly string[];
+  /** Kernel modules that are neither loaded nor built in. */
+  readonly modules: readonly string[];
+}
+
+/** An error that has stopped the current boot. */
+export interface BootError {
+  /** A task of the boot sequence, or a volume that the boot needs. */
+  readonly source: "task" | "volume";
+  /** Such as `writeUserFiles` or `EPHEMERAL`. */
+  readonly name: string;
+  /** Talos's own error. */
+  readonly message: string;
+  /** The machine configuration causes the error, so the next boot would fail too. False for a failing disk, or an unknown cause. */
+  readonly isConfiguration: boolean;
+}
+
 /** SMBIOS values as Talos reads them, with the uuid in lower case. Empty values are left out. */
 export interface SystemInformation {
   readonly uuid?: string;

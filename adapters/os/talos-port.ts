@@ -1,5 +1,6 @@
 import type { Permit } from "#events";
 import type {
+  BootError,
   Extension,
   MachineStatus,
   PciDevice,
@@ -14,6 +15,7 @@ import type {
   TalosPresence,
   TalosService,
   TalosVersion,
+  UnappliedSettings,
 } from "./talos-facts.ts";
 
 /** Clients for the Talos machine API, with a direct connection to each machine. */
@@ -67,7 +69,12 @@ export interface Talos {
   /** Check stage and ready together: most stages always report "ready". */
   status(signal?: AbortSignal): Promise<MachineStatus>;
   services?(signal?: AbortSignal): Promise<readonly TalosService[]>;
-  /** True until the boot after an upgrade is confirmed. If the machine fails before that, it boots the old version again. */
+  bootErrors?(signal?: AbortSignal): Promise<readonly BootError[]>;
+  unappliedSettings?(signal?: AbortSignal): Promise<UnappliedSettings>;
+  /**
+   * True in the first boot after an upgrade, until the machine is ready. If that boot fails, the old version boots again. From 1.13 on it
+   * is false between the installation and the reboot: Talos does not show that a system is waiting.
+   */
   upgradePending(signal?: AbortSignal): Promise<boolean>;
   system(signal?: AbortSignal): Promise<SystemInformation>;
   disks(signal?: AbortSignal): Promise<readonly TalosDisk[]>;
