@@ -56,6 +56,8 @@ async function start(life: Life, { slot, how, from, args }: Found & { readonly h
     return;
   }
   life.runs(slot);
+  // Talos loads META at boot, but not after LifecycleService.Upgrade (1.13.9: v1alpha1_sequencer.go, internal/app/lifecycle/lifecycle.go).
+  os.upgradeKeyLoaded = os.upgradePending;
   os.enter("booting", false);
   os.say(`Talos ${slot.version} starts from the ${from}`);
   const { storage } = os;
@@ -133,7 +135,9 @@ async function runServices(life: Life): Promise<void> {
     while (!life.nodeReady()) await life.pause(1000);
     if (os.stage() !== "running") return;
   }
-  os.upgradePending = false;
+  // Talos deletes the key only if it has loaded it (1.9.0 to 1.14: controllers/runtime/drop_upgrade_fallback.go).
+  if (os.upgradeKeyLoaded) os.upgradePending = false;
+  os.upgradeKeyLoaded = false;
   os.enter("running", true);
 }
 

@@ -85,6 +85,8 @@ export function machineService(scene: LabScene): Partial<ServiceImpl<typeof Mach
       const work = () => {
         os.install(slot);
         os.upgradePending = true;
+        // This sequence reloads META just before it reboots (1.9.0 to 1.14: Upgrade in v1alpha1_sequencer.go).
+        os.upgradeKeyLoaded = true;
       };
       const actorId = os.begin("upgrade", rebootMode === UpgradeRequest_RebootMode.POWERCYCLE ? "firmware" : "kexec", { work });
       return { messages: [{ ack: "Upgrade request received", actorId }] };

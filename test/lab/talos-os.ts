@@ -46,8 +46,10 @@ export interface TalosOs {
   endTrial(): void;
   /** What the lab reads of it, or where the machine is down, of the one on its disk. */
   reading(): LabConfig | undefined;
-  /** The boot after an upgrade is not confirmed yet. */
+  /** META key 6 on the disk: the boot after an upgrade is not confirmed yet. */
   upgradePending: boolean;
+  /** The key as Talos last loaded it. Only this copy is a resource. */
+  upgradeKeyLoaded: boolean;
   stage(): string;
   ready(): boolean;
   unmet(): readonly Unmet[];
@@ -175,6 +177,7 @@ export function createTalosOs(options: TalosOsOptions): TalosOs {
     set upgradePending(pending) {
       storage.upgradePending = pending;
     },
+    upgradeKeyLoaded: false,
     stage: () => stage,
     ready: () => ready && os.unmet().length === 0,
     unmet() {

@@ -80,7 +80,7 @@ export function labResources(scene: {
       ...(os.servicesRun() ? ["kubelet"] : []),
       ...(scene.etcd ? ["etcd"] : []),
     ].map((service) => runtime("Services.v1alpha1", service, { running: true, healthy: true, unknown: false })),
-    ...(os.upgradePending ? [runtime("MetaKeys.runtime", "0x06", { value: "A" })] : []),
+    ...(os.upgradeKeyLoaded ? [runtime("MetaKeys.runtime", "0x06", { value: "A" })] : []),
     hardware("SystemInformations", "systeminformation", {
       manufacturer: identity.manufacturer,
       productName: identity.model,

@@ -118,7 +118,7 @@ test("an image that was not built by the Factory has no schematic, with and with
 
 test("an upgrade is pending until the new boot is ready", async () => {
   const { machine, os } = await createRig();
-  os.upgradePending = true;
+  os.upgradeKeyLoaded = true;
   expect(await machine.upgradePending()).toBe(true);
 });
 

@@ -28,7 +28,7 @@ describe.each(["v1.13.8", "v1.14.0"])("from %s on", (from) => {
     });
     expect(await rig.machine.bootId()).toBe(before);
     expect((await rig.machine.version()).tag).toBe(from);
-    expect(await rig.machine.upgradePending()).toBe(true);
+    expect(await rig.machine.upgradePending()).toBe(false);
     expect(rig.box.calls.map(({ method }) => method)).not.toContain("Reboot");
 
     rig.host.press("reset", "somebody");
