@@ -3,13 +3,12 @@ import type { ActVerb } from "#events";
 import { install, type Starting, type Surroundings, start } from "./boot.ts";
 import { healthyBmc, healthyHost } from "./faults.ts";
 import { createFakeGpus } from "./gpus.ts";
-import { type FakeMachine, type NodeMarks, nothingDone, unmarked } from "./machine.ts";
+import { type FakeMachine, forceDetach, type NodeMarks, nothingDone, unmarked } from "./machine.ts";
+import { createFakeBootSequence } from "./misconfiguration.ts";
 import { createFakeSickness } from "./sickness.ts";
 import { notReadyOf } from "./symptoms.ts";
 import { createFakeSystem } from "./system.ts";
 
-const podsGoneMs = 3000;
-const detachMs = 6000;
 /** From the acknowledgement of a sequence until the operating system is down. */
 const teardownMs = 2000;
 /** Talos may close its port for this long after it has accepted its first configuration. */
@@ -36,14 +35,15 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
     wakeFollowers();
   };
   const gpus = createFakeGpus(name, facts.gpus, log);
+  const changeNow = (work: () => void): void => {
+    advance();
+    change(work);
+  };
   const sickness = createFakeSickness({
     timeline,
     log,
     machine: () => machine,
-    change(work) {
-      advance();
-      change(work);
-    },
+    change: changeNow,
     restart() {
       if (power === "on") starting.restart("firmware");
     },
@@ -68,9 +68,10 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
   let reportedReady = true;
   let launchedAt = timeline.now() - longAgoMs;
 
-  const reaches = (now = timeline.now()) => power === "on" && !hung && !isolated && now >= upAt;
+  const reaches = (now = timeline.now()) => power === "on" && !hung && !isolated && !boot.mistakes().badAddress && now >= upAt;
   const serves = (now = timeline.now()) => reaches(now) && mode === "running";
-  const reports = (now: number) => serves(now) && !stuck && !sickness.of("dead-kubelet") && !sickness.of("waits-for-time");
+  const reports = (now: number) =>
+    serves(now) && !stuck && boot.allowsKubelet() && !sickness.of("dead-kubelet") && !sickness.of("waits-for-time");
   const isReady = (now: number) =>
     reports(now) && now >= upAt + host.readyMs && notReadyOf(machine, now) === undefined && around.networked();
   /** Records when the machine was last up, and in which boot, before something changes. */
@@ -101,6 +102,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
       system.passingAddress = undefined;
       mode = as;
       upAt = timeline.now() + inMs;
+      boot.start(inMs);
       starting.later(inMs, () => {
         system.stage = as;
         if (as === "maintenance") return;
@@ -113,6 +115,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
     },
     restart: (by) => change(() => launch(by)),
   };
+  const boot = createFakeBootSequence({ ...starting, system, change: changeNow, isControlPlane: facts.role === "control-plane" });
   const launch = (by: "firmware" | "kexec", wasOff = false) => {
     etcd.went(name);
     life += 1;
@@ -145,16 +148,8 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
   const advance = (): number => {
     const now = timeline.catchUp();
     note(now);
-    forceDetach(now);
+    if (power !== "on" || now !== reportedAt) forceDetach(machine, now);
     return now;
-  };
-  const forceDetach = (now: number) => {
-    const { taintedAt } = node;
-    if (taintedAt === undefined) return;
-    if (power === "on" && now === reportedAt) return;
-    if (now >= taintedAt + podsGoneMs)
-      machine.pods = machine.pods.filter((pod) => pod.daemonSet || pod.mirror || pod.toleratesOutOfService);
-    if (now >= taintedAt + detachMs && !host.volumesStuck) machine.volumes = [];
   };
   /** Whether a sequence that begins now never ends. */
   const getsStuck = (): boolean => {
@@ -175,6 +170,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
     node,
     gpus,
     sickness,
+    boot,
     system,
     override: { target: "none", once: false },
     pods: [],
@@ -185,6 +181,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
     armsUsed: new Set(),
     serves,
     isStuck: () => stuck,
+    canRunEtcd: () => !stuck && boot.allowsEtcd(),
     power() {
       advance();
       return power;
@@ -223,8 +220,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
       return reports(now) ? isReady(now) : reportedReady;
     },
     hang() {
-      advance();
-      change(() => {
+      changeNow(() => {
         hung = true;
       });
     },
@@ -236,8 +232,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
       });
     },
     isolate(cut = true) {
-      advance();
-      change(() => {
+      changeNow(() => {
         isolated = cut;
       });
       if (!cut) etcd.came();

@@ -126,7 +126,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
   const netboot = createFakeNetboot(timeline, configs);
   const etcd = createFakeEtcd({
     timeline,
-    runs: (name) => find(name).serves() && !find(name).isStuck(),
+    runs: (name) => find(name).serves() && find(name).canRunEtcd(),
     controlPlanes: () => all.filter(({ role }) => role === "control-plane").map(({ name }) => name),
   });
   const presentApi = createFakeApi(() => {

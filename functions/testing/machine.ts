@@ -4,6 +4,7 @@ import type { BootTarget } from "#adapters/power/port.ts";
 import type { ActVerb } from "#events";
 import type { BmcFaults, FakeOutlet, FakePod, HostFaults } from "./faults.ts";
 import type { FakeGpus } from "./gpus.ts";
+import type { FakeBootSequence } from "./misconfiguration.ts";
 import type { FakeSickness } from "./sickness.ts";
 import type { FakeSystem } from "./system.ts";
 
@@ -19,6 +20,8 @@ export interface FakeMachine {
   readonly gpus: FakeGpus;
   /** What keeps it from serving although it answers, and what cures that. */
   readonly sickness: FakeSickness;
+  /** How far Talos has booted, and which mistakes of its configuration are in effect. */
+  readonly boot: FakeBootSequence;
   /** What is on its disks, and what runs. */
   readonly system: FakeSystem;
   /** The boot override for the next start, as the BMC keeps it. */
@@ -42,6 +45,8 @@ export interface FakeMachine {
   serves(): boolean;
   /** Whether a reboot or a shutdown hangs in an unmount. Talos has stopped the kubelet and etcd before that. */
   isStuck(): boolean;
+  /** False if Talos has stopped etcd, or its configuration keeps etcd from starting. */
+  canRunEtcd(): boolean;
   /** Whether it is up, and its kubelet runs. */
   reports(): boolean;
   /** When its kubelet last reported, on the monotonic clock; the current time while it does. */
@@ -170,4 +175,15 @@ export function factsOf(given: Partial<Machine> & { readonly name: string }, num
     foundOff: "ask",
     ...given,
   };
+}
+
+const podsGoneMs = 3000;
+const detachMs = 6000;
+
+/** Removes the pods and volumes of a silent machine that has the out-of-service taint, as Kubernetes does. */
+export function forceDetach(machine: FakeMachine, now: number): void {
+  const { taintedAt } = machine.node;
+  if (taintedAt === undefined) return;
+  if (now >= taintedAt + podsGoneMs) machine.pods = machine.pods.filter((pod) => pod.daemonSet || pod.mirror || pod.toleratesOutOfService);
+  if (now >= taintedAt + detachMs && !machine.host.volumesStuck) machine.volumes = [];
 }

@@ -1,5 +1,5 @@
 // What Kubernetes, Talos and the BMC show of a machine's sicknesses, in their own words.
-import type { MachineStatus, TalosService } from "#adapters/os/port.ts";
+import type { BootError, MachineStatus, TalosService } from "#adapters/os/port.ts";
 import type { Hardware, PartKind } from "#events";
 import type { FakeMachine } from "./machine.ts";
 
@@ -20,41 +20,90 @@ export function notReadyOf(machine: FakeMachine, now: number): string | undefine
 export const pressuresOf = ({ sickness }: FakeMachine): { type: string; reason: string; message: string }[] =>
   sickness.of("full-disk") ? [{ type: "DiskPressure", reason: "KubeletHasDiskPressure", message: "kubelet has disk pressure" }] : [];
 
-/** The services of Talos that do not run, or run and fail their health check. */
-function failingServicesOf(machine: FakeMachine): { id: string; running: boolean }[] {
-  const extension = machine.sickness.of("failed-extension");
+const healthy = (name: string): TalosService => ({ name, state: "Running", healthy: true, message: "Health check successful" });
+const unhealthy = (name: string, message = "Health check failed: context deadline exceeded"): TalosService => ({
+  name,
+  state: "Running",
+  healthy: false,
+  message,
+});
+const waiting = (name: string, condition: string): TalosService => ({ name, state: "Waiting", message: `Waiting for ${condition}` });
+const exited = (name: string): TalosService => ({
+  name,
+  state: "Failed",
+  message: `Failed to run service: task "${name}" failed: exit code 1`,
+});
+
+function kubeletOf(machine: FakeMachine): TalosService {
+  if (machine.reports()) return healthy("kubelet");
+  if (machine.sickness.of("waits-for-time")) return waiting("kubelet", "time sync");
+  const flag = machine.boot.mistakes().badKubeletFlag;
+  if (flag === undefined) return exited("kubelet");
+  const log = `E1229 05:32:42.907675    2123 run.go:72] "command failed" err="failed to parse kubelet flag: unknown flag: --${flag}"`;
+  const error = `task "kubelet" failed: exit code 1 (last log ${JSON.stringify(log)})`;
+  return {
+    name: "kubelet",
+    state: "Waiting",
+    healthy: false,
+    message: `Error running Containerd(kubelet), going to restart forever: ${error}`,
+  };
+}
+
+function etcdOf(machine: FakeMachine): TalosService {
+  if (machine.boot.mistakes().badEtcdFlag === undefined) return healthy("etcd");
+  return unhealthy("etcd", "Started task etcd (PID 882) for container etcd");
+}
+
+/** The errors that have stopped the current boot. */
+export function bootErrorsOf({ boot }: FakeMachine): BootError[] {
+  const { badFile, badVolume } = boot.mistakes();
+  if (badVolume !== undefined)
+    return [{ source: "volume", name: badVolume, message: "block dev type mismatch: xfs != luks", isConfiguration: true }];
+  if (badFile === undefined) return [];
+  const message = `create operation not allowed outside of /var: "${badFile}"`;
+  return [{ source: "task", name: "writeUserFiles", message, isConfiguration: true }];
+}
+
+/** The services as Talos lists them, each with its last event. A boot that has stopped has not registered the later ones. */
+export function servicesOf(machine: FakeMachine): TalosService[] {
+  const early = [healthy("apid"), healthy("containerd")];
+  if (bootErrorsOf(machine).length > 0) return early;
+  const failed = machine.sickness.of("failed-extension");
+  const { unconfiguredExtension } = machine.boot.mistakes();
   return [
-    ...(hasDeadRuntime(machine) ? [{ id: "cri", running: true }] : []),
-    ...(extension ? [{ id: extension.service, running: false }] : []),
-    ...(machine.reports() ? [] : [{ id: "kubelet", running: false }]),
+    ...early,
+    hasDeadRuntime(machine) ? unhealthy("cri") : healthy("cri"),
+    ...(machine.facts.role === "control-plane" ? [etcdOf(machine)] : []),
+    kubeletOf(machine),
+    ...(failed ? [exited(failed.service)] : []),
+    ...(unconfiguredExtension === undefined ? [] : [waiting(`ext-${unconfiguredExtension}`, "extension service config")]),
   ];
 }
 
-/** The services as Talos lists them, each with its last event. */
-export function servicesOf(machine: FakeMachine): TalosService[] {
-  const failing = failingServicesOf(machine);
-  const waits = machine.sickness.of("waits-for-time") !== undefined;
-  return [...new Set(["apid", "containerd", "cri", "kubelet", ...failing.map(({ id }) => id)])].map((name) => {
-    const found = failing.find(({ id }) => id === name);
-    if (!found) return { name, state: "Running", healthy: true, message: "Health check successful" };
-    if (found.running) return { name, state: "Running", healthy: false, message: "Health check failed: context deadline exceeded" };
-    if (waits) return { name, state: "Waiting", message: "Waiting for time sync" };
-    return { name, state: "Failed", message: `Failed to run service: task "${name}" failed: exit code 1` };
-  });
+/** `servicesCheck` in internal/app/machined/pkg/controllers/runtime/machine_status.go of Talos 1.13.9 misses an extension that waits. */
+function serviceProblemsOf(machine: FakeMachine): string[] {
+  const services = servicesOf(machine);
+  const running = services.filter(({ state }) => state === "Running");
+  const failed = services.filter(({ state }) => state === "Failed").map(({ name }) => name);
+  const expected = new Set([...failed, "kubelet", ...(machine.facts.role === "control-plane" ? ["etcd"] : [])]);
+  return [
+    ...running.filter((service) => !service.healthy).map(({ name }) => `${name} not healthy`),
+    ...[...expected].filter((id) => !running.some(({ name }) => name === id)).map((id) => `${id} not running`),
+  ];
 }
 
 /** Talos checks its conditions only while it boots and runs; in all other stages it says that it is ready. */
 export function statusOf(machine: FakeMachine): MachineStatus {
-  const { facts, host, sickness, system } = machine;
+  const { boot, facts, host, sickness, system } = machine;
   if (system.stage !== "running") return { stage: system.stage, ready: true, unmet: [] };
   const waits = sickness.of("waits-for-time") !== undefined;
-  const services = failingServicesOf(machine).map(({ id, running }) => `${id} not ${running ? "healthy" : "running"}`);
+  const services = serviceProblemsOf(machine);
   const unmet = [
     ...(waits ? [{ name: "time", reason: "time is not synced" }] : []),
     ...(services.length > 0 ? [{ name: "services", reason: services.join(", ") }] : []),
     ...(machine.isReady() ? [] : [{ name: "nodeReady", reason: host.sick ?? `node "${facts.node}" is not ready` }]),
   ];
-  return { stage: waits ? "booting" : "running", ready: unmet.length === 0, unmet };
+  return { stage: waits || !boot.isFinished() ? "booting" : "running", ready: unmet.length === 0, unmet };
 }
 
 /** How many GPUs are not on the bus, without a fault that the driver has logged. */

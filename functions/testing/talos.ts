@@ -3,7 +3,7 @@ import { present, publicFactory } from "#events";
 import { wipeSystem } from "./boot.ts";
 import { lineOf } from "./configs.ts";
 import type { FakeMachine } from "./machine.ts";
-import { addressesOf, missingGpusOf, servicesOf, statusOf } from "./symptoms.ts";
+import { addressesOf, bootErrorsOf, missingGpusOf, servicesOf, statusOf } from "./symptoms.ts";
 import type { FakeDisk, FakeSystem } from "./system.ts";
 import { createFakeConfiguration } from "./talos-configuration.ts";
 import type { TalosContext } from "./talos-context.ts";
@@ -62,6 +62,7 @@ export function createFakeTalos(context: TalosContext): Talos {
       }),
     status: () => read("status", status),
     services: () => read("services", () => servicesOf(machine)),
+    bootErrors: () => read("boot errors", () => bootErrorsOf(machine)),
     upgradePending: () => read("upgrade pending", () => system.upgradePending),
     system: () => read("system information", who),
     disks: () => read("disks", () => system.disks.map(shown)),

@@ -1,0 +1,94 @@
+// Configurations that Talos accepts and cannot run, as recorded from Talos 1.13.9 (`sick-1.13`, `config-effects-1.13`).
+import { lineOf } from "./configs.ts";
+import type { FakeSystem } from "./system.ts";
+
+/** The mistakes that are in effect. Each is the value of the line with the same key in the fake configuration. */
+export interface Mistakes {
+  /** Such as `max-pod`. The kubelet exits at every start, until the line is removed. */
+  readonly badKubeletFlag?: string | undefined;
+  /** The machine is unreachable, until the line is removed. */
+  readonly badAddress?: string | undefined;
+  /** Such as `nut-client`. The extension's service waits until the line is removed, and a boot waits for that service. */
+  readonly unconfiguredExtension?: string | undefined;
+  /** Such as `listen-metric-urls`. etcd exits at every start. Talos reads etcd's arguments only at boot. */
+  readonly badEtcdFlag?: string | undefined;
+  /** Such as `/etc/multipath.conf`. The next boot stops before the kubelet and etcd start. */
+  readonly badFile?: string | undefined;
+  /** Such as `EPHEMERAL`, which has a plain file system and is to be encrypted. The next boot waits until the line is removed. */
+  readonly badVolume?: string | undefined;
+}
+
+export interface FakeBootSequence {
+  mistakes(): Mistakes;
+  /** Whether every service has been up in this boot. Until then, Talos reports the stage `booting`. */
+  isFinished(): boolean;
+  allowsKubelet(): boolean;
+  allowsEtcd(): boolean;
+  /** Called when Talos starts to boot with the configuration on its disk. Its services start in `inMs` milliseconds. */
+  start(inMs: number): void;
+}
+
+interface Host {
+  readonly system: FakeSystem;
+  readonly isControlPlane: boolean;
+  /** Makes a change after the machine has recorded its state. */
+  change(work: () => void): void;
+  /** Schedules an event of the current boot. */
+  later(ms: number, happen: () => void): void;
+  restart(how: "firmware"): void;
+}
+
+/** `BootTimeout` and `FailurePauseTimeout` in pkg/machinery/constants/constants.go of Talos 1.13.9. Talos reboots after either. */
+const bootTimeoutMs = 70 * 60_000;
+const failurePauseMs = 35 * 60_000;
+
+/** Follows `system.configuration`, whoever sets it. */
+export function createFakeBootSequence(host: Host): FakeBootSequence {
+  const { system } = host;
+  let configuration = system.configuration;
+  let mistakes: Mistakes = {};
+  let isFinished = true;
+  const isStopped = (): boolean => mistakes.badFile !== undefined || mistakes.badVolume !== undefined;
+  const allowsKubelet = (): boolean => !isStopped() && mistakes.badKubeletFlag === undefined;
+  const allowsEtcd = (): boolean => !isStopped() && mistakes.badEtcdFlag === undefined;
+  // `StartAllServices` in internal/app/machined/pkg/runtime/v1alpha1/v1alpha1_sequencer_tasks.go waits for extensions too.
+  const canFinish = (): boolean => allowsKubelet() && allowsEtcd() && mistakes.unconfiguredExtension === undefined;
+
+  const configure = (text: string | undefined): void => {
+    configuration = text;
+    mistakes = {
+      ...mistakes,
+      badKubeletFlag: lineOf(text, "badKubeletFlag"),
+      badAddress: lineOf(text, "badAddress"),
+      unconfiguredExtension: lineOf(text, "unconfiguredExtension"),
+      // Talos retries a failed volume when its configuration changes (internal/app/machined/pkg/controllers/block/volume_manager.go).
+      badVolume: mistakes.badVolume && lineOf(text, "badVolume"),
+    };
+    isFinished ||= canFinish();
+  };
+  Object.defineProperty(system, "configuration", {
+    get: () => configuration,
+    set: (text: string | undefined) => host.change(() => configure(text)),
+  });
+
+  return {
+    mistakes: () => mistakes,
+    isFinished: () => isFinished,
+    allowsKubelet,
+    allowsEtcd,
+    start(inMs) {
+      mistakes = {
+        ...mistakes,
+        badEtcdFlag: host.isControlPlane ? lineOf(configuration, "badEtcdFlag") : undefined,
+        badFile: lineOf(configuration, "badFile"),
+        badVolume: lineOf(configuration, "badVolume"),
+      };
+      isFinished = canFinish();
+      // The wait for a volume has no timeout.
+      if (isFinished || mistakes.badVolume !== undefined) return;
+      host.later(inMs + (mistakes.badFile === undefined ? bootTimeoutMs : failurePauseMs), () => {
+        if (!isFinished) host.restart("firmware");
+      });
+    },
+  };
+}
