@@ -56,7 +56,7 @@ export interface TalosService {
   readonly state: string;
   /** Absent if it has no health check, or that has not run yet. */
   readonly healthy?: boolean;
-  /** Its last event. */
+  /** Its last event; or, if it has not recovered from a crash, that crash with the error that the program logged. */
   readonly message?: string;
 }
 
@@ -64,7 +64,7 @@ export interface TalosService {
 export interface UnappliedSettings {
   /** Sysctls and sysfs keys as Talos names them, such as `proc.sys.net.core.somaxconn`. */
   readonly parameters: readonly string[];
-  /** Kernel modules that are neither loaded nor built in. */
+  /** Kernel modules that Talos has failed to load. */
   readonly modules: readonly string[];
 }
 
@@ -79,6 +79,16 @@ export interface BootError {
   /** The machine configuration causes the error, so the next boot would fail too. False for a failing disk, or an unknown cause. */
   readonly isConfiguration: boolean;
 }
+
+/** One run of the installer for an upgrade. */
+export type InstallerRun = {
+  /** Opaque. It distinguishes two runs of the same image. */
+  readonly id: string;
+  /** As it was passed to `upgrade`. */
+  readonly image: string;
+  /** Absent while the installer runs; -1 if Talos could not start it, or lost track of it. */
+  readonly exitCode?: number;
+};
 
 /** SMBIOS values as Talos reads them, with the uuid in lower case. Empty values are left out. */
 export interface SystemInformation {
@@ -185,4 +195,29 @@ export type TalosFact =
 export interface SequenceEnd {
   readonly end: "refused" | "canceled" | "failed" | "done" | "lost";
   readonly seen: string;
+}
+
+export interface EtcdMember {
+  /** 16 hexadecimal digits, as etcdctl shows them. */
+  readonly id: string;
+  /** Empty until the member has started once. */
+  readonly name: string;
+  readonly learner: boolean;
+  readonly peerUrls: readonly string[];
+}
+
+export interface EtcdStatus {
+  readonly member: string;
+  /** `undefined` when this member knows no leader: there is no quorum. */
+  readonly leader: string | undefined;
+  readonly learner: boolean;
+  readonly errors: readonly string[];
+  readonly dbSize: number;
+  readonly raftIndex: bigint;
+  readonly raftApplied: bigint;
+}
+
+export interface EtcdAlarm {
+  readonly member: string;
+  readonly alarm: "no-space" | "corrupt" | "unknown";
 }

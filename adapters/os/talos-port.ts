@@ -1,7 +1,11 @@
 import type { Permit } from "#events";
 import type {
   BootError,
+  EtcdAlarm,
+  EtcdMember,
+  EtcdStatus,
   Extension,
+  InstallerRun,
   MachineStatus,
   PciDevice,
   SequenceEnd,
@@ -58,6 +62,8 @@ export interface Talos {
   version(signal?: AbortSignal): Promise<TalosVersion>;
   /** Changes at every kernel start, including kexec. Needs os:admin before 1.14. */
   bootId(signal?: AbortSignal): Promise<string>;
+  /** An opaque value that changes at every boot, and that every role may read. Never compare it with a boot id. */
+  bootMarker?(signal?: AbortSignal): Promise<string>;
   /** How long its kernel has run. Needs os:admin. */
   uptimeMs?(signal?: AbortSignal): Promise<number>;
   /** The Image Factory schematic of the running image; `undefined` for an image that was not built by a factory. */
@@ -69,13 +75,17 @@ export interface Talos {
   /** Check stage and ready together: most stages always report "ready". */
   status(signal?: AbortSignal): Promise<MachineStatus>;
   services?(signal?: AbortSignal): Promise<readonly TalosService[]>;
+  /** Empty unless the stage is `booting`. A service that crashes or waits is in `services`. */
   bootErrors?(signal?: AbortSignal): Promise<readonly BootError[]>;
+  /** Talos needs a few seconds to apply a new configuration, so read this after the change has settled. */
   unappliedSettings?(signal?: AbortSignal): Promise<UnappliedSettings>;
   /**
    * True in the first boot after an upgrade, until the machine is ready. If that boot fails, the old version boots again. From 1.13 on it
    * is false between the installation and the reboot: Talos does not show that a system is waiting.
    */
   upgradePending(signal?: AbortSignal): Promise<boolean>;
+  /** The last upgrade that was started in this boot; `undefined` before 1.13, and if Talos's log of 1 MiB has none. */
+  lastUpgrade?(signal?: AbortSignal): Promise<InstallerRun | undefined>;
   system(signal?: AbortSignal): Promise<SystemInformation>;
   disks(signal?: AbortSignal): Promise<readonly TalosDisk[]>;
   /** Of its physical network cards. */
@@ -269,29 +279,4 @@ export interface DeadMember {
   readonly id: string;
   /** The member's name in etcd; empty if the member never started. */
   readonly name: string;
-}
-
-export interface EtcdMember {
-  /** 16 hexadecimal digits, as etcdctl shows them. */
-  readonly id: string;
-  /** Empty until the member has started once. */
-  readonly name: string;
-  readonly learner: boolean;
-  readonly peerUrls: readonly string[];
-}
-
-export interface EtcdStatus {
-  readonly member: string;
-  /** `undefined` when this member knows no leader: there is no quorum. */
-  readonly leader: string | undefined;
-  readonly learner: boolean;
-  readonly errors: readonly string[];
-  readonly dbSize: number;
-  readonly raftIndex: bigint;
-  readonly raftApplied: bigint;
-}
-
-export interface EtcdAlarm {
-  readonly member: string;
-  readonly alarm: "no-space" | "corrupt" | "unknown";
 }

@@ -4,6 +4,7 @@ import { createHost, type Faults, type Host } from "./host.ts";
 import { createKubelet } from "./kubelet.ts";
 import { type RackPower, startRackPower, type Ways, type WaysAround } from "./rack-power.ts";
 import { createTalosApi, plainSchematic, type TalosApi } from "./talos-api.ts";
+import { kubeletRuns } from "./talos-boot.ts";
 import type { TalosAuthority } from "./talos-cert.ts";
 import type { LabEtcd } from "./talos-etcd.ts";
 import type { DiscoveredMember, LabExtension } from "./talos-resources.ts";
@@ -29,6 +30,8 @@ export interface RackMachine extends Ways {
   readonly schematic?: string;
   /** Schematics that have NVIDIA's drivers in them: without one of these running its GPUs are not allocatable. @default its own */
   readonly nvidia?: readonly string[];
+  /** Further extensions of its image, such as `nut-client`. */
+  readonly extensions?: readonly string[];
   /** The first is for the system. @default one of half a terabyte */
   readonly disks?: readonly LabDisk[];
 }
@@ -121,9 +124,12 @@ export async function createRackBox(machine: RackMachine, address: string, aroun
     kubeconfig: around.kubeconfig,
     address,
     discovered: around.discovered,
-    extensionsOf: (schematic) => (schematic !== undefined && around.drivers.has(schematic) ? nvidiaOf(talos.os.running().version) : []),
+    extensionsOf: (schematic) => [
+      ...(schematic !== undefined && around.drivers.has(schematic) ? nvidiaOf(talos.os.running().version) : []),
+      ...(machine.extensions ?? []).map((extension) => ({ name: extension, version: "v1.0.0" })),
+    ],
   });
-  const kubelet = await createKubelet(host, () => talos.os.servicesRun());
+  const kubelet = await createKubelet(host, () => kubeletRuns(talos.os));
   const power = await startRackPower(machine, host, around);
   return {
     machine,

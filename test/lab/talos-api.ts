@@ -16,6 +16,7 @@ import { createMembership, type TalosMembership } from "./talos-member.ts";
 import { createTalosOs, type TalosOs, type TalosOsOptions } from "./talos-os.ts";
 import { type DiscoveredMember, type LabExtension, type LabResource, labResources } from "./talos-resources.ts";
 import { demandAllowed, hang } from "./talos-rules.ts";
+import { serviceCalls, servicesOf } from "./talos-services.ts";
 import { stateService } from "./talos-state.ts";
 import { createTalosStorage, type LabDisk, type TalosSlot, type TalosStorage } from "./talos-storage.ts";
 import { imageService, lifecycleService } from "./talos-upgrade.ts";
@@ -48,8 +49,6 @@ export interface LabScene {
   /** An etcd snapshot that was handed over for recovery. */
   uploaded: Buffer | undefined;
   minor(): number;
-  /** Those of the running system. */
-  extensions(): readonly LabExtension[];
   kubeconfig(): string;
 }
 
@@ -101,6 +100,7 @@ export async function createTalosApi(options: {
     clock,
     storage,
     slot: storage.slots.a ?? slot,
+    extensionsOf,
     startEtcd: async (pause) => membership?.start(pause),
     findsControlPlane: options.findsControlPlane,
     ...(options.firmware && { firmware: options.firmware }),
@@ -129,7 +129,6 @@ export async function createTalosApi(options: {
     snapshotBreaksAt: undefined,
     uploaded: undefined,
     minor: () => minorOf(os.running().version),
-    extensions: () => extensionsOf(os.running().schematic),
     kubeconfig: options.kubeconfig ?? (() => "apiVersion: v1\nkind: Config\nclusters: []\n"),
   };
   if (roleNow() === "control-plane" && storage.config !== undefined && options.member !== false) membership?.join();
@@ -156,6 +155,8 @@ export async function createTalosApi(options: {
       controlPlane: roleNow() === "control-plane",
     });
     const answer = await next(request);
+    // Talos logs every call with its duration, into a ring of 1 MiB (pkg/grpc/middleware/log/log.go).
+    if (os.boot.log.push(`machined OK [/${service}/${name}] 1.${calls.length}ms`) > 5000) os.boot.log.shift();
     if (os.faults.loseAnswer.has(name)) {
       for (const socket of sockets) socket.destroy();
     }
@@ -168,20 +169,19 @@ export async function createTalosApi(options: {
       os,
       minor: scene.minor(),
       role: roleNow(),
-      etcd: membership?.own()?.started === true,
+      services: servicesOf(scene).filter(({ state }) => state === "Running"),
       address,
       discovered: options.discovered?.(),
-      extensions: scene.extensions(),
     });
   const handler = connectNodeAdapter({
     interceptors: [guard],
     readMaxBytes: 32 * 1024 * 1024,
     contextValues: (request) => createContextValues().set(rolesKey, rolesOf(request as Http2ServerRequest)),
     routes(router) {
-      router.service(MachineService, { ...machineService(scene), ...etcdService(scene) });
+      router.service(MachineService, { ...machineService(scene), ...etcdService(scene), ...serviceCalls(scene) });
       router.service(ImageService, imageService(scene));
       router.service(LifecycleService, lifecycleService(scene));
-      router.service(State, stateService({ resources, minor: scene.minor, rolesKey }));
+      router.service(State, stateService({ resources, minor: scene.minor, rolesKey, createdAt: () => os.boot.startedAt }));
     },
   });
 

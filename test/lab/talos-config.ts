@@ -27,6 +27,16 @@ export interface LabConfig {
   readonly schedulable: boolean;
   /** Whether Talos installs Flannel. Real Talos does so by default, the lab only if the configuration names it. */
   readonly flannel: boolean;
+  /** The names of the extra arguments. */
+  readonly flags: Readonly<Record<"kubelet" | "etcd", readonly string[]>>;
+  /** Sysctls and sysfs keys, by the ids of their resources. */
+  readonly parameters: Readonly<Record<string, string>>;
+  readonly modules: readonly string[];
+  /** The paths of `machine.files` with `op: create`. */
+  readonly createdFiles: readonly string[];
+  readonly ephemeral: "xfs" | "luks";
+  /** The extensions that have an ExtensionServiceConfig. */
+  readonly configuredExtensions: readonly string[];
 }
 
 type Tree = Readonly<Record<string, unknown>>;
@@ -47,7 +57,9 @@ export function documentsOf(text: string): { documents: Tree[]; main: Tree | und
 export function readLabConfig(text: string): LabConfig | undefined {
   const { documents = [], main } = documentsOf(text) ?? {};
   if (documents.length === 0) return undefined;
-  const kind = (name: string) => documents.find((document) => document.kind === name);
+  const all = (name: string) => documents.filter((document) => document.kind === name);
+  const kind = (name: string) => all(name)[0];
+  const volume = all("VolumeConfig").find(({ name }) => name === "EPHEMERAL");
   const machine = tree(main?.machine);
   const cluster = tree(main?.cluster);
   const kubelet = tree(machine.kubelet);
@@ -73,8 +85,27 @@ export function readLabConfig(text: string): LabConfig | undefined {
     }),
     schedulable: cluster.allowSchedulingOnControlPlanes === true,
     flannel: cni.name === "flannel" || kind("KubeFlannelCNIConfig") !== undefined,
+    flags: {
+      kubelet: Object.keys(tree(kind("KubeletConfig")?.extraArgs ?? kubelet.extraArgs)),
+      etcd: Object.keys(tree(tree(cluster.etcd).extraArgs)),
+    },
+    parameters: {
+      ...prefixed("proc.sys.", machine.sysctls),
+      ...prefixed("proc.sys.", kind("SysctlConfig")?.params),
+      ...prefixed("sys.", machine.sysfs),
+      ...prefixed("sys.", kind("SysfsConfig")?.params),
+    },
+    modules: namesOf([...trees(tree(machine.kernel).modules), ...all("KernelModuleConfig")]),
+    createdFiles: trees(machine.files).flatMap(({ op, path }) => (op === "create" ? String(path) : [])),
+    ephemeral: volume?.encryption || tree(machine.systemDiskEncryption).ephemeral ? "luks" : "xfs",
+    configuredExtensions: namesOf(all("ExtensionServiceConfig")),
   };
 }
+
+const trees = (value: unknown): Tree[] => (Array.isArray(value) ? value.map(tree) : []);
+const namesOf = (items: readonly Tree[]): string[] => items.map(({ name }) => String(name));
+const prefixed = (prefix: string, map: unknown): Record<string, string> =>
+  Object.fromEntries(Object.entries(texts(map)).map(([key, value]) => [prefix + key, value]));
 
 function installOf(machine: Tree, unattended: Tree | undefined): LabConfig["install"] {
   if (unattended) {

@@ -1,27 +1,14 @@
 import { createHash } from "node:crypto";
-import { type Timestamp, timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { Code, type HandlerContext, type ServiceImpl } from "@connectrpc/connect";
 import type { MachineService } from "#adapters/os/talos/gen/machine_pb.ts";
 import type { LabScene } from "./talos-api.ts";
 import { hang, refuse } from "./talos-rules.ts";
 import { isWholeSnapshot } from "./talos-snapshot.ts";
 
-const running = (id: string) => ({
-  id,
-  state: "Running",
-  events: { events: [{ msg: "Health check successful" }] },
-  health: { healthy: true },
-});
-const waitingKubelet = { id: "kubelet", state: "Waiting", events: { events: [{ msg: "Waiting for time sync, network" }] }, health: {} };
-
 /** The calls of Talos's machine service that are about etcd. A call that etcd cannot answer gets no answer. */
 export function etcdService(scene: LabScene): Partial<ServiceImpl<typeof MachineService>> {
   const { os, etcd, clock, membership } = scene;
-  let failure: { msg: string; ts: Timestamp } | undefined;
-  os.onDown(() => {
-    failure = undefined;
-  });
-  const own = async ({ signal }: HandlerContext) => membership?.own() ?? hang(signal);
+  const own = async ({ signal }: HandlerContext) => (membership?.runs() && membership.own()) || hang(signal);
   const quorum = (context: HandlerContext) => (etcd?.quorate() ? own(context) : hang(context.signal));
 
   return {
@@ -30,16 +17,9 @@ export function etcdService(scene: LabScene): Partial<ServiceImpl<typeof Machine
       if (!membership || membership.hasData()) refuse(Code.AlreadyExists, "etcd data directory is not empty");
       scene.effects.push("bootstrap");
       const flaw = recoverEtcd ? flawOf(scene.uploaded, recoverSkipHashCheck) : undefined;
-      failure = flaw ? { msg: `Failed to run pre stage: ${flaw}`, ts: timestampFromMs(Math.round(clock.now())) } : undefined;
-      if (!failure) membership.begin(recoverEtcd ? scene.uploaded : undefined);
+      os.boot.etcdFailure = flaw ? { message: `Failed to run pre stage: ${flaw}`, at: clock.now() } : undefined;
+      if (!flaw) membership.begin(recoverEtcd ? scene.uploaded : undefined);
       return { messages: [{}] };
-    },
-    serviceList() {
-      const healthy = membership?.own() !== undefined;
-      const state = healthy ? "Running" : failure ? "Failed" : "Preparing";
-      const service = { id: "etcd", state, events: { events: failure ? [failure] : [] }, health: { healthy } };
-      const others = [running("apid"), running("containerd"), running("cri"), os.servicesRun() ? running("kubelet") : waitingKubelet];
-      return { messages: [{ services: [...(os.reading()?.role === "control-plane" ? [service] : []), ...others] }] };
     },
     async etcdMemberList({ queryLocal }, context) {
       // Talos asks the etcd of any control plane, unless it is told to ask its own.

@@ -15,6 +15,8 @@ export interface TalosFaults {
   readonly badVersions: Map<string, "crashes" | "hangs" | "needs-kexec">;
   /** How the installer ends: an exit code, or without one. */
   installer: number | "no-exit-code" | "refuses-late";
+  /** From 1.13 on, the installer of an upgrade keeps running while this is set. */
+  installerWaits: boolean;
   /** etcd cannot be bootstrapped yet. */
   notReadyToBootstrap: boolean;
   /** Methods, as `Reboot`, that are carried out and whose answer is lost with the connection. */
@@ -34,6 +36,7 @@ export const createTalosFaults = (): TalosFaults => ({
   drainHangs: false,
   badVersions: new Map(),
   installer: 0,
+  installerWaits: false,
   notReadyToBootstrap: false,
   loseAnswer: new Set(),
   silent: new Set(),

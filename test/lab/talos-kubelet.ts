@@ -1,4 +1,5 @@
 import type { LabKubelet } from "./kube-node.ts";
+import { kubeletRuns } from "./talos-boot.ts";
 import type { TalosOs } from "./talos-os.ts";
 
 /** The Kubernetes that a Talos brings where its configuration names no kubelet. */
@@ -22,7 +23,7 @@ export function kubeletOf(os: TalosOs, hasDrivers: (schematic: string | undefine
   const controlPlane = config.role === "control-plane";
   const { schematic, version } = os.running();
   return {
-    runs: os.servicesRun(),
+    runs: kubeletRuns(os),
     node: config.hostname ?? os.host.name,
     controlPlane,
     // Control planes set theirs as admins; a worker's kubelet may not set just any.

@@ -1,6 +1,7 @@
 import { ConfigLoadErrorEventSchema } from "#adapters/os/talos/gen/events_pb.ts";
 import type { Clock } from "#events";
 import type { StartHow } from "./host.ts";
+import { mountEphemeral, unknownFlag, waitForServices, writeUserFiles } from "./talos-boot.ts";
 import { readLabConfig } from "./talos-config.ts";
 import { installerSlot } from "./talos-installer.ts";
 import type { Found, TalosOs } from "./talos-os.ts";
@@ -126,9 +127,13 @@ async function install(life: Life, text: string): Promise<void> {
 async function runServices(life: Life): Promise<void> {
   const { os } = life;
   os.enter("booting", false);
+  await mountEphemeral(life);
+  await writeUserFiles(life);
+  os.boot.etcdFlag = unknownFlag(os, "etcd");
   life.runServices(true);
   await life.pause(life.readyMs);
-  if (os.reading()?.role === "control-plane") await life.startEtcd(life.pause);
+  if (os.reading()?.role === "control-plane" && os.boot.etcdFlag === undefined) await life.startEtcd(life.pause);
+  await waitForServices(life);
   if (os.stage() !== "booting") return;
   if (!life.nodeReady()) {
     os.enter("running", true);

@@ -9,18 +9,12 @@ import {
 } from "#adapters/os/talos/gen/machine_pb.ts";
 import type { LabScene } from "./talos-api.ts";
 import { applyConfiguration } from "./talos-apply.ts";
+import { loadedModules } from "./talos-kernel.ts";
 import { packKubeconfig } from "./talos-kubeconfig.ts";
 import { nameOf, refuse } from "./talos-rules.ts";
 import { pull, pullInto } from "./talos-upgrade.ts";
 
 const partitions = ["EFI", "BIOS", "BOOT", "META", "STATE", "EPHEMERAL"];
-
-/** The services that every Talos runs beside the kubelet. Its API neither starts nor restarts them. */
-const ownServices = ["apid", "auditd", "containerd", "cri", "dashboard", "machined", "syslogd", "udevd"];
-
-/** The service that an extension brings. */
-const serviceOf = ({ name }: { readonly name: string }): string =>
-  `ext-${name === "iscsi-tools" ? "iscsid" : name.startsWith("nvidia-container-toolkit") ? "nvidia-persistenced" : name}`;
 
 /** Talos's machine service over one simulated machine, without the calls about etcd: what it answers, and what it then does. */
 export function machineService(scene: LabScene): Partial<ServiceImpl<typeof MachineService>> {
@@ -41,13 +35,6 @@ export function machineService(scene: LabScene): Partial<ServiceImpl<typeof Mach
 
     applyConfiguration: (request) => ({ messages: [applyConfiguration(scene, request)] }),
 
-    serviceRestart({ id }) {
-      const own = [...ownServices, ...(os.reading()?.role === "control-plane" ? ["etcd", "trustd"] : [])];
-      if (own.includes(id)) refuse(Code.Unknown, `service "${id}" doesn't support restart operation via API`);
-      if (id !== "kubelet" && !scene.extensions().map(serviceOf).includes(id)) refuse(Code.Unknown, `service "${id}" not defined`);
-      scene.effects.push(`restart ${id}`);
-      return { messages: [{ resp: `Service "${id}" restarted` }] };
-    },
     reboot({ mode }) {
       scene.effects.push(`reboot ${nameOf(RebootRequest_Mode, mode)}`);
       return { messages: [{ actorId: os.begin("reboot", mode === RebootRequest_Mode.DEFAULT ? "kexec" : "firmware") }] };
@@ -121,6 +108,7 @@ export function machineService(scene: LabScene): Partial<ServiceImpl<typeof Mach
       if (gpu) yield data(`Model: \t\t ${gpu.model}\nIRQ:   \t\t 151\nGPU UUID: \t ${gpu.uuid}\nBus Location: \t ${gpu.address}\n`);
       else if (path === "/proc/sys/kernel/random/boot_id") yield data(`${os.host.bootId()}\n`);
       else if (path === "/proc/uptime") yield data(`${(os.host.uptimeMs() / 1000).toFixed(2)} 1207.53\n`);
+      else if (loadedModules(os).some((name) => path === `/sys/module/${name}/initstate`)) yield data("live\n");
       else refuse(Code.NotFound, `stat ${path}: no such file or directory`);
     },
     imagePull({ namespace, reference }) {

@@ -5,6 +5,8 @@ import type { TalosOs } from "./talos-os.ts";
 export interface TalosMembership {
   /** The member whose data is here, if the cluster still has it. */
   own(): LabMember | undefined;
+  /** The member is up. */
+  runs(): boolean;
   /** There is data here, of whichever cluster. */
   hasData(): boolean;
   join(options?: { learner?: boolean }): LabMember;
@@ -25,9 +27,10 @@ export function createMembership(os: () => TalosOs, etcd: LabEtcd): TalosMembers
     return member;
   };
   /** A member counts only if it has its data and its etcd runs. */
-  const up = () => os().servicesRun() && membership.own() !== undefined;
+  const up = () => os().servicesRun() && os().boot.etcdFlag === undefined && membership.own() !== undefined;
   const membership: TalosMembership = {
     own: () => etcd.members.find(({ id }) => id === storage().member),
+    runs: up,
     hasData: () => storage().member !== undefined,
     join: (options) => keep(etcd.join(name(), up, options)),
     begin: (snapshot) => void keep(etcd.begin(name(), up, snapshot)),

@@ -1,10 +1,12 @@
 import { type MachineStatusEvent_MachineStage, MachineStatusEventSchema } from "#adapters/os/talos/gen/events_pb.ts";
 import type { Clock } from "#events";
 import type { BootOverride, Host, StartHow } from "./host.ts";
+import { type BootState, createBootState, type Unmet, unmetConditions } from "./talos-boot.ts";
 import { type LabConfig, readLabConfig } from "./talos-config.ts";
 import { createLabEvents, type LabEvents } from "./talos-events.ts";
 import { createTalosFaults, type TalosFaults } from "./talos-faults.ts";
 import { type Life, live } from "./talos-life.ts";
+import type { LabExtension } from "./talos-resources.ts";
 import { runSequence, type Sequence } from "./talos-sequence.ts";
 import type { TalosSlot, TalosStorage } from "./talos-storage.ts";
 
@@ -17,12 +19,6 @@ export interface Found {
   readonly from: "disk" | "network" | "medium";
   /** Of the kernel. */
   readonly args: readonly string[];
-}
-
-/** A condition that keeps the machine from being ready. */
-export interface Unmet {
-  readonly name: string;
-  readonly reason: string;
 }
 
 /** Talos on one simulated machine: two slots, what starts when the machine does, and the sequences that bring it down. */
@@ -50,6 +46,9 @@ export interface TalosOs {
   upgradePending: boolean;
   /** The key as Talos last loaded it. Only this copy is a resource. */
   upgradeKeyLoaded: boolean;
+  boot: BootState;
+  /** Those of the running system. */
+  extensions(): readonly LabExtension[];
   stage(): string;
   ready(): boolean;
   unmet(): readonly Unmet[];
@@ -94,6 +93,7 @@ export interface TalosOsOptions {
   readonly nodeReady?: (node: string) => boolean;
   /** A control plane answers this worker. @default always */
   readonly findsControlPlane?: (() => boolean) | undefined;
+  readonly extensionsOf?: (schematic: string | undefined) => readonly LabExtension[];
   /** From the start of the system to running. @default 10 s */
   readonly readyMs?: number;
 }
@@ -178,13 +178,11 @@ export function createTalosOs(options: TalosOsOptions): TalosOs {
       storage.upgradePending = pending;
     },
     upgradeKeyLoaded: false,
+    boot: createBootState(clock.now()),
+    extensions: () => options.extensionsOf?.(running.schematic) ?? [],
     stage: () => stage,
     ready: () => ready && os.unmet().length === 0,
-    unmet() {
-      if (stage !== "booting" && stage !== "running") return [];
-      if (!ready && stage === "booting") return [{ name: "services", reason: "kubelet not healthy" }];
-      return isReady() ? [] : [{ name: "nodeReady", reason: `node "${nodeName()}" status is not available yet` }];
-    },
+    unmet: () => unmetConditions(os, ready, isReady()),
     serving: () => host.osUp() && open,
     starting: () => host.osUp() && (closed || (begun && !open)),
     servicesRun: () => os.serving() && services,
@@ -259,6 +257,7 @@ export function createTalosOs(options: TalosOsOptions): TalosOs {
     if (!stopped) life = new AbortController();
     [config, open, services, begun, closed, os.sequence] = [undefined, false, false, false, false, undefined];
     os.stored = undefined;
+    os.boot = createBootState(clock.now());
     events.clear();
   };
   const look = () => {

@@ -1,4 +1,5 @@
 import { stringify } from "yaml";
+import { kernelResources } from "./talos-kernel.ts";
 import type { TalosOs } from "./talos-os.ts";
 
 export interface LabResource {
@@ -31,12 +32,10 @@ export function labResources(scene: {
   os: TalosOs;
   minor: number;
   role: "control-plane" | "worker";
-  /** etcd runs on it. */
-  etcd: boolean;
+  /** Those that run. */
+  services: readonly { readonly id: string; readonly healthy?: boolean }[];
   address: string;
   discovered: readonly DiscoveredMember[] | undefined;
-  /** Of the running image. */
-  extensions: readonly LabExtension[];
 }): LabResource[] {
   const { os, minor, role, address } = scene;
   const { disks, slots, system } = os.storage;
@@ -63,11 +62,12 @@ export function labResources(scene: {
       image: id,
       metadata: { name: named, version: tag, author: `Image Factory (https://${factory})` },
     });
+  const ephemeral = os.boot.volumeError ? { phase: "failed", errorMessage: os.boot.volumeError } : { phase: "ready" };
   return [
     runtime("MachineStatuses.runtime", "machine", { stage: os.stage(), status: { ready: os.ready(), unmetConditions: os.unmet() } }),
     runtime("Versions.runtime", "version", { version, ...(minor >= 13 && { name: "Talos" }) }),
-    ...scene.extensions.map((one, index) => extension(String(index), one.name, one.version)),
-    ...(schematic ? [extension(String(scene.extensions.length), "schematic", schematic)] : []),
+    ...os.extensions().map((one, index) => extension(String(index), one.name, one.version)),
+    ...(schematic ? [extension(String(os.extensions().length), "schematic", schematic)] : []),
     ...(schematic && minor >= 14 ? [runtime("ImageFactorySchematics.runtime", "image-factory-schematic", { schematicId: schematic })] : []),
     runtime("SecurityStates", "securitystate", { secureBoot }),
     runtime("BootIDs.runtime", "boot-id", { bootID: os.host.bootId() }),
@@ -75,11 +75,9 @@ export function labResources(scene: {
     link("lo", { type: "loopback", hardwareAddr: "00:00:00:00:00:00" }),
     link("dummy0", { kind: "dummy", hardwareAddr: "56:00:00:00:00:01", linkState: false }),
     ...os.host.macs.map((mac, index) => link(`eno${index + 1}`, { hardwareAddr: mac, permanentAddr: mac, driver: "igb" })),
-    ...[
-      ...(os.config !== undefined || minor >= 13 ? ["apid"] : []),
-      ...(os.servicesRun() ? ["kubelet"] : []),
-      ...(scene.etcd ? ["etcd"] : []),
-    ].map((service) => runtime("Services.v1alpha1", service, { running: true, healthy: true, unknown: false })),
+    ...scene.services.map(({ id, healthy = false }) => runtime("Services.v1alpha1", id, { running: true, healthy, unknown: false })),
+    ...kernelResources(os),
+    ...(os.config === undefined ? [] : [runtime("VolumeStatuses.block", "EPHEMERAL", ephemeral)]),
     ...(os.upgradeKeyLoaded ? [runtime("MetaKeys.runtime", "0x06", { value: "A" })] : []),
     hardware("SystemInformations", "systeminformation", {
       manufacturer: identity.manufacturer,

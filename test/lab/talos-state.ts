@@ -1,3 +1,4 @@
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { Code, type ContextKey, type HandlerContext, type ServiceImpl } from "@connectrpc/connect";
 import type { State } from "#adapters/os/talos/gen/cosi_pb.ts";
 import { definitionOf, kindsOf } from "./talos-kinds.ts";
@@ -8,6 +9,7 @@ import { refuse } from "./talos-rules.ts";
 export function stateService(options: {
   resources: () => readonly LabResource[];
   minor: () => number;
+  createdAt: () => number;
   rolesKey: ContextKey<readonly string[] | undefined>;
 }): ServiceImpl<typeof State> {
   const { resources, minor, rolesKey } = options;
@@ -26,6 +28,7 @@ export function stateService(options: {
         id: resource.id,
         version: "1",
         phase: "running",
+        created: timestampFromMs(Math.round(options.createdAt())),
         // This tells talosctl that the spec is a YAML string.
         annotations: resource.text !== undefined && minor() >= 12 ? { "talos.dev/yaml-spec": "1" } : {},
       },

@@ -1,4 +1,4 @@
-import type { LabConfig } from "./talos-config.ts";
+import { type LabConfig, readLabConfig } from "./talos-config.ts";
 
 /** One of the two systems on the disk. */
 export interface TalosSlot {
@@ -37,6 +37,8 @@ export interface TalosStorage {
   config: string | undefined;
   /** META: the boot after an upgrade is not confirmed yet. */
   upgradePending: boolean;
+  /** How EPHEMERAL is formatted; `undefined` until the first boot after a wipe. */
+  ephemeral: LabConfig["ephemeral"] | undefined;
   /** EPHEMERAL: the etcd member whose data this is. */
   member: bigint | undefined;
   /** EPHEMERAL: the kubelet has its serving certificate. */
@@ -85,6 +87,7 @@ export function createTalosStorage(options: { disks?: LabDisk[]; slot: TalosSlot
     storage.disks = storage.disks.map((disk) => (disk.id === id ? { ...disk, signatures } : disk));
   };
   const loseEphemeral = () => {
+    storage.ephemeral = undefined;
     storage.member = undefined;
     storage.certified = false;
   };
@@ -95,6 +98,7 @@ export function createTalosStorage(options: { disks?: LabDisk[]; slot: TalosSlot
     next: "a",
     config,
     upgradePending: false,
+    ephemeral: readLabConfig(config ?? "")?.ephemeral,
     member: undefined,
     certified: slot !== undefined,
     writes: [],

@@ -2,7 +2,9 @@ import { createHash } from "node:crypto";
 import { Code, ConnectError, type ServiceImpl } from "@connectrpc/connect";
 import type { ImageService, LifecycleService } from "#adapters/os/talos/gen/image_pb.ts";
 import type { LabScene } from "./talos-api.ts";
+import type { TalosFaults } from "./talos-faults.ts";
 import { installerSlot } from "./talos-installer.ts";
+import { refuse } from "./talos-rules.ts";
 import type { TalosSlot } from "./talos-storage.ts";
 
 /** Pulls an installer image as a registry gives it; throws where there is none with this name. */
@@ -41,23 +43,42 @@ export function imageService(scene: LabScene): ServiceImpl<typeof ImageService> 
 export function lifecycleService(scene: LabScene): ServiceImpl<typeof LifecycleService> {
   const { os } = scene;
   return {
-    async *upgrade({ source }, context) {
-      const name = source?.imageName;
+    async *upgrade({ source }) {
+      const name = source?.imageName ?? "";
+      if (os.boot.isInstalling) refuse(Code.FailedPrecondition, "another installation/upgrade is already in progress");
       const image = [...scene.pulled].find((one) => one === name || digested(one) === name);
-      if (!image) throw new ConnectError(`image ${name} not found in the store`, Code.NotFound);
-      if (!os.slots.a && !os.slots.b) throw new ConnectError("Talos is not installed", Code.FailedPrecondition);
+      if (!image) refuse(Code.NotFound, `image ${name} not found in the store`);
+      if (!os.slots.a && !os.slots.b) refuse(Code.FailedPrecondition, "Talos is not installed");
       scene.effects.push(`upgrade ${image}`);
       const say = (value: string) => ({ progress: { response: { case: "message" as const, value } } });
+      const installer = runInstaller(scene, name, pull(scene, image));
       yield say("running pre-flight checks");
-      await scene.clock.sleep(100, context.signal);
-      if (os.faults.installer === "refuses-late") throw new ConnectError("installer is gone", Code.FailedPrecondition);
-      if (os.faults.installer === 0) {
-        os.install(pull(scene, image));
-        os.upgradePending = true;
-        yield say("installation complete");
-      } else yield say("error: disk is full");
-      if (os.faults.installer !== "no-exit-code")
-        yield { progress: { response: { case: "exitCode" as const, value: os.faults.installer } } };
+      const end = await installer;
+      if (end === "refuses-late") refuse(Code.FailedPrecondition, "installer is gone");
+      yield say(end === 0 ? "installation complete" : "error: disk is full");
+      if (end !== "no-exit-code") yield { progress: { response: { case: "exitCode" as const, value: end } } };
     },
   };
+}
+
+/** The installer runs to its end also if the client disconnects (1.13.9 and 1.14: container.go and lifecycle.go in internal/app/lifecycle). */
+async function runInstaller({ clock, minor, os }: LabScene, name: string, slot: TalosSlot): Promise<TalosFaults["installer"]> {
+  const { boot } = os;
+  const log = (plain: string, structured: string): void => {
+    boot.log.push(minor() < 14 ? `[talos] ${plain}` : `${new Date(clock.now()).toISOString()} \u001b[34mINFO\u001b[0m ${structured}`);
+  };
+  const disk = `/dev/${os.storage.system}`;
+  log(`starting upgrade: installer_image=${name}, disk=${disk}`, `starting upgrade {"installer_image": "${name}", "disk": "${disk}"}`);
+  boot.isInstalling = true;
+  do await clock.sleep(100);
+  while (os.faults.installerWaits && os.boot === boot);
+  boot.isInstalling = false;
+  const end = os.boot === boot ? os.faults.installer : "no-exit-code";
+  if (end === 0) {
+    os.install(slot);
+    os.upgradePending = true;
+    log("upgrade completed successfully: exit_code=0", 'upgrade completed {"exit_code": 0}');
+  } else if (typeof end === "number") log(`upgrade failed: exit_code=${end}`, `upgrade failed {"exit_code": ${end}}`);
+  else boot.log.push("machined Internal [/machine.LifecycleService/Upgrade] 100ms stream rpc error: code = Internal");
+  return end;
 }

@@ -1,7 +1,9 @@
+import { Code, ConnectError } from "@connectrpc/connect";
 import { present } from "#events";
 import type { Extension, MachineStage, MachineStatus, SystemInformation, TalosMember, TalosNode } from "../port.ts";
-import { type Ask, checkedMessage } from "./client.ts";
+import { type Ask, type Call, checkedMessage } from "./client.ts";
 import { talosError } from "./failures.ts";
+import { State } from "./gen/cosi_pb.ts";
 import { MachineService } from "./gen/machine_pb.ts";
 import { getResource, type Kind, listResources } from "./resources.ts";
 import { flag, items, record, strings, text } from "./spec.ts";
@@ -12,7 +14,7 @@ const runtime = (type: string, id: string): Required<Kind> => ({ namespace: "run
 const bootIdPath = "/proc/sys/kernel/random/boot_id";
 
 /** Reads a small file of the machine, or the start of a large one. Needs os:admin. */
-export const readFileStart = (ask: Ask, path: string, call: { operation: string; signal: AbortSignal | undefined }): Promise<string> =>
+export const readFileStart = (ask: Ask, path: string, call: Call): Promise<string> =>
   ask(MachineService, call, async (calls, options) => {
     let read = "";
     for await (const chunk of calls.read({ path }, options)) {
@@ -37,6 +39,18 @@ export async function readBootId(ask: Ask, machine: string, signal: AbortSignal 
     `the machine answered ${seen}, which is not a boot id`,
   );
 }
+
+/**
+ * When Talos created its MachineStatus, to the nanosecond. It does that once in each boot. The kernel's boot time in SystemStat would not
+ * do: that moves whenever the clock is stepped.
+ */
+export const readBootMarker = (ask: Ask, signal: AbortSignal | undefined): Promise<string> =>
+  ask(State, { operation: "machine status", signal }, async (state, options) => {
+    const { resource } = await state.get(runtime("MachineStatuses", "machine"), options);
+    const created = resource?.metadata?.created;
+    if (!created) throw new ConnectError("the status has no creation time", Code.Internal);
+    return `${created.seconds}.${String(created.nanos).padStart(9, "0")}`;
+  });
 
 export async function readUptimeMs(ask: Ask, machine: string, signal: AbortSignal | undefined): Promise<number> {
   const operation = "uptime";

@@ -2,12 +2,14 @@ import { Code, ConnectError } from "@connectrpc/connect";
 import { type Clock, compareIdentity, DeviceError, type Identity, LightsoutError, readAll, withSerials } from "#events";
 import type { Talos } from "../port.ts";
 import { bootstrap, reboot, reset, restartService, rollback, shutdown } from "./acts.ts";
-import { type Client, checkedMessage, createClient } from "./client.ts";
+import { readBootErrors } from "./boot-errors.ts";
+import { type Client, createClient } from "./client.ts";
 import { applyConfiguration, diffConfiguration, dryRun, judgeConfiguration, readConfiguration, readStoredConfiguration } from "./config.ts";
 import { createEtcd } from "./etcd.ts";
 import { readEvents } from "./events.ts";
 import {
   readBootId,
+  readBootMarker,
   readExtensions,
   readMembers,
   readNode,
@@ -20,7 +22,10 @@ import {
 import { MachineService } from "./gen/machine_pb.ts";
 import type { TalosAddress } from "./handshake.ts";
 import { isNvidiaGpu, readDisks, readGpus, readMacs, readPciDevices } from "./hardware.ts";
+import { readUnappliedSettings } from "./kernel-settings.ts";
 import { unpackKubeconfig } from "./kubeconfig.ts";
+import { readLastUpgrade } from "./last-upgrade.ts";
+import { bytesOf, readDmesg } from "./logs.ts";
 import { createMaintenance } from "./maintenance.ts";
 import { readOrigin } from "./origin.ts";
 import { askPresence, verifyMaintenance, verifyOurs } from "./presence.ts";
@@ -102,12 +107,16 @@ export function createMachine(options: MachineOptions): { readonly talos: Talos;
     presence: async (signal) => await askPresence(address, trust(), { clock, timeoutMs: timeouts.connect, signal }),
     version: (signal) => readVersion(ask, machine, signal),
     bootId: (signal) => readBootId(ask, machine, signal),
+    bootMarker: (signal) => readBootMarker(ask, signal),
     uptimeMs: (signal) => readUptimeMs(ask, machine, signal),
     schematic: (signal) => readSchematic(ask, machine, signal),
     extensions: (signal) => readExtensions(ask, signal),
     origin: (signal) => readOrigin(client, signal),
     status: (signal) => readStatus(ask, signal),
-    services: (signal) => readServices(ask, signal),
+    services: (signal) => readServices(ask, clock, signal),
+    bootErrors: (signal) => readBootErrors(client, signal),
+    unappliedSettings: (signal) => readUnappliedSettings(client, signal),
+    lastUpgrade: (signal) => readLastUpgrade(client, signal),
     upgradePending: (signal) => readUpgradePending(ask, signal),
     system: (signal) => system(ask, signal),
     disks: (signal) => readDisks(ask, signal),
@@ -157,20 +166,8 @@ function checkValidity({ context, validFrom, expiresAt }: Talosconfig, now: numb
   });
 }
 
-async function* readDmesg(client: Client, which: { follow?: boolean; tail?: boolean }, signal: AbortSignal | undefined) {
-  const { follow = false, tail = false } = which;
-  const call = { operation: "dmesg", lasting: follow ? ("silent" as const) : undefined, signal };
-  for await (const line of client.listen(MachineService, call, (calls, options) => calls.dmesg({ follow, tail }, options))) {
-    yield Buffer.from(checkedMessage(line).bytes).toString("utf8").trimEnd();
-  }
-}
-
 /** Largest kubeconfig archive that is read, in bytes. */
 const maxArchiveBytes = 1024 * 1024;
-
-async function* bytesOf(chunks: AsyncIterable<Parameters<typeof checkedMessage>[0] & { readonly bytes: Uint8Array }>) {
-  for await (const chunk of chunks) yield checkedMessage(chunk).bytes;
-}
 
 async function readKubeconfig(client: Client, signal: AbortSignal | undefined): Promise<string> {
   return await client.ask(MachineService, { operation: "kubeconfig", signal }, async (calls, options) => {

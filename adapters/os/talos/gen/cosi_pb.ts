@@ -7,13 +7,15 @@
 
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
+import type { Timestamp } from "@bufbuild/protobuf/wkt";
+import { file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file cosi.proto.
  */
 export const file_cosi: GenFile = /*@__PURE__*/
-  fileDesc("Cgpjb3NpLnByb3RvEg1jb3NpLnJlc291cmNlIjkKCkdldFJlcXVlc3QSEQoJbmFtZXNwYWNlGAEgASgJEgwKBHR5cGUYAiABKAkSCgoCaWQYAyABKAkiOAoLR2V0UmVzcG9uc2USKQoIcmVzb3VyY2UYASABKAsyFy5jb3NpLnJlc291cmNlLlJlc291cmNlIi4KC0xpc3RSZXF1ZXN0EhEKCW5hbWVzcGFjZRgBIAEoCRIMCgR0eXBlGAIgASgJIjkKDExpc3RSZXNwb25zZRIpCghyZXNvdXJjZRgBIAEoCzIXLmNvc2kucmVzb3VyY2UuUmVzb3VyY2UiWAoIUmVzb3VyY2USKQoIbWV0YWRhdGEYASABKAsyFy5jb3NpLnJlc291cmNlLk1ldGFkYXRhEiEKBHNwZWMYAiABKAsyEy5jb3NpLnJlc291cmNlLlNwZWMiygEKCE1ldGFkYXRhEhEKCW5hbWVzcGFjZRgBIAEoCRIMCgR0eXBlGAIgASgJEgoKAmlkGAMgASgJEg8KB3ZlcnNpb24YBCABKAkSDQoFcGhhc2UYBiABKAkSPQoLYW5ub3RhdGlvbnMYCyADKAsyKC5jb3NpLnJlc291cmNlLk1ldGFkYXRhLkFubm90YXRpb25zRW50cnkaMgoQQW5ub3RhdGlvbnNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIi0KBFNwZWMSEgoKcHJvdG9fc3BlYxgBIAEoDBIRCgl5YW1sX3NwZWMYAiABKAkyiAEKBVN0YXRlEjwKA0dldBIZLmNvc2kucmVzb3VyY2UuR2V0UmVxdWVzdBoaLmNvc2kucmVzb3VyY2UuR2V0UmVzcG9uc2USQQoETGlzdBIaLmNvc2kucmVzb3VyY2UuTGlzdFJlcXVlc3QaGy5jb3NpLnJlc291cmNlLkxpc3RSZXNwb25zZTABYgZwcm90bzM");
+  fileDesc("Cgpjb3NpLnByb3RvEg1jb3NpLnJlc291cmNlIjkKCkdldFJlcXVlc3QSEQoJbmFtZXNwYWNlGAEgASgJEgwKBHR5cGUYAiABKAkSCgoCaWQYAyABKAkiOAoLR2V0UmVzcG9uc2USKQoIcmVzb3VyY2UYASABKAsyFy5jb3NpLnJlc291cmNlLlJlc291cmNlIi4KC0xpc3RSZXF1ZXN0EhEKCW5hbWVzcGFjZRgBIAEoCRIMCgR0eXBlGAIgASgJIjkKDExpc3RSZXNwb25zZRIpCghyZXNvdXJjZRgBIAEoCzIXLmNvc2kucmVzb3VyY2UuUmVzb3VyY2UiWAoIUmVzb3VyY2USKQoIbWV0YWRhdGEYASABKAsyFy5jb3NpLnJlc291cmNlLk1ldGFkYXRhEiEKBHNwZWMYAiABKAsyEy5jb3NpLnJlc291cmNlLlNwZWMi9wEKCE1ldGFkYXRhEhEKCW5hbWVzcGFjZRgBIAEoCRIMCgR0eXBlGAIgASgJEgoKAmlkGAMgASgJEg8KB3ZlcnNpb24YBCABKAkSDQoFcGhhc2UYBiABKAkSKwoHY3JlYXRlZBgHIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASPQoLYW5ub3RhdGlvbnMYCyADKAsyKC5jb3NpLnJlc291cmNlLk1ldGFkYXRhLkFubm90YXRpb25zRW50cnkaMgoQQW5ub3RhdGlvbnNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIi0KBFNwZWMSEgoKcHJvdG9fc3BlYxgBIAEoDBIRCgl5YW1sX3NwZWMYAiABKAkyiAEKBVN0YXRlEjwKA0dldBIZLmNvc2kucmVzb3VyY2UuR2V0UmVxdWVzdBoaLmNvc2kucmVzb3VyY2UuR2V0UmVzcG9uc2USQQoETGlzdBIaLmNvc2kucmVzb3VyY2UuTGlzdFJlcXVlc3QaGy5jb3NpLnJlc291cmNlLkxpc3RSZXNwb25zZTABYgZwcm90bzM", [file_google_protobuf_timestamp]);
 
 /**
  * @generated from message cosi.resource.GetRequest
@@ -148,6 +150,11 @@ export type Metadata = Message<"cosi.resource.Metadata"> & {
    * @generated from field: string phase = 6;
    */
   phase: string;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp created = 7;
+   */
+  created?: Timestamp | undefined;
 
   /**
    * @generated from field: map<string, string> annotations = 11;

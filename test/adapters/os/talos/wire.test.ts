@@ -33,7 +33,7 @@ test("the requests that Talos's protos have made bootstrap and upgrade a simulat
     ApplyConfiguration: "InvalidArgument",
     EtcdMemberList: { messages: [{ members: [{ hostname: "m1" }] }] },
   });
-  expect(seen.ServiceList.messages[0].services[0].state).toBe("Failed");
+  expect(seen.ServiceList.messages[0].services.find(({ id }) => id === "etcd").state).toBe("Failed");
   host.press("reset", "test");
   await until(() => expect(os.boots.at(-1)).toEqual({ how: "firmware", version: "v1.13.10" }));
 });
