@@ -129,6 +129,15 @@ export interface DiskSignature {
   readonly foreign: boolean;
 }
 
+/** A volume that Talos manages. */
+export interface TalosVolume {
+  /** Such as `EPHEMERAL` or `u-data`. */
+  readonly name: string;
+  readonly isReady: boolean;
+  /** Known only for a volume that is ready. */
+  readonly isEncrypted: boolean;
+}
+
 export interface PciDevice {
   /** Such as `0000:65:00.0`. */
   readonly address: string;

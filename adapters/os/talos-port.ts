@@ -19,6 +19,7 @@ import type {
   TalosPresence,
   TalosService,
   TalosVersion,
+  TalosVolume,
   UnappliedSettings,
 } from "./talos-facts.ts";
 
@@ -88,6 +89,8 @@ export interface Talos {
   lastUpgrade?(signal?: AbortSignal): Promise<InstallerRun | undefined>;
   system(signal?: AbortSignal): Promise<SystemInformation>;
   disks(signal?: AbortSignal): Promise<readonly TalosDisk[]>;
+  /** The volumes as they are now, whatever the configuration requests. */
+  volumes?(signal?: AbortSignal): Promise<readonly TalosVolume[]>;
   /** Of its physical network cards. */
   macs?(signal?: AbortSignal): Promise<readonly string[]>;
   pciDevices(signal?: AbortSignal): Promise<readonly PciDevice[]>;

@@ -30,7 +30,7 @@ export function createFakeTalosEtcd(context: TalosContext): Pick<Talos, "etcd" |
   const own = (operation: string): FakeMember => {
     requireControlPlane(operation);
     const member = etcd.of(name);
-    if (member && !machine.isStuck()) return member;
+    if (member && machine.canRunEtcd()) return member;
     throw noAnswer(operation);
   };
   const quorate = (operation: string): FakeMember => {

@@ -106,8 +106,8 @@ export async function writeUserFiles(life: Life): Promise<void> {
   const advice = "You can use talosctl apply-config or talosctl edit mc to fix the issues, error:";
   os.host.kernelLog.write(`[talos] task writeUserFiles (1/1): writeUserFiles failed, rebooting in 35 minutes. ${advice}`, "user");
   os.host.kernelLog.write(`create operation not allowed outside of /var: "${path}"`, "user");
-  // Talos 1.9.0 announces 35 minutes too, and waits 5.
-  await waitWhile(life, () => true, (isAtLeast(os.running().version, 1, 10) ? 35 : 5) * 60_000);
+  // Talos 1.9.0 to 1.13.0 announce 35 minutes too, and wait 5.
+  await waitWhile(life, () => true, (isAtLeast(os.running().version, 1, 13) ? 35 : 5) * 60_000);
 }
 
 /** The stage stays `booting` until every service is up, including extensions (StartAllServices in v1alpha1_sequencer_tasks.go). */

@@ -5,7 +5,8 @@ import { createGrpcTransport } from "@connectrpc/connect-node";
 import { expect, test } from "vitest";
 import { parse } from "yaml";
 import { EventsRequestSchema } from "#adapters/os/talos/gen/machine_pb.ts";
-import { callOf, callsOf, configOf, methodOf, type Recorded } from "#test/adapters/os/talos/recordings.ts";
+import { mistakes, reboot, rigWith, workerWith } from "#test/adapters/os/talos/misconfigured.ts";
+import { callOf, callsNamed, callsOf, configOf, methodOf, type Recorded, replay } from "#test/adapters/os/talos/recordings.ts";
 import { authority, createRig, type Rig, type RigOptions, until } from "#test/adapters/os/talos/rig.ts";
 import { createLabEtcd } from "./talos-etcd.ts";
 
@@ -46,10 +47,14 @@ async function send(transport: Transport, call: Recorded) {
   }
 }
 
-/** The lab must give the same status and the same words. It may leave fields out, but must not invent any. */
-async function compare({ box }: Rig, calls: readonly Recorded[], role = "os:admin") {
+function transportTo({ box }: Rig, role: string): Transport {
   const nodeOptions = { rejectUnauthorized: false, ...authority.client([role]) };
-  const transport = createGrpcTransport({ baseUrl: `https://127.0.0.1:${box.port}`, nodeOptions });
+  return createGrpcTransport({ baseUrl: `https://127.0.0.1:${box.port}`, nodeOptions });
+}
+
+/** The lab must give the same status and the same words. It may leave fields out, but must not invent any. */
+async function compare(rig: Rig, calls: readonly Recorded[], role = "os:admin") {
+  const transport = transportTo(rig, role);
   const words = (message: string) => message.replace(/\d{19,}|(?<=\+\+\+ b).*/gs, "");
   expect(calls).not.toEqual([]);
   for (const call of calls.filter(({ name }) => !Object.values(otherwise).some((names) => names.test(name)))) {
@@ -113,4 +118,68 @@ test("a worker that starts keeps its port closed until it finds a control plane"
   expect((await machine.presence()).is).toBe("silent");
   found = true;
   await until(async () => expect((await machine.presence()).is).toBe("ours"));
+});
+
+test("the lab answers as real Talos on a machine with disks", async () => {
+  const rig = await createRig();
+  await compare(
+    rig,
+    callsOf("metal-1.13").filter(({ name }) => !name.startsWith("os:operator")),
+  );
+  await compare(rig, callsNamed("metal-1.13", "os:operator"), "os:operator");
+});
+
+test("the lab refuses to stop the kubelet, and stops an extension", async () => {
+  const rig = await createRig();
+  const stop = { name: "stop", method: "machine.MachineService/ServiceStop", request: { id: "kubelet" }, responses: [], code: 2 };
+  await compare(rig, [{ ...stop, message: `service "kubelet" doesn't support stop operation via API` }]);
+  await send(transportTo(rig, "os:operator"), { ...stop, request: { id: "ext-iscsid" }, message: "" });
+  expect(await rig.machine.services()).toContainEqual(expect.objectContaining({ name: "ext-iscsid", state: "Finished" }));
+});
+
+test("the lab shows the upgrade key when real Talos does", async () => {
+  let isReady = true;
+  const rig = await createRig({ version: "v1.13.8", readyMs: 0, nodeReady: () => isReady });
+  const [pull, upgrade, ...reads] = callsOf("upgrade-1.13");
+  const imageName = await rig.machine.pullImage(pull.request.imageRef);
+  await compare(rig, [{ ...upgrade, request: { ...upgrade.request, source: { imageName } } }]);
+  await compare(rig, reads.slice(0, 3));
+  isReady = false;
+  await reboot(rig);
+  await compare(rig, reads.slice(3, 4));
+  isReady = true;
+  await until(() => expect(rig.os.upgradePending).toBe(false));
+  await compare(rig, reads.slice(4));
+});
+
+test("the lab shows changes without effect as real Talos does", async () => {
+  const effects = (...names: string[]) => callsNamed("config-effects-1.13", ...names);
+  const rig = await rigWith(mistakes.volume);
+  rig.os.tryConfig(mistakes.kernel, 3_600_000);
+  await compare(rig, effects("sysctls", "a sysctl", "modules", "a module", "the stored", "EPHEMERAL after"));
+  await reboot(rig);
+  await compare(rig, effects("EPHEMERAL in the next boot"));
+});
+
+const nutClient = "---\nkind: ExtensionServiceConfig\nname: nut-client\n";
+const hangKubelet = ({ os }: Rig) => Object.assign(os.boot, { kubeletHangs: true });
+
+test.each([
+  { scene: "on trial: the kubelet", config: mistakes.kubelet + nutClient },
+  { scene: "worker: the kubelet ends", config: mistakes.kubelet + nutClient, next: reboot },
+  { scene: "the kubelet hangs", config: workerWith() + nutClient, next: hangKubelet },
+  { scene: "control plane: etcd has", config: mistakes.etcd, isNodeReady: true },
+  { scene: "control plane: etcd ends", config: mistakes.etcd, next: reboot, isNodeReady: true },
+  { scene: "a file of", config: mistakes.file, next: reboot },
+  { scene: "EPHEMERAL is", config: mistakes.volume, next: reboot, name: "w2" },
+  { scene: "an extension waits", config: workerWith(), next: reboot, isNodeReady: true },
+])("the lab has the status and services of real Talos: $scene", async ({ config, isNodeReady = false, name = "w1", next, scene }) => {
+  const extensionsOf = () => (config === mistakes.etcd ? [] : [{ name: "nut-client", version: "v1.0.0" }]);
+  const rig = await rigWith(config, { name, extensionsOf, nodeReady: () => isNodeReady });
+  await next?.(rig);
+  const read = async ({ machine }: Rig) => ({
+    status: await machine.status(),
+    services: (await machine.services()).map((service) => ({ ...service, message: service.message?.split("exit code")[0] })),
+  });
+  expect(await read(rig)).toEqual(await read(await replay(callsNamed("sick-1.13", scene))));
 });

@@ -62,7 +62,9 @@ export function labResources(scene: {
       image: id,
       metadata: { name: named, version: tag, author: `Image Factory (https://${factory})` },
     });
-  const ephemeral = os.boot.volumeError ? { phase: "failed", errorMessage: os.boot.volumeError } : { phase: "ready" };
+  const ephemeral = os.boot.volumeError
+    ? { phase: "failed", errorMessage: os.boot.volumeError }
+    : { phase: "ready", ...(os.storage.ephemeral === "luks" && { encryptionProvider: "luks2" }) };
   return [
     runtime("MachineStatuses.runtime", "machine", { stage: os.stage(), status: { ready: os.ready(), unmetConditions: os.unmet() } }),
     runtime("Versions.runtime", "version", { version, ...(minor >= 13 && { name: "Talos" }) }),
@@ -77,7 +79,9 @@ export function labResources(scene: {
     ...os.host.macs.map((mac, index) => link(`eno${index + 1}`, { hardwareAddr: mac, permanentAddr: mac, driver: "igb" })),
     ...scene.services.map(({ id, healthy = false }) => runtime("Services.v1alpha1", id, { running: true, healthy, unknown: false })),
     ...kernelResources(os),
-    ...(os.config === undefined ? [] : [runtime("VolumeStatuses.block", "EPHEMERAL", ephemeral)]),
+    ...(os.config === undefined
+      ? []
+      : [runtime("VolumeStatuses.block", "EPHEMERAL", ephemeral), runtime("VolumeStatuses.block", "STATE", { phase: "ready" })]),
     ...(os.upgradeKeyLoaded ? [runtime("MetaKeys.runtime", "0x06", { value: "A" })] : []),
     hardware("SystemInformations", "systeminformation", {
       manufacturer: identity.manufacturer,

@@ -52,7 +52,7 @@ def refusal(call, request, timeout=60):
 seen["unknownKey"] = refusal(machine.ApplyConfiguration, pb.ApplyConfigurationRequest(data=b"machine: {a: 1}", mode="AUTO", dry_run=True))
 seen["beforeBootstrap"] = refusal(machine.EtcdStatus, Empty(), timeout=0.2)
 machine.Bootstrap(pb.BootstrapRequest(recover_etcd=True))
-seen["withoutSnapshot"] = machine.ServiceList(Empty()).messages[0].services[0].state
+seen["withoutSnapshot"] = next(one.state for one in machine.ServiceList(Empty()).messages[0].services if one.id == "etcd")
 machine.Bootstrap(pb.BootstrapRequest())
 seen["members"] = [member.hostname for member in machine.EtcdMemberList(pb.EtcdMemberListRequest()).messages[0].members]
 seen["archive"] = tarfile.open(fileobj=io.BytesIO(b"".join(part.bytes for part in machine.Kubeconfig(Empty())))).getnames()

@@ -1,6 +1,7 @@
 import type { BootError } from "../port.ts";
 import type { Client } from "./client.ts";
 import { readStatus } from "./facts.ts";
+import { volumeStatuses } from "./hardware.ts";
 import { readDmesg } from "./logs.ts";
 import { listResources } from "./resources.ts";
 import { text } from "./spec.ts";
@@ -23,11 +24,7 @@ export async function readBootErrors(client: Client, signal: AbortSignal | undef
 }
 
 async function readFailedVolumes({ ask }: Client, signal: AbortSignal | undefined): Promise<BootError[]> {
-  const volumes = await listResources(
-    ask,
-    { namespace: "runtime", type: "VolumeStatuses.block.talos.dev" },
-    { operation: "volumes", signal },
-  );
+  const volumes = await listResources(ask, volumeStatuses, { operation: "volumes", signal });
   return volumes
     .filter(({ id, spec }) => neededVolume.test(id) && text(spec.phase) === "failed")
     .map(({ id, spec }) => {

@@ -1,5 +1,5 @@
 import { present } from "#events";
-import type { DiskSignature, PciDevice, TalosDisk, TalosGpus } from "../port.ts";
+import type { DiskSignature, PciDevice, TalosDisk, TalosGpus, TalosVolume } from "../port.ts";
 import type { Ask } from "./client.ts";
 import { readExtensions, readFileStart } from "./facts.ts";
 import { talosError } from "./failures.ts";
@@ -42,6 +42,18 @@ function signatureOf(volume: string, spec: Spec): DiskSignature | undefined {
   const own = partition !== undefined && ownLabels.test(partition);
   const foreign = !own && !tables.includes(found);
   return { volume, found, foreign, ...present({ label: partition ?? text(spec.label) }) };
+}
+
+/** The resources with the state of each volume. */
+export const volumeStatuses = { namespace: "runtime", type: "VolumeStatuses.block.talos.dev" };
+
+/** Reads the volumes that Talos manages. */
+export async function readVolumes(ask: Ask, signal: AbortSignal | undefined): Promise<readonly TalosVolume[]> {
+  return (await listResources(ask, volumeStatuses, { operation: "volumes", signal })).map(({ id, spec }) => ({
+    name: id,
+    isReady: text(spec.phase) === "ready",
+    isEncrypted: (text(spec.encryptionProvider) ?? "none") !== "none",
+  }));
 }
 
 export async function readPciDevices(ask: Ask, signal: AbortSignal | undefined): Promise<readonly PciDevice[]> {

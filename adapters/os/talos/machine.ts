@@ -21,7 +21,7 @@ import {
 } from "./facts.ts";
 import { MachineService } from "./gen/machine_pb.ts";
 import type { TalosAddress } from "./handshake.ts";
-import { isNvidiaGpu, readDisks, readGpus, readMacs, readPciDevices } from "./hardware.ts";
+import { isNvidiaGpu, readDisks, readGpus, readMacs, readPciDevices, readVolumes } from "./hardware.ts";
 import { readUnappliedSettings } from "./kernel-settings.ts";
 import { unpackKubeconfig } from "./kubeconfig.ts";
 import { readLastUpgrade } from "./last-upgrade.ts";
@@ -120,6 +120,7 @@ export function createMachine(options: MachineOptions): { readonly talos: Talos;
     upgradePending: (signal) => readUpgradePending(ask, signal),
     system: (signal) => system(ask, signal),
     disks: (signal) => readDisks(ask, signal),
+    volumes: (signal) => readVolumes(ask, signal),
     macs: (signal) => readMacs(ask, signal),
     pciDevices: (signal) => readPciDevices(ask, signal),
     nvidiaGpus: async (signal) => (await readPciDevices(ask, signal)).filter(isNvidiaGpu).length,

@@ -26,7 +26,8 @@ export interface Recorded {
 
 /**
  * What Talos 1.12.11 and 1.13.9 answered in containers; `zless` shows the file. A container has no hardware, so `resources` are invented
- * values as Talos's own code encodes them. All secrets in it were made for the recording.
+ * values as Talos's own code encodes them. All secrets in it were made for the recording. The recordings upgrade, sick,
+ * config-effects and metal are from Talos 1.13.9 in QEMU.
  */
 const recordings: {
   calls: Record<string, Recorded[]>;
@@ -39,6 +40,10 @@ export const callsOf = (recording: string): Recorded[] => recordings.calls[recor
 /** The first call with this name. */
 export const callOf = (recording: string, name: string): Recorded =>
   callsOf(recording).find((call) => call.name === name) ?? expect.unreachable(name);
+
+/** The calls whose names begin with one of these texts. */
+export const callsNamed = (recording: string, ...names: string[]): Recorded[] =>
+  callsOf(recording).filter((call) => names.some((name) => call.name.startsWith(name)));
 
 /** The configuration that a call has sent. */
 export const configOf = ({ request }: Recorded): string => Buffer.from(String(request.data), "base64").toString();
