@@ -1,9 +1,10 @@
 import { hash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
+import { hidden } from "./arguments.ts";
 import { decodeDocuments } from "./decode.ts";
 import { type Document, identityOf, isMap, parseDocuments } from "./documents.ts";
 import { secondsOf } from "./forms.ts";
-import { hidden, isHiddenKey, isHiddenKind, withoutSecrets } from "./hide.ts";
+import { isHiddenKey, isHiddenKind, withoutSecrets } from "./hide.ts";
 import { releaseOf, type Shape, shapeAt, shapeOf } from "./release.ts";
 import { meaningOf } from "./scalars.ts";
 
@@ -24,8 +25,8 @@ const names = ["name", "interface", "deviceSelector", "mountPath", "vlanId", "ho
 
 /**
  * Returns the differences between two configurations; empty when they mean the same. The order of keys, of documents, and of list items
- * with a name does not matter. A key that is empty or null counts as absent, because Talos drops it. The result shows no secret. Throws
- * `LO_MACHINE_CONFIG` for a text that cannot be read.
+ * with a name does not matter. An empty field counts as absent, because Talos drops it, but an empty entry in a map with free keys is a
+ * value. The result shows no secret. Throws `LO_MACHINE_CONFIG` for a text that cannot be read.
  */
 export function diffConfig(declared: string | readonly Document[], running: string | readonly Document[]): ConfigDifference[] {
   const [left, right] = [read(declared, "the declared configuration"), read(running, "the running configuration")];
@@ -35,25 +36,45 @@ export function diffConfig(declared: string | readonly Document[], running: stri
   );
 }
 
-/** A short hash of what a configuration means. */
+/** A short hash of what a configuration means. Journals store it: if it changes, raise the revisions of the functions that use it. */
 export const fingerprint = (config: string): string =>
   hash("sha256", json(plain(Object.fromEntries(read(config, "the configuration")))), "hex").slice(0, 12);
 
 function read(config: string | readonly Document[], name: string): ReadonlyMap<string, unknown> {
   const { documents } = decodeDocuments(typeof config === "string" ? parseDocuments(config, name) : config, releaseOf());
-  return new Map(documents.map((document) => [identityOf(document), inOneSpelling(document, shapeOf(document, releaseOf()))]));
+  const unify = (document: Document): unknown => asField("", inOneSpelling(document, shapeOf(document, releaseOf())), undefined);
+  return new Map(documents.map((document) => [identityOf(document), unify(document)]));
 }
 
-/** talosctl writes `5m` as `5m0s`, and 0 for some numbers that nobody has set. */
+/** Fields that select something by being there, such as the kind of a disk's key in `tpm: {}`. */
+const selectors = new Set(["nodeID", "tpm", "tmpfs"]);
+
+/** Removes what means nothing, and unifies the rest. talosctl writes `5m` as `5m0s`, and 0 for some numbers that nobody has set. */
 function inOneSpelling(value: unknown, shape: Shape | undefined): unknown {
-  if (!shape || shape.is === "interface") return value;
-  if (Array.isArray(value)) return value.map((item) => inOneSpelling(item, shape.of));
+  if (shape?.is === "interface") return value;
+  if (Array.isArray(value)) return value.map((item) => inOneSpelling(item, shape?.of));
   if (isMap(value)) {
-    const entries = Object.entries(value).filter(([key, item]) => item !== 0 || !shape.keys?.[key] || shape.keys[key].pointer);
-    return Object.fromEntries(entries.map(([key, item]) => [key, inOneSpelling(item, shapeAt(shape, key))]));
+    const entries = Object.entries(value).map(([key, item]) => {
+      const inner = shapeAt(shape, key);
+      const unified = inOneSpelling(item, inner);
+      return [key, shape?.is === "map" ? unified : asField(key, unified, inner)];
+    });
+    return Object.fromEntries(entries.filter(([, item]) => item !== undefined));
   }
-  const seconds = shape.is === "Duration" ? secondsOf(String(value)) : undefined;
+  const seconds = shape?.is === "Duration" ? secondsOf(String(value)) : undefined;
   return seconds === undefined ? value : `${seconds}s`;
+}
+
+/** Fields that are written as a map, with nothing set in it. They count as absent, but their keys are still compared one by one. */
+const blankMaps = new WeakSet<object>();
+const isAbsent = (value: unknown): boolean => value === undefined || (isMap(value) && blankMaps.has(value));
+
+/** Talos cannot tell an empty field of a struct from an absent one. */
+function asField(key: string, value: unknown, shape: Shape | undefined): unknown {
+  if (Array.isArray(value)) return value.length > 0 ? value : undefined;
+  if (isMap(value) && Object.values(value).every(isAbsent) && !selectors.has(key)) blankMaps.add(value);
+  const isZero = value === 0 && shape !== undefined && !shape.pointer;
+  return isZero || value === null || value === "" ? undefined : value;
 }
 
 interface Place {
@@ -63,7 +84,7 @@ interface Place {
 }
 
 function compare(left: unknown, right: unknown, place: Place): ConfigDifference[] {
-  if (isEmpty(left) && isEmpty(right)) return [];
+  if (isAbsent(left) && isAbsent(right)) return [];
   if (isMap(left) && isMap(right)) {
     const keys = new Set([...Object.keys(left), ...Object.keys(right)]);
     return [...keys].flatMap((key) => compare(own(left, key), own(right, key), under(place, key, isHiddenKey(key))));
@@ -79,13 +100,14 @@ function compare(left: unknown, right: unknown, place: Place): ConfigDifference[
 }
 
 function difference(left: unknown, right: unknown, { document, keys, secret }: Place): ConfigDifference {
-  const is = isEmpty(right) ? "missing" : isEmpty(left) ? "unwanted" : "different";
+  const path = keys.join(".").replaceAll(".[", "[");
+  const text = (value: unknown): string => (secret ? hidden : json(withoutSecrets(value, path)));
   return {
     document,
-    path: keys.join(".").replaceAll(".[", "["),
-    is,
-    ...(!isEmpty(left) && { declared: text(left, secret) }),
-    ...(!isEmpty(right) && { running: text(right, secret) }),
+    path,
+    is: isAbsent(right) ? "missing" : isAbsent(left) ? "unwanted" : "different",
+    ...(!isAbsent(left) && { declared: text(left) }),
+    ...(!isAbsent(right) && { running: text(right) }),
   };
 }
 
@@ -107,11 +129,9 @@ function keyed(list: readonly unknown[]): ReadonlyMap<string, unknown> | undefin
   return found;
 }
 
-/** The value as text, without the secrets in it. */
-const text = (value: unknown, secret: boolean): string => (secret ? hidden : json(withoutSecrets(value)));
 const json = (value: unknown): string => JSON.stringify(value, (_, item) => meaningOf(item)) ?? "";
 
-/** The value without its empty members, so that a key set to null equals an absent one. */
+/** The value with sorted keys, and each scalar as what it means. */
 function plain(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(plain);
   // The Image Factory has two names for the same installer.
@@ -119,15 +139,9 @@ function plain(value: unknown): unknown {
   if (!isMap(value)) return meaningOf(value);
   return Object.fromEntries(
     Object.entries(value)
-      .flatMap(([key, item]) => (isEmpty(item) ? [] : [[key, plain(item)]]))
+      .flatMap(([key, item]) => (isAbsent(item) ? [] : [[key, plain(item)]]))
       .sort(),
   );
-}
-
-function isEmpty(value: unknown): boolean {
-  if (value === undefined || value === null || value === "") return true;
-  if (Array.isArray(value)) return value.length === 0;
-  return isMap(value) && Object.values(value).every(isEmpty);
 }
 
 const own = (map: Readonly<Record<string, unknown>>, key: string) => (Object.hasOwn(map, key) ? map[key] : undefined);

@@ -1,3 +1,4 @@
+import { hidden, withoutArguments } from "./arguments.ts";
 import { type Document, isMap } from "./documents.ts";
 
 /** Keys whose values are secrets, or texts written by the user that may contain secrets. */
@@ -8,21 +9,23 @@ const kinds = /^(Kube(APIServerCA|AggregatorCA|ServiceAccount|EtcdEncryption)|Di
 /** A PEM block, as plain text or base64. It is hidden under every key. */
 const pem = /-----BEGIN |LS0tLS1CRUdJTi/;
 
-/** The text that replaces a hidden value. */
-export const hidden = "(hidden)";
-
 /** Whether values of this key are hidden. */
 export const isHiddenKey = (key: string): boolean => keys.test(key);
 /** Whether the whole content of documents of this kind is hidden. */
 export const isHiddenKind = (kind: string): boolean => kinds.test(kind);
 
 /**
- * The value with everything hidden that is or may contain a secret: values by their key, all PEM blocks, and the user and query of URLs.
+ * The value with everything hidden that is or may contain a secret: values by their key, the values of free-form arguments, all PEM blocks,
+ * and the user and query of URLs.
+ *
+ * @param path the keys that lead to `value`, joined by dots
  */
-export function withoutSecrets(value: unknown, key = ""): unknown {
+export const withoutSecrets = (value: unknown, path = ""): unknown => withoutArguments(withoutKnownSecrets(value), path);
+
+function withoutKnownSecrets(value: unknown, key = ""): unknown {
   if (key !== "" && isHiddenKey(key)) return hidden;
-  if (Array.isArray(value)) return value.map((item) => withoutSecrets(item));
-  if (isMap(value)) return Object.fromEntries(Object.entries(value).map(([name, item]) => [name, withoutSecrets(item, name)]));
+  if (Array.isArray(value)) return value.map((item) => withoutKnownSecrets(item));
+  if (isMap(value)) return Object.fromEntries(Object.entries(value).map(([name, item]) => [name, withoutKnownSecrets(item, name)]));
   if (typeof value !== "string") return value;
   if (pem.test(value)) return hidden;
   return value.replace(/\/\/[^/\s@]*@/g, `//${hidden}@`).replace(/(\w:\/\/[^\s?]*\?)\S+/g, `$1${hidden}`);

@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
+import { fingerprint } from "#adapters/machineconfig/diff.ts";
 import { type ConfigDifference, diffConfig, parseDocuments, printDocuments } from "#adapters/machineconfig/mod.ts";
 import { generated } from "#test/lab/generated-config.ts";
 
@@ -45,6 +46,42 @@ it.each<[string, string, ConfigDifference[]]>([
   ],
 ])("compares %j with %j", (declared, running, differences) => {
   expect(diffConfig(declared, running)).toEqual(differences);
+});
+
+it.each([
+  ["machine: {nodeLabels: {%}}", "example.com/storage: ''"],
+  ["machine: {nodeLabels: {a: b, %}}", "node.kubernetes.io/exclude-from-external-load-balancers: null"],
+  ["machine: {nodeAnnotations: {%}}", "a: ''"],
+  ["machine: {nodeTaints: {%}}", "a: ''"],
+  ["machine: {sysctls: {%}}", "kernel.core_pattern: ''"],
+  ["machine: {env: {%}}", "no_proxy: ''"],
+  ["cluster: {apiServer: {extraArgs: {%}}}", "audit-log-path: ''"],
+  ["machine: {kubelet: {extraConfig: {%}}}", "resolvConf: ''"],
+  ["machine: {kubelet: {extraConfig: {%}}}", "enforceNodeAllocatable: []"],
+  ["machine: {registries: {mirrors: {%}}}", "docker.io: {}"],
+  ["machine: {pods: [{spec: {volumes: [{name: a, %}]}}]}", "emptyDir: {}"],
+  ["machine: {systemDiskEncryption: {state: {keys: [{slot: 1, %}]}}}", "tpm: {}"],
+  ["{apiVersion: v1alpha1, kind: KubeNodeConfig, labels: {%}}", "a: ''"],
+])("takes an empty entry for a value: %s with %s", (around, entry) => {
+  const has = around.replace("%", entry);
+  const lacks = around.replace("%", "");
+  expect(diffConfig(has, lacks)).toHaveLength(1);
+  expect(diffConfig(lacks, has)).toHaveLength(1);
+  expect(fingerprint(has)).not.toBe(fingerprint(lacks));
+  expect(diffConfig(has, printDocuments(parseDocuments(has)))).toEqual([]);
+});
+
+it("tells an empty label from a missing one, and reads null as empty", () => {
+  expect(diffConfig("machine: {nodeLabels: {a: '', b: '', c: ''}}", "machine: {nodeLabels: {b: x, c: null}}")).toEqual([
+    { document: "v1alpha1", path: "machine.nodeLabels.a", is: "missing", declared: '""' },
+    { document: "v1alpha1", path: "machine.nodeLabels.b", is: "different", declared: '""', running: '"x"' },
+  ]);
+  expect(diffConfig("machine: {type: worker, nodeLabels: {}, kubelet: {extraConfig: {}}}", "machine: {type: worker}")).toEqual([]);
+});
+
+it("keeps the fingerprint that release 0.4 gave a configuration without empty entries", () => {
+  const config = "{version: v1alpha1, machine: {type: worker, network: {}, certSANs: [], nodeLabels: {a: b, a-b: c}}}";
+  expect(fingerprint(config)).toBe("22d5ebde344c");
 });
 
 it("shows no secret of a complete configuration", () => {

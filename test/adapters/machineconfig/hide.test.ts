@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { parseDocuments, shownDocuments } from "#adapters/machineconfig/mod.ts";
+import { diffConfig, parseDocuments, shownDocuments } from "#adapters/machineconfig/mod.ts";
 import { generated } from "#test/lab/generated-config.ts";
 
 const shown = (text: string) => JSON.stringify(shownDocuments(parseDocuments(text)));
@@ -34,11 +34,36 @@ it.each([
   ["a document of secrets", "{apiVersion: v1alpha1, kind: DiscoveryIdentityConfig, anything: S3CRET}"],
   ["a registry's document", "{apiVersion: v1alpha1, kind: RegistryAuthConfig, name: a, username: S3CRET, other: [S3CRET]}"],
   ["encryption of etcd", "{apiVersion: v1alpha1, kind: KubeEtcdEncryptionConfig, config: {x: S3CRET}}"],
+  ["a pod's argument", "machine: {pods: [{spec: {containers: [{name: a, args: [run, --token, S3CRET, -pS3CRET, --a=S3CRET, S3CRET=]}]}}]}"],
+  ["a probe's command", "machine: {pods: [{spec: {containers: [{livenessProbe: {exec: {command: [sh, -c, 'a S3CRET']}}}]}}]}"],
+  ["a kernel argument", "machine: {install: {extraKernelArgs: [talos.config.inline=S3CRET==, 'quiet a=S3CRET', S3CRET==]}}"],
+  ["a module's parameter", "machine: {kernel: {modules: [{name: a, parameters: [a=S3CRET]}]}}"],
+  ["a mount's option", "machine: {kubelet: {extraMounts: [{options: [bind, 'user=a,pass=S3CRET']}]}}"],
+  ["a flag of etcd", "cluster: {etcd: {extraArgs: {any: S3CRET, many: [S3CRET]}}}"],
+  ["a flag of Flannel", "cluster: {network: {cni: {flannel: {extraArgs: [--any=S3CRET]}}}}"],
+  ["a credential provider's argument", "machine: {kubelet: {credentialProviderConfig: {providers: [{name: a, args: [S3CRET]}]}}}"],
+  ["a container's argument", "{apiVersion: v1alpha1, kind: ContainerConfig, name: a, entrypoint: [S3CRET], args: [S3CRET]}"],
   ["a PEM under any key", "machine: {anything: '-----BEGIN X-----S3CRET'}"],
 ])("hides %s", (_, text) => {
   expect(text).toContain("S3CRET");
   expect(shown(text)).not.toContain("S3CRET");
   expect(shown(text)).toContain("(hidden)");
+  for (const running of ["", text.replaceAll("S3CRET", "S3CRET2")]) {
+    expect(diffConfig(text, running)).not.toEqual([]);
+    expect(JSON.stringify(diffConfig(text, running))).not.toContain("S3CRET");
+  }
+});
+
+it("shows the names of arguments, switches and small numbers", () => {
+  const text =
+    "{args: [-v, --port=80, --pin=1234, 1234], extraKernelArgs: [nomodeset, a.b=c, iommu=on], extraArgs: {max-pods: '250', a: b}}";
+  expect(JSON.parse(shown(text))).toEqual([
+    {
+      args: ["-v", "--port=80", "--pin=(hidden)", "(hidden)"],
+      extraKernelArgs: ["nomodeset", "a.b=(hidden)", "iommu=on"],
+      extraArgs: { "max-pods": "250", a: "(hidden)" },
+    },
+  ]);
 });
 
 it("shows (hidden) in place of a secret", () => {
