@@ -19,8 +19,16 @@ function eventOf(message: Message): string {
   return text.length < gzipFromLength ? `data: ${text}\n\n` : `event: gzip\ndata: ${gzipSync(text, { level: 3 }).toString("base64")}\n\n`;
 }
 
-/** Reads the board once for all pages, and only while one is open. A page gets the whole board first, then what changes. */
-export function createFeed(screen: Pick<ScreenApi, "board" | "now">, clock: Clock): Feed {
+/**
+ * Reads the board once for all pages, and only while one is open. A page gets the whole board first, then what changes.
+ *
+ * @param allPages the open pages of all feeds, whose people every page shows
+ */
+export function createFeed(
+  screen: Pick<ScreenApi, "board" | "now">,
+  clock: Clock,
+  allPages = new Set<{ readonly person: string }>(),
+): Feed {
   const pages = new Set<{ readonly person: string; readonly send: (event: string) => void }>();
   const read = createReader(screen, clock);
   /** The first event of a page that joins now. Absent until this series of rounds has read a board. */
@@ -34,7 +42,7 @@ export function createFeed(screen: Pick<ScreenApi, "board" | "now">, clock: Cloc
       const began = clock.mono();
       const { board, ...state } = await read();
       const change = board && board !== sent ? await changes(board) : {};
-      const about = { ...state, people: [...new Set([...pages].map(({ person }) => person))] };
+      const about = { ...state, people: [...new Set([...allPages].map(({ person }) => person))] };
       let first: string | undefined;
       whole = () => (first ??= eventOf({ ...about, board }));
       const event: string = sent ? eventOf({ ...about, ...change }) : whole();
@@ -49,9 +57,13 @@ export function createFeed(screen: Pick<ScreenApi, "board" | "now">, clock: Cloc
   return (person, send) => {
     const page = { person, send };
     pages.add(page);
+    allPages.add(page);
     if (whole) send(whole());
     if (!running) void run();
-    return async () => void pages.delete(page);
+    return async () => {
+      pages.delete(page);
+      allPages.delete(page);
+    };
   };
 }
 

@@ -2,9 +2,9 @@ import { z } from "zod";
 import { systemClock } from "#events";
 import { ProblemError } from "../http/problem.ts";
 import { json, type PageRoute, type RouteRequest } from "../http/route.ts";
-import type { ScreenApi } from "../operator/port.ts";
+import { type Board, type Role, redactDifferences, redactedFor, type ScreenApi } from "../operator/port.ts";
 import { type Asset, type Assets, assetOf, loadAssets } from "./assets.ts";
-import { createFeed } from "./feed.ts";
+import { createFeed, type Feed } from "./feed.ts";
 import type { InitialState } from "./message.ts";
 
 const policy = [
@@ -46,16 +46,36 @@ function readingAhead(screen: ScreenApi): () => void {
   };
 }
 
+/** Returns a function that gives a role its redacted view of the dashboard's data, and its feed. */
+function createViews(screen: ScreenApi): (who: { readonly role: Role }) => ScreenApi & { readonly feed: Feed } {
+  const allPages = new Set<{ readonly person: string }>();
+  const viewFor = (role: Role): ScreenApi & { readonly feed: Feed } => {
+    // A feed recognises an unchanged board by its identity.
+    const boards = new WeakMap<Board, Board>();
+    const board = async (): Promise<Board> => {
+      const whole = await screen.board();
+      const shown = boards.get(whole) ?? redactDifferences(whole, role);
+      boards.set(whole, shown);
+      return shown;
+    };
+    const view = { ...redactedFor(role, screen), board };
+    return { ...view, feed: createFeed(view, systemClock, allPages) };
+  };
+  const viewer = viewFor("viewer");
+  const operator = viewFor("operator");
+  return ({ role }) => (role === "viewer" ? viewer : operator);
+}
+
 const search = z.strictObject({ q: z.string().max(200).default("") });
 
 /** The page, and what only the page reads. Its files hold nothing about the site, so they need no login. It sends orders to `/v1`. */
 export function dashboardRoutes(screen: ScreenApi): readonly PageRoute[] {
-  const feed = createFeed(screen, systemClock);
+  const viewOf = createViews(screen);
   const readAhead = readingAhead(screen);
   const get = (path: string, needs: PageRoute["needs"], handle: PageRoute["handle"]) => ({ method: "GET", path, needs, handle }) as const;
   const follow = async ({ method, streams, who }: RouteRequest) => {
     if (method === "HEAD") return new Response();
-    const [stream, { version }] = await Promise.all([streams.send(async (send) => feed(who.name, send), who), assets()]);
+    const [stream, { version }] = await Promise.all([streams.send(async (send) => viewOf(who).feed(who.name, send), who), assets()]);
     stream.headers.set("lightsout-page", version);
     return stream;
   };
@@ -74,12 +94,12 @@ export function dashboardRoutes(screen: ScreenApi): readonly PageRoute[] {
     }),
     get("/screen/first", "viewer", async (request) => {
       const { name, role } = request.who;
-      const first: InitialState = { me: { name, role }, board: await screen.board(), now: screen.now() };
+      const first: InitialState = { me: { name, role }, board: await viewOf(request.who).board(), now: screen.now() };
       return file(await assetOf("application/json", JSON.stringify(first)), request, "no-store");
     }),
     { ...get("/screen/events", "viewer", follow), stream: true },
-    get("/screen/machines/:name", "viewer", async ({ param }) => json(await screen.machine(param("name")))),
-    get("/screen/runs/:id", "viewer", async ({ param }) => json(await screen.run(param("id")))),
-    { ...get("/screen/runs", "viewer", async ({ query }) => json(await screen.findRuns(search.parse(query).q))), query: search },
+    get("/screen/machines/:name", "viewer", async ({ param, who }) => json(await viewOf(who).machine(param("name")))),
+    get("/screen/runs/:id", "viewer", async ({ param, who }) => json(await viewOf(who).run(param("id")))),
+    { ...get("/screen/runs", "viewer", async ({ query, who }) => json(await viewOf(who).findRuns(search.parse(query).q))), query: search },
   ];
 }

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from "node:http";
 import { type Context, Hono } from "hono";
 import { type Clock, LightsoutError, type RuntimeLog, systemClock } from "#events";
-import type { OperatorApi } from "../operator/port.ts";
+import { type OperatorApi, redactedFor } from "../operator/port.ts";
 import type { Triggers } from "../triggers/port.ts";
 import { type AccessOptions, addressOf, createAccess } from "./access.ts";
 import { requireLoopback } from "./auth.ts";
@@ -54,8 +54,12 @@ export function createApp(operator: OperatorApi, options: AppOptions): App {
   const allStreams = createStreams({ clock, heartbeatMs: options.heartbeatMs ?? 15_000 });
   const app = new Hono();
   let document: object | undefined;
+  const views = {
+    viewer: redactedFor("viewer", operator),
+    operator: redactedFor("operator", operator),
+    admin: redactedFor("admin", operator),
+  };
   const shared = {
-    operator,
     triggers: options.triggers ?? {},
     backup: options.backup,
     clock,
@@ -92,6 +96,7 @@ export function createApp(operator: OperatorApi, options: AppOptions): App {
         return spec.handle({
           ...shared,
           ...{ access, cookie, from, note, streams },
+          operator: views[who.role],
           who,
           method,
           headers: raw.headers,

@@ -18,6 +18,7 @@ export type * from "./gpus.ts";
 export type * from "./hardware.ts";
 export type * from "./machines.ts";
 export type * from "./netboot.ts";
+export * from "./redact.ts";
 export * from "./rollout.ts";
 export type * from "./screen.ts";
 export * from "./status.ts";

@@ -1,4 +1,5 @@
 import { hostname } from "node:os";
+import { redactDifferences } from "#adapters/operator/port.ts";
 import {
   allBuckets,
   type Bucket,
@@ -19,7 +20,8 @@ import { encodeBackup, type Header, type Item } from "./format.ts";
 const leftOut: readonly Bucket[] = ["leases", "sessions"];
 
 /**
- * The bytes of a backup. Signatures are checked and removed, so that a store with another key or none can take it.
+ * The bytes of a backup. Signatures are checked and removed, so that a store with another key or none can take it. Argument values
+ * that earlier releases stored in configuration differences are hidden.
  *
  * @param options.isIdle set if no worker can be running, whatever the leases say
  */
@@ -72,7 +74,9 @@ async function* entriesOf(reader: StoreReader, bucket: Bucket): AsyncGenerator<I
       continue;
     }
     const value = bucket === "inventory" ? unsignedInventory(reader.signer, entry) : entry.value;
-    yield value === undefined || !isName(entry.key) ? { is: "foreign", count: 1 } : { is: "entry", bucket, key: entry.key, value };
+    yield value === undefined || !isName(entry.key)
+      ? { is: "foreign", count: 1 }
+      : { is: "entry", bucket, key: entry.key, value: redactDifferences(value, "admin") };
   }
 }
 
@@ -85,7 +89,7 @@ async function* recordsOf(reader: StoreReader, stream: Stream, position: number)
     for (const record of page.filter(({ seq }) => seq <= position)) {
       const data = stream === "events" ? unsignedEvent(reader.signer, record) : record.data;
       if (data === undefined || !isName(record.subject)) foreign += 1;
-      else yield { is: "record", ...record, data };
+      else yield { is: "record", ...record, data: redactDifferences(data, "admin") };
       await pause();
     }
     after = page.at(-1)?.seq ?? position;

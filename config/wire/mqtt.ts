@@ -1,4 +1,4 @@
-import type { OperatorApi } from "#adapters/operator/port.ts";
+import { type OperatorApi, redactedFor } from "#adapters/operator/port.ts";
 import { startBridge } from "#adapters/triggers/mqtt/bridge.ts";
 import { topicsOf } from "#adapters/triggers/mqtt/topics.ts";
 import { milliseconds, type RuntimeContext, type Stop, whileLeading } from "#events";
@@ -15,7 +15,11 @@ export function startMqtt(
   const chosen = operator.inventory().filter(({ pool }) => mqtt.pools?.includes(pool) ?? true);
   return whileLeading(runtime, () =>
     startBridge({
-      ...{ attention, clock, dashboard, log, operator },
+      clock,
+      dashboard,
+      log,
+      attention: redactedFor("viewer", attention),
+      operator: redactedFor("viewer", operator),
       ingress: ingressName("mqtt"),
       broker: mqtt,
       topics: topicsOf(site, mqtt.discovery),

@@ -1,9 +1,11 @@
 import { Cron } from "croner";
+import type { Chat } from "#adapters/chat/port.ts";
 import { finderOf } from "#adapters/inventory/mod.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { NotifierContext, NotifyPolicy } from "#adapters/notify/context.ts";
 import { startNotifier } from "#adapters/notify/notifier.ts";
 import { createHeartbeat } from "#adapters/notify/watchdog.ts";
+import { redactDifferences, redactedFor } from "#adapters/operator/port.ts";
 import { memoize, milliseconds } from "#events";
 import { reachable } from "../schema/people.ts";
 import { createQuietUntil } from "../schema/quiet.ts";
@@ -17,7 +19,9 @@ export function tellPeople(
 ): ReturnType<typeof startNotifier> {
   const { heartbeat } = config.notify;
   const context: NotifierContext = {
-    ...parts,
+    runtime: parts.runtime,
+    operator: redactedFor("viewer", parts.operator),
+    chats: parts.chats.map(withoutValues),
     policy: notifyPolicyOf(config),
     placeOf: finderOf(inventory),
     ingressOf: ingressName,
@@ -25,6 +29,13 @@ export function tellPeople(
   };
   return startNotifier(context, everyMs);
 }
+
+/** A chat service reads every message, so it gets only what a viewer may see, whatever the role of the recipient. */
+const withoutValues = (chat: Chat): Chat => ({
+  ...chat,
+  send: (person, message, signal) => chat.send(person, redactDifferences(message, "viewer"), signal),
+  edit: (person, reference, message, signal) => chat.edit(person, reference, redactDifferences(message, "viewer"), signal),
+});
 
 /** Who is told what and when, with the defaults of the lists. */
 export function notifyPolicyOf({ http, notify, people, quiet = [], timezone }: Config): NotifyPolicy {

@@ -1,4 +1,4 @@
-import type { ScreenApi } from "#adapters/operator/port.ts";
+import { redactDifferences, type ScreenApi } from "#adapters/operator/port.ts";
 import { cached, LightsoutError, type RunSummary, type RuntimeContext, readJournal } from "#events";
 import { dayMs } from "../../fleet/records.ts";
 import { listGpus } from "../gpus.ts";
@@ -59,7 +59,8 @@ export function createScreen(sources: ScreenSources): ScreenApi {
       let left = 2000;
       for await (const run of runs.newest()) {
         if (run.status !== "finished") continue;
-        const text = `${run.run} ${run.function} ${run.key} ${run.reason}`.toLowerCase();
+        // Otherwise a search would confirm guesses of a hidden value.
+        const text = `${run.run} ${run.function} ${run.key} ${redactDifferences(run.reason, "viewer")}`.toLowerCase();
         if (wanted.every((word) => text.includes(word))) found.push(run);
         left -= 1;
         if (left === 0 || found.length === 100) break;

@@ -311,3 +311,9 @@ describe("commands", () => {
     expect([await settings.freeze(), await settings.holds(clock.now())]).toEqual([undefined, []]);
   });
 });
+
+test("no message has a value of a machine configuration, not even for an admin", async () => {
+  const { phones, raise } = await startPeople();
+  await raise("drift", { what: 'machine.sysctls.a: declared "1", running "2"' });
+  expect(textOf(phones.of("sam")[0])).toContain("machine.sysctls.a: declared (hidden), running (hidden)");
+});

@@ -1,0 +1,104 @@
+import { hidden, withoutArguments } from "../machineconfig/arguments.ts";
+
+/** Viewers get no values of machine configurations. The other roles get what `config diff` shows. */
+type Reader = "viewer" | "operator" | "admin";
+
+/**
+ * The same API, with everything that its methods return, yield or pass to a callback redacted for a role. Every interface reads through
+ * this, so a new route or method is covered too.
+ */
+export function redactedFor<Api extends object>(role: Reader, api: Api): Api {
+  const redact = (value: unknown): unknown => redactValue(value, role, true);
+  const redactCallback = (argument: unknown): unknown =>
+    typeof argument === "function" ? (...values: unknown[]) => argument(...values.map(redact)) : argument;
+  async function* redactEach(items: AsyncIterable<unknown>): AsyncGenerator<unknown> {
+    for await (const item of items) yield redact(item);
+  }
+  return new Proxy(api, {
+    get(target, key) {
+      const member: unknown = Reflect.get(target, key);
+      if (typeof member !== "function") return member;
+      // A plan is made now, without secrets. It quotes differences as JSON within JSON, which would be taken for truncated values.
+      if (key === "plan" && role !== "viewer") return member;
+      return (...given: unknown[]) => {
+        const result = member.apply(target, given.map(redactCallback));
+        if (result instanceof Promise) return result.then(redact);
+        return result?.[Symbol.asyncIterator] ? redactEach(result) : redact(result);
+      };
+    },
+  });
+}
+
+/** Redacts the configuration differences in every text of a value. The value is not changed, and parts without any keep their identity. */
+export const redactDifferences = <Value>(value: Value, role: Reader): Value => redactValue(value, role, false) as Value;
+
+/** @param hidesBootArguments also hides the kernel arguments of a network boot. A backup keeps them, because its runs need them */
+function redactValue(value: unknown, role: Reader, hidesBootArguments: boolean): unknown {
+  if (typeof value === "string") return value.includes(" declared") ? redactText(value, role) : value;
+  if (typeof value !== "object" || value === null || ArrayBuffer.isView(value)) return value;
+  if (Array.isArray(value)) {
+    const items = value.map((item) => redactValue(item, role, hidesBootArguments));
+    return items.every((item, index) => Object.is(item, value[index])) ? value : items;
+  }
+  const fields = value as Readonly<Record<string, unknown>>;
+  let copy: Record<string, unknown> | undefined;
+  for (const key in fields) {
+    const item = fields[key];
+    const isBootArguments = hidesBootArguments && key === "args" && "initramfs" in fields;
+    const shown = isBootArguments ? withoutArguments(item, "extraKernelArgs") : redactValue(item, role, hidesBootArguments);
+    if (Object.is(shown, item)) continue;
+    copy ??= { ...fields };
+    copy[key] = shown;
+  }
+  return copy ?? value;
+}
+
+/**
+ * Every release stores a difference as text, alone or within a longer one: `<path>: declared <JSON>, running <JSON>`,
+ * `<path>: declared <JSON>, but missing` or `<path>: not declared, running <JSON>`.
+ */
+const firstValue = /: (?:declared|not declared, running) (?=["[{\\\d-]|true|false|null|\(hidden\))/;
+const secondValue = ", running ";
+
+function redactText(text: string, role: Reader): string {
+  let shown = "";
+  let rest = text;
+  const takeValue = (start: number, path: string): void => {
+    const end = start + lengthOfValue(rest.slice(start));
+    shown += rest.slice(0, start) + (role === "viewer" ? hidden : redactJson(rest.slice(start, end), path));
+    rest = rest.slice(end);
+  };
+  for (let found = firstValue.exec(rest); found; found = firstValue.exec(rest)) {
+    const path = rest.slice(0, found.index);
+    takeValue(found.index + found[0].length, path);
+    if (rest.startsWith(secondValue)) takeValue(secondValue.length, path);
+  }
+  return shown + rest;
+}
+
+/** The length of the value with which a text begins. A truncated or escaped value reaches to the end of the text. */
+function lengthOfValue(text: string): number {
+  const scalar = /^(\(hidden\)|[\w.+-]*\w)/.exec(text);
+  if (scalar) return scalar[0].length;
+  if (/^[[{]*\\/.test(text)) return text.length;
+  let depth = 0;
+  let isInString = false;
+  for (let at = 0; at < text.length; at += 1) {
+    const char = text.charAt(at);
+    if (char === "\\") at += 1;
+    else if (char === '"') isInString = !isInString;
+    else if (!isInString && "[{".includes(char)) depth += 1;
+    else if (!isInString && "]}".includes(char)) depth -= 1;
+    if (depth === 0 && !isInString) return at + 1;
+  }
+  return text.length;
+}
+
+/** Releases up to 0.4 stored the values of free-form arguments. */
+function redactJson(json: string, path: string): string {
+  try {
+    return JSON.stringify(withoutArguments(JSON.parse(json), path));
+  } catch {
+    return hidden;
+  }
+}
