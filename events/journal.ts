@@ -40,6 +40,8 @@ export interface Obligation {
   readonly machine: string;
   /** For `no-mains`: the outlets that were switched off, or may have been. */
   readonly outlets?: readonly string[];
+  /** For `pending-upgrade`: the boot in which the system was installed. Absent before 0.5.0. */
+  readonly bootId?: string;
   /** The command with which a person removes the mark. */
   readonly undo: string;
   /** The run that set the mark, if another run has inherited it since. The mark on the machine names the run that set it. */

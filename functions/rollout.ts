@@ -2,12 +2,10 @@ import { listed, rolloutRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { runningAnywhere } from "./fragments/moved.ts";
 import { rollOut } from "./fragments/rollout.ts";
-import { canariesText, cycleText, type Finding, namedOnly, paceText, planRollout } from "./fragments/rollout-plan.ts";
-import { type RolloutPorts, rolloutUses } from "./fragments/rollout-room.ts";
-import { sleepNow, systemBeforeSleep } from "./fragments/sleeper.ts";
-import { changesText, planUpgrade, toAgreeTo } from "./fragments/system-question.ts";
-import { runningNow } from "./fragments/talos.ts";
-import { isNeedless, requireFit } from "./fragments/upgrade.ts";
+import { canariesText, cycleText, paceText, planRollout } from "./fragments/rollout-plan.ts";
+import { rolloutUses } from "./fragments/rollout-room.ts";
+import { changesText } from "./fragments/system-question.ts";
+import { examineForRollout } from "./fragments/upgrade-plan.ts";
 import { notStartedCold } from "./rules/journals.ts";
 import { type RolloutPlan, subjects } from "./rules/rollout-plan.ts";
 
@@ -24,7 +22,8 @@ export default defineFunction(
   },
   async ({ event, step, ports }) => {
     const { cold = false, now = false, pool, version } = event.data;
-    const find = (signal: AbortSignal) => planRollout(event.data, (machine) => examine(machine, version, ports, signal), ports, signal);
+    const find = (signal: AbortSignal) =>
+      planRollout(event.data, (machine) => examineForRollout(machine, version, ports, signal), ports, signal);
     const plan = await step.read(
       subject.planStep,
       async (signal): Promise<RolloutPlan> => ({ ...(await find(signal)), cycleIfHung: true }),
@@ -65,17 +64,3 @@ export default defineFunction(
     );
   },
 );
-
-async function examine(machine: string, version: string | undefined, ports: RolloutPorts, signal: AbortSignal): Promise<Finding> {
-  const special = namedOnly(machine, ports);
-  if (special !== undefined) return { is: "left", why: `${special}: lightsout upgrade ${machine} --confirm ${machine}` };
-  const sleep = await sleepNow(machine, ports);
-  const now = sleep ? systemBeforeSleep(sleep) : await runningNow(machine, ports, signal);
-  if (!now) return { is: "left", why: `it is asleep, and its Talos could not be asked before: lightsout upgrade ${machine}` };
-  const plan = await planUpgrade(machine, { version, saved: sleep && now }, ports, signal);
-  const { schematic, version: to } = plan.target;
-  if (isNeedless(now, plan)) return { is: "there", runs: to };
-  await requireFit(machine, now, { ...plan, again: false, sleep }, ports, signal);
-  const planned = { from: now.version, to, ...(schematic !== null && { schematic }) };
-  return { is: "due", planned, changes: toAgreeTo(plan), sleeps: sleep !== null };
-}

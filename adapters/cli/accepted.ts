@@ -121,14 +121,19 @@ function planLines({ fails, function: name, machine, needless, rollout, steps, s
       (why) => `${about}${paint("yellow", "It would stop:")} ${why}`,
     ),
     ...(steps.length === 0 && stops !== undefined ? [] : [paint("bold", `${head} would:`)]),
-    ...steps.flatMap(({ assumed, found, says, step, verdicts = [], what }, index) => [
-      ...withValue(`${`${index + 1}.`.padStart(4)} ${step}`, assumed ? undefined : (says ?? (found === undefined ? what : found)), {
-        all,
-        indent: 7,
-      }),
-      ...(all ? guardLines(verdicts, true) : []).map((line) => `       ${line}`),
+    ...steps.flatMap((step, index) => [
+      ...stepLines(step, index, all),
+      ...(all ? guardLines(step.verdicts ?? [], true) : []).map((line) => `       ${line}`),
     ]),
     ...ways.map((way) => `  By ${way.name}: ${wayText(way)}`),
     ...(stops === undefined ? [paint("green", `  ${verdicts.length === 0 ? "" : "No guard blocks. "}It would complete.`)] : []),
   ];
+}
+
+/** Only data is shortened. The end of a sentence or a question may be the part that matters. */
+function stepLines({ assumed, found, says, step, what }: Plan["steps"][number], index: number, all: boolean | undefined): Line[] {
+  const head = `${`${index + 1}.`.padStart(4)} ${step}`;
+  if (assumed) return [head];
+  const sentence = says ?? (found === undefined ? what : undefined);
+  return withValue(head, sentence ?? found, { all: all || sentence !== undefined, indent: 7 });
 }

@@ -7,6 +7,7 @@ import {
   isSameJson,
   jittered,
   type LedgerEntry,
+  type Obligation,
   type RuntimeContext,
   type Stop,
   shareOf,
@@ -41,6 +42,7 @@ export function watchTalos(options: {
   const configReadAt = new Map<string, number>();
   const failing = new Set<string>();
   const unreadBuilds = new Set<string>();
+  let ledger: ReadonlyMap<string, { readonly value: LedgerEntry }> | undefined;
 
   const poll = async (machine: string, signal: AbortSignal) => {
     const before = await seen.of(machine);
@@ -56,7 +58,8 @@ export function watchTalos(options: {
   };
 
   const running = async (machine: string, os: Talos, before: Seen | undefined, signal: AbortSignal): Promise<Seen> => {
-    const [bootId, pending] = [await os.bootId(signal), await os.upgradePending(signal)];
+    const bootId = await os.bootId(signal);
+    const pending = (await os.upgradePending(signal)) || pendingUpgradeOf(ledger?.get(encodeToken(machine))?.value)?.bootId === bootId;
     const [{ tag: version }, schematic] = [await os.version(signal), await os.schematic(signal)];
     const system = schematic === undefined ? { version } : { version, schematic };
     const boot = { bootId, ...system };
@@ -103,7 +106,7 @@ export function watchTalos(options: {
   /** The machines of this worker. Leaves out those that sleep, because each would delay the round by a timeout. */
   const mine = async () => {
     const share = await shareOf(runtime.worker(), runtime.store).catch(() => undefined);
-    const ledger = await runtime.picture.records<LedgerEntry>("ledger").catch(() => undefined);
+    ledger = await runtime.picture.records<LedgerEntry>("ledger").catch(() => undefined);
     const watched = new Set(share && machines().filter(share.isMine));
     seen.forgetAllBut(watched);
     return [...watched].filter((machine) => !ledger?.get(encodeToken(machine))?.value.asleep);
@@ -124,17 +127,29 @@ export function watchTalos(options: {
   return startPolling(clock, round, jittered(everyMs));
 }
 
+const pendingUpgradeOf = (entry: LedgerEntry | undefined): Obligation | undefined =>
+  entry?.left?.obligations.find(({ kind }) => kind === "pending-upgrade");
+
+/** Whether an installed system still waits for its boot, or that boot is not confirmed yet. Marks of older releases name no boot. */
+async function isStillPending({ bootId }: Obligation, os: Talos, signal: AbortSignal): Promise<boolean> {
+  const isWaiting = bootId === undefined ? (await os.lastUpgrade?.(signal))?.exitCode === 0 : (await os.bootId(signal)) === bootId;
+  return isWaiting || (await os.upgradePending(signal));
+}
+
 /**
- * Deletes the mark `pending-upgrade` from the ledger when Talos has no upgrade pending any more: somebody has restarted the machine, or has
- * rolled the upgrade back. On a machine without a BMC, no run would remove the mark.
+ * Deletes the mark `pending-upgrade` from the ledger when somebody has restarted the machine, or has rolled the upgrade back.
+ * On a machine without a BMC, no run would remove the mark.
  */
 export function watchPendingUpgrades(talos: TalosMachines, runtime: Pick<RuntimeContext, "claims" | "clock" | "ledger" | "picture">): Stop {
   const round = async (signal: AbortSignal) => {
-    const check = async ({ left, machine }: LedgerEntry) => {
-      if (left && !(await talos.of(machine).upgradePending(signal))) await forgetMarks(runtime, machine, ["pending-upgrade"], left.run);
+    const check = async (entry: LedgerEntry) => {
+      const { left, machine } = entry;
+      const mark = pendingUpgradeOf(entry);
+      if (left && mark && !(await isStillPending(mark, talos.of(machine), signal)))
+        await forgetMarks(runtime, machine, ["pending-upgrade"], left.run);
     };
     const entries = [...(await runtime.picture.records<LedgerEntry>("ledger")).values()].map(({ value }) => value);
-    const marked = entries.filter(({ left }) => left?.obligations.some(({ kind }) => kind === "pending-upgrade"));
+    const marked = entries.filter(pendingUpgradeOf);
     // The next round asks again where a machine or the store did not answer.
     await forEachConcurrently(marked, atOnce, (entry) => check(entry).catch(() => undefined), signal);
   };

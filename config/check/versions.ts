@@ -1,7 +1,7 @@
 import type { ConfigProblem } from "#adapters/machineconfig/mod.ts";
 import { minorOf } from "#events";
 import { isOlderMinor, isTooOld, oldestOf } from "#functions/rules/kubernetes-path.ts";
-import { kubernetesOf } from "#functions/rules/upgrade-path.ts";
+import { isNewerThanKnown, kubernetesOf } from "#functions/rules/upgrade-path.ts";
 import type { MachineConfig } from "../schema/schema.ts";
 
 /** Returns a function that checks whether a machine's declared versions fit each other, and those of the control planes. */
@@ -27,7 +27,8 @@ export function createVersionCheck(machines: readonly MachineConfig[]): (machine
 function withTalos(version: string, kubernetes: string | undefined): ConfigProblem[] {
   const range = kubernetesOf(version);
   if (!range) {
-    const message = `Lightsout does not know Talos ${version}, and upgrades no machine to it`;
+    const effect = isNewerThanKnown(version) ? "asks before it upgrades a machine to it" : "upgrades no machine to it";
+    const message = `Lightsout does not know Talos ${version}, and ${effect}`;
     return [{ code: "talos-unknown", level: "warning", path: "talos.version", message, fix: "Correct the version, or update Lightsout" }];
   }
   const minor = minorOf(kubernetes) ?? -1;

@@ -11,11 +11,11 @@ import { hasOnlyOutlets } from "../rules/mains.ts";
 import { placeOnServing } from "../scaling/up.ts";
 import { stillAttached } from "./detached.ts";
 import { budgetName } from "./drain.ts";
+import { runningOrPending } from "./installer.ts";
 import { uncordon } from "./service.ts";
 import { disturbancesOf, lineOf } from "./sleeper.ts";
 import type { Condition } from "./steps.ts";
 import { channelOf, lacksAgent, shutDownIf } from "./switch-off.ts";
-import { runningNow } from "./talos.ts";
 
 type Sleeping = Pick<
   Ports,
@@ -202,7 +202,7 @@ export async function save(
   if (channel !== "Talos" && (onlyOutlets || (await lacksAgent(machine, ports, signal))))
     throw staysAwake(machine, "neither Talos nor a BMC can shut it down");
   if (onlyOutlets) await requireOutlets(machine, ports, signal);
-  const running = channel === "Talos" ? await runningNow(machine, ports, signal) : undefined;
+  const running = channel === "Talos" ? await runningOrPending(machine, ports, signal) : undefined;
   if (running?.pending) throw staysAwake(machine, "an upgrade is pending, so it would wake with a system that nobody has seen work");
   const system = running ? { version: running.version, schematic: running.schematic } : null;
   await ports.capacity.fallAsleep(

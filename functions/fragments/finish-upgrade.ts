@@ -1,7 +1,9 @@
 import { type Sequel, type Step, upgradeRequested } from "#events";
 import type { Unfinished } from "../define.ts";
 import { bootIdIn, notStartedCold } from "../rules/journals.ts";
+import { restartsByItself } from "../rules/upgrade-path.ts";
 import { noteChecks, returnChecked } from "./checks.ts";
+import { hasFailed, lastInstaller } from "./installer.ts";
 import { powerOn, stayOff } from "./power.ts";
 import { untaint } from "./service.ts";
 import { planUpgrade } from "./system-question.ts";
@@ -14,8 +16,9 @@ type Upgrading = Unfinished<"inventory" | "cluster" | "talos" | "configs" | "his
 /** Ends an interrupted upgrade that has installed its system, if the machine comes up with it. It only completes a power cycle that it has begun. */
 export async function finishUpgrade({ acts, entries, event, machine, ports, step }: Upgrading): Promise<Sequel> {
   const { cold, version } = upgradeRequested.schema.parse(event.data);
-  const install = entries.findLastIndex((entry) => entry.is === "intent" && entry.verb === "upgrade");
-  const bootBefore = bootIdIn(entries.slice(0, install));
+  // A run that found its system installed has only requested the reboot.
+  const request = entries.findLastIndex((entry) => entry.is === "intent" && ["upgrade", "os-reboot"].includes(entry.verb));
+  const bootBefore = bootIdIn(entries.slice(0, request));
   const isRebooted = acts.some(({ verb }) => verb === "os-reboot");
   const last = acts.at(-1);
   if (last?.verb === "force-off") {
@@ -24,11 +27,20 @@ export async function finishUpgrade({ acts, entries, event, machine, ports, step
   }
   const settled = async (signal: AbortSignal) => {
     const now = await runningNow(machine, ports, signal);
-    return now.stage === "running" && now.ready && (now.bootId === bootBefore ? now.pending && !isRebooted : !now.pending) && now;
+    return (
+      now.stage === "running" &&
+      now.ready &&
+      (now.bootId === bootBefore ? !isRebooted && !restartsByItself(now.version) : !now.pending) &&
+      now
+    );
   };
   const now = await step.until("see what it comes up with", settled, { every: "5s", within: ports.policy.upgrade.within });
   if (!now) return { is: "park", why: `${machine} has not come up in a new boot` };
-  if (now.pending) return { is: "park", why: `The new system is installed beside ${now.version}, and starts at the next boot` };
+  if (now.bootId === bootBefore) {
+    const installer = await step.read("read the installer's exit code", (signal) => lastInstaller(machine, ports, signal));
+    if (installer && hasFailed(installer)) return { is: "park", why: `The installer failed with exit code ${installer.exitCode}` };
+    return { is: "park", why: `The new system is installed beside ${now.version}, and starts at the next boot` };
+  }
   await step.run("it has restarted", () => undefined, { clears: "pending-upgrade" });
   const target = await step.read("what it should run", async (signal) => (await planUpgrade(machine, { version }, ports, signal)).target);
   if (!runsTarget(now, target))

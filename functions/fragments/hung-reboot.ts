@@ -1,4 +1,4 @@
-import { DeniedError, DeviceError, type Duration, humanDuration, isDecidedByPerson, type Json, milliseconds, type Step } from "#events";
+import { DeniedError, type Duration, humanDuration, isDecidedByPerson, type Json, milliseconds, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { answerOrReason } from "../probes/lost.ts";
 import { hungPrefix, notNeeded } from "../rules/journals.ts";
@@ -11,7 +11,7 @@ import { forceOff, powerOn, stayOff } from "./power.ts";
 import { nodeIfReachable } from "./restarted.ts";
 import { prefixed, unlessNeedless } from "./steps.ts";
 import { askIfSwitchedOff } from "./switch-off.ts";
-import { type Running, runningNow } from "./talos.ts";
+import { isSilence, type Running, runningNow } from "./talos.ts";
 
 type Cycling = Pick<Ports, "inventory" | "cluster" | "talos" | "power" | "history" | "policy" | "storage">;
 
@@ -42,7 +42,7 @@ const seconds = (ms: number): Duration => `${Math.ceil(ms / 1000)}s`;
 
 /** A machine that restarts is silent. Lists must not show that as an error. */
 function unlessSilent(error: unknown): undefined {
-  if (error instanceof DeviceError && ["LO_TALOS_UNREACHABLE", "LO_TALOS_TIMEOUT"].includes(error.code)) return undefined;
+  if (isSilence(error)) return undefined;
   throw error;
 }
 

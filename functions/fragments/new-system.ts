@@ -1,14 +1,15 @@
 import { readBuild } from "#adapters/os/port.ts";
-import { RefusedError, type Step } from "#events";
+import { type Act, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import { answerOrReason } from "../probes/lost.ts";
 import { installerStep, takenOver } from "../rules/journals.ts";
 import { restartsByItself, upgradeObstacle } from "../rules/upgrade-path.ts";
 import { actWhenDrained } from "./drained.ts";
-import { orBackInService } from "./service.ts";
+import { changedMeanwhile, hasFailed, installAndRestart, installed, installSystem, lastInstaller, runningOrPending } from "./installer.ts";
+import { orBackInService, uncordon } from "./service.ts";
 import { onlyIf } from "./steps.ts";
 import { requireNoOtherChange } from "./system-question.ts";
-import { changedMeanwhile, installed, installSystem, type Running, reboot, runningNow } from "./talos.ts";
+import { type Running, reboot } from "./talos.ts";
 import { runsTarget, type Started, type Target } from "./upgrade.ts";
 
 type Starting = Pick<Ports, "inventory" | "cluster" | "talos" | "storage">;
@@ -35,7 +36,7 @@ export const startNewSystem = (machine: string, system: NewSystem, step: Step, p
 /** Sends nothing and returns `undefined` if somebody has restarted or upgraded the machine while the installation waited. */
 async function unlessChanged(machine: string, system: NewSystem, again: string, step: Step, ports: Starting): Promise<Started | undefined> {
   const { before, cold, image, target } = system;
-  const from = await step.read(`what it runs after the drain${again}`, (signal) => runningNow(machine, ports, signal), {
+  const from = await step.read(`what it runs after the drain${again}`, (signal) => runningOrPending(machine, ports, signal), {
     attempts: 60,
     planned: before,
   });
@@ -46,7 +47,11 @@ async function unlessChanged(machine: string, system: NewSystem, again: string, 
   }
   const mode = cold ? "power-cycle" : "default";
   const asAgreed = async (signal: AbortSignal) => requireNoOtherChange(machine, await readBuild(ports.talos.of(machine), signal), system);
-  const install = onlyIf(asAgreed, installSystem(machine, image, from, mode, ports));
+  const readLog = (name: string) => step.read(name, (signal) => lastInstaller(machine, ports, signal), { attempts: 60, planned: null });
+  const act: Act = restartsByItself(from.version)
+    ? installAndRestart({ machine, image, from }, mode, ports)
+    : installSystem({ machine, image, from }, await readLog(`check for an earlier installation${again}`), ports);
+  const install = onlyIf(asAgreed, act);
   const { seen } = await actWhenDrained(`install beside what runs${again}`, install, step, ports, { attempts: 1 });
   if (seen === changedMeanwhile.seen) return undefined;
   if (restartsByItself(from.version)) {
@@ -59,6 +64,15 @@ async function unlessChanged(machine: string, system: NewSystem, again: string, 
     return { from, restart: "ours", isInstalled: stage === "rebooting" };
   }
   const isInstalled = seen === installed.seen;
+  const installer = isInstalled || step.self.isPlan ? null : await readLog("read the installer's exit code");
+  if (installer && hasFailed(installer)) {
+    // An earlier system that waited for the next boot may still do so.
+    if (!before.pending && !from.pending) await step.run("nothing was installed", () => undefined, { clears: "pending-upgrade" });
+    await uncordon(machine, step, ports);
+    throw new TerminalError(`${machine} was not upgraded to ${target.version}, and still runs ${from.version}: ${seen}`, {
+      hint: `Read the installer's output with \`talosctl -n ${machine} logs machined\`, fix the cause, and request the upgrade again`,
+    });
+  }
   const restart = await actWhenDrained("restart", reboot(machine, from.bootId, mode, ports), step, ports);
   if (restart.result === "done" && !restart.seen.endsWith(takenOver)) return { from, restart: "ours", isInstalled };
   return { from, restart: isInstalled ? "theirs" : "early", isInstalled };

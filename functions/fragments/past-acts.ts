@@ -5,9 +5,10 @@ import { outletStates } from "../probes/mains.ts";
 import { bootIdIn } from "../rules/journals.ts";
 import { hasOnlyOutlets } from "../rules/mains.ts";
 import { etcdAnywhere, findMember } from "./etcd.ts";
+import { lastInstaller, observeInstaller } from "./installer.ts";
 import { forceOff, powerOn } from "./power.ts";
 import { haltOs } from "./switch-off.ts";
-import { installed, leftBoot } from "./talos.ts";
+import { leftBoot } from "./talos.ts";
 
 // Shows whether an act has happened when only its intent is known, because the step that would observe it belongs to another revision.
 
@@ -61,7 +62,9 @@ const observers: Partial<Record<ActVerb, Observer>> = {
   "service-restart": async () => ({ is: "done", seen: "the request may have arrived" }),
   async upgrade(look) {
     const left = await rebooted(look);
-    return left.is === "not-done" && (await look.ports.talos.of(look.machine).upgradePending(look.signal)) ? installed : left;
+    // Without this mark, the machine ran a Talos that restarts by itself.
+    const onlyInstalls = openObligations(look.before).some(({ kind }) => kind === "pending-upgrade");
+    return left.is === "not-done" && onlyInstalls ? observeInstaller(await lastInstaller(look.machine, look.ports, look.signal)) : left;
   },
   async cordon({ machine, ports, signal }) {
     const isCordoned = (await ports.cluster.node(machine, signal))?.unschedulable === true;

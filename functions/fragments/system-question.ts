@@ -4,7 +4,9 @@ import type { Ports } from "../define.ts";
 import { type RolloutPlan, subjects } from "../rules/rollout-plan.ts";
 import { beyond, changesOf, type SystemTarget } from "../rules/system-changes.ts";
 import { planSystem, type SystemPlan } from "../rules/system-target.ts";
+import { upgradeWarnings } from "../rules/upgrade-path.ts";
 import { agreedTo } from "./agreed.ts";
+import type { Running } from "./talos.ts";
 
 /** What a machine runs: read now, or for a sleeper what was last seen of it. */
 async function buildOf(
@@ -21,16 +23,20 @@ async function buildOf(
 /** What an upgrade would install, and what it would change. A sleeper is read again when it is awake, so its unknowns do not count. */
 export async function planUpgrade(
   machine: string,
-  { saved, version }: { readonly version: string | undefined; readonly saved?: Pick<Build, "schematic"> | null | undefined },
+  { saved, version }: { readonly version: string | undefined; readonly saved?: Pick<Running, "schematic" | "version"> | null | undefined },
   ports: Pick<Ports, "configs" | "history" | "talos">,
   signal: AbortSignal,
 ): Promise<SystemPlan> {
   const plan = planSystem(await buildOf(machine, saved, ports, signal), ports.configs.declared(machine), version);
-  return saved ? { ...plan, unknown: [] } : plan;
+  const from = saved?.version ?? (await ports.talos.of(machine).version(signal)).tag;
+  return { ...plan, unknown: [...(saved ? [] : plan.unknown), ...upgradeWarnings(from, plan.target.version)] };
 }
 
 /** All of a plan that needs a yes. */
 export const toAgreeTo = ({ changes, unknown }: SystemPlan): string[] => [...changes, ...unknown];
+
+/** A plan as `--plan` shows it. */
+export const planText = (plan: SystemPlan): string => [`installs ${plan.target.image}`, ...toAgreeTo(plan)].join("; ");
 
 /** What the machines of a rollout lose or gain besides the version, for its question. */
 export const changesText = ({ changes = [] }: RolloutPlan): string =>

@@ -1,9 +1,7 @@
 import type { RebootMode, TalosReceipt } from "#adapters/os/port.ts";
 import { type Act, DeviceError, type Observation, type Permit } from "#events";
 import type { Ports } from "../define.ts";
-import { controlPlanesOf, isIndispensable } from "../probes/etcd-picture.ts";
 import { takenOver } from "../rules/journals.ts";
-import { restartsByItself } from "../rules/upgrade-path.ts";
 import { gracefulOff } from "./power.ts";
 
 type Asking = Pick<Ports, "talos">;
@@ -13,7 +11,7 @@ export type Running = {
   readonly bootId: string;
   readonly version: string;
   readonly schematic: string | null;
-  /** The boot after an upgrade is not confirmed yet, or an upgrade is installed and waits for a reboot. */
+  /** The boot after an upgrade is not confirmed yet. Only `runningOrPending` also finds an upgrade that waits for its reboot. */
   readonly pending: boolean;
   readonly stage: string;
   readonly ready: boolean;
@@ -39,7 +37,7 @@ const listenMs = 10_000;
  * Appends to an acknowledgement how Talos's events say that the sequence ended. A sequence that another one locks out emits no events, and
  * is noticed only because it has no effect.
  */
-async function begun(machine: string, receipt: TalosReceipt, { talos }: Asking, permit: Permit): Promise<string> {
+export async function begun(machine: string, receipt: TalosReceipt, { talos }: Asking, permit: Permit): Promise<string> {
   if (receipt.actor === undefined) return receipt.answer;
   const listening = AbortSignal.any([permit.signal, AbortSignal.timeout(listenMs)]);
   const end = await talos
@@ -50,6 +48,10 @@ async function begun(machine: string, receipt: TalosReceipt, { talos }: Asking, 
   return end ? `${receipt.answer}; ${end.seen}` : receipt.answer;
 }
 
+/** Whether a call failed because Talos did not answer. */
+export const isSilence = (error: unknown): boolean =>
+  error instanceof DeviceError && ["LO_TALOS_UNREACHABLE", "LO_TALOS_TIMEOUT"].includes(error.code);
+
 /** Whether the machine is going down, or has left `boot`. Silence counts as going down. Whether it comes back is checked after the act. */
 export async function leftBoot(machine: string, boot: string, ports: Asking, signal: AbortSignal): Promise<Observation> {
   try {
@@ -58,8 +60,7 @@ export async function leftBoot(machine: string, boot: string, ports: Asking, sig
     const going = ["rebooting", "shutting-down", "upgrading"].includes(stage);
     return going ? { is: "done", seen: `it is ${stage}` } : { is: "not-done", seen: `${stage}, boot id unchanged` };
   } catch (error) {
-    if (error instanceof DeviceError && ["LO_TALOS_UNREACHABLE", "LO_TALOS_TIMEOUT"].includes(error.code))
-      return { is: "done", seen: "it stopped answering" };
+    if (isSilence(error)) return { is: "done", seen: "it stopped answering" };
     throw error;
   }
 }
@@ -100,47 +101,3 @@ export function reboot(machine: string, boot: string, mode: RebootMode, ports: A
     undo: `nothing: it comes back by itself (talosctl -n ${machine} dmesg -f)`,
   };
 }
-
-/**
- * Installs a system into the inactive slot and makes it the next one to boot. Below Talos 1.13 the machine restarts by itself. A system
- * that somebody else has installed there is replaced, because nobody can tell its version.
- */
-export const installSystem = (
-  machine: string,
-  image: string,
-  found: Running,
-  mode: "default" | "power-cycle",
-  ports: Asking & Pick<Ports, "inventory">,
-): Act => ({
-  machine,
-  verb: "upgrade",
-  async before(signal) {
-    const os = ports.talos.of(machine);
-    const [bootId, pending] = await Promise.all([os.bootId(signal), os.upgradePending(signal)]);
-    return bootId !== found.bootId || (pending && !found.pending) ? changedMeanwhile : { is: "not-done", seen: "boot id unchanged" };
-  },
-  observe: async (signal) => {
-    const left = await leftBoot(machine, found.bootId, ports, signal);
-    return left.is === "done" || !(await ports.talos.of(machine).upgradePending(signal)) ? left : installed;
-  },
-  perform: async (permit) => {
-    // Talos refuses one of two etcd members. The guard `quorum` has checked the other, and a person has confirmed.
-    const isOfTwo = isIndispensable(machine, ports) && controlPlanesOf(ports).length === 2;
-    const legacy = { reboot: mode, ...(isOfTwo && { force: true }) };
-    const receipt = await ports.talos.of(machine).upgrade(permit, image, restartsByItself(found.version) ? legacy : {});
-    return receipt.api === "legacy" ? begun(machine, receipt, ports, permit) : receipt.answer;
-  },
-  // On a slow disk the installer unpacks for minutes.
-  timeout: "15m",
-  settle: "16m",
-  every: "5s",
-  undo: `talosctl -n ${machine} rollback`,
-  ...(!restartsByItself(found.version) && {
-    leaves: { kind: "pending-upgrade", machine, undo: `talosctl -n ${machine} rollback` } as const,
-  }),
-});
-
-/** Ends `installSystem` before anything is sent, because the machine is no longer as it was found. */
-export const changedMeanwhile: Observation = { is: "done", seen: "nothing was sent: somebody has restarted or upgraded it meanwhile" };
-
-export const installed: Observation = { is: "done", seen: "installed next to the running system, and starts at the next boot" };

@@ -2,11 +2,14 @@ import type { CloudEvent, Step } from "#events";
 import type { Ports } from "../define.ts";
 import type { SystemPlan } from "../rules/system-target.ts";
 import { finishOwnChange } from "./finish-upgrade.ts";
-import { noteSleep, systemBeforeSleep } from "./sleeper.ts";
+import { runningOrPending } from "./installer.ts";
+import { type Finding, namedOnly } from "./rollout-plan.ts";
+import type { RolloutPorts } from "./rollout-room.ts";
+import { noteSleep, sleepNow, systemBeforeSleep } from "./sleeper.ts";
 import { requireConsent } from "./small-cluster.ts";
-import { agreeToChanges, planUpgrade } from "./system-question.ts";
+import { agreeToChanges, planText, planUpgrade, toAgreeTo } from "./system-question.ts";
 import { type Running, runningNow } from "./talos.ts";
-import { isNeedless, requireUpgradable } from "./upgrade.ts";
+import { isNeedless, requireFit, requireUpgradable } from "./upgrade.ts";
 import { wakeFirst } from "./wake-first.ts";
 import type { Waking } from "./waking.ts";
 
@@ -41,7 +44,10 @@ export async function wakeAndPlan(
   const sleep = await noteSleep(machine, first, ports);
   const saved = sleep && systemBeforeSleep(sleep);
   const asleep =
-    saved && (await first.read("what it ran before it slept", (signal) => planUpgrade(machine, { version, saved }, ports, signal)));
+    saved &&
+    (await first.read("what it ran before it slept", (signal) => planUpgrade(machine, { version, saved }, ports, signal), {
+      says: planText,
+    }));
   if (saved && asleep) {
     if (isNeedless(saved, asleep)) return { is: "needless", version };
     await first.read("see that it is worth a wake", (signal) =>
@@ -49,9 +55,10 @@ export async function wakeAndPlan(
     );
   }
   const step = await wakeFirst(event, sleep, first, ports);
-  const before = await step.read("what it runs", (signal) => runningNow(machine, ports, signal), { planned: saved ?? undefined });
+  const running = (signal: AbortSignal) => runningOrPending(machine, ports, signal, step.left("pending-upgrade"));
+  const before = await step.read("what it runs", running, { planned: saved ?? undefined });
   const plan = (signal: AbortSignal) => planUpgrade(machine, { version }, ports, signal);
-  const found = await step.read("what the upgrade changes", plan, { planned: asleep ?? undefined });
+  const found = await step.read("what the upgrade changes", plan, { planned: asleep ?? undefined, says: planText });
   if (isNeedless(before, found)) {
     await finishOwnChange(machine, step, ports);
     return { is: "needless", version };
@@ -70,4 +77,34 @@ export async function wakeAndPlan(
   };
   const { changes, target } = await agreeToChanges(event, { found, read }, step, ports);
   return { is: "due", before, changes, target, step };
+}
+
+/** Finds whether a rollout upgrades a machine. Throws if it should, but cannot. */
+export async function examineForRollout(
+  machine: string,
+  version: string | undefined,
+  ports: RolloutPorts,
+  signal: AbortSignal,
+): Promise<Finding> {
+  const special = namedOnly(machine, ports);
+  if (special === undefined) return await examine(machine, version, ports, signal);
+  // The rollout leaves this machine out, so its faults do not stop the others.
+  const found = await examine(machine, version, ports, signal).catch(() => undefined);
+  if (found?.is === "there") return found;
+  return { is: "left", why: `${special}: ${upgradeCommand(machine, version)} --confirm ${machine}` };
+}
+
+const upgradeCommand = (machine: string, version: string | undefined): string =>
+  `lightsout upgrade ${machine}${version === undefined ? "" : ` --to ${version}`}`;
+
+async function examine(machine: string, version: string | undefined, ports: RolloutPorts, signal: AbortSignal): Promise<Finding> {
+  const sleep = await sleepNow(machine, ports);
+  const now = sleep ? systemBeforeSleep(sleep) : await runningNow(machine, ports, signal);
+  if (!now) return { is: "left", why: `it is asleep, and its Talos could not be asked before: ${upgradeCommand(machine, version)}` };
+  const plan = await planUpgrade(machine, { version, saved: sleep && now }, ports, signal);
+  const { schematic, version: to } = plan.target;
+  if (isNeedless(now, plan)) return { is: "there", runs: to };
+  await requireFit(machine, now, { ...plan, again: false, sleep }, ports, signal);
+  const planned = { from: now.version, to, ...(schematic !== null && { schematic }) };
+  return { is: "due", planned, changes: toAgreeTo(plan), sleeps: sleep !== null };
 }

@@ -88,7 +88,7 @@ export async function requireFit(
     const at = new Date(before.at).toISOString();
     refuse(
       `it did not come up with this version on ${at} and rolled back`,
-      `Find out why; then: lightsout upgrade ${machine} --confirm ${machine}`,
+      `Find out why; then: lightsout upgrade ${machine} --to ${target.version} --confirm ${machine}`,
     );
   }
   if (now.stage !== "running" || !now.ready)

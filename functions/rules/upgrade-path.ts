@@ -9,7 +9,7 @@ interface Release {
   readonly kubernetes: readonly [number, number];
 }
 
-/** Source: pkg/machinery/compatibility/talosNNN in Talos v1.14.0. The installer refuses versions outside these ranges. */
+/** Source: pkg/machinery/compatibility/talosNNN in Talos v1.14.0, and in commit ad8823176 for 1.15. The installer enforces these. */
 const releases: Readonly<Record<number, Release>> = {
   9: { over: [8, 10], kubernetes: [27, 32] },
   10: { over: [8, 11], kubernetes: [28, 33] },
@@ -17,7 +17,19 @@ const releases: Readonly<Record<number, Release>> = {
   12: { over: [10, 13], kubernetes: [30, 35] },
   13: { over: [11, 14], kubernetes: [31, 36] },
   14: { over: [12, 15], kubernetes: [32, 37] },
+  15: { over: [13, 16], kubernetes: [33, 38] },
 };
+
+const newestKnown = Math.max(...Object.keys(releases).map(Number));
+
+/** Whether a version is newer than every Talos whose ranges are known. */
+export const isNewerThanKnown = (version: string): boolean => (minorOf(version) ?? 0) > newestKnown;
+
+/** What an operator has to approve about a step that `upgradeObstacle` cannot check. Patch releases share their ranges. */
+export function upgradeWarnings(from: string, to: string): string[] {
+  if (!isNewerThanKnown(to) || minorOf(from) === minorOf(to)) return [];
+  return [`Lightsout does not know Talos 1.${minorOf(to)}, and cannot check that it supports this upgrade and your Kubernetes version`];
+}
 
 export interface Upgrade {
   /** The version that runs, and the version to install, both with `v`. */
@@ -36,10 +48,12 @@ export function upgradeObstacle({ from, to, kubernetes, gpus, extensions }: Upgr
   if (now === undefined) return `it runs ${from}, which is not a version of Talos 1`;
   if (next === undefined) return `${to} is not a version of Talos 1`;
   const release = releases[next];
-  if (!release) return `Lightsout does not know Talos 1.${next}, so it cannot check whether the upgrade is supported`;
+  if (!release && !isNewerThanKnown(to))
+    return `Lightsout does not know Talos 1.${next}, so it cannot check whether the upgrade is supported`;
   if (next < now) return `${to} is older than ${from} and may not be able to read its data`;
   if (isOlder(to, from)) return `${to} is older than ${from}`;
   if (next > now + 1) return `an upgrade from ${from} to ${to} would skip minor versions: upgrade to the latest 1.${now + 1} first`;
+  if (!release) return gpuObstacle(gpus, extensions);
   if (now < release.over[0] || now > release.over[1]) return `${to} cannot be installed over ${from}`;
   const cluster = kubernetes === undefined ? undefined : minorOf(kubernetes);
   if (cluster !== undefined && (cluster < release.kubernetes[0] || cluster > release.kubernetes[1])) {

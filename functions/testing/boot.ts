@@ -56,6 +56,7 @@ const wipeMs = 5000;
 export function start(machine: FakeMachine, how: "firmware" | "kexec", around: Surroundings, starting: Starting): void {
   const { host, system, name } = machine;
   const halfMs = host.bootMs / 2;
+  system.lastUpgrade = undefined;
 
   const fromDisk = () => {
     const slot = system.slots[system.next];

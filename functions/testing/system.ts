@@ -1,4 +1,4 @@
-import type { SequenceEnd, SystemInformation } from "#adapters/os/port.ts";
+import type { InstallerRun, SequenceEnd, SystemInformation } from "#adapters/os/port.ts";
 import { factoryInstallerIn, isStockInstaller, present, publicFactory, repositoryOf } from "#events";
 
 /** One of the two systems on a disk. */
@@ -50,8 +50,10 @@ export interface FakeSystem {
   configuredAt: number;
   /** The configuration that takes effect at the next start: one that is staged, or the one that a trial has left on the disk. */
   staged: string | undefined;
-  /** The first boot after an upgrade is not confirmed yet. */
+  /** The first boot after an upgrade is not confirmed yet. This is the state on the disk, which Talos may not show yet. */
   upgradePending: boolean;
+  /** The last installer that Talos has logged in this boot, from 1.13 on. Unset it for a log that has rotated. */
+  lastUpgrade?: InstallerRun | undefined;
   /** The address at which the machine answers while it waits for its configuration, if that is not its usual address. */
   passingAddress: string | undefined;
   stage: "booting" | "installing" | "maintenance" | "running" | "rebooting" | "shutting-down" | "resetting" | "upgrading";

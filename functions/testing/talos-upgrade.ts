@@ -3,8 +3,10 @@ import { UnsupportedError } from "#events";
 import { installBeside, minorOf, slotOf } from "./system.ts";
 import type { TalosContext } from "./talos-context.ts";
 
+type Calls = "pullImage" | "upgrade" | "rollback" | "upgradePending" | "lastUpgrade";
+
 /** Upgrades of one fake machine: through the lifecycle service from Talos 1.13 on, through the legacy call before that. */
-export function createFakeUpgrades(context: TalosContext): Pick<Talos, "pullImage" | "upgrade" | "rollback"> {
+export function createFakeUpgrades(context: TalosContext): Pick<Talos, Calls> {
   const { machine, around, act, read, begin, fail, sleep } = context;
   const { name, system, did } = machine;
   const { faults } = system;
@@ -17,8 +19,13 @@ export function createFakeUpgrades(context: TalosContext): Pick<Talos, "pullImag
   /** The installer's own check: the running version may be at most two minor versions older than the new one, or one newer. */
   const fits = (version: string) => minorOf(running()) >= minorOf(version) - 2 && minorOf(running()) <= minorOf(version) + 1;
   const exitOf = (image: string) => (fits(requireSlot(image).version) ? faults.installerExit : 1);
+  // The lifecycle service does not reload META after its installer (internal/app/lifecycle/lifecycle.go, v1.13.0 and v1.14.0-rc.1).
+  // The older upgrade sequence does (ReloadMeta in v1alpha1_sequencer.go, v1.9.0 and v1.12.11).
+  const hasLoadedMeta = (): boolean => minorOf(running()) < 13 || system.next === system.active;
 
   return {
+    upgradePending: () => read("upgrade pending", () => system.upgradePending && hasLoadedMeta()),
+    lastUpgrade: () => read("last upgrade", () => system.lastUpgrade),
     pullImage: (image) =>
       read("image pull", () => {
         if (faults.pullFails !== undefined) throw fail("image pull", "LO_TALOS_REFUSED", "none", faults.pullFails);
@@ -44,11 +51,18 @@ export function createFakeUpgrades(context: TalosContext): Pick<Talos, "pullImag
         throw new UnsupportedError(name, "upgrade with reboot or stage", "from Talos 1.13 it only installs");
       const slot = await act(permit, "upgrade", () => {
         if (!system.pulled.has(image)) throw fail("upgrade", "LO_TALOS_REFUSED", "none", `image ${image} is not in the store`);
+        if (system.lastUpgrade && system.lastUpgrade.exitCode === undefined)
+          throw fail("upgrade", "LO_TALOS_REFUSED", "none", "another installation/upgrade is already in progress");
         did.upgrade += 1;
         const found = requireSlot(image);
         const kernel = machine.kernel();
+        const started = { id: String(did.upgrade), image };
+        system.lastUpgrade = started;
+        // The installer outlives its client (detachedCtx in internal/app/lifecycle/container.go, v1.13.9).
         around.timeline.after(faults.installMs, () => {
-          if (machine.kernel() === kernel && machine.answers() && exitOf(image) === 0) installBeside(system, found);
+          if (machine.kernel() !== kernel || !machine.answers()) return;
+          system.lastUpgrade = { ...started, exitCode: exitOf(image) };
+          if (exitOf(image) === 0) installBeside(system, found);
         });
         return found;
       });

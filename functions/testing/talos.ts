@@ -63,7 +63,6 @@ export function createFakeTalos(context: TalosContext): Talos {
     status: () => read("status", status),
     services: () => read("services", () => servicesOf(machine)),
     bootErrors: () => read("boot errors", () => bootErrorsOf(machine)),
-    upgradePending: () => read("upgrade pending", () => system.upgradePending),
     system: () => read("system information", who),
     disks: () => read("disks", () => system.disks.map(shown)),
     pciDevices: () => read("PCI devices", pciDevices),

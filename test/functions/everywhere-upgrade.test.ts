@@ -96,6 +96,8 @@ async function check({ ends, isAlone, machine, path: [from, to], reboots }: Stor
 
   const ledger = await createLedger(store).of(machine);
   if (status !== ends) {
+    // Only a crash between the intent and the request leaves no proof.
+    expect(did.upgrade, where).toBe(0);
     expect(["parked", "failed"], where).toContain(status);
     expect(reason, where).toBeTruthy();
     if (status === "failed" && node.unschedulable) expect(ledger.quarantine?.reason, where).toBeTruthy();

@@ -181,12 +181,15 @@ test("an upgrade installs next to the running system, the reboot starts it, and 
   );
   expect(await rig.upgrade("gpu-1", "v1.14.0")).toMatchObject({ api: "lifecycle", reboots: false });
   expect(await talos.version()).toMatchObject({ tag: "v1.13.9" });
-  expect(await talos.upgradePending()).toBe(true);
+  expect(await talos.upgradePending()).toBe(false);
+  expect(await talos.lastUpgrade?.()).toMatchObject({ exitCode: 0 });
   const { actor = "" } = await talos.reboot(rig.permit("gpu-1", "os-reboot"), "power-cycle");
   expect((await talos.follow(actor)).end).toBe("done");
-  await rig.sleep(34);
-  expect(await talos.version()).toMatchObject({ tag: "v1.14.0" });
   await rig.sleep(10);
+  while ((await talos.presence()).is !== "ours") await rig.sleep(1);
+  expect(await talos.version()).toMatchObject({ tag: "v1.14.0" });
+  expect([await talos.upgradePending(), await talos.lastUpgrade?.()]).toEqual([true, undefined]);
+  await rig.sleep(20);
   expect(await talos.upgradePending()).toBe(false);
   await talos.rollback(rig.permit("gpu-1", "rollback"));
   await rig.sleep(60);

@@ -56,3 +56,23 @@ test("the mark stays while the upgrade is pending, and goes without any run when
   await rig.clock.sleep(3_600_000);
   expect(await marks()).not.toContain("pending-upgrade");
 });
+
+test("the next upgrade reboots into the waiting system, and does not overwrite the fallback with a second installation", async () => {
+  const rig = await startRig({ machines: ["gpu-01", "gpu-02", "gpu-03"], functions });
+  const box = await leaveUpgradePending(rig);
+  await rig.say("hold-released", { scope: "machine", name: "gpu-01" });
+  const run = await rig.say("upgrade-requested", { machine: "gpu-01", version: "v1.14.0" });
+  expect(await endOf(rig, run)).toEqual({ status: "ok", reason: "" });
+  expect([box.system.running?.version, box.did.upgrade, box.did.reboot]).toEqual(["v1.14.0", 1, 1]);
+  expect((await rig.runtime.ledger.of("gpu-01")).left).toBeUndefined();
+});
+
+test("an upgrade to the running version replaces the waiting system, also after Talos's log has rotated", async () => {
+  const rig = await startRig({ machines: ["gpu-01", "gpu-02", "gpu-03"], functions });
+  const box = await leaveUpgradePending(rig);
+  box.system.lastUpgrade = undefined;
+  await rig.say("hold-released", { scope: "machine", name: "gpu-01" });
+  const run = await rig.say("upgrade-requested", { machine: "gpu-01", version: "v1.13.9" });
+  expect(await endOf(rig, run)).toEqual({ status: "ok", reason: "" });
+  expect([box.system.slots[box.system.next]?.version, box.did.upgrade]).toEqual(["v1.13.9", 2]);
+});

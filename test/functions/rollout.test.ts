@@ -200,8 +200,8 @@ test("skips and names machines that are held, meant to be off, or need a confirm
   expect((await planOf(rig, run))?.plan).toMatchObject({
     order: [{ machine: "gpu-04" }, { machine: "gpu-05" }],
     left: {
-      "cp-01": "it is the only control plane: lightsout upgrade cp-01 --confirm cp-01",
-      "gpu-01": "it runs Lightsout: lightsout upgrade gpu-01 --confirm gpu-01",
+      "cp-01": "it is the only control plane: lightsout upgrade cp-01 --to v1.14.0 --confirm cp-01",
+      "gpu-01": "it runs Lightsout: lightsout upgrade gpu-01 --to v1.14.0 --confirm gpu-01",
       "gpu-02": "held by alice (machine gpu-02): new fans",
       "gpu-03": "its Talos is not declared",
     },

@@ -75,15 +75,6 @@ test("a restart that is refused because another sequence runs leaves the upgrade
   expect(runs(rig, "gpu-01")).toBe("v1.13.9");
 });
 
-test("an installer that fails leaves the machine as it was", async () => {
-  const rig = await start();
-  rig.world.machine("gpu-01").system.faults.installerExit = 1;
-  const run = await ask(rig, "gpu-01");
-  expect(["failed", "parked"]).toContain(await rig.ended(run));
-  expect(rig.world.machine("gpu-01").did.reboot).toBe(0);
-  expect(runs(rig, "gpu-01")).toBe("v1.13.9");
-});
-
 test("control planes: the leadership is transferred, etcd keeps its majority, and only one goes down at a time", async () => {
   const rig = await start();
   const asked = await Promise.all(trio.map(({ name }) => ask(rig, name)));

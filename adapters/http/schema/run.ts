@@ -58,6 +58,7 @@ export const obligation = component<Obligation>()(
       ]),
       machine: z.string(),
       outlets: z.array(z.string()).readonly().exactOptional().describe("for no-mains: the outlets that were switched off"),
+      bootId: z.string().exactOptional().describe("for pending-upgrade: the boot in which the system was installed"),
       undo: z.string().describe("the command that undoes it by hand"),
       run: z.string().exactOptional().describe("the run that set it, if another run has since taken it over"),
     })

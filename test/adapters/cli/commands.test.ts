@@ -166,6 +166,19 @@ describe("what is sent", () => {
     expect((await run(...line.split(" "))).exit).toBe(1);
   });
 
+  it("a plan shortens long data, but no sentence or question", async () => {
+    const { run, operator } = await createRig();
+    const long = "its schematic is replaced; ".repeat(10);
+    const steps = [
+      { step: "changes", what: "reads", found: {}, says: `${long}it may lose iscsi-tools` },
+      { step: "approval", what: `asks operator: ${long}it may lose drbd?` },
+      { step: "data", what: "reads", found: { text: `${long}last-word` } },
+    ];
+    operator.plan = async () => [{ function: "upgrade", steps }];
+    const { out } = await run("upgrade", "r740-01", "--plan");
+    expect(["iscsi-tools", "drbd?", "last-word"].map((word) => out.includes(word))).toEqual([true, true, false]);
+  });
+
   it.each([
     [["hold-requested", "scope=pool", "name=gpu", "reason=disks"]],
     [["freeze-released"]],

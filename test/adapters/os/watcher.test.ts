@@ -3,6 +3,7 @@ import { watchTalos } from "#adapters/os/watcher.ts";
 import { type CloudEvent, createMemoryStore, createWorker, DeviceError, type EventStore, type RuntimeContext } from "#events";
 import { watcherOf } from "#events/leases.ts";
 import { createFakeTime, createFakeWorld, type FakeClock } from "#functions/testing/mod.ts";
+import { installBeside } from "#functions/testing/system.ts";
 import { createRig, until } from "./talos/rig.ts";
 
 const toldBy = async (store: EventStore) =>
@@ -38,8 +39,10 @@ function watching(options: { configs?: boolean } = {}) {
   };
   onTestFinished(() => clock.kill());
   const box = world.machine("gpu-02");
-  /** Installs a version beside what runs, as somebody else would. */
-  const installed = (version: string) => {
+  /** Installs a version beside what runs, as a cancelled upgrade leaves it. Talos does not show that. */
+  const installed = async (version: string) => {
+    const mark = { kind: "pending-upgrade", machine: "gpu-02", bootId: box.kernel(), undo: "" } as const;
+    await runtime.ledger.change("gpu-02", (now) => ({ ...now, left: { run: "r0", obligations: [mark] } }));
     const { system } = box;
     Object.assign(system, {
       slots: { a: system.slots.a, b: { version, schematic: system.running?.schematic } },
@@ -105,7 +108,7 @@ test("publishes only the boot after a successful upgrade", async () => {
   const { clock, installed, restarted, start, told } = watching();
   start();
   await clock.sleep(60_000);
-  installed("v1.14.0");
+  await installed("v1.14.0");
   await clock.sleep(120_000);
   await restarted();
   expect(await told()).toEqual(["machine-booted gpu-02 gpu-02-boot-2 v1.14.0"]);
@@ -115,7 +118,7 @@ test("publishes a rollback after an upgrade that did not boot", async () => {
   const { box, clock, installed, restarted, start, told } = watching();
   start();
   await clock.sleep(60_000);
-  installed("v1.14.0");
+  await installed("v1.14.0");
   box.system.faults.badVersions.set("v1.14.0", "crashes");
   await clock.sleep(120_000);
   await restarted();
@@ -126,7 +129,7 @@ test("publishes what happened while no watcher was running", async () => {
   const { box, clock, installed, restarted, start, told } = watching();
   const stop = start();
   await clock.sleep(60_000);
-  installed("v1.14.0");
+  await installed("v1.14.0");
   box.system.faults.badVersions.set("v1.14.0", "crashes");
   await clock.sleep(120_000);
   await stop();
@@ -142,7 +145,7 @@ test("leaves the report of a rollback to the run that upgrades the machine", asy
   start();
   await clock.sleep(60_000);
   await runtime.claims.take("gpu-02", { run: "r1", function: "upgrade", subject: "upgrade.r1" });
-  installed("v1.14.0");
+  await installed("v1.14.0");
   box.system.faults.badVersions.set("v1.14.0", "crashes");
   await clock.sleep(120_000);
   await restarted();
@@ -236,7 +239,7 @@ describe("with a real connection", () => {
     const stop = watchTalos({ talos: rig.talos, machines: () => ["m1"], runtime: leased(runtime), everyMs: 2000 });
     onTestFinished(stop);
     await until(async () => expect(await store.kv.list("seen")).toHaveLength(1));
-    return { ...rig, told: () => toldBy(store), seen: async () => (await store.kv.list("seen"))[0]?.value };
+    return { ...rig, runtime, told: () => toldBy(store), seen: async () => (await store.kv.list("seen"))[0]?.value };
   }
 
   test.each(["v1.9.6", "v1.13.9", "v1.14.0"])("publishes the boot of Talos %s, with boot id, version and schematic", async (version) => {
@@ -249,10 +252,12 @@ describe("with a real connection", () => {
   });
 
   test("publishes a rollback", async () => {
-    const { machine, os, permit, seen, told } = await wired("v1.13.9");
+    const { host, machine, os, permit, runtime, seen, told } = await wired("v1.13.9");
     os.faults.badVersions.set("v1.13.10", "crashes");
     const image = await machine.pullImage("ghcr.io/siderolabs/installer:v1.13.10");
     await machine.upgrade(permit("upgrade"), image);
+    const mark = { kind: "pending-upgrade", machine: "m1", bootId: host.bootId(), undo: "" } as const;
+    await runtime.ledger.change("m1", (now) => ({ ...now, left: { run: "r0", obligations: [mark] } }));
     await until(async () => expect(await seen()).toMatchObject({ pending: true }));
     await machine.reboot(permit("os-reboot"), "default");
     await until(async () => expect((await told()).map(({ type }) => type)).toEqual(["machine-booted", "upgrade-rolled-back"]));
@@ -265,4 +270,17 @@ describe("with a real connection", () => {
     await machine.reset(permit("os-reset"), { graceful: false, reboot: true, wipe });
     await until(async () => expect((await told()).map(({ type }) => type)).toContain("maintenance-entered"));
   });
+});
+
+test("before Talos 1.13, publishes the rollback of somebody else's upgrade", async () => {
+  const { box, clock, restarted, start, told } = watching();
+  box.system.running = { version: "v1.12.11", schematic: undefined };
+  box.system.slots.a = box.system.running;
+  start();
+  await clock.sleep(60_000);
+  installBeside(box.system, { version: "v1.13.9", schematic: undefined });
+  box.system.faults.badVersions.set("v1.13.9", "crashes");
+  await clock.sleep(120_000);
+  await restarted();
+  expect(await told()).toContain("upgrade-rolled-back gpu-02 gpu-02-boot-3 v1.12.11");
 });

@@ -98,7 +98,9 @@ describe("a run that has not acted", () => {
     const meanwhile = ({ say }: Played) => say("power-off-requested", { machine });
     const story: Story = {
       ...stories.upgrade,
-      prepare: ({ world }) => Object.assign(world.machine(machine).system.faults, { installMs: 120_000 }),
+      // Before 1.13 an unchanged boot proves that no upgrade was requested, so the holder restarts instead of parking.
+      machines: ["gpu-01", { name: machine, talos: "v1.12.10" }, "gpu-03"],
+      order: ["upgrade-requested", { machine, version: "v1.13.9" }],
     };
     const played = await play(story, { hits: [once('intent "install'), once('held "claim"')], meanwhile, revise: everNewer() });
     onTestFinished(played.end);

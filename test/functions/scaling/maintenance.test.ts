@@ -156,3 +156,12 @@ test("a wake approves the serving certificate that the kubelet requests", async 
   await site.ended(await site.say("wake-requested", { machine }));
   expect(site.world.api.approved).toEqual(["csr-1"]);
 });
+
+test("a machine does not sleep while somebody's installed system waits for its boot", async () => {
+  const site = await startSite({ machines: alike(1) });
+  const box = site.world.machine(machine);
+  box.system.lastUpgrade = { id: "theirs", image: `registry.example/installer:${version}`, exitCode: 0 };
+  const run = await site.say("sleep-requested", { machine });
+  expect([await site.ended(run), await lastOf(site, run)]).toEqual(["refused", expect.stringContaining("an upgrade is pending")]);
+  expect([box.power(), box.node.unschedulable]).toEqual(["on", false]);
+});
