@@ -12,6 +12,8 @@ export * from "./catalogue/mod.ts";
 export { type Claim, createClaims } from "./claims.ts";
 export type { Ages, Clock } from "./clock.ts";
 export { createAges, scaledClock, systemClock } from "./clock.ts";
+export { type Controller, type ControllerContext, type Round, type RunningController, runController } from "./controller.ts";
+export { type ControllerHealth, controllerHealth, isBroken, registerController } from "./controller-health.ts";
 export type {
   CloudEvent,
   EventDefinition,
