@@ -1,9 +1,14 @@
 export { type Advice, byHand } from "./attention/advice.ts";
-export { type AmendEntries, keepAttention, type Source } from "./attention/keeper.ts";
+export { type Command, commandText, lightsout, program } from "./attention/command.ts";
+export { keepAttention } from "./attention/keeper.ts";
+export { type ProblemKind, traitsOf } from "./attention/kinds.ts";
 export type { Attention, AttentionEntry, NewEntry, StoredEntry } from "./attention/list.ts";
 export { createAttention } from "./attention/list.ts";
+export { type Problem, type ProblemSource, problemId } from "./attention/problem.ts";
 export { afterRefusal, followRefusals } from "./attention/refusals.ts";
-export { byPlace, type Found, type Place, patienceMs } from "./attention/site.ts";
+export { renderProblem } from "./attention/render.ts";
+export { byPlace, type Found, groupByPlace, type Place, patienceMs } from "./attention/site.ts";
+export type { AmendEntries, Source } from "./attention/update.ts";
 export { orderInstead } from "./attention/waits.ts";
 export type { Bus, StoredEvent } from "./bus.ts";
 export { createBus, invalidEvent, signedEvent, unsignedEvent } from "./bus.ts";

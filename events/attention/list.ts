@@ -7,6 +7,8 @@ import { type EventStore, encodeToken } from "../store.ts";
 export interface AttentionEntry {
   /** Names the problem and what it affects, such as `storm/the fleet`. The same cause always has the same id. */
   readonly id: string;
+  /** The kind of problem, such as `storm`. Absent in a site's own entries, and in those that an earlier release stored. */
+  readonly kind?: string;
   /** `urgent` cannot wait for the morning, `normal` can, `news` need only be read. */
   readonly severity: "urgent" | "normal" | "news";
   /** One sentence that describes the problem. */
@@ -21,6 +23,8 @@ export interface AttentionEntry {
   readonly hands?: string;
   /** The commands with which a person can respond. Without `hands`, the first one is accepted now and helps, if any does. */
   readonly commands: readonly string[];
+  /** The `lightsout` commands among `commands`, as data. Absent where `kind` is. */
+  readonly actions?: readonly { readonly verb: string; readonly target?: string; readonly args?: readonly string[] }[];
   /** ISO 8601. */
   readonly since: string;
 }

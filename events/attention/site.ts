@@ -6,6 +6,7 @@ import type { RunSummary } from "../runs.ts";
 import type { FunctionSpec } from "../runtime/function.ts";
 import { type Hold, holdsCovering } from "../settings.ts";
 import type { AttentionEntry, NewEntry } from "./list.ts";
+import type { Problem } from "./problem.ts";
 
 /** Something that needs a person after it has lasted for a while. */
 export interface Found extends NewEntry {
@@ -99,7 +100,7 @@ interface Affected {
 }
 
 /** One problem of all affected machines in one place. */
-interface Shared<Of extends Affected> extends Pick<Found, "id" | "machines" | "since"> {
+interface Shared<Of extends Affected> extends Pick<Problem, "machines" | "since"> {
   readonly first: Of;
   /** Subject and verb of the message, such as `3 machines (rack a) are`. */
   readonly who: string;
@@ -110,12 +111,12 @@ interface Shared<Of extends Affected> extends Pick<Found, "id" | "machines" | "s
  * @param domain prefix of the kind of failure domain that could be the cause, such as `switch:`. A machine without such a domain is grouped
  * by its rack
  */
-export function byPlace<Of extends Affected>(
-  problem: string,
+export function groupByPlace<Kind extends string, Of extends Affected>(
+  kind: Kind,
   domain: string,
   found: readonly Of[],
   placeOf: SiteRecords["placeOf"],
-): Shared<Of>[] {
+): (Shared<Of> & { readonly kind: Kind; readonly subject: string })[] {
   if (found.length === 0) return [];
   const where = ({ machine }: Of) => sharedPlace(placeOf(machine), domain) ?? machine;
   const places = Map.groupBy(
@@ -128,9 +129,18 @@ export function byPlace<Of extends Affected>(
     const all = [first, ...more];
     const [since] = all.flatMap((one) => one.since ?? []).toSorted();
     const who = more.length === 0 ? `${first.machine} is` : `${all.length} machines (${place}) are`;
-    return [{ id: `${problem}/${place}`, machines: all.map(({ machine }) => machine), ...(since && { since }), first, who }];
+    return [{ kind, subject: place, machines: all.map(({ machine }) => machine), ...(since && { since }), first, who }];
   });
 }
+
+/** Like `groupByPlace`, for a site's own plain entries. */
+export const byPlace = <Of extends Affected>(
+  problem: string,
+  domain: string,
+  found: readonly Of[],
+  placeOf: SiteRecords["placeOf"],
+): (Shared<Of> & Pick<Found, "id">)[] =>
+  groupByPlace(problem, domain, found, placeOf).map(({ kind, subject, ...group }) => ({ id: `${kind}/${subject}`, ...group }));
 
 const sharedPlace = ({ domains = [], rack }: Partial<Place> = {}, domain: string): string | undefined =>
   domains.find((name) => name.startsWith(domain)) ?? (rack === undefined ? undefined : `rack ${rack}`);

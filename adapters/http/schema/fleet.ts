@@ -43,6 +43,7 @@ export const attentionEntry = component<AttentionEntry>()(
   z
     .strictObject({
       id: z.string().describe("stays the same while the cause is the same"),
+      kind: z.string().exactOptional().describe("the kind of problem, such as storm; a site's own entries may have none"),
       severity: z.enum(["urgent", "normal", "news"]).describe("urgent cannot wait for the morning, normal can, news need only be read"),
       what: z.string(),
       why: z.string().exactOptional().describe("what was seen, if that adds something"),
@@ -50,6 +51,10 @@ export const attentionEntry = component<AttentionEntry>()(
       run: z.string().exactOptional().describe("the run that waits for an answer"),
       hands: z.string().exactOptional().describe("what a person must do outside Lightsout, because no command helps before that"),
       commands: z.array(z.string()).describe("what to type, the likeliest first"),
+      actions: z
+        .array(z.strictObject({ verb: z.string(), target: z.string().exactOptional(), args: z.array(z.string()).exactOptional() }))
+        .exactOptional()
+        .describe("the lightsout commands among them, as data"),
       since: timestamp,
     })
     .describe("something that needs a person; it ends with its cause"),

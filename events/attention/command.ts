@@ -1,0 +1,48 @@
+// Commands that a person can run, as data. Only `commandText` turns one into text, so all quoting is here.
+import { shellWord } from "../shell-word.ts";
+
+/** The subcommands of `lightsout` that problems offer. */
+// biome-ignore format: one line for each word would fill a screen
+export type Verb =
+  | "approve" | "attest" | "cancel" | "capacity" | "check" | "config accept" | "config apply" | "config check" | "config diff" | "doctor"
+  | "drift" | "drill" | "gpus" | "gpus dismiss" | "gpus release" | "gpus repair" | "gpus report" | "hold" | "identify" | "init"
+  | "kubernetes-upgrade" | "machines" | "notify test" | "power cycle" | "power off" | "power on" | "rebuild" | "recover" | "release"
+  | "release all" | "release pool" | "release rack" | "repair" | "resume" | "retire" | "revive" | "runs" | "scale retry" | "show" | "sleep" | "snapshot"
+  | "status" | "trust" | "unfreeze" | "upgrade" | "wake" | "why" | "why pod";
+
+/** A command of Lightsout's own CLI. */
+export interface Action {
+  readonly verb: Verb;
+  /** The first argument: usually a machine or a run. */
+  readonly target?: string;
+  /** Further arguments and flags, one word each, not quoted. */
+  readonly args?: readonly string[];
+}
+
+/** A next step. `text` is a command that was stored as text, such as the `undo` of a pending cleanup. It is shown unchanged. */
+export type Command = Action | { readonly words: readonly string[] } | { readonly text: string };
+
+/** A `lightsout` command, such as `lightsout("power cycle", machine, "--hard")`. */
+export const lightsout = (verb: Verb, target?: string, ...args: readonly string[]): Action => ({
+  verb,
+  ...(target !== undefined && { target }),
+  ...(args.length > 0 && { args }),
+});
+
+/** A command of another program, such as `program("kubectl", "uncordon", node)`. */
+export const program = (...words: readonly string[]): Command => ({ words });
+
+/** Whether the command is one of Lightsout's own. */
+export const isAction = (command: Command | undefined): command is Action => command !== undefined && "verb" in command;
+
+/** A phrase, such as a reason, gets double quotes, as in the manual. */
+const argumentText = (word: string): string => (/^\w+( \w+)+$/.test(word) ? `"${word}"` : shellWord(word));
+
+/** The command as a person types it. */
+export function commandText(command: Command): string {
+  if ("text" in command) return command.text;
+  if ("words" in command) return command.words.map((word) => shellWord(word)).join(" ");
+  const { args = [], target, verb } = command;
+  const first = target === undefined ? [] : [shellWord(target, args.length === 0 ? "last" : undefined)];
+  return ["lightsout", verb, ...first, ...args.map(argumentText)].join(" ");
+}

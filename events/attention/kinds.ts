@@ -1,0 +1,107 @@
+// Every kind of problem, and how it relates to the others. A kind is the first part of an entry's id and a metric label: never rename one.
+
+/** How problems of one kind are merged with others. A kind without traits stands alone. */
+export interface KindTraits<Kind extends string = ProblemKind> {
+  /**
+   * Which diagnoses of its machines belong in this problem, and get no entry of their own: all of them, those that say only that the
+   * machine is down, or missing GPUs.
+   */
+  readonly covers?: "any-diagnosis" | "down" | "missing-gpus";
+  /**
+   * The kinds that are only symptoms of this one. A symptom is left out while problems that are at least as severe name all its machines.
+   * A problem without machines is about the whole site.
+   */
+  readonly explains?: readonly Kind[];
+  /** It says what a run waits for, not what is wrong with the machine. Its own advice stays first. */
+  readonly isWait?: true;
+  /** It is expected after a person has said to leave the machine alone, so it does not alert that person again. */
+  readonly followsDecline?: true;
+}
+
+const outage = { covers: "any-diagnosis" } as const;
+const wait = { ...outage, isWait: true } as const;
+
+const kinds = {
+  // Machines that do not serve
+  lost: { ...outage, followsDecline: true },
+  off: { ...outage, followsDecline: true },
+  cut: { ...outage, followsDecline: true },
+  "control-plane": { ...outage, followsDecline: true },
+  quarantine: outage,
+  "old-etcd": outage,
+  node: outage,
+  before: outage,
+  storm: outage,
+  down: { followsDecline: true },
+  sick: {},
+
+  // Runs that wait
+  question: wait,
+  parked: wait,
+  held: wait,
+  behind: { ...wait, followsDecline: true },
+  freeze: { ...wait, followsDecline: true },
+  hold: { followsDecline: true },
+  stranded: {},
+
+  // Unfinished work
+  left: {},
+  order: {},
+  cordon: {},
+  taint: {},
+  "on-since-backup": {},
+  "removed-asleep": {},
+
+  // BMCs, outlets and batteries
+  "bmc-lost": { covers: "down" },
+  "outlets-lost": { covers: "down" },
+  bmc: {},
+  outlets: {},
+  "bmc-hands": {},
+  "bmc-critical": {},
+  "bmc-warning": {},
+  "bmc-subscriptions": {},
+  ups: {},
+  "battery-off": {},
+  "battery-back": {},
+
+  // GPUs
+  "gpu-fault": { covers: "missing-gpus" },
+  "gpu-aside": { covers: "missing-gpus" },
+  "gpus-unread": {},
+
+  // Scaling
+  capacity: {},
+  demand: {},
+  minimum: {},
+  wakes: {},
+  worn: {},
+  sleepless: {},
+  "sleeper-on": {},
+  "blocked-pods": {},
+  "timed-wake": {},
+  "slept-through": {},
+
+  // The cluster
+  cluster: {},
+  "new-nodes": {},
+  drift: {},
+  snapshots: {},
+
+  // Lightsout itself
+  certificate: {},
+  configuration: {},
+  workers: {},
+  notify: {},
+  mqtt: {},
+  alerts: {},
+  alertmanager: {},
+} as const satisfies Record<string, KindTraits<string>>;
+
+/** The kinds of problems that Lightsout reports. */
+export type ProblemKind = keyof typeof kinds;
+
+const traits: ReadonlyMap<string, KindTraits> = new Map(Object.entries<KindTraits>(kinds));
+
+/** The traits of a kind. A site's own kinds have none. */
+export const traitsOf = (kind: string): KindTraits => traits.get(kind) ?? {};

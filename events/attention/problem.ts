@@ -1,0 +1,40 @@
+import type { Command } from "./command.ts";
+import type { ProblemKind } from "./kinds.ts";
+
+/** `urgent` cannot wait for the morning, `normal` can, `news` need only be read. */
+export type Severity = "urgent" | "normal" | "news";
+
+/** What a person should do next. */
+export interface Advice {
+  /** Manual work that must come first, because no command helps before it. One sentence. */
+  readonly hands?: string;
+  /** Without `hands`, the first command is accepted now and helps. It never wipes a disk or overrides a guard. */
+  readonly commands: readonly Command[];
+}
+
+/** Something that needs a person. Code decides by its kind, machines and commands; its sentences are only shown. */
+export interface Problem extends Advice {
+  readonly kind: ProblemKind;
+  /** Tells problems of one kind apart: a machine, a place, a run or the code of a cause. It stays the same while the problem lasts. */
+  readonly subject?: string;
+  readonly severity: Severity;
+  /** The affected machines. A problem that many machines share is reported once. */
+  readonly machines: readonly string[];
+  /** One sentence that describes the problem. */
+  readonly what: string;
+  /** The cause, as it was observed. */
+  readonly why?: string;
+  /** The run that waits for an answer. */
+  readonly run?: string;
+  /** ISO 8601. Default: when it was first listed. */
+  readonly since?: string;
+  /** How long it must last without a break before it is listed. Default 0. */
+  readonly afterMs?: number;
+}
+
+/** Returns the current problems. If it rejects, or returns `undefined` because it cannot know yet, its entries stay as they are. */
+export type ProblemSource = () => Promise<readonly Problem[] | undefined>;
+
+/** The id of a problem's entry on the attention list. */
+export const problemId = ({ kind, subject }: Pick<Problem, "kind" | "subject">): string =>
+  subject === undefined ? kind : `${kind}/${subject}`;

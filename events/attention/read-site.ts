@@ -1,0 +1,71 @@
+import { healthKey } from "../health-key.ts";
+import type { Incident } from "../incidents.ts";
+import type { LedgerEntry } from "../ledger.ts";
+import type { Mirrored } from "../mirror.ts";
+import { latestPower, type PowerEvidence } from "../power-latest.ts";
+import { isPowerKey, type PowerSeen, powerKey, powerReadSince } from "../power-seen.ts";
+import { completeKey, type RunSummary } from "../runs.ts";
+import type { RuntimeContext } from "../runtime/context.ts";
+import { activeSettings } from "../settings.ts";
+import type { SiteRecords } from "./site.ts";
+
+/** A Node as the watch last reported it. */
+export type NodeSeen = PowerEvidence["node"] & { readonly machine?: string | undefined };
+
+/** Reads the records of the site from the fleet picture. */
+export async function readSite(
+  { clock, picture, restored, specs }: Pick<RuntimeContext, "clock" | "picture" | "restored" | "specs">,
+  placeOf: SiteRecords["placeOf"],
+  raised: SiteRecords["raised"],
+  nodes: readonly NodeSeen[],
+): Promise<SiteRecords> {
+  const [index, entries, incidents, seen, settings, readAt] = await Promise.all([
+    picture.records<RunSummary>("runs"),
+    picture.records<LedgerEntry>("ledger"),
+    picture.records<Incident>("incidents"),
+    picture.records<PowerSeen>("seen"),
+    picture.records<unknown>("settings"),
+    picture.read().then(powerReadSince),
+  ]);
+  const now = clock.now();
+  const runs = [...index.values()].flatMap(({ key, value }) => (key === completeKey ? [] : [value]));
+  const [ledger, runsOf, nodeOf] = [
+    byMachine(entries),
+    Map.groupBy(runs, ({ key }) => key),
+    new Map(nodes.map((one) => [one.machine, one])),
+  ];
+  const powerOf = (machine: string, last = seen.get(powerKey(machine))?.value) =>
+    latestPower(last, { readAt, entry: ledger.get(machine), runs: runsOf.get(machine), node: nodeOf.get(machine) });
+  const offOrSilent: PowerSeen[] = [];
+  for (const { key, value } of seen.values()) {
+    const power = isPowerKey(key) ? powerOf(value.machine, value) : undefined;
+    if (power?.state === "off" || power?.silent) offOrSilent.push(power);
+  }
+  return {
+    now,
+    runs: runs.toSorted((one, other) => (orderOf(one) < orderOf(other) ? -1 : 1)),
+    ledger,
+    incidents: byMachine(incidents, ({ value }) => value.state === "open"),
+    power: { get: powerOf },
+    isReady: (machine) => (nodeOf.has(machine) ? nodeOf.get(machine)?.ready === "true" : undefined),
+    isSick: (machine) => nodeOf.get(machine)?.ready === "false",
+    isAlive: (machine) => (seen.get(healthKey(machine))?.value as { os?: { talos?: string } } | undefined)?.os?.talos === "ours",
+    offOrSilent,
+    specs,
+    placeOf,
+    raised,
+    restored: restored(),
+    ...activeSettings(settings, now),
+  };
+}
+
+function byMachine<Value extends { readonly machine: string }>(
+  records: ReadonlyMap<string, Mirrored<Value>>,
+  counts: (record: Mirrored<Value>) => boolean = () => true,
+): ReadonlyMap<string, Value> {
+  const found = new Map<string, Value>();
+  for (const record of records.values()) if (counts(record)) found.set(record.value.machine, record.value);
+  return found;
+}
+
+const orderOf = ({ run, startedAt }: RunSummary) => `${startedAt} ${run}`;

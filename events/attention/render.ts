@@ -1,0 +1,22 @@
+import { commandText, isAction } from "./command.ts";
+import type { NewEntry } from "./list.ts";
+import { type Problem, problemId } from "./problem.ts";
+
+/** The entry that people see for a problem. A command that is offered twice is shown once. */
+export function renderProblem(problem: Problem): NewEntry {
+  const { commands, hands, kind, machines, run, severity, since, what, why } = problem;
+  const actions = new Map(commands.filter(isAction).map((action) => [commandText(action), action]));
+  return {
+    id: problemId(problem),
+    kind,
+    severity,
+    what,
+    ...(why !== undefined && { why }),
+    machines,
+    ...(run !== undefined && { run }),
+    ...(hands !== undefined && { hands }),
+    commands: [...new Set(commands.map(commandText))],
+    actions: [...actions.values()],
+    ...(since !== undefined && { since }),
+  };
+}
