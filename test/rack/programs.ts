@@ -19,9 +19,9 @@ export async function run(program: string, args: readonly string[], cwd = "."): 
 }
 
 /** Runs a program at a terminal, at which somebody answers yes to every question. Returns what it has printed, or throws with that. */
-export async function runAgreeing(program: string, args: readonly string[], cwd: string): Promise<string> {
+export async function runAgreeing(program: string, args: readonly string[], cwd: string, env = process.env): Promise<string> {
   const line = [program, ...args].map((word) => shellWord(word)).join(" ");
-  const child = spawn("script", ["--quiet", "--return", "--command", line, "/dev/null"], { cwd, timeout: 10 * 60_000 });
+  const child = spawn("script", ["--quiet", "--return", "--command", line, "/dev/null"], { cwd, env, timeout: 10 * 60_000 });
   let [printed, answered] = ["", 0];
   child.stdout.on("data", (chunk) => {
     printed += chunk;
