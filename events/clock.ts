@@ -1,17 +1,32 @@
+import { readFileSync } from "node:fs";
+
 /** Time as the runtime sees it. Durations are always measured on `mono`; `now` only dates records. */
 export interface Clock {
   /** Wall clock, milliseconds since the epoch. May jump, may differ between workers. */
   now(): number;
   /** Monotonic milliseconds of this process. Never jumps back, and continues while the process is suspended. */
   mono(): number;
+  /** The host's current boot, and how long after its start `mono` was 0. Absent if the boot is unknown. */
+  readonly boot?: { readonly id: string; readonly offsetMs: number } | undefined;
   /** Resolves after `ms`, or rejects with the signal's reason. */
   sleep(ms: number, signal?: AbortSignal): Promise<void>;
+}
+
+function readBoot(): Clock["boot"] {
+  try {
+    // The systemd unit hides /proc/sys, and passes the id instead.
+    const id = process.env.LIGHTSOUT_BOOT_ID || readFileSync("/proc/sys/kernel/random/boot_id", "utf8");
+    return { id: id.slice(0, 8), offsetMs: Number(process.hrtime.bigint()) / 1e6 - performance.now() };
+  } catch {
+    return undefined;
+  }
 }
 
 /** The clock of the operating system. */
 export const systemClock: Clock = {
   now: () => Date.now(),
   mono: () => performance.now(),
+  boot: readBoot(),
   // Does not use node:timers/promises, which creates an error with a stack trace for every aborted wait, and most waits are aborted.
   sleep: (ms, signal) =>
     new Promise((resolve, reject) => {
@@ -37,6 +52,16 @@ export function scaledClock(factor: number): Clock {
   const start = performance.now();
   const mono = () => (performance.now() - start) * factor;
   return { now: () => wall + mono(), mono, sleep: (ms, signal) => systemClock.sleep(ms / factor, signal) };
+}
+
+/** The result of `work`, or `fallback` if it takes longer than `ms`. The work is not cancelled. */
+export async function withinOr<Result>(clock: Clock, ms: number, work: Promise<Result>, fallback: Result): Promise<Result> {
+  const done = new AbortController();
+  try {
+    return await Promise.race([work, clock.sleep(ms, done.signal).then(() => fallback)]);
+  } finally {
+    done.abort("done");
+  }
 }
 
 /** One timer that is shared by many listeners. A timer for each of them would cost more than most runs do. */

@@ -23,7 +23,7 @@ export interface FleetRecords {
 export const recordsIn = (store: EventStore, clock: Clock, keepMs: number): FleetRecords => ({
   claims: createClaims(store),
   ledger: createLedger(store),
-  settings: createSettings(store),
+  settings: createSettings(store, clock),
   incidents: createIncidents(store),
   reservations: createReservations(store, keepMs),
   attention: createAttention(store, clock),
@@ -48,6 +48,8 @@ const readOnly = async (bucket: Bucket, key: string): Promise<never> => {
 };
 
 const buckets: readonly Bucket[] = ["claims", "ledger", "incidents", "reservations", "runs", "settings", "seen", "attention", "capacity"];
+/** `read` leaves these to the store: only `records` copies them. */
+const onRequest: readonly Bucket[] = ["arms"];
 
 export function createFleetPicture(store: EventStore, clock: Clock): FleetPicture {
   const listeners = new Set<Parameters<FleetPicture["onChange"]>[0]>();
@@ -55,10 +57,10 @@ export function createFleetPicture(store: EventStore, clock: Clock): FleetPictur
     createMirror<unknown>(store, clock, bucket, (key) => {
       for (const listener of listeners) listener(bucket, key);
     });
-  const mirrors = new Map(buckets.map((bucket) => [bucket, mirrorOf(bucket)]));
+  const mirrors = new Map([...buckets, ...onRequest].map((bucket) => [bucket, mirrorOf(bucket)]));
   return {
     async read() {
-      const read = await Promise.all([...mirrors].map(async ([bucket, mirror]) => [bucket, await mirror.read()] as const));
+      const read = await Promise.all(buckets.map(async (bucket) => [bucket, await mirrors.get(bucket)?.read()] as const));
       const known = new Map(read as (readonly [Bucket, ReadonlyMap<string, KvEntry>])[]);
       const { kv } = store;
       return {

@@ -16,7 +16,7 @@ export { limitBytes, readAll, TooLongError } from "./byte-limit.ts";
 export * from "./catalogue/mod.ts";
 export { type Claim, createClaims } from "./claims.ts";
 export type { Ages, Clock } from "./clock.ts";
-export { createAges, scaledClock, systemClock } from "./clock.ts";
+export { createAges, scaledClock, systemClock, withinOr } from "./clock.ts";
 export { type Controller, type ControllerContext, type Round, type RunningController, runController } from "./controller.ts";
 export { type ControllerHealth, controllerHealth, isBroken, registerController } from "./controller-health.ts";
 export type {
@@ -45,6 +45,8 @@ export {
   TerminalError,
   UnsupportedError,
 } from "./errors.ts";
+export { permissionEnd, startTimer, type Timed } from "./expiry.ts";
+export { saveTimers } from "./expiry-keeper.ts";
 export { recordsIn } from "./fleet-picture.ts";
 export type { Gpu, GpuFault, GpuRepair, GpuSign, KernelMarks, MachineGpus } from "./gpus.ts";
 export { createGpuRecords, faultsOfGpu, gpusKey, isGpuRepair, isGpusKey, maxGpuFaults, openFaults } from "./gpus.ts";
@@ -101,6 +103,7 @@ export {
   switchedOffBy,
 } from "./ledger.ts";
 export { listed } from "./listed.ts";
+export type { LocalProblem } from "./local-problems.ts";
 export { coalesced, createPause, filterAsync, forEachConcurrently, jittered, startPolling } from "./loops.ts";
 export { cached, memoize, shareReadings } from "./memoize.ts";
 export { createMemoryStore } from "./memory-store.ts";
@@ -178,9 +181,10 @@ export type { BuiltinType } from "./shadowing.ts";
 export { builtinEvents, builtinTypeOf, byName, definitionOf, isBuiltinThat, isEventOf, shadowsBuiltin } from "./shadowing.ts";
 export { shellWord } from "./shell-word.ts";
 export { agreeOnKey, checkEventKey, createSigner, eventKeySetting } from "./signature.ts";
-export type { Appended, Bucket, EventStore, Kv, KvEntry, Log, LogRecord, Stop, StoreHealth, Stream, Subject } from "./store.ts";
+export type { Appended, Bucket, EventStore, Kv, KvEntry, Log, LogRecord, Stop, StoreHealth, StoreSpace, Stream, Subject } from "./store.ts";
 export { allBuckets, allStreams, checkName, decodeToken, encodeToken, hasWildcard, isName, matches, type Signer } from "./store.ts";
 export { checkFormat, checkUsable, type StoreState, storeFormat } from "./store-format.ts";
 export type { Cursor, ReadableStore, StoreFiller, StoreReader } from "./store-transfer.ts";
 export { createStorms, type Storm, type Storms } from "./storms.ts";
 export { fullVersion, isAtLeast, isOlder, minorOf, parseVersion, talosVersionIn, versionPattern } from "./versions.ts";
+export { withWriteHealth } from "./write-health.ts";

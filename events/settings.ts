@@ -1,3 +1,5 @@
+import type { Clock } from "./clock.ts";
+import { permissionEnd, restrictionEnd, startTimer, type Timed } from "./expiry.ts";
 import { isSameJson } from "./json.ts";
 import { createRecords } from "./records.ts";
 import { shellWord } from "./shell-word.ts";
@@ -120,7 +122,7 @@ export interface Settings {
 }
 
 /** Holds with the scope `all` are stored together under this key, so that a check of one machine finds them. */
-const everything = "holds-on-all";
+export const holdsOnAllKey = "holds-on-all";
 const drillKey = (machine: string) => `drill.${encodeToken(machine)}`;
 const nodeHolds = "node-hold.";
 const nodeHoldKey = (machine: string) => `${nodeHolds}${encodeToken(machine)}`;
@@ -139,7 +141,25 @@ export function settingsOf(
   };
 }
 
-export function createSettings(store: EventStore): Settings {
+/** A setting with the end that `endOf` gives it, or nothing if it is over at `now`. Without a clock, only its date counts. */
+function inForce<Setting extends { readonly until?: string }>(
+  stored: Timed<Setting>,
+  endOf: typeof restrictionEnd,
+  now: number,
+  clock?: Clock,
+): Setting[] {
+  if (stored.until === undefined) return [stored];
+  const { timer, ...setting } = stored;
+  const date = Date.parse(stored.until);
+  const end = clock ? endOf(date, timer, clock) : date;
+  return end > now ? [{ ...setting, until: end === date ? stored.until : new Date(end).toISOString() } as Setting] : [];
+}
+
+const holdsInForce = (holds: readonly Hold[], now: number, clock?: Clock): Hold[] =>
+  holds.flatMap((hold) => inForce(hold, restrictionEnd, now, clock));
+
+/** The settings in a store. With a `clock`, a jump of the wall clock shortens no hold and extends no attestation. */
+export function createSettings(store: EventStore, clock?: Clock): Settings {
   const records = createRecords<unknown>(store.kv, "settings");
   const holdKey = (scope: HoldScope, name: string) => `hold.${scope}.${encodeToken(name)}`;
   const keysOf = ({ name, pool, rack }: Place) => [
@@ -149,20 +169,21 @@ export function createSettings(store: EventStore): Settings {
   ];
   const holdsAt = async (keys: readonly string[]) =>
     (await Promise.all(keys.map((key) => records.get(key)))).flatMap((record) => (record ? [record.value as Hold] : []));
-  const inForce = (hold: Hold, now: number) => hold.until === undefined || Date.parse(hold.until) > now;
+  const timed = <Setting extends { readonly until?: string }>(setting: Setting): Timed<Setting> =>
+    clock && setting.until !== undefined ? { ...setting, timer: startTimer(clock, Date.parse(setting.until) - clock.now()) } : setting;
   /** Earlier versions stored each hold on everything under its own key. */
   const olderOnAll = async () => (await records.all()).filter(({ key }) => key.startsWith("hold.all."));
   const onAll = async (): Promise<readonly Hold[]> =>
-    ((await records.get(everything))?.value as Hold[] | undefined) ?? (await olderOnAll()).map(({ value }) => value as Hold);
+    ((await records.get(holdsOnAllKey))?.value as Hold[] | undefined) ?? (await olderOnAll()).map(({ value }) => value as Hold);
   const migrateHolds = async () => {
-    if (await records.get(everything)) return;
+    if (await records.get(holdsOnAllKey)) return;
     const older = await olderOnAll();
-    await records.change(everything, (now) => (now === undefined ? older.map(({ value }) => value) : undefined));
+    await records.change(holdsOnAllKey, (now) => (now === undefined ? older.map(({ value }) => value) : undefined));
     for (const { key } of older) await records.change(key, () => null);
   };
   const changeOnAll = async (change: (now: readonly Hold[]) => readonly Hold[]) => {
     await migrateHolds();
-    await records.change(everything, (now) => change(now as readonly Hold[]));
+    await records.change(holdsOnAllKey, (now) => change(now as readonly Hold[]));
   };
   const attestedKey = (machine: string) => `attested.${encodeToken(machine)}`;
   const releases = "release.";
@@ -180,15 +201,15 @@ export function createSettings(store: EventStore): Settings {
         : (await records.all())
             .filter(({ key }) => key.startsWith("hold.") && !key.startsWith("hold.all."))
             .map(({ value }) => value as Hold);
-      return [...onEverything, ...others].filter((hold) => inForce(hold, now));
+      return holdsInForce([...onEverything, ...others], now, clock);
     },
     async holdOn(place, now) {
       const [onEverything, found] = await Promise.all([onAll(), holdsAt(keysOf(place))]);
-      return [...found, ...onEverything].find((hold) => inForce(hold, now));
+      return holdsInForce([...found, ...onEverything], now, clock)[0];
     },
     async setHold(hold) {
-      if (hold.scope === "all") return changeOnAll((now) => [...now.filter(({ name }) => name !== hold.name), hold]);
-      await records.change(holdKey(hold.scope, hold.name), () => hold);
+      if (hold.scope === "all") return changeOnAll((now) => [...now.filter(({ name }) => name !== hold.name), timed(hold)]);
+      await records.change(holdKey(hold.scope, hold.name), () => timed(hold));
     },
     async dropHold(scope, name) {
       if (scope === "all") {
@@ -230,10 +251,10 @@ export function createSettings(store: EventStore): Settings {
     },
     async attestation(machine, now) {
       const found = (await records.get(attestedKey(machine)))?.value as Attestation | undefined;
-      return found && Date.parse(found.until) > now ? found : undefined;
+      return found && inForce(found, permissionEnd, now, clock)[0];
     },
     async setAttestation(machine, attestation) {
-      await records.change(attestedKey(machine), () => attestation ?? null);
+      await records.change(attestedKey(machine), () => (attestation ? timed(attestation) : null));
     },
     drill: async (machine) => (await records.get(drillKey(machine)))?.value as Drill | undefined,
     async setDrill(machine, drill) {
@@ -251,16 +272,16 @@ export interface ActiveSettings {
 }
 
 /** What is in force at `now` (milliseconds), according to records that were already read. */
-export function activeSettings(records: ReadonlyMap<string, { readonly value: unknown }>, now: number): ActiveSettings {
-  const isInForce = ({ until }: { readonly until?: string }) => until === undefined || Date.parse(until) > now;
-  const onAll = (records.get(everything)?.value ?? []) as readonly Hold[];
+export function activeSettings(records: ReadonlyMap<string, { readonly value: unknown }>, now: number, clock?: Clock): ActiveSettings {
+  const onAll = (records.get(holdsOnAllKey)?.value ?? []) as readonly Hold[];
   const holds = [...onAll];
   const attested = new Set<string>();
   for (const [key, { value }] of records) {
     if (key.startsWith("hold.")) holds.push(value as Hold);
-    else if (key.startsWith("attested.") && isInForce(value as Attestation)) attested.add(decodeToken(key.slice("attested.".length)));
+    else if (key.startsWith("attested.") && inForce(value as Attestation, permissionEnd, now, clock).length > 0)
+      attested.add(decodeToken(key.slice("attested.".length)));
   }
-  return { freeze: records.get("freeze")?.value as ActiveSettings["freeze"], holds: holds.filter(isInForce), attested };
+  return { freeze: records.get("freeze")?.value as ActiveSettings["freeze"], holds: holdsInForce(holds, now, clock), attested };
 }
 
 /** The command that ends a hold. */

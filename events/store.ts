@@ -27,6 +27,10 @@ export interface EventStore {
   /** Present if other programs may write into the store too. Then only events that a worker of the site has signed are accepted. */
   readonly signer?: Signer;
   health(): Promise<StoreHealth>;
+  /** Whether the store is running out of space. */
+  space?(): Promise<StoreSpace>;
+  /** Resolves with the error after which the store accepts no write until it is opened again. */
+  readonly failed?: Promise<Error>;
   /** Closes the store. Pending calls reject. */
   close(): Promise<void>;
 }
@@ -36,6 +40,9 @@ export interface StoreHealth {
   /** One line for a person: the kind of store and its version, or what is wrong and what to do. */
   readonly detail: string;
 }
+
+/** A store with `low` space still accepts writes. `fix` says how to make room. */
+export type StoreSpace = { readonly is: "enough" } | { readonly is: "low" | "full"; readonly detail: string; readonly fix: string };
 
 /** The streams of a store. Each stream has its own increasing sequence. Retention is configured in the store. */
 export const allStreams = ["events", "journal", "dead", "runs"] as const;

@@ -76,6 +76,11 @@ export interface Cluster {
   apply(manifests: string, signal?: AbortSignal): Promise<readonly string[]>;
   /** The API server's version, such as `v1.36.3`. */
   version(signal?: AbortSignal): Promise<string>;
+  /**
+   * How many milliseconds this host's clock is at least ahead of the API server's; negative if it is behind. `not-yet-valid` and `expired`
+   * say that the server's certificate is invalid by this host's clock. `undefined` if the server reports no time.
+   */
+  clockOffset?(signal?: AbortSignal): Promise<number | "not-yet-valid" | "expired" | undefined>;
   /** The control-plane parts that run on the machine (static pods, kube-proxy and the kubelet), with the version of each. */
   components(machine: string, signal?: AbortSignal): Promise<readonly ComponentView[]>;
   /**

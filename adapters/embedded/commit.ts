@@ -2,6 +2,8 @@ import type { DatabaseSync } from "node:sqlite";
 import { LightsoutError, messageOf } from "#events";
 import type { DiskSpace } from "./disk-space.ts";
 
+const SQLITE_IOERR = 10;
+const SQLITE_CORRUPT = 11;
 const SQLITE_FULL = 13;
 
 export interface WriteOptions {
@@ -21,6 +23,8 @@ export interface Commits {
   write<T>(options: WriteOptions, write: () => T): Promise<T>;
   /** Why writes are no longer accepted. `undefined` while they are. */
   failure(): Error | undefined;
+  /** Resolves when a commit has failed, but not when the store is closed. */
+  readonly failed: Promise<Error>;
   /** Rejects all waiting and all later writes with `error`. */
   stop(error: Error): void;
 }
@@ -42,6 +46,7 @@ export function createCommits(db: DatabaseSync, path: string, space: DiskSpace):
   const keep = db.prepare("RELEASE job");
   let queue: Job[] = [];
   let failure: Error | undefined;
+  const failed = Promise.withResolvers<Error>();
 
   function flush(): void {
     const jobs = queue;
@@ -80,7 +85,7 @@ export function createCommits(db: DatabaseSync, path: string, space: DiskSpace):
       return { value };
     } catch (error) {
       // A full or failing disk aborts the whole transaction. Any other error only affects this write.
-      if (isFull(error) || !db.isTransaction) throw error;
+      if ([SQLITE_FULL, SQLITE_IOERR, SQLITE_CORRUPT].includes(resultCode(error)) || !db.isTransaction) throw error;
       db.exec("ROLLBACK TO job; RELEASE job");
       return { error };
     }
@@ -105,10 +110,11 @@ export function createCommits(db: DatabaseSync, path: string, space: DiskSpace):
    */
   function fail(jobs: readonly Job[], error: unknown): void {
     failure = new LightsoutError("LO_STORE_FAILED", `${path}: a commit failed: ${messageOf(error)}`, {
-      hint: "Look at the disk and the kernel log, then restart: the file is checked when it is opened",
+      hint: "Check the disk and the kernel log. Lightsout checks the file when it restarts",
       cause: error,
     });
     for (const job of jobs) job.reject(failure);
+    failed.resolve(failure);
   }
 
   function restore(): void {
@@ -127,6 +133,7 @@ export function createCommits(db: DatabaseSync, path: string, space: DiskSpace):
   restore();
   return {
     failure: () => failure,
+    failed: failed.promise,
     write: <T>(options: WriteOptions, write: () => T) =>
       new Promise<T>((resolve, reject) => {
         if (failure) return reject(failure);
@@ -152,6 +159,5 @@ function split(jobs: readonly Job[]): [Job[], Job[]] {
   return [jobs.filter((job) => job.options.reserve), jobs.filter((job) => !job.options.reserve)];
 }
 
-function isFull(error: unknown): boolean {
-  return ((error as { errcode?: number }).errcode ?? 0) % 256 === SQLITE_FULL;
-}
+const resultCode = (error: unknown): number => ((error as { errcode?: number }).errcode ?? 0) % 256;
+const isFull = (error: unknown): boolean => resultCode(error) === SQLITE_FULL;

@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { closeSync, existsSync, fsyncSync, openSync, rmSync, statfsSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
-import { LightsoutError, RefusedError } from "#events";
+import { LightsoutError, RefusedError, type StoreSpace } from "#events";
 
 /** File systems on which SQLite's locks or its log cannot be trusted. Numbers: statfs(2) and linux/magic.h. */
 const SHARED_FILE_SYSTEMS: ReadonlyMap<number, string> = new Map([
@@ -46,12 +46,19 @@ export interface DiskSpace {
   /** Whether ordinary writes must be refused. */
   low(): boolean;
   free(): number;
+  /** Reports `low` well before writes are refused. */
+  level(): StoreSpace;
   /** Deletes the reserve to free its space. Returns false if it was already deleted. */
   release(): boolean;
   /** Creates the reserve again if there is enough free space. */
   restore(): void;
   full(what: string): RefusedError;
 }
+
+const MiB = 2 ** 20;
+
+/** Space is low this far above the floor: a quarter of a small volume, and at most 1 GiB. */
+const warningMargin = (diskBytes: number): number => Math.min(1024 * MiB, diskBytes / 4);
 
 /** Checks the free space at `path` and keeps the reserve in `<path>.reserve`. */
 export function createDiskSpace(path: string, { floor = 64 * 2 ** 20, reserve = 16 * 2 ** 20 }: DiskSpaceOptions = {}): DiskSpace {
@@ -60,8 +67,23 @@ export function createDiskSpace(path: string, { floor = 64 * 2 ** 20, reserve = 
     const { bavail, bsize } = statfsSync(dirname(path));
     return bavail * bsize;
   };
+  let wasLow = false;
   return {
     free,
+    level() {
+      const { bavail, blocks, bsize } = statfsSync(dirname(path));
+      const freeBytes = bavail * bsize;
+      // The warning ends higher than it begins, so that a disk at the threshold does not notify repeatedly.
+      wasLow = freeBytes < floor + warningMargin(blocks * bsize) * (wasLow ? 1.2 : 1);
+      if (!wasLow) return { is: "enough" };
+      const amounts = `${Math.floor(freeBytes / MiB)} MiB free, and writes are refused below ${Math.floor(floor / MiB)} MiB`;
+      const is = freeBytes < floor ? "full" : "low";
+      return {
+        is,
+        detail: `The disk of ${path} is ${is === "full" ? "full" : "almost full"}: ${amounts}`,
+        fix: `Free space on ${dirname(path)}`,
+      };
+    },
     low: () => free() < floor,
     release() {
       if (!existsSync(file)) return false;

@@ -4,7 +4,7 @@ import { DatabaseSync } from "node:sqlite";
 import type { Json } from "#events";
 import { sharedFileSystem } from "./disk-space.ts";
 import { ownerOf, SQLITE_BUSY } from "./lock.ts";
-import { checkFile, toStoreError } from "./schema.ts";
+import { checkFile, checkNotEmptied, toStoreError } from "./schema.ts";
 
 /** File systems that lose their files at a restart. Numbers: linux/magic.h. */
 const VOLATILE: ReadonlyMap<number, string> = new Map([
@@ -64,6 +64,7 @@ export type StoreInspection =
  */
 export function inspectStore(path: string, options: { site: string; keys: readonly string[] }): StoreInspection {
   if (!existsSync(path)) return { is: "absent" };
+  checkNotEmptied(path);
   let db: DatabaseSync | undefined;
   try {
     // Do not open it read-only: SQLite would then leave the files of a write-ahead log behind.

@@ -3,7 +3,7 @@ import { DatabaseSync } from "node:sqlite";
 import { LightsoutError, type StoreReader, type Stream } from "#events";
 import { entryOf } from "./kv.ts";
 import { lockDatabase } from "./lock.ts";
-import { checkFile, schemaOf, toStoreError } from "./schema.ts";
+import { checkFile, checkNotEmptied, schemaOf, toStoreError } from "./schema.ts";
 import { BATCH, prepareStatements, type StreamStatements } from "./stream-table.ts";
 
 /** Reads an open database. No statement stays open between two calls, so writes go on meanwhile. */
@@ -47,6 +47,7 @@ export function openEmbeddedReader(path: string, site: string): StoreReader & { 
     hint: "Name the configuration with --config, and use the service's STATE_DIRECTORY",
   });
   if (!existsSync(path)) throw absent;
+  checkNotEmptied(path);
   let db: DatabaseSync | undefined;
   try {
     const opened = new DatabaseSync(path, { timeout: 0 });

@@ -1,4 +1,4 @@
-import { mkdirSync } from "node:fs";
+import { mkdirSync, rmSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { checkFormat, checkUsable, LightsoutError, type StoreState, shellWord, storeFormat } from "#events";
@@ -47,10 +47,11 @@ const admitWhole: Admit = (db, path) => checkUsable(path, stateOf(db, path));
  */
 export function openDatabase(path: string, site: string, note: (text: string) => void = () => undefined, admit?: Admit): DatabaseSync {
   let db: DatabaseSync | undefined;
+  let existed = true;
   try {
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
     checkFileSystem(path);
-    const existed = !createPrivate(path);
+    existed = !createPrivate(path);
     db = new DatabaseSync(path, { timeout: 0 });
     // Lock the file first: while another process writes to it, it must not even be checked.
     lockDatabase(db, path);
@@ -64,8 +65,36 @@ export function openDatabase(path: string, site: string, note: (text: string) =>
     return db;
   } catch (error) {
     db?.close();
+    // The next start would take the new file for a store that has lost its content.
+    if (!existed && sizeOf(path) === 0) rmSync(path);
     throw toStoreError(error, path);
   }
+}
+
+function sizeOf(path: string): number | undefined {
+  try {
+    const stats = statSync(path);
+    return stats.isFile() ? stats.size : undefined;
+  } catch {
+    // Opening the file reports why it cannot be read.
+    return undefined;
+  }
+}
+
+/**
+ * Throws `LO_STORE_CORRUPT` if the file exists and has no content. Call it before SQLite opens the file: SQLite takes a file of 0 or 1 bytes
+ * for a new database, and deletes its write-ahead log.
+ */
+export function checkNotEmptied(path: string): void {
+  const size = sizeOf(path);
+  if (size === undefined || size > 1) return;
+  throw new LightsoutError(
+    "LO_STORE_CORRUPT",
+    `${path} is empty (${size === 0 ? "0 bytes" : "1 byte"}): any holds and runs that it had are lost`,
+    {
+      hint: `Restore a backup with: lightsout store restore <backup>. To start with a new store, delete the file: rm ${shellWord(path, "path")}`,
+    },
+  );
 }
 
 /** Returns the format of the file, 0 if it is new. Throws if it is damaged, newer, not this site's store, or not admitted. */
@@ -149,7 +178,7 @@ export function toStoreError(error: unknown, path: string): unknown {
 
 function corrupt(path: string, found: string, cause?: unknown): LightsoutError {
   return new LightsoutError("LO_STORE_CORRUPT", `${path} is damaged: ${found}`, {
-    hint: `Nothing was changed. Keep the file, and restore a copy, or save what is readable with: sqlite3 ${shellWord(path, "path")} .recover`,
+    hint: `Nothing was changed. Move the file and its -wal file away, then run: lightsout store restore <backup>. Without a backup, save what is readable with: sqlite3 ${shellWord(path, "path")} .recover`,
     ...(cause === undefined ? {} : { cause }),
   });
 }

@@ -8,7 +8,7 @@ import { createDiskSpace } from "./disk-space.ts";
 import { createKv } from "./kv.ts";
 import { createLog } from "./log.ts";
 import { createReader } from "./reader.ts";
-import { type Admit, openDatabase } from "./schema.ts";
+import { type Admit, checkNotEmptied, openDatabase } from "./schema.ts";
 
 const DAY = 86_400_000;
 
@@ -35,6 +35,7 @@ export interface EmbeddedOptions {
  * events are refused with `LO_STORE_FULL`, while the journal, claims, leases, deletions and the positions of consumers are still written.
  */
 export async function createEmbeddedStore(options: EmbeddedOptions): Promise<ReadableStore> {
+  checkNotEmptied(resolve(options.path));
   return openEmbedded(options).store;
 }
 
@@ -58,6 +59,8 @@ export function openEmbedded(options: EmbeddedOptions, admit?: Admit): { store: 
       if (space.low()) return { ok: false, detail: `embedded: ${path}: ${free}: new events are refused until there is room` };
       return { ok: true, detail: `embedded: SQLite ${process.versions.sqlite ?? ""} at ${path}, ${free}` };
     },
+    space: async () => space.level(),
+    failed: commits.failed,
     async close() {
       if (closing.signal.aborted) return;
       const closed = new LightsoutError("LO_STORE_CLOSED", `${path} is closed`);

@@ -6,6 +6,7 @@ import { type Link, withLink } from "./link.ts";
 import { createLog } from "./log.ts";
 import { bucketName, checkSite, streamName } from "./names.ts";
 import { createReader } from "./reader.ts";
+import { readSpace } from "./space.ts";
 import { checkServer, ensureStreams, keepEventsFor, streamInfo } from "./streams.ts";
 
 const HEALTH_TIMEOUT = 2_000;
@@ -109,6 +110,7 @@ export async function storeOver(link: Link, options: NatsStoreOptions): Promise<
         return { ok: false, detail: `${link.where}: connected, but JetStream does not answer. Check that a majority of its servers run` };
       }
     },
+    space: () => readSpace(link, site),
     close: () => link.close(),
   };
 }

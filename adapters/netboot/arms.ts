@@ -1,10 +1,23 @@
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
-import { type Clock, encodeToken, isSameJson, type Json, type Kv, type KvEntry, LightsoutError, milliseconds, RefusedError } from "#events";
+import {
+  type Clock,
+  encodeToken,
+  isSameJson,
+  type Json,
+  type Kv,
+  type KvEntry,
+  LightsoutError,
+  milliseconds,
+  permissionEnd,
+  RefusedError,
+  startTimer,
+  type Timed,
+} from "#events";
 import { type Arm, type Arms, armName, type Evidence, isArmOf, type Offer, type Refusal, type Stage, wipesAfterReading } from "./port.ts";
 import { checkProfile } from "./profile.ts";
 
 /** An arm as it is stored. */
-interface Stored extends Arm {
+interface Stored extends Timed<Arm> {
   /** SHA-256 of the token in the newest script. The token itself is not stored, so reading the store gives no access to boot files. */
   readonly digest?: string;
 }
@@ -39,7 +52,8 @@ export function createArms({ kv, clock }: { kv: Kv; clock: Clock }): Arms {
     ...stored,
     evidence: [...stored.evidence, { stage, at: clock.now(), detail } satisfies Evidence].slice(-evidenceKept),
   });
-  const isOpen = (stored: Stored | undefined): stored is Stored => stored?.state === "armed" && clock.now() < stored.expires;
+  const isOpen = (stored: Stored | undefined): stored is Stored =>
+    stored?.state === "armed" && clock.now() < permissionEnd(stored.expires, stored.timer, clock);
 
   /** Records a refused client once for each address and reason, so a client that asks in a loop causes no further writes. */
   function refuse(now: Stored, address: string, why: string): Decision<Refusal> {
@@ -62,8 +76,9 @@ export function createArms({ kv, clock }: { kv: Kv; clock: Clock }): Arms {
           if (isOpen(now)) return { answer: undefined };
         }
         const expires = clock.now() + milliseconds(within);
+        const timer = startTimer(clock, milliseconds(within));
         const wiping = profile.wipe === true;
-        const fresh: Stored = { machine, run, profile, state: "armed", wiping, expires, evidence: [], refused: [] };
+        const fresh: Stored = { machine, run, profile, state: "armed", wiping, expires, timer, evidence: [], refused: [] };
         return {
           next: noted(restarts ? { ...fresh, restarts } : fresh, "armed", `until ${new Date(expires).toISOString()}`),
           answer: undefined,
@@ -135,7 +150,7 @@ function storedIn(entry: KvEntry | undefined): Stored | undefined {
 /** A closed arm gives access to nothing, so its digest is removed. */
 const closed = (now: Stored, state: "consumed" | "disarmed"): Stored => ({ ...shown(now), state });
 
-const shown = ({ digest: _, ...arm }: Stored): Arm => arm;
+const shown = ({ digest: _, timer: _timer, ...arm }: Stored): Arm => arm;
 
 /** A token starts with the machine's name, so that its arm is found without a search. 192 random bits follow. */
 const newToken = (machine: string) => `${Buffer.from(machine).toString("base64url")}.${randomBytes(24).toString("base64url")}`;

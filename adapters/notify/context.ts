@@ -4,7 +4,7 @@ import type { OperatorApi, Role } from "../operator/port.ts";
 
 /** What the notifier works with. */
 export interface NotifierContext {
-  readonly runtime: Pick<RuntimeContext, "clock" | "log" | "picture" | "site" | "store" | "worker">;
+  readonly runtime: Pick<RuntimeContext, "clock" | "localProblems" | "log" | "picture" | "site" | "store" | "worker">;
   readonly operator: OperatorApi;
   readonly chats: readonly Chat[];
   readonly policy: NotifyPolicy;

@@ -1,4 +1,4 @@
-import { type AttentionEntry, type RunSummary, runOfSource, stableId } from "#events";
+import { type AttentionEntry, problemId, type RunSummary, runOfSource, stableId } from "#events";
 import type { Question } from "../operator/port.ts";
 import type { NotifierContext } from "./context.ts";
 import { isWithin, type Matter, newMatter } from "./matter.ts";
@@ -29,7 +29,13 @@ export const updateTask = "update the messages";
 
 /** Reads what people must be told. News is left to the digest. */
 export async function readItems({ operator, placeOf, runtime }: NotifierContext, runs: ReadonlyMap<string, RunSummary>): Promise<Item[]> {
-  const entries = (await operator.attention()).filter(({ id, severity }) => severity !== "news" && id !== `notify/${updateTask}`);
+  const listed = await operator.attention();
+  // The watchdog sends these directly.
+  const direct = runtime.localProblems
+    .all()
+    .filter(({ blocking }) => blocking)
+    .map(problemId);
+  const entries = listed.filter(({ id, severity }) => severity !== "news" && !direct.includes(id) && id !== `notify/${updateTask}`);
   const questions = new Map(entries.some(({ run }) => run) ? (await operator.questions()).map((one) => [one.run, one]) : []);
   return entries.flatMap((entry) => {
     const { id, machines, run = "", since } = entry;

@@ -54,7 +54,7 @@ export function createUpdate(context: NotifierContext, matters: Matters): () => 
     };
     const indexed = [...(await picture.records<RunSummary>("runs"))];
     const runs = new Map(indexed.flatMap(([key, { value }]) => (key === value.run ? [[key, value]] : [])));
-    const restrictions = activeSettings(await picture.records("settings"), now);
+    const restrictions = activeSettings(await picture.records("settings"), now, clock);
     const problems = all.filter(({ id }) => id !== digestId);
     for (const [matter, items] of group(await readItems(context, runs), problems, now)) {
       const responses = await readResponses(matter, items, restrictions, context);

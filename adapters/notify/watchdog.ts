@@ -1,14 +1,21 @@
-import { explain, LightsoutError, patienceMs, type Stop, stableId, startPolling } from "#events";
+import { type EventStore, explain, LightsoutError, patienceMs, type Round, runController, type Stop } from "#events";
 import type { Secret } from "../values.ts";
 import type { Audience } from "./audience.ts";
 import type { NotifierContext } from "./context.ts";
 import { requestMs } from "./delivery.ts";
-import { plainMessage } from "./wording.ts";
+import { type Alert, createDirectMessages, type OpenMessages } from "./direct.ts";
 
 /** Uptime Kuma expects a call each minute by default. */
 const everyMs = 45_000;
 /** A paused process could not ask the store. So time alone is not enough: this many rounds must also have found no update. */
-const minRounds = 4;
+const stalledRounds = 4;
+/** A blocking problem must last for this many rounds, so that a restart of NATS notifies nobody. */
+const blockedRounds = 3;
+/** A failure is over after this many rounds without it. In the first round after a reload, the store may not be checked yet. */
+const clearRounds = 2;
+
+/** A process keeps its store across reloads, so a reload neither repeats nor forgets a message. */
+const openByStore = new WeakMap<EventStore, OpenMessages>();
 
 /** What the watchdog knows of the notifier. */
 export interface UpdateStatus {
@@ -19,8 +26,8 @@ export interface UpdateStatus {
 }
 
 /**
- * Tells people when the notifier itself cannot work. The heartbeat stops if the store does not answer or nobody of `urgent` can be reached.
- * If the store stays down, people are also told directly, because the attention list is in that store.
+ * Sends the heartbeat while Lightsout can notify people. If a blocking problem lasts or the notifier stalls, the heartbeat stops and everybody
+ * of `urgent` is notified directly, because ordinary notifications need the store.
  */
 export function startWatchdog(
   context: NotifierContext,
@@ -28,46 +35,64 @@ export function startWatchdog(
   status: UpdateStatus,
   onHeartbeat: (why: string | undefined) => void,
 ): Stop {
-  const { clock, log, store } = context.runtime;
+  const { clock, log, store, worker } = context.runtime;
   const recipients = audience.recipients.filter(({ person }) => context.policy.urgent.includes(person));
-  const told = new Map<string, { readonly id: string; readonly reference: string }>();
+  const open: OpenMessages = openByStore.get(store) ?? new Map();
+  openByStore.set(store, open);
+  const messages = createDirectMessages(recipients, open, log);
+  const checkStall = createStallCheck(context, status);
+  /** For how many rounds in a row there was a failure, or none. */
+  let streak = { isFailing: false, rounds: 0, since: clock.mono() };
 
-  const tell = async ({ chat, name, person }: (typeof recipients)[number], isStalled: boolean, signal: AbortSignal) => {
-    const before = told.get(name);
-    const text = `Lightsout of ${context.operator.site} cannot see what needs a person: ${status.why ?? "its store does not answer"}`;
-    if (!before) {
-      const id = stableId(context.runtime.worker(), status.updatedAt, name);
-      if (isStalled) told.set(name, { id, reference: await chat.send(person, plainMessage(id, "urgent", text), signal) });
-    } else if (!isStalled) {
-      await chat.edit(person, before.reference, { ...plainMessage(before.id, "urgent", "Lightsout works again."), over: true }, signal);
-      told.delete(name);
-    } else if (chat.repeatMs) await chat.edit(person, before.reference, plainMessage(before.id, "urgent", text), signal);
-  };
+  async function reconcile(round: Round): Promise<number> {
+    const began = clock.mono();
+    const stall = checkStall();
+    const alert = blockingAlert(context) ?? stall;
+    const isFailing = alert !== undefined;
+    streak = streak.isFailing === isFailing ? { ...streak, rounds: streak.rounds + 1 } : { isFailing, rounds: 1, since: began };
+    if (!alert && open.size === 0 && !context.heartbeat) return everyMs;
+    const signal = AbortSignal.any([round.signal, AbortSignal.timeout(requestMs)]);
+    if (alert && (stall || open.size > 0 || streak.rounds >= blockedRounds))
+      await messages.raise(`${worker()} ${streak.since}`, alert, signal);
+    else if (open.size === 0 || streak.rounds >= clearRounds) await Promise.all([messages.resolve(signal), beat(signal)]);
+    return Math.max(1000, everyMs - (clock.mono() - began));
+  }
 
-  const tellAll = (isStalled: boolean, signal: AbortSignal) =>
-    Promise.all(
-      recipients.map((one) =>
-        tell(one, isStalled, signal).catch((error: unknown) => log.note("warn", `cannot tell ${one.name}: ${explain(error)}`)),
-      ),
-    );
+  async function beat(signal: AbortSignal): Promise<void> {
+    const canNotify = recipients.length === 0 || !recipients.every(audience.isUnreachable);
+    if (canNotify) onHeartbeat(await context.heartbeat?.(signal).then(() => undefined, explain));
+  }
 
-  let last = { updatedAt: status.updatedAt, rounds: 0 };
-  const round = async (stop: AbortSignal) => {
-    last = { updatedAt: status.updatedAt, rounds: last.updatedAt === status.updatedAt ? last.rounds + 1 : 0 };
-    const isStalled = clock.mono() - status.updatedAt >= patienceMs && last.rounds >= minRounds;
-    if (!isStalled && told.size === 0 && !context.heartbeat) return;
-    const signal = AbortSignal.any([stop, AbortSignal.timeout(requestMs)]);
-    const telling = tellAll(isStalled, signal);
-    const canTell = !isStalled && (recipients.length === 0 || !recipients.every(audience.isUnreachable));
-    if (canTell) onHeartbeat(await context.heartbeat?.(signal).then(() => undefined, explain));
-    await telling;
-  };
-  const stop = startPolling(clock, round, (tookMs) => Math.max(1000, everyMs - tookMs));
+  const stop = runController(context.runtime, { name: "watchdog", task: "watch its notifications", runsOn: "all", everyMs, reconcile });
   return async () => {
     await stop();
-    // Another worker often leads when the store is back, and that one does not know these messages.
-    if (told.size > 0 && (await store.kv.list("messages").catch(() => undefined))) await tellAll(false, AbortSignal.timeout(requestMs));
+    // Another instance often leads when the store is back, and that one does not know these messages.
+    if (open.size > 0 && (await isWritable(store).catch(() => false))) await messages.resolve(AbortSignal.timeout(requestMs));
   };
+}
+
+function blockingAlert({ operator, runtime }: NotifierContext): Alert | undefined {
+  const problem = runtime.localProblems.all().find(({ blocking }) => blocking);
+  return problem && { text: `${operator.site}: ${problem.what}`, lines: [problem.why, problem.hands].filter((line) => line !== undefined) };
+}
+
+/** Returns a function for each round, which returns an alert if the notifier has not finished an update for a long time. */
+function createStallCheck({ operator, runtime: { clock } }: NotifierContext, status: UpdateStatus): () => Alert | undefined {
+  let last = { updatedAt: status.updatedAt, rounds: 0 };
+  return () => {
+    last = { updatedAt: status.updatedAt, rounds: last.updatedAt === status.updatedAt ? last.rounds + 1 : 0 };
+    if (clock.mono() - status.updatedAt < patienceMs || last.rounds < stalledRounds) return undefined;
+    return {
+      text: `Lightsout of ${operator.site} cannot see what needs a person: ${status.why ?? "its store does not answer"}`,
+      lines: [],
+    };
+  };
+}
+
+async function isWritable(store: EventStore): Promise<boolean> {
+  if (!(await store.health()).ok) return false;
+  await store.kv.list("messages");
+  return (await store.space?.())?.is !== "full";
 }
 
 /** Calls a push URL of Uptime Kuma or healthchecks.io. Errors leave out its path, which is the secret. */

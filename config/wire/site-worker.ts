@@ -105,7 +105,7 @@ export function createSiteWorker(
     childRuns: createChildRuns({ site, store, runs: createRuns(store), functionOf: functionIdFor(functions), now }),
     shed: createShed(store, now),
     drills: createDrills(settings, clock),
-    restrictions: createRestrictions({ store, inventory, now }),
+    restrictions: createRestrictions({ store, inventory, now, clock }),
     history: createHistory(store, now),
     gpus: createGpus({ store, clock, ports: { ...world, inventory }, picture: picture.read }),
     gpuRepairs: createGpuRepairs(store),

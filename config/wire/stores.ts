@@ -9,6 +9,7 @@ import {
   type RuntimeLog,
   type StoreFiller,
   type StoreReader,
+  withWriteHealth,
 } from "#events";
 import { type KeepConfig, keptMs } from "../schema/keep.ts";
 import type { Config, StoreConfig } from "../schema/schema.ts";
@@ -49,14 +50,14 @@ export async function openStore(
   if (store.kind === "embedded") {
     const opened = await createEmbeddedStore({ ...options, path: store.path });
     await clearLeases(opened);
-    return opened;
+    return withWriteHealth(opened, clock);
   }
   const opened = await (await loadNats()).createNatsStore({ ...natsAddress(store), ...options, replicas: store.replicas });
   await agreeOnKey(opened).catch(async (error: unknown) => {
     await opened.close();
     throw error;
   });
-  return opened;
+  return withWriteHealth(opened, clock);
 }
 
 /** The address, login and signing keys for the configured NATS servers. */

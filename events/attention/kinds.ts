@@ -89,6 +89,9 @@ const kinds = {
   snapshots: {},
 
   // Lightsout itself
+  store: {},
+  "store-space": {},
+  clock: { explains: ["cluster"] },
   certificate: {},
   configuration: {},
   workers: {},

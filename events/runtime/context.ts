@@ -3,6 +3,7 @@ import type { Clock, SharedTimer } from "../clock.ts";
 import type { Lane, StoredCloudEvent } from "../define-event.ts";
 import type { FleetPicture, FleetRecords } from "../fleet-picture.ts";
 import type { Fact, Journal } from "../journal.ts";
+import type { LocalProblems } from "../local-problems.ts";
 import type { RunOutcome } from "../outcome.ts";
 import type { Restored } from "../restored.ts";
 import type { EventStore } from "../store.ts";
@@ -17,6 +18,8 @@ export interface BaseContext extends FleetRecords {
   readonly clock: Clock;
   readonly bus: Bus;
   readonly picture: FleetPicture;
+  /** What is wrong with this process. `attention` includes it. */
+  readonly localProblems: LocalProblems;
   readonly specs: readonly FunctionSpec[];
   readonly precedence: Precedence;
 }

@@ -62,7 +62,7 @@ export async function readFacts(
   const { load = ports.scheduling.seen(), nodes } = known;
   const now = clock.now();
   const cluster = ports.cluster.absent ? "none" : nodes ? "answers" : "silent";
-  const { attested, freeze, holds } = activeSettings(settings, now);
+  const { attested, freeze, holds } = activeSettings(settings, now, clock);
   const own = new Map(holds.filter(({ scope }) => scope === "machine").map((hold) => [hold.name, hold]));
   const shared = holds.filter(({ scope }) => scope !== "machine");
   const holdOf = (machine: Machine, node: NodeView | undefined): MachineFacts["hold"] => {

@@ -91,7 +91,7 @@ async function readSite({ runtime: { clock, picture, specs }, ports, stopFile }:
     onBattery(ports.supplies, store),
   ]);
   const now = clock.now();
-  const { freeze, holds } = activeSettings(settings, now);
+  const { freeze, holds } = activeSettings(settings, now, clock);
   const stop = stopFile();
   const aims = new Map(specs.map(({ aim, id }) => [id, aim]));
   const switching = open.filter((run) => aims.get(run.function) !== undefined);

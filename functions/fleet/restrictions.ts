@@ -1,4 +1,5 @@
 import type { Inventory, Trust } from "#adapters/inventory/port.ts";
+import type { Clock } from "#events";
 import {
   createClaims,
   createLedger,
@@ -61,9 +62,14 @@ export function leftAlone(
   return want === "off" ? `${personText(by)} wants it off (${why})` : undefined;
 }
 
-export function createRestrictions(options: { store: EventStore; inventory: Inventory; now: () => number }): MachineRestrictions {
+export function createRestrictions(options: {
+  store: EventStore;
+  inventory: Inventory;
+  now: () => number;
+  clock?: Clock;
+}): MachineRestrictions {
   const { inventory, now, store } = options;
-  const [claims, ledger, settings] = [createClaims(store), createLedger(store), createSettings(store)];
+  const [claims, ledger, settings] = [createClaims(store), createLedger(store), createSettings(store, options.clock)];
   return {
     async whyLeftAlone(machine) {
       const place = inventory.machine(machine);

@@ -7,6 +7,7 @@ import { createAttachments } from "./attachments.ts";
 import { evaluate, rightToRead } from "./checks/conditions.ts";
 import { createJobs } from "./checks/jobs.ts";
 import { createKubeClient } from "./client.ts";
+import { readClockOffset } from "./clock-offset.ts";
 import { readComponents, readVersion } from "./components.ts";
 import { drain } from "./drain.ts";
 import { refusal } from "./failures.ts";
@@ -131,6 +132,7 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
     approveServing: (request, permit) => approveServing(client, permit.machine, request, permit),
     apply: (manifests, signal) => applyManifests(client, clock, manifests, signal),
     version: (signal) => readVersion(client, signal),
+    clockOffset: (signal) => readClockOffset(client, clock, signal),
     components: (machine, signal) => readComponents(access, machine, signal),
     report: (machine, event, signal) => reportEvent(access, clock, machine, event, signal).catch(onProblem),
     async watch(onChange) {

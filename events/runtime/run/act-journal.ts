@@ -1,6 +1,7 @@
 import { replayable } from "../../interruptions.ts";
 import type { Entry, Fact } from "../../journal.ts";
 import { openObligations } from "../../journal-queries.ts";
+import { elapsedSince } from "../../uptime.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
 import type { Observation } from "../function.ts";
@@ -37,7 +38,7 @@ export function lateMs(context: RunContext, step: string): number {
     (entry) => "step" in entry && entry.step === step && (entry.is !== "outcome" || entry.sent !== false) && entry.is !== "intent",
   );
   const [first] = outcomesOf(entries.slice(from + 1), step);
-  return first ? context.runtime.clock.now() - first.at : 0;
+  return first ? elapsedSince(first, context.runtime.clock) : 0;
 }
 
 /**

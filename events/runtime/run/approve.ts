@@ -7,6 +7,7 @@ import { DeniedError, RefusedError } from "../../errors.ts";
 import { replayable } from "../../interruptions.ts";
 import { type Entry, type Fact, proposalSource, sourceOfRun } from "../../journal.ts";
 import { canonical, type Json } from "../../json.ts";
+import { jumpSince } from "../../uptime.ts";
 import type { RunContext, RuntimeContext } from "../context.ts";
 import type { Approval } from "../function.ts";
 import type { StepMemory } from "./step-memory.ts";
@@ -149,13 +150,16 @@ async function ask(context: RunContext, step: string, digest: string, question: 
 
 /** Returns the first decision on exactly this question. No answer by the deadline is a refusal, and every worker ignores later answers. */
 async function answer(context: RunContext, asked: Asked, { needless, outlastsEvent, withinMs }: Question): Promise<Decided> {
-  const { bus, clock } = context.runtime;
+  const { bus, clock, store } = context.runtime;
   const { step, nonce, digest, until, except } = asked;
-  const end = clock.mono() + Math.min(Math.max(0, until - clock.now()), withinMs);
+  const entry = context.journal.entries.findLast((one) => one.is === "asked" && one.nonce === nonce);
+  // The embedded store dates answers by this host's clock. After a jump forward, it would date every answer too late.
+  const jumpMs = (): number => (entry && store.kind === "embedded" ? jumpSince(entry, clock) : 0);
+  const end = clock.mono() + Math.min(Math.max(0, until + jumpMs() - clock.now()), withinMs);
   const requests = await retryStore(context, () => bus.since(approvalRequested, context.name.run, asked.position));
   const request = requests.find(({ event }) => event.data.nonce === nonce);
   // The store dates both the question and the answer, so no worker's clock decides whether an answer was in time.
-  const inTime = (received: number) => request !== undefined && received <= request.received + withinMs;
+  const inTime = (received: number) => request !== undefined && received <= request.received + withinMs + Math.max(0, jumpMs());
   // The person who ordered the run may refuse but not approve. An approval without a name does not count, because it may be theirs.
   const mayDecide = ({ data, lsactor }: CloudEvent<Answer>) =>
     !data.approve || except === undefined || (lsactor !== undefined && lsactor !== except);

@@ -9,6 +9,7 @@ import { type Entry, isFinished, RunLostError, type RunStatus, sourceOfRun } fro
 import { hasActed } from "../../journal-queries.ts";
 import { outcomeOfEnd, outcomeText } from "../../outcome.ts";
 import { isBuiltinThat } from "../../shadowing.ts";
+import { elapsedBetween } from "../../uptime.ts";
 import { portsOf, type RunContext } from "../context.ts";
 import { type End, RunEnd } from "../control.ts";
 import type { HandlerContext, Step } from "../function.ts";
@@ -199,6 +200,6 @@ function workedMs(entries: readonly Entry[]): number {
   return entries.reduce((sum, entry, index) => {
     const before = entries[index - 1];
     const counts = before && before.by === entry.by && !isPaused(entries.slice(0, index));
-    return counts ? sum + Math.max(0, entry.at - before.at) : sum;
+    return counts ? sum + Math.max(0, elapsedBetween(before, entry)) : sum;
   }, 0);
 }

@@ -5,6 +5,7 @@ import { marksFound, replayable, withValidApprovals } from "../../interruptions.
 import { type Obligation, type OutcomeCode, RunLostError, sourceOfRun } from "../../journal.ts";
 import { approvals, inheritedRuns, openObligations, waitPosition } from "../../journal-queries.ts";
 import type { Json } from "../../json.ts";
+import { elapsedSince } from "../../uptime.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
 import type { Step } from "../function.ts";
@@ -252,7 +253,7 @@ async function waitsForCluster(context: RunContext, step: string, error: unknown
   const last = context.journal.entries.at(-1);
   if (last?.is !== "waiting" || last.step !== step || !last.paused)
     await context.journal.append({ is: "waiting", step, reason: away, paused: true, outage: true });
-  else if (context.runtime.clock.now() - last.at > outageMs) throw error;
+  else if (elapsedSince(last, context.runtime.clock) > outageMs) throw error;
   return true;
 }
 

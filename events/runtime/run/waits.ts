@@ -1,6 +1,7 @@
 import { BusyError, DeviceError, explain, LightsoutError } from "../../errors.ts";
 import { replayable } from "../../interruptions.ts";
 import { type Entry, RunLostError } from "../../journal.ts";
+import { elapsedBetween, elapsedSince, jumpSince } from "../../uptime.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
 
@@ -36,12 +37,13 @@ export async function countdown(context: RunContext, step: string, withinMs: num
   );
   const from = journal.entries.findLastIndex((entry) => entry.is === "outcome" && entry.step === since);
   const [outcome, ...after] = from < 0 ? [] : journal.entries.slice(from);
-  const began = outcome && isOurs(outcome) ? outcome.at : clock.now() - (outcome ? timeShownBy([outcome, ...after]) : 0);
+  const waitedMs = outcome && (isOurs(outcome) ? elapsedSince(outcome, clock) : timeShownBy([outcome, ...after]));
+  const leftMs = noted?.until === undefined ? withinMs - (waitedMs ?? 0) : noted.until + jumpSince(noted, clock) - clock.now();
   // Another worker's wall clock may differ by minutes, so never wait longer than requested.
   const within = (ms: number) => Math.min(Math.max(0, ms), withinMs);
-  let end = clock.mono() + within((noted?.until ?? began + withinMs) - clock.now());
+  let end = clock.mono() + within(leftMs);
   let paused =
-    noted?.left === undefined ? undefined : { left: within(noted.left), since: clock.mono() - Math.max(0, clock.now() - noted.at) };
+    noted?.left === undefined ? undefined : { left: within(noted.left), since: clock.mono() - Math.max(0, elapsedSince(noted, clock)) };
   const left = () => (paused ? paused.left - Math.max(0, clock.mono() - paused.since - outageMs) : end - clock.mono());
   const begin = async () => {
     const until = clock.now() + left();
@@ -68,9 +70,9 @@ export async function countdown(context: RunContext, step: string, withinMs: num
 
 /** The time that has passed between these entries for certain. Only the times of one worker can be compared. */
 const timeShownBy = (entries: readonly Entry[]): number =>
-  entries.reduce((sum, { at, by }, index) => {
+  entries.reduce((sum, entry, index) => {
     const before = entries[index - 1];
-    return before?.by === by ? sum + at - before.at : sum;
+    return before?.by === entry.by ? sum + elapsedBetween(before, entry) : sum;
   }, 0);
 
 /** Like `countdown`, for a wait that is never paused. Returns a function that returns the remaining time. */

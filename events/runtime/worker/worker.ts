@@ -5,6 +5,7 @@ import { createSharedTimer } from "../../clock.ts";
 import type { EventDefinition, Incoming } from "../../define-event.ts";
 import { createFleetPicture, recordsIn } from "../../fleet-picture.ts";
 import { type KnownMachines, type LeaseTimes, leaseTimes } from "../../leases.ts";
+import { createLocalProblems, withLocalProblems } from "../../local-problems.ts";
 import { parseRate } from "../../reservations.ts";
 import { type Restored, readRestored } from "../../restored.ts";
 import { createRuns, type Runs } from "../../runs.ts";
@@ -102,13 +103,17 @@ const longestWindow = (functions: readonly FunctionSpec[]): number => {
 export function createWorkerBase(options: BaseOptions): WorkerBase {
   const { store, clock, site, functions, check, precedence = {}, prepare } = options;
   const events = [...builtinEvents, ...(options.events ?? []), ...functions.map((spec) => spec.on)];
+  const records = recordsIn(store, clock, longestWindow(functions));
+  const localProblems = createLocalProblems(clock);
   const runtime: BaseContext = {
     site,
     store,
     clock,
     bus: createBus(store, [...new Set(events)]),
     picture: createFleetPicture(store, clock),
-    ...recordsIn(store, clock, longestWindow(functions)),
+    ...records,
+    localProblems,
+    attention: withLocalProblems(records.attention, localProblems, clock),
     specs: functions,
     precedence: typeof precedence === "function" ? precedence : precedenceOf(precedence),
   };

@@ -3,7 +3,7 @@ import { dirname, join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { expect, test } from "vitest";
 import { sharedFileSystem } from "#adapters/embedded/disk-space.ts";
-import { createEmbeddedStore } from "#adapters/embedded/mod.ts";
+import { createEmbeddedStore, inspectStore, openEmbeddedFiller, openEmbeddedReader } from "#adapters/embedded/mod.ts";
 import { eventually, gate, range } from "#test/contracts/store/opened.ts";
 import { newPlace } from "./place.ts";
 
@@ -38,6 +38,20 @@ test("refuses a damaged file, with its name and a way to save what is readable",
     message: expect.stringContaining(`${path} is damaged`),
     hint: expect.stringContaining(".recover"),
   });
+});
+
+test.for(["", "S"])("refuses a file that was cut to %j and keeps its log, but a backup can be restored into it", async (content) => {
+  const path = await newPlace();
+  await writeFile(path, content);
+  await writeFile(`${path}-wal`, "log");
+  await expect(openAt(path)).rejects.toMatchObject({ code: "LO_STORE_CORRUPT", hint: expect.stringContaining("lightsout store restore") });
+  expect(() => inspectStore(path, { site: "test", keys: [] })).toThrow("is empty");
+  expect(() => openEmbeddedReader(path, "test")).toThrow("is empty");
+  expect((await stat(`${path}-wal`)).size).toBe(3);
+  const filler = await openEmbeddedFiller({ path, site: "test", diskSpace: { reserve: 0 } });
+  await filler.finish();
+  await filler.store.close();
+  await (await openAt(path)).close();
 });
 
 test("refuses a file that is not a database, or that belongs to another program or site", async () => {

@@ -29,6 +29,19 @@ test("when disk space is low, events are refused, but outcomes, claims and lease
   expect(await store.health()).toMatchObject({ ok: false, detail: expect.stringContaining("events are refused") });
 });
 
+test("space is reported as low while writes still work, and the warning does not flap", async (context) => {
+  const folder = await smallDisk(context, 40);
+  if (!folder) return context.skip("this user may not mount a tmpfs");
+  const store = await createEmbeddedStore({ path: join(folder, "store.db"), site: "test", diskSpace: { floor: 10 * 2 ** 20, reserve: 0 } });
+  onTestFinished(() => store.close());
+  const seen = [];
+  for (const usedMiB of [19, 21, 31, 19, 10]) {
+    await writeFile(join(folder, "filler"), Buffer.alloc(usedMiB * 2 ** 20));
+    seen.push(`${(await store.space()).is} ${(await store.health()).ok}`);
+  }
+  expect(seen).toEqual(["enough true", "low true", "full false", "low true", "enough true"]);
+});
+
 test("on a full disk, the reserve is released for the journal, and restored when there is space again", async (context) => {
   const folder = await smallDisk(context, 12);
   if (!folder) return context.skip("this user may not mount a tmpfs");

@@ -7,6 +7,7 @@ import { Secret } from "#adapters/values.ts";
 import { parseConfig } from "#config/load.ts";
 import { openChats } from "#config/wire/people.ts";
 import { createMemoryStore } from "#events";
+import { createLocalProblems } from "#events/local-problems.ts";
 import { createFakeTime } from "#events/testing/mod.ts";
 import { createRig } from "#test/adapters/cli/rig.ts";
 import { createFakeOperator } from "#test/adapters/http/operator.ts";
@@ -56,7 +57,7 @@ test("the heartbeat stops while the store is away or nobody can be reached", asy
   let [beats, unreachable] = [0, false];
   const heartbeat = async () => void beats++;
   const site = {
-    runtime: { clock, store: createMemoryStore({ clock }), worker: () => "one" },
+    runtime: { clock, localProblems: createLocalProblems(clock), store: createMemoryStore({ clock }), worker: () => "one" },
     operator: {},
     policy: { urgent: ["sam"] },
     heartbeat,
