@@ -133,6 +133,6 @@ function withInventory(value: Raw, { machines, pools }: WrittenInventory): Raw {
  * The folder for files that Lightsout writes: the one that systemd created for it (`StateDirectory=`, systemd.exec(5)), or else the folder
  * of the configuration.
  */
-const stateFolder = ({ env, folder }: { env: Environment; folder: string }) => env.STATE_DIRECTORY?.split(":")[0] || folder;
+export const stateFolder = ({ env, folder }: { env: Environment; folder: string }): string => env.STATE_DIRECTORY?.split(":")[0] || folder;
 
 const place = ({ column, file, line, path }: Problem) => `${file}:${line}:${column} ${path}`;

@@ -44,7 +44,7 @@ const cli = createCli({
     const [{ serve }, { jsonLog, terminalLog }] = await Promise.all([import("./serve/serve.ts"), import("./serve/logging.ts")]);
     // A person at a terminal reads lines, a log collector reads JSON.
     const log = process.stdout.isTTY ? terminalLog(out) : jsonLog();
-    return serve({ log, out, accept, config, listen: process.env.LIGHTSOUT_LISTEN });
+    return serve({ log, out, accept, config, listen: process.env.LIGHTSOUT_LISTEN, isInteractive: process.stdout.isTTY });
   },
   async demo(asked) {
     const [{ demo }, { terminalLog }] = await Promise.all([import("./demo/demo.ts"), import("./serve/logging.ts")]);

@@ -1,13 +1,17 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { machineTable } from "#adapters/cli/mod.ts";
-import { createPause, explain, LightsoutError, listed, type RuntimeLog, type Trust } from "#events";
+import { createPause, explain, LightsoutError, listed, type RuntimeLog, systemClock, type Trust, withinOr } from "#events";
 import { viewFleet } from "#functions/operator/fleet-view.ts";
 import { trustedNow } from "#functions/operator/machine-state.ts";
 import type { Lightsout } from "../wire/compose.ts";
-import { startServing } from "./live-reload.ts";
+import { createFailureNotice } from "./failure-notice.ts";
+import { type Serving, startServing } from "./live-reload.ts";
 import { loadForStart } from "./start.ts";
 import { type FileVersions, fingerprintHint, noteVersions, watchConfig } from "./watch-config.ts";
+
+/** How long a process whose store has failed may take to log out of devices. Its runs cannot be released. */
+const closeFailedMs = 10_000;
 
 /** `lightsout serve`: serves a configuration until stopped, and reloads the file when it changes. */
 export async function serve(options: {
@@ -18,6 +22,8 @@ export async function serve(options: {
   out: (line: string) => void;
   /** Listen address that overrides the configured one. */
   listen?: string | undefined;
+  /** A person at a terminal sees a failed start, so nobody is notified. */
+  isInteractive?: boolean;
 }): Promise<void> {
   const { log, out, listen } = options;
   if (!existsSync(options.config)) {
@@ -27,15 +33,29 @@ export async function serve(options: {
   }
   const stopping = stopSignal();
   const read: FileVersions = new Map();
-  const { choose, first } = loadForStart(options.config, { env: process.env, onFile: noteVersions(read), log, accept: options.accept });
-  const serving = await startServing(first, { log, listen, drills: true, choose });
+  const start = async (): Promise<Serving> => {
+    const { choose, first } = loadForStart(options.config, { env: process.env, onFile: noteVersions(read), log, accept: options.accept });
+    return startServing(first, { log, listen, drills: true, choose });
+  };
+  const stop = new AbortController();
+  void stopping.then(() => stop.abort());
+  const notice = createFailureNotice(options.config, { env: process.env, log, clock: systemClock });
+  const serving = await (options.isInteractive ? start() : notice.starting(start, stop.signal));
+  const stopResolving = notice.resolveWhenStable();
   const stopFollowing = watchConfig(options.config, serving, { log, read });
   printAddress(serving.lightsout, out);
-  const printed = printTrust(serving.lightsout, out)
+  void printTrust(serving.lightsout, out)
     .then(() => printFirstSteps(serving.lightsout, out))
     .catch((error) => out(`The rack cannot be shown: ${explain(error)}`));
-  await Promise.race([printed, stopping]);
-  await stopping;
+  const failure = await Promise.race([stopping, serving.lightsout.store.failed ?? stopping]);
+  await stopResolving();
+  if (failure) {
+    // The content of the file is unknown after an I/O error. A new process checks it, and continues as after a crash.
+    log.note("error", `exiting, because the store has failed: ${explain(failure)}`);
+    const closed = withinOr(systemClock, closeFailedMs, stopFollowing().then(serving.close), undefined);
+    await Promise.allSettled([notice.report("has exited, because it cannot write to its store", failure), closed]);
+    process.exit(1);
+  }
   out("stopping after the acts in progress");
   await stopFollowing();
   await serving.close();
