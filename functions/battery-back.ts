@@ -15,7 +15,7 @@ export default defineFunction(
     revision: 2,
     ifInterrupted: beginningAnew,
     on: batteryBackRequested,
-    uses: ["inventory", "power", "cluster", "os", "netboot", "history", "shed", "mains", "drills"],
+    uses: ["inventory", "power", "cluster", "os", "talos", "netboot", "history", "shed", "mains", "drills"],
     acts: ["power-on", "mains-on", "boot-once"],
     overtakenBy: nodeReady,
     timeout: "3h",

@@ -5,6 +5,7 @@ import { byNames, requireChecks, requireJobsAllowed, uncordonChecked } from "./f
 import { drain } from "./fragments/drain.ts";
 import { cordon } from "./fragments/service.ts";
 import { agentsInWords, agentsOn, requireTakingPods } from "./fragments/takes-pods.ts";
+import { requireTalosRunning } from "./fragments/talos-health.ts";
 
 /**
  * Run a machine's checks on a person's order, whatever their `when` says. For a Job the machine is drained, and it stays cordoned if that
@@ -15,7 +16,7 @@ export default defineFunction(
     id: "check",
     revision: 1,
     on: checkRequested,
-    uses: ["inventory", "cluster"],
+    uses: ["inventory", "cluster", "talos"],
     acts: ["cordon"],
     aim: "on",
     timeout: "24h",
@@ -31,6 +32,7 @@ export default defineFunction(
     if (wasOut) {
       const agents = await step.read("find its DaemonSets", (signal) => agentsOn(machine, ports, signal), agentsInWords);
       await requireTakingPods(machine, agents, step, ports);
+      await requireTalosRunning(machine, step, ports);
     }
     await (hasJobs || wasOut ? uncordonChecked : requireChecks)(machine, checks, "order", step, ports);
     step.endsAs(undefined, checks.length > 0 ? `it has passed ${listed(checks.map(({ name }) => name))}` : "it takes pods");

@@ -8,6 +8,7 @@ import { notedOn, repairPorts } from "./fragments/gpu-repair.ts";
 import { cordonUnless, restart } from "./fragments/restart.ts";
 import { uncordon } from "./fragments/service.ts";
 import { prefixed, untilItAnswers } from "./fragments/steps.ts";
+import { requireTalosRunning } from "./fragments/talos-health.ts";
 import gpuRepair from "./gpu-repair.ts";
 import { seriousFaults } from "./rules/gpu-storms.ts";
 import { allowedLevels } from "./rules/ladder.ts";
@@ -27,6 +28,7 @@ export default defineFunction(
         const sequel = await untilBackThenAnew(run);
         const isOpen = async () => (await ports.gpuRepairs.request(machine)) !== undefined;
         if (sequel.is !== "anew" || (await step.read("see whether the request is open", isOpen))) return sequel;
+        await requireTalosRunning(machine, step, ports);
         await uncordon(machine, step, ports);
         return { is: "done" };
       },
@@ -80,6 +82,7 @@ export default defineFunction(
     }
     await step.run("remove the label", (signal) => ports.cluster.unlabel(machine, label, signal), { attempts: untilItAnswers });
     await step.run("end the request", () => ports.gpuRepairs.endRequest(machine));
+    if (needless === null || step.self.marks.includes("cordon")) await requireTalosRunning(machine, step, ports);
     await uncordon(machine, step, ports);
     return needless ?? undefined;
   },

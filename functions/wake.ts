@@ -3,6 +3,7 @@ import { defineFunction } from "./define.ts";
 import { beginningAnew } from "./fragments/bring-back.ts";
 import { isColdStart } from "./fragments/cold-start.ts";
 import { uncordon } from "./fragments/service.ts";
+import { requireTalosRunning } from "./fragments/talos-health.ts";
 import { certifyKubelet, sleepOf, untilPodsArrive, wakeSleeper } from "./fragments/waking.ts";
 import { unneeded } from "./rules/journals.ts";
 
@@ -45,6 +46,7 @@ export default defineFunction(
     const sleep = await step.read("see that it sleeps", (signal) => sleepOf(machine, ports, signal), { brief: true });
     if (!sleep) {
       await keepAwake();
+      if (step.self.marks.includes("cordon")) await requireTalosRunning(machine, step, ports);
       await uncordon(machine, step, ports);
       return "it is awake already";
     }

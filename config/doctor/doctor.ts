@@ -32,6 +32,7 @@ import { checkSnapshots } from "./snapshots.ts";
 import { checkStorage } from "./storage.ts";
 import { checkStore } from "./store.ts";
 import { checkTalos, openTalosFor, type TalosSeen } from "./talos.ts";
+import { checkTalosHealth } from "./talos-health.ts";
 import { checkTriggers } from "./triggers.ts";
 import { checkUps } from "./ups.ts";
 
@@ -200,10 +201,12 @@ async function checkMachines(
       talos && !sleeps ? checkTalos(machine, talos, withinMs, serials) : [],
       checkAlive(machine, !cluster.absent),
     ]);
+    const answers = os.length > 0 && os.every(({ result }) => result === "ok");
+    const health = talos && answers ? await checkTalosHealth(machine, talos, withinMs) : [];
     const outlets = await checkMains(machine, mains.outlets(machine.name), states.get(machine.name), withinMs);
     results[index] = {
       name: machine.name,
-      found: [...bmc, ...outlets, ...(sleeps ? [sleeps] : checkNode(machine, nodes, cluster.now)), ...os, ...alive],
+      found: [...bmc, ...outlets, ...(sleeps ? [sleeps] : checkNode(machine, nodes, cluster.now)), ...os, ...health, ...alive],
     };
   };
   try {

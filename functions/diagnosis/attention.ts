@@ -45,6 +45,8 @@ const tellsAll = (entry: NewEntry, one: Diagnosed): boolean =>
   isPlain(one) && saysDown(entry) && !(one.diagnosis.code === "off" && kindOf(entry) === "control-plane");
 const nameOf = ({ facts }: Diagnosed): string => facts.machine.name;
 const isPlain = ({ diagnosis }: Diagnosed): boolean => plain.includes(diagnosis.code);
+const isMisconfigured = ({ diagnosis }: Diagnosed): boolean => diagnosis.code === "configuration-failed";
+const lacksEtcd = ({ diagnosis }: Diagnosed): boolean => diagnosis.code === "etcd-unhealthy" || diagnosis.subject === "etcd";
 const comesAndGoes = ({ code }: Diagnosis): boolean => code === "flapping" || code === "restarting";
 const isForRepair = ({ diagnosis: { remedy } }: Diagnosed): boolean => remedy !== undefined && remedy.level !== "hands";
 const idOf = (one: Diagnosed): string => [isPlain(one) ? "down" : "sick", one.diagnosis.code, one.diagnosis.subject ?? []].flat().join("/");
@@ -85,9 +87,14 @@ export function findSick(sources: DiagnosisSources, isCovered?: (machine: string
       const severity = (await isMissed(asksAbout, isCovered)) ? "urgent" : entry.severity;
       amended.set(entry.id, withCauses({ ...entry, severity }, all, causes));
     }
+    for (const entry of due) {
+      const misconfigured = entry.machines.flatMap((name) => sick.get(name) ?? []).filter(isMisconfigured);
+      if (misconfigured.length > 0) amended.set(entry.id, withoutRestarts(amended.get(entry.id) ?? entry, misconfigured));
+    }
     for (const one of raised.flatMap(about)) if (isPlain(one)) told.add(one);
     // What comes and goes may keep another entry pending for ever.
-    for (const one of pending.flatMap(about)) if (!isOverdue(one.facts) && !comesAndGoes(one.diagnosis)) told.add(one);
+    for (const one of pending.flatMap(about))
+      if (!isOverdue(one.facts) && !isMisconfigured(one) && !comesAndGoes(one.diagnosis)) told.add(one);
     const groups = Map.groupBy(
       [...sick.values()].filter((one) => !told.has(one) && needsPerson(one)),
       // Machines that no repair helps any more need other advice.
@@ -108,6 +115,16 @@ function afterItsCause(entry: NewEntry, sick: ReadonlyMap<string, Diagnosed>): N
   if (!isTooEarly) return entry;
   const why = [entry.why, `power on helps only when this is mended: ${one.diagnosis.summary}`].filter(Boolean).join(" · ");
   return { ...entry, why, commands: [`lightsout why ${machine}`, ...entry.commands] };
+}
+
+/** Removes the commands that would power-cycle machines whose next boot fails in the same way. */
+function withoutRestarts(entry: NewEntry, misconfigured: readonly Diagnosed[]): NewEntry {
+  const names = misconfigured.map(nameOf);
+  const restarts = new Set(
+    names.flatMap((name) => [`lightsout recover ${name}`, `lightsout power cycle ${name}`, `lightsout power cycle ${name} --hard`]),
+  );
+  const others = entry.commands.filter((command) => !restarts.has(command));
+  return others.length === entry.commands.length ? entry : { ...entry, commands: [...new Set([`lightsout why ${names[0]}`, ...others])] };
 }
 
 function needsPerson({ diagnosis, facts }: Diagnosed): boolean {
@@ -140,7 +157,7 @@ function entryOf(id: string, group: readonly Diagnosed[], isUrgent: boolean): Fo
   return [
     {
       id,
-      severity: isUrgent ? "urgent" : "normal",
+      severity: isUrgent || group.some(lacksEtcd) ? "urgent" : "normal",
       what: `${who} ${isPlain(first) ? "down" : "sick"}: ${diagnosis.summary}`,
       ...(why && { why: more.length === 0 ? why : `${nameOf(first)}: ${why}` }),
       machines: [first, ...more].map(nameOf),
@@ -153,10 +170,12 @@ function entryOf(id: string, group: readonly Diagnosed[], isUrgent: boolean): Fo
 }
 
 /** The diagnosis's next step comes first. Then come the ways to restart the machine without a repair. */
-function adviceFor({ diagnosis: { cause, next, remedy }, facts }: Diagnosed): Pick<NewEntry, "commands" | "hands"> {
+function adviceFor({ diagnosis: { cause, code, next, remedy }, facts }: Diagnosed): Pick<NewEntry, "commands" | "hands"> {
   const { address, bmc, mains, name, node } = facts.machine;
   const why = `lightsout why ${name}`;
   const hands = next.hands === undefined ? {} : { hands: next.hands };
+  if (code === "configuration-failed" && facts.health?.os?.misconfiguration?.isDeclared)
+    return { ...hands, commands: [why, `lightsout config apply ${name}`] };
   if (next.command === undefined) return { ...hands, commands: [why] };
   const wasRestarted = attemptsFor(facts.repairs, cause).some(({ level }) => level === "restart");
   const others = [

@@ -1,15 +1,19 @@
 import { forEachConcurrently, gpuFaultsDismissed, type HardwareSeen, hardwareKey, isSameJson, type RuntimeContext } from "#events";
 import type { Ports } from "../define.ts";
 import { type MachineFacts, symptomsOf } from "../fleet/status.ts";
+import { readTalosHealth, runsOtherOs } from "../probes/talos-health.ts";
 import { otherAddresses } from "../rules/addresses.ts";
-import { lackOfGpus } from "../rules/diagnosis-facts.ts";
+import { lackOfGpus, type OsReading } from "../rules/diagnosis-facts.ts";
 import { isChronic, withBoot } from "../rules/diagnosis-history.ts";
-import { examineBmc, examineOs } from "./examine.ts";
+import { isStarted, isTalosSick } from "../rules/talos-health.ts";
+import { examineBmc, examineOs, tried } from "./examine.ts";
 import type { Notes } from "./notes.ts";
 
 /** How long a machine must not have served before it is asked, how often it is asked then, and how many are asked at the same time. */
-const osPace = { afterMs: 30_000, everyMs: 60_000, atOnce: 32 };
-const bmcPace = { afterMs: 3 * 60_000, everyMs: 10 * 60_000, atOnce: 8 };
+const osPace = { afterMs: 30_000, everyMs: 60_000, atOnce: 32, batch: 256 };
+const bmcPace = { afterMs: 3 * 60_000, everyMs: 10 * 60_000, atOnce: 8, batch: 64 };
+/** Machines that serve are checked in one batch, because each batch needs a pass over the whole fleet. */
+const screeningPace = { afterMs: 0, everyMs: 60_000, atOnce: 16, batch: Number.POSITIVE_INFINITY };
 
 export interface ExaminationOptions {
   readonly runtime: RuntimeContext;
@@ -26,12 +30,17 @@ export interface ExaminationOptions {
 /** Why a machine is to be asked. A new `occasion` is due at once; the same one again only if it `repeats`. */
 type Reason = { readonly occasion: string; readonly repeats: boolean } | undefined;
 
-/** Asks the machines that do not serve, in the background, and stores their answers. */
+/** Asks the machines that do not serve, in the background, and stores their answers. Checks the others for a sick Talos. */
 export function createExaminations(options: ExaminationOptions) {
   const { notes, onAnswers, onError, ports, runtime, signal, withLowPriority } = options;
   const { bus, clock, picture } = runtime;
 
-  const queue = (pace: typeof osPace, reasonOf: (facts: MachineFacts) => Reason, examine: (facts: MachineFacts) => Promise<void>) => {
+  const queue = (
+    pace: typeof osPace,
+    reasonOf: (facts: MachineFacts) => Reason,
+    examine: (facts: MachineFacts) => Promise<void>,
+    afterBatch?: () => void,
+  ) => {
     const asked = new Map<string, { readonly occasion: string; readonly at: number }>();
     let batch: Promise<void> | undefined;
     const isDue = (facts: MachineFacts) => {
@@ -48,16 +57,16 @@ export function createExaminations(options: ExaminationOptions) {
         const due = batch ? [] : all.filter(isDue).toSorted((one, other) => askedAt(one) - askedAt(other));
         if (due.length === 0) return;
         // A short batch keeps its facts fresh, and lets a new trouble in soon.
-        batch = forEachConcurrently(due.slice(0, 8 * pace.atOnce), pace.atOnce, ask, signal).finally(() => {
+        batch = forEachConcurrently(due.slice(0, pace.batch), pace.atOnce, ask, signal).finally(() => {
           batch = undefined;
-          onAnswers();
+          afterBatch?.();
         });
       },
       ended: () => batch,
     };
   };
 
-  const os = queue(osPace, reasonForOs, async (facts) => {
+  const askOs = async (facts: MachineFacts): Promise<void> => {
     const { health, machine } = facts;
     const { bootId, os } = await examineOs(machine, ports, clock.now(), signal, facts.node);
     const isUnasked = bootId !== undefined && (await notes.isUnasked(facts, bootId));
@@ -72,14 +81,14 @@ export function createExaminations(options: ExaminationOptions) {
       const isDismissed = dismissals.some(({ received }) => received >= (record.trouble?.downSince ?? Number.POSITIVE_INFINITY));
       return {
         ...record,
-        os: keepingTime(record.os, os),
+        os: keepingTime(record.os, keepingMisconfiguration(record.os, os)),
         ...(draGpus > 0 && { draGpus }),
         ...(isDismissed && record.gpus && { gpus: { ...record.gpus, had: 0 } }),
       };
     });
-  });
+  };
 
-  const bmc = queue(bmcPace, reasonForBmc, async ({ health, machine: { name }, now, power }) => {
+  const askBmc = async ({ health, machine: { name }, now, power }: MachineFacts): Promise<void> => {
     const stored = (await picture.records<HardwareSeen>("seen")).get(hardwareKey(name))?.value;
     const known = { last: stored?.from === power?.bmc?.from ? stored : undefined, since: health?.trouble?.since ?? now, now };
     const found = await withLowPriority(() => examineBmc(name, ports, known, signal));
@@ -87,21 +96,48 @@ export function createExaminations(options: ExaminationOptions) {
     await notes.changeStored(name, (record) =>
       record.trouble ? { ...record, trouble: { ...record.trouble, bmc: keepingTime(record.trouble.bmc, found) } } : record,
     );
-  });
+  };
+
+  /** The last boot in which the Talos of each machine was seen running. */
+  const finishedBoots = new Map<string, string | undefined>();
+  const screen = async (facts: MachineFacts): Promise<void> => {
+    const { name, role } = facts.machine;
+    const health = await tried(() => readTalosHealth(ports.talos.of(name), role, signal));
+    if (health?.status.stage === "running") finishedBoots.set(name, facts.node?.bootID);
+    if (!isTalosSick(health)) return;
+    await askOs(facts);
+    onAnswers();
+  };
+  const reasonForWorker = (facts: MachineFacts): Reason =>
+    facts.machine.role === "worker" && finishedBoots.get(facts.machine.name) !== facts.node?.bootID ? reasonToScreen(facts) : undefined;
+
+  const queues = [
+    queue(osPace, reasonForOs, askOs, onAnswers),
+    queue(bmcPace, reasonForBmc, askBmc, onAnswers),
+    queue(screeningPace, reasonForWorker, screen),
+    // etcd can fail at any time, and its members must not wait behind thousands of workers.
+    queue(screeningPace, (facts) => (facts.machine.role === "control-plane" ? reasonToScreen(facts) : undefined), screen),
+  ];
 
   return {
     /** Begins to ask those that are due, unless the last ones are still being asked. */
     begin(all: readonly MachineFacts[]): void {
-      os.begin(all);
-      bmc.begin(all);
+      for (const one of queues) one.begin(all);
     },
-    ended: () => Promise.all([os.ended(), bmc.ended()]),
+    ended: () => Promise.all(queues.map((one) => one.ended())),
   };
 }
 
 /** The earlier reading, if the new one says the same. So nothing is written. */
 const keepingTime = <Reading extends { readonly at: number }>(before: Reading | undefined, now: Reading): Reading =>
   before && isSameJson(before, { ...now, at: before.at }) ? before : now;
+
+/** A reboot or a failed request does not show that the configuration was corrected. */
+function keepingMisconfiguration(before: OsReading | undefined, now: OsReading): OsReading {
+  const { lastChange, misconfiguration } = before ?? {};
+  const isConclusive = !now.isPartial && isStarted(now);
+  return isConclusive || !misconfiguration ? now : { misconfiguration, ...(lastChange && { lastChange }), ...now };
+}
 
 const downFor = ({ health, now }: MachineFacts): number => now - (health?.trouble?.downSince ?? now);
 
@@ -115,9 +151,12 @@ function reasonForOs(facts: MachineFacts): Reason {
 
 function reasonForBmc(facts: MachineFacts): Reason {
   const { health, machine, now, power } = facts;
-  if (!machine.bmc || power?.silent || (downFor(facts) < bmcPace.afterMs && !isChronic(health, now))) return undefined;
+  if (!health?.trouble || !machine.bmc || power?.silent || (downFor(facts) < bmcPace.afterMs && !isChronic(health, now))) return undefined;
   return { occasion: `${health?.trouble?.since} ${health?.trouble?.bootedAt}`, repeats: true };
 }
 
-/** Whether a machine may have to be asked. */
-export const isOfInterest = (facts: MachineFacts): boolean => facts.health?.trouble !== undefined || reasonForOs(facts) !== undefined;
+/** A Ready Node does not show whether Talos has finished its boot, or whether etcd runs. */
+function reasonToScreen({ hasTalos, health, node }: MachineFacts): Reason {
+  const seemsWell = node?.ready === "true" && health?.trouble?.downSince === undefined;
+  return hasTalos && seemsWell && !runsOtherOs(node) ? { occasion: node.bootID, repeats: true } : undefined;
+}

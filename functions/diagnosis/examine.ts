@@ -1,18 +1,20 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
-import type { Talos, TalosService } from "#adapters/os/port.ts";
+import type { Talos } from "#adapters/os/port.ts";
 import type { LogEntry } from "#adapters/power/port.ts";
 import { compareIdentity, type Hardware, messageOf } from "#events";
 import type { Ports } from "../define.ts";
+import { readTalosHealth } from "../probes/talos-health.ts";
 import { otherAddresses } from "../rules/addresses.ts";
-import { type BmcReading, hasCrashed, type OsReading } from "../rules/diagnosis-facts.ts";
+import type { BmcReading, OsReading } from "../rules/diagnosis-facts.ts";
+import { isTalosSick, misconfigurationOf } from "../rules/talos-health.ts";
 
 // What is asked of a machine that does not serve. Nothing here changes it, and what does not answer is left out.
 
-type Asked = Pick<Ports, "cluster" | "os" | "power" | "talos">;
+type Asked = Pick<Ports, "cluster" | "configs" | "history" | "os" | "power" | "talos">;
 
 /** The result of a read; `undefined` if it fails, also before it is sent. */
-async function tried<Answer>(read: () => Promise<Answer> | undefined): Promise<Answer | undefined> {
+export async function tried<Answer>(read: () => Promise<Answer> | undefined): Promise<Answer | undefined> {
   try {
     return await read();
   } catch {
@@ -53,7 +55,7 @@ export async function examineOs(
   return { os, bootId };
 }
 
-type Answers = Pick<OsReading, "services" | "status" | "unread"> & { readonly bootId: string | undefined; readonly isOther: boolean };
+type Answers = Omit<OsReading, "at"> & { readonly bootId: string | undefined; readonly isOther: boolean };
 
 const noAnswers: Answers = { bootId: undefined, isOther: false };
 
@@ -61,20 +63,22 @@ async function askTalos(machine: Machine, talos: Talos, ports: Asked, now: numbe
   try {
     // DHCP may have given its address to another machine of the cluster.
     if (compareIdentity(machine, await talos.system(signal)).differs !== undefined) return { ...noAnswers, isOther: true };
-    const status = await talos.status(signal);
-    const services = (await tried(() => talos.services?.(signal)))?.filter(isUnwell) ?? [];
-    return { ...noAnswers, status, services, bootId: await tried(() => talos.bootId(signal)) };
+    const health = await readTalosHealth(talos, machine.role, signal);
+    const mistake = misconfigurationOf(health);
+    const needsChange = mistake !== undefined || isTalosSick(health);
+    const lastChange = needsChange ? await tried(() => ports.history.lastConfigChange?.(machine.name)) : undefined;
+    return {
+      ...noAnswers,
+      ...health,
+      ...(mistake && { misconfiguration: { ...mistake, isDeclared: ports.configs.has(machine.name) } }),
+      ...(lastChange && { lastChange }),
+      bootId: await tried(() => talos.bootId(signal)),
+    };
   } catch (error) {
     const credential = await tried(async () => ports.talos.credential());
     return { ...noAnswers, unread: { why: messageOf(error), isExpired: credential !== undefined && credential.expiresAt <= now } };
   }
 }
-
-/** Other services may end or be skipped, and an extension without its configuration waits for ever. */
-const mustRun = ["containerd", "cri", "kubelet", "etcd"];
-
-const isUnwell = (service: TalosService): boolean =>
-  hasCrashed(service) || service.healthy === false || (service.state !== "Running" && mustRun.includes(service.name));
 
 const maxLines = 3;
 const maxFaults = 8;

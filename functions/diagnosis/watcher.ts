@@ -7,7 +7,7 @@ import { type MachineFacts, shouldServe, symptomsOf } from "../fleet/status.ts";
 import { nodesSeen } from "../operator/fleet-view.ts";
 import { type HealthRecord, isDown } from "../rules/diagnosis-facts.ts";
 import { whileAsleep, withBoot, withGpus, withoutTrouble, withService } from "../rules/diagnosis-history.ts";
-import { createExaminations, type ExaminationOptions, isOfInterest } from "./examinations.ts";
+import { createExaminations, type ExaminationOptions } from "./examinations.ts";
 import { createNotes, isAttended, twinFinder } from "./notes.ts";
 
 /** How soon the fleet is looked at after a Node has changed, while a machine does not serve, and otherwise. */
@@ -96,8 +96,7 @@ export function watchHealth(
     const records = [...(await picture.records<HealthRecord>("seen")).values()].filter(({ key }) => isHealthKey(key));
     for (const { value } of records) if (!ports.inventory.has(value.machine)) await notes.remove(value.machine);
     // The records that were just written.
-    const suspects = machines.map(factsOf).filter((facts) => shouldServe(facts) && isOfInterest(facts));
-    if (nodes) examinations.begin(suspects);
+    if (nodes) examinations.begin(machines.map(factsOf).filter(shouldServe));
     return records.some(({ value }) => value.trouble?.downSince !== undefined);
   };
 

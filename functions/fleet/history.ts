@@ -14,9 +14,11 @@ import {
   readJournal,
   upgradeRolledBack,
 } from "#events";
+import type { ConfigChange } from "../rules/diagnosis-facts.ts";
 import { targetIn } from "../rules/journals.ts";
 import { longestBoot } from "../rules/patience.ts";
 import { readBoots, recentColdBoots } from "./boots.ts";
+import { readLastConfigChange } from "./config-changes.ts";
 
 /** What happened to machines before, as far back as events are kept. */
 export interface History {
@@ -28,6 +30,8 @@ export interface History {
   lastBuild?(machine: string): Promise<Build | undefined>;
   /** The version of Talos that it ran then. */
   lastVersion?(machine: string): Promise<string | undefined>;
+  /** The last known change of the machine's configuration. */
+  lastConfigChange?(machine: string): Promise<ConfigChange | undefined>;
   /** The run that last restarted the machine, with the event positions of the restart and of the run's end. */
   started(machine: string): Promise<LedgerEntry["anew"]>;
   /** How long ago a run last switched the machine off, in milliseconds; `undefined` if none has. */
@@ -80,6 +84,7 @@ export function createHistory(store: EventStore, now: () => number): History {
       return seen?.build ?? (seen?.boot && { schematic: seen.boot.schematic ?? null });
     },
     lastVersion: async (machine) => (await lastSeen(machine))?.boot?.version,
+    lastConfigChange: (machine) => readLastConfigChange(store, machine),
     async cutAgo(machine) {
       const { cut } = await ledger.of(machine);
       return cut && now() - Date.parse(cut.at);

@@ -15,7 +15,9 @@ import { switchOn, untilBmcAnswers } from "./switch-on.ts";
 // What an interrupted run does with a machine that it has taken down in order to restart it. It never takes the machine down again.
 
 /** An interrupted run with the ports that bring its machine back. */
-export type Restarting = Unfinished<"inventory" | "power" | "cluster" | "os" | "netboot" | "mains" | "drills" | "restrictions"> & {
+export type Restarting = Unfinished<
+  "inventory" | "power" | "cluster" | "os" | "talos" | "netboot" | "mains" | "drills" | "restrictions"
+> & {
   /** It has cut the mains because the BMC was silent. */
   readonly isRevival?: boolean;
 };

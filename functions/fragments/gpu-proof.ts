@@ -8,8 +8,9 @@ import { faultsText } from "../rules/gpu-repair.ts";
 import { seriousFaults } from "../rules/gpu-storms.ts";
 import { withoutTaint } from "./gpu-pods.ts";
 import { untaint } from "./service.ts";
+import { failIfMisconfigured, requireTalosRunning } from "./talos-health.ts";
 
-type Proving = Pick<Ports, "inventory" | "cluster" | "gpus">;
+type Proving = Pick<Ports, "inventory" | "cluster" | "gpus" | "talos">;
 
 /** The result of checking a repair. It has succeeded if there is no `flaw`. */
 type Proof = {
@@ -30,6 +31,7 @@ export async function untilBack(machine: string, bootBefore: string | null, step
   };
   const bootId = await step.until("a new boot id, and Node Ready", isBack, { every: "2s", within: bootTimeout(machine, ports) });
   if (bootId && step.self.marks.includes("out-of-service-taint")) await untaint(machine, step, ports);
+  if (!bootId) await failIfMisconfigured(machine, step, ports);
   return bootId;
 }
 
@@ -71,6 +73,8 @@ export async function proveGpus(
   const early = await withoutTaint(machine, step, ports, () => step.until<Proof>("the same GPUs as before", judge, patiently));
   if (early?.flaw) return early;
   if (early) await step.sleep("soak", before.soak);
-  const late = early && (await step.until("still the same GPUs, and no fault", judge, patiently));
+  const late = early && (await step.until<Proof>("still the same GPUs, and no fault", judge, patiently));
+  // Only now: the extension of the driver waits for missing GPUs, which the next level may bring back.
+  if (late && !late.flaw) await requireTalosRunning(machine, step, ports);
   return late ?? (await orDown("its Node does not offer all its GPUs, or they cannot be read"));
 }

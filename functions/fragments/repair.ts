@@ -1,13 +1,18 @@
-import { causeText } from "#adapters/operator/port.ts";
+import type { NodeView } from "#adapters/cluster/port.ts";
+import { causeText, type Diagnosis } from "#adapters/operator/port.ts";
 import { type Duration, LightsoutError, milliseconds, RefusedError, type RepairLevel, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import { isServing, nodeWithGpus } from "../gpus/offered.ts";
-import { bootTimeout } from "../probes/lost.ts";
+import { readBootMarker } from "../probes/boot-marker.ts";
+import { answerOrReason, bootTimeout } from "../probes/lost.ts";
+import { readTalosHealth } from "../probes/talos-health.ts";
 import { readySteps } from "../rules/journals.ts";
 import { attemptsFor, attemptsText, type Case, type Course, courseOf, holds, levelText, type Try } from "../rules/repair.ts";
+import { isTalosSick } from "../rules/talos-health.ts";
 import { returnRepaired } from "./checks.ts";
 import { uncordon, untaint } from "./service.ts";
 import { untilItAnswers } from "./steps.ts";
+import { requireTalosRunning } from "./talos-health.ts";
 
 /** The ports that are needed to decide about a repair, and to prove it. */
 export type Examining = Pick<Ports, "inventory" | "cluster" | "talos" | "gpus" | "diagnoses" | "repairs" | "history">;
@@ -28,6 +33,8 @@ export type Sickness = {
   readonly tried: string;
   /** Empty if neither Talos nor its kubelet reports it. */
   readonly bootId: string;
+  /** Identifies the boot also for a role that may not read its id. */
+  readonly bootMarker?: string | null;
 };
 
 /** A kubelet that has just started needs a moment to register, and the agents on its Node need longer. */
@@ -46,6 +53,14 @@ async function bootNow(machine: string, { cluster, talos }: Pick<Ports, "cluster
   }
 }
 
+/** The fleet picture shows a sick Talos under a Ready Node only after minutes, so Talos is asked before a machine counts as well. */
+async function diagnosisOf(machine: string, ports: Examining, signal: AbortSignal, node?: NodeView): Promise<Diagnosis | undefined> {
+  const known = await ports.diagnoses.of(machine, node);
+  if (known || ports.talos.absent) return known;
+  const health = await answerOrReason(() => readTalosHealth(ports.talos.of(machine), ports.inventory.machine(machine).role, signal));
+  return typeof health !== "string" && isTalosSick(health) ? await ports.diagnoses.examine(machine, signal) : undefined;
+}
+
 /**
  * Reads the diagnosis and what was tried, and decides. `null` if nothing is wrong with the machine.
  *
@@ -54,8 +69,12 @@ async function bootNow(machine: string, { cluster, talos }: Pick<Ports, "cluster
 async function examine(repair: Repair, ports: Examining, signal: AbortSignal, atHand?: RepairLevel): Promise<Sickness | null> {
   const { machine, order, run } = repair;
   // Without the cluster no machine has a diagnosis, so this must throw first.
-  const [bootId, node] = await Promise.all([bootNow(machine, ports, signal), ports.cluster.node(machine, signal)]);
-  const diagnosis = await ports.diagnoses.of(machine, node);
+  const [bootId, bootMarker, node] = await Promise.all([
+    bootNow(machine, ports, signal),
+    readBootMarker(machine, ports, signal),
+    ports.cluster.node(machine, signal),
+  ]);
+  const diagnosis = await diagnosisOf(machine, ports, signal, node);
   if (!diagnosis) return null;
   const attempts = (await ports.repairs.triedFor(machine, diagnosis)).filter((one) => one.run !== run || one.level !== atHand);
   const given = { machine: ports.inventory.machine(machine), hasTalos: !ports.talos.absent, diagnosis, attempts, order };
@@ -65,14 +84,15 @@ async function examine(repair: Repair, ports: Examining, signal: AbortSignal, at
   const { cause, code, next, podsCanEnd, remedy } = diagnosis;
   // While this run has the machine, the command of its diagnosis only shows this run.
   const advice = next.hands ?? `lightsout ${remedy ? "repair" : code === "off" ? "power on" : "recover"} ${machine}`;
-  return { course, cause, why: causeText(diagnosis), podsCanEnd, advice, tried: attemptsText(attempts), bootId };
+  return { course, cause, why: causeText(diagnosis), podsCanEnd, advice, tried: attemptsText(attempts), bootId, bootMarker };
 }
 
 /** Why a decision no longer holds; `null` if it does. Guards and people may take hours, and meanwhile somebody may mend the machine. */
 export async function whyOutdated(repair: Repair, found: Sickness, ports: Examining, signal: AbortSignal): Promise<string | null> {
   const now = await examine(repair, ports, signal, found.course.is === "try" ? found.course.level : undefined);
   if (!now) return "it serves again";
-  if (now.bootId !== found.bootId) return "it was restarted";
+  const hasNewMarker = found.bootMarker && now.bootMarker && now.bootMarker !== found.bootMarker;
+  if (now.bootId !== found.bootId || hasNewMarker) return "it was restarted";
   const levelOf = ({ course }: Sickness) => (course.is === "try" ? `${levelText(course)} ${course.doubt}` : course.is);
   return now.cause === found.cause && levelOf(now) === levelOf(found) && now.podsCanEnd === found.podsCanEnd ? null : `now ${now.why}`;
 }
@@ -80,7 +100,7 @@ export async function whyOutdated(repair: Repair, found: Sickness, ports: Examin
 /** Whether the machine's Node serves at this moment, and its cause is gone. */
 async function isWell(machine: string, ports: Examining, signal: AbortSignal): Promise<boolean> {
   if (!isServing(machine, await nodeWithGpus(machine, ports, signal), ports)) return false;
-  const diagnosis = await ports.diagnoses.of(machine);
+  const diagnosis = await diagnosisOf(machine, ports, signal);
   return !diagnosis || holds(diagnosis, attemptsFor(await ports.repairs.of(machine), diagnosis.cause));
 }
 
@@ -129,6 +149,7 @@ const decisionText = (found: Sickness | null): string =>
 /** Lets the machine take pods again, and returns a summary. */
 export async function endMended(machine: string, message: string, step: Step, ports: Examining): Promise<string> {
   await untaint(machine, step, ports);
+  await requireTalosRunning(machine, step, ports);
   await returnRepaired(machine, step, ports);
   await step.run("report", () => ports.cluster.report(machine, { reason: "LightsoutRepaired", message, type: "Normal" }));
   return message;
@@ -137,6 +158,7 @@ export async function endMended(machine: string, message: string, step: Step, po
 /** Ends the repair of a machine that serves without the proof of a level. */
 export async function endWell(machine: string, found: Sickness | null, hasTried: boolean, step: Step, ports: Examining): Promise<string> {
   await untaint(machine, step, ports);
+  if (hasTried) await requireTalosRunning(machine, step, ports);
   await (hasTried ? returnRepaired : uncordon)(machine, step, ports);
   if (!hasTried) step.endsAs("needless");
   if (found) return `it has served since ${found.tried}`;

@@ -8,9 +8,10 @@ import { readySteps } from "../rules/journals.ts";
 import { clearNextStart } from "./boot.ts";
 import { nodeIfReachable } from "./restarted.ts";
 import { untilItAnswers } from "./steps.ts";
+import { failIfMisconfigured, hasTalosAccess, requireTalosRunning, type TalosHealthPorts } from "./talos-health.ts";
 
 type Serving = Pick<Ports, "inventory" | "cluster">;
-type Returning = Serving & Partial<Pick<Ports, "history">>;
+type Returning = TalosHealthPorts & Partial<Pick<Ports, "history">>;
 type Switching = Serving & Pick<Ports, "power">;
 
 /**
@@ -145,7 +146,8 @@ export async function untilTheClusterAnswers(step: Step, ports: Pick<Ports, "clu
 /**
  * Checks that a machine has returned: it has a new boot id, the out-of-service taint is removed (GPU device plugins may not tolerate it),
  * the Node is Ready, all expected GPUs are allocatable, and it runs the same version as before, if that was noted. If the machine does not
- * return in time, it is never power-cycled again: the run fails, and a person has to look.
+ * return in time, it is never power-cycled again: the run fails, and a person has to look. If `ports` has `talos`, Talos must also be
+ * running, with a healthy etcd member on a control plane.
  * @example
  * const before = await step.read("note its boot id", async (signal) => (await ports.cluster.node(machine, signal))?.bootID ?? null);
  * // Switch it off and on, then:
@@ -164,6 +166,7 @@ export async function proveReturned(
   const isNew = bootBefore === null ? renewing() : (node: NodeView) => node.bootID !== bootBefore;
   const booted = await step.until("a new boot id", (signal) => newBoot(machine, ports, isNew, signal), { every: "2s", within });
   if (!booted) {
+    await failIfMisconfigured(machine, step, ports);
     step.endsAs("not-booted");
     throw new TerminalError(`${machine} was powered on, but has not booted into the cluster in time. It is not cycled again`, {
       hint: `Look at its console; \`lightsout why ${machine}\` shows the evidence`,
@@ -194,10 +197,15 @@ export async function untaint(machine: string, step: Step, ports: Serving): Prom
 }
 
 /** Clears what earlier runs left on a machine that came back by itself, once it serves. What remains is reported to people. */
-export async function returnToService(machine: string, step: Step, ports: Switching & Pick<Ports, "mains" | "netboot">): Promise<void> {
-  if (step.self.marks.length === 0 || !(await untilItServes(machine, step, ports, "5s"))) return;
+export async function returnToService(
+  machine: string,
+  step: Step,
+  ports: Switching & Pick<Ports, "mains" | "netboot" | "talos">,
+): Promise<void> {
+  if (step.self.marks.length === 0 || !(await untilNodeServes(machine, step, ports, "5s"))) return;
   await clearNextStart(machine, step, ports);
   await untaint(machine, step, ports);
+  await requireTalosRunning(machine, step, ports);
   await uncordon(machine, step, ports);
   if (!step.self.marks.includes("no-mains")) return;
   const areOn = async (signal: AbortSignal) =>
@@ -245,12 +253,24 @@ function renewing(): (node: NodeView) => boolean {
   };
 }
 
-/** Waits until the Node is Ready with all GPUs of the machine. Returns false if that takes longer than a boot may take. */
-export async function untilItServes(machine: string, step: Step, ports: Serving, every: Duration): Promise<boolean> {
-  const serves = async (signal: AbortSignal) => {
+type NodeServes = { readonly ready: true; readonly gpus: number; readonly checksTalos?: true };
+
+function untilNodeServes(machine: string, step: Step, ports: TalosHealthPorts, every: Duration): Promise<NodeServes | undefined> {
+  const serves = async (signal: AbortSignal): Promise<NodeServes | undefined> => {
     const node = await nodeWithGpus(machine, ports, signal);
-    return isServing(machine, node, ports) ? { ready: true, gpus: node?.gpus.allocatable ?? 0 } : undefined;
+    if (!isServing(machine, node, ports)) return undefined;
+    return { ready: true, gpus: node?.gpus.allocatable ?? 0, ...(hasTalosAccess(ports) && { checksTalos: true }) };
   };
-  const within = bootTimeout(machine, ports);
-  return (await step.until(readySteps.returned, serves, { every, within })) !== undefined;
+  return step.until(readySteps.returned, serves, { every, within: bootTimeout(machine, ports) });
+}
+
+/**
+ * Waits until the Node is Ready with all GPUs of the machine, and returns false if that takes longer than a boot may take. Then waits for
+ * Talos, and throws if it does not become healthy.
+ */
+export async function untilItServes(machine: string, step: Step, ports: TalosHealthPorts, every: Duration): Promise<boolean> {
+  const found = await untilNodeServes(machine, step, ports, every);
+  // A site's own run may have passed this point under an earlier release, and switched its machine off since. Its result lacks the flag.
+  if (found?.checksTalos || step.self.isPlan) await requireTalosRunning(machine, step, ports);
+  return found !== undefined;
 }

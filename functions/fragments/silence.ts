@@ -4,7 +4,7 @@ import { answerOrReason, confirmLost, type Finding, type ProbePorts } from "../p
 import { chanceToReturn, nothingAnswers } from "../rules/journals.ts";
 import { shutdownMs } from "../rules/patience.ts";
 
-type Waiting = ProbePorts & Pick<Ports, "history">;
+type Waiting = ProbePorts & Pick<Ports, "diagnoses" | "history">;
 type Look = (signal: AbortSignal) => Promise<Finding>;
 
 /** A machine that has shown life this often without returning is in a boot loop, and waiting again would not end that. */
@@ -30,7 +30,8 @@ export async function verifyLoss(
     const named = (name: string) => (chance === 1 ? name : `${name} (${chance})`);
     const isLast = chance >= chances;
     const wait = await step.read(named("how long it may take to return"), () => timeToReturn(machine, hasAnswered, ports));
-    const look: Look = (signal) => confirmLost(machine, ports, signal, incident !== undefined);
+    const look: Look = async (signal) =>
+      unlessMisconfigured(machine, await confirmLost(machine, ports, signal, incident !== undefined), ports);
     const watch = createWatch(machine, wait.isMissed || incident !== undefined, look, ports);
     const options = { every, within: `${wait.leftMs}ms`, wakeOn: nodeReady, countsOutages: true, expectsTimeout: true } as const;
     const news = await step.until(named(chanceToReturn), watch.news, options);
@@ -43,6 +44,12 @@ export async function verifyLoss(
     if (found.is !== "alive" && (!news || isLast)) return found.isReachable ? "reachable" : "lost";
     hasAnswered = true;
   }
+}
+
+/** Talos reboots a machine whose configuration stops its boot. The silence during that reboot is no reason for a power cycle. */
+async function unlessMisconfigured(machine: string, found: Finding, { diagnoses }: Waiting): Promise<Finding> {
+  const diagnosis = found.is === "lost" || found.is === "silent" ? await diagnoses.of(machine) : undefined;
+  return diagnosis?.code === "configuration-failed" ? { is: "alive", why: diagnosis.summary } : found;
 }
 
 /** What is left of the machine's patience, and whether Lightsout misses the machine. */

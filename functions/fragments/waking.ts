@@ -28,6 +28,7 @@ import { disturbancesOf, lineOf } from "./sleeper.ts";
 import { type Condition, onlyIf } from "./steps.ts";
 import { type Starting, switchOn } from "./switch-on.ts";
 import { runningNow } from "./talos.ts";
+import { failIfMisconfigured, requireTalosRunning } from "./talos-health.ts";
 
 /** The ports that a wake uses. */
 export type Waking = Pick<
@@ -170,6 +171,7 @@ async function startSleeper(machine: string, { by, sleep, untouched, why }: Star
     throw new TerminalError(`${machine} could not be switched on`, { hint: "`lightsout doctor` checks its BMC" });
   const on = await step.read("note when it was on", () => history.now());
   await proveAwake(machine, sleep, result === "done", step, ports);
+  await requireTalosRunning(machine, step, ports, "Talos has finished booting");
   await step.run("it is awake", () => {
     const tookMs = history.now() - on;
     // With Wake-on-LAN, a machine is seen on only after its boot, so there is nothing to measure. An implausible time comes from an outage
@@ -221,6 +223,7 @@ async function proveAwake(machine: string, sleep: Sleep, booted: boolean, step: 
     };
     const now = await step.until("Talos answers", answers, { ...look, planned: system });
     if (!now) {
+      await failIfMisconfigured(machine, step, ports);
       step.endsAs("not-booted");
       throw failed("its Talos has not started in time");
     }
@@ -242,7 +245,10 @@ async function proveAwake(machine: string, sleep: Sleep, booted: boolean, step: 
     ...look,
     planned: { bootID: "plan", osImage: sleep.osImage, kubelet: sleep.kubelet },
   });
-  if (!ready) throw failed("its Node is not Ready in time", `kubectl describe node ${name}`);
+  if (!ready) {
+    await failIfMisconfigured(machine, step, ports);
+    throw failed("its Node is not Ready in time", `kubectl describe node ${name}`);
+  }
   if (!system && ready.osImage !== sleep.osImage) throw unproven(ready.osImage, sleep.osImage);
   const server = await step.read("what the API server runs", (signal) => ports.cluster.version(signal), { attempts: 8 });
   if (isTooOld(ready.kubelet, server))

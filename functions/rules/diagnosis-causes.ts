@@ -29,6 +29,7 @@ import {
   runtimeDown,
   tainted,
 } from "./diagnosis-of-node.ts";
+import { misconfigured, sickEtcd, unfinishedBoot } from "./diagnosis-of-talos.ts";
 import type { Rule } from "./diagnosis-rule.ts";
 
 /** From cause to symptom. The first rule that finds something gives the diagnosis. */
@@ -38,6 +39,8 @@ export const causes: readonly Rule[] = [
   failedPart,
   off,
   maintenance,
+  // Talos restarts such a machine again and again.
+  misconfigured,
   restarting,
   stuckShutdown,
   brokenDisk,
@@ -51,6 +54,7 @@ export const causes: readonly Rule[] = [
   stuckStage,
   kubelet,
   systemService,
+  sickEtcd,
   noNode,
   silent,
   noNetwork,
@@ -61,4 +65,6 @@ export const causes: readonly Rule[] = [
   // A device plugin may wait for the taint to go.
   tainted,
   gpusMissing,
+  // The extension of a GPU driver waits for missing cards.
+  unfinishedBoot,
 ];

@@ -3,6 +3,7 @@ import type { Clue } from "#adapters/operator/port.ts";
 import type { TalosService } from "#adapters/os/port.ts";
 import { cut, harmless, type PartFault } from "#events";
 import { lackOfGpus, problemsOf, type Symptoms } from "./diagnosis-facts.ts";
+import { bootErrorText, serviceText } from "./talos-health.ts";
 
 // What was observed, in words. No text holds a duration, so that it changes only with the facts.
 
@@ -32,8 +33,13 @@ export function ofReadiness(symptoms: Symptoms): Clue[] {
 export const ofCondition = ({ message, reason, since, type }: NodeCondition, symptoms: Symptoms): Clue =>
   noted("node", `${type}: ${message ?? reason ?? "True"}`, symptoms, since);
 
-export const ofService = ({ message, name, state }: TalosService, symptoms: Symptoms): Clue =>
-  ofTalos(`service ${name} is ${state === "Running" ? "unhealthy" : state}${message ? `: ${message}` : ""}`, symptoms);
+export const ofService = (service: TalosService, symptoms: Symptoms): Clue => ofTalos(serviceText(service), symptoms);
+
+/** What has stopped an unfinished boot, or else the services that it waits for. */
+export function ofBoot(symptoms: Symptoms): Clue[] {
+  const { bootErrors, pending = [] } = symptoms.record?.os ?? {};
+  return (bootErrors?.map(bootErrorText) ?? pending.map(serviceText)).map((text) => ofTalos(text, symptoms));
+}
 
 export const ofTalos = (text: string, symptoms: Symptoms): Clue => noted("talos", text, symptoms, symptoms.record?.os?.at);
 
@@ -80,6 +86,7 @@ export function allEvidence(symptoms: Symptoms): Clue[] {
     ...ofGpus(symptoms),
     ...(os?.services ?? []).map((service) => ofService(service, symptoms)),
     ...(os?.status?.unmet ?? []).filter((unmet) => !repeats(unmet)).map((unmet) => ofUnmet(unmet, symptoms)),
+    ...ofBoot(symptoms),
     ...(os?.unread ? [ofTalos(`Talos cannot be read: ${os.unread.why}`, symptoms)] : []),
     ...ofPorts(symptoms),
     ...(trouble?.bmc?.faults ?? []).map((fault) => ofPart(fault, symptoms)),

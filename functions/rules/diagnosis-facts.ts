@@ -1,22 +1,30 @@
 import { isStartupTaint, keepsGpuPodsOff, type NodeCondition, type NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { MachineStatus } from "#adapters/operator/port.ts";
-import type { TalosPresence, TalosService, MachineStatus as TalosStatus } from "#adapters/os/port.ts";
+import type { TalosPresence } from "#adapters/os/port.ts";
 import type { LogEntry } from "#adapters/power/port.ts";
 import type { PartFault } from "#events";
 import type { RepairRecord } from "./repair.ts";
+import { isStarted, isTalosSick, type Misconfiguration, type TalosHealth } from "./talos-health.ts";
 
 // What a diagnosis rests on. Times are milliseconds since the epoch.
 
+/** A change of a machine's configuration. Without a run, `at` is when Lightsout detected it. */
+export interface ConfigChange {
+  readonly at: number;
+  readonly run?: string;
+}
+
 /** What the operating system of a machine has answered. */
-export interface OsReading {
+export interface OsReading extends Partial<TalosHealth> {
   /** When it first answered like this. */
   readonly at: number;
   /** Absent without a talosconfig or an address. */
   readonly talos?: TalosPresence["is"];
-  readonly status?: TalosStatus;
-  /** Only those that are not well. */
-  readonly services?: readonly TalosService[];
+  /** Kept until a complete reading no longer shows it. `isDeclared`: Lightsout renders the machine's configuration. */
+  readonly misconfiguration?: Misconfiguration & { readonly isDeclared: boolean };
+  /** Only if Talos is sick or misconfigured. */
+  readonly lastChange?: ConfigChange;
   /** Why Talos could not be read, although it answers. */
   readonly unread?: { readonly why: string; readonly isExpired: boolean };
   /** Which ports answer. Absent if no address is known. */
@@ -97,10 +105,6 @@ export interface Symptoms {
   readonly isRecovering?: boolean;
 }
 
-/** Between two tries of a service that crashes, its state is `Waiting` (Talos's system/runner/restart). */
-export const hasCrashed = (service: TalosService | undefined): boolean =>
-  service?.state === "Failed" || (service?.state === "Waiting" && service.message?.startsWith("Error running") === true);
-
 /** The id of the cause that a trouble stands for. */
 export const causeOf = (machine: string, { since }: Trouble): string => `${machine}@${new Date(since).toISOString()}`;
 
@@ -149,6 +153,15 @@ export function problemsOf(node: NodeView | undefined): readonly NodeCondition[]
   return found;
 }
 
+const rebootMs = 15 * 60_000;
+
+/** Talos reboots when a boot times out. So a misconfigured machine that has just gone down still has the same cause. */
+export const isRetryingBoot = ({ now, record }: Symptoms): boolean =>
+  record?.os?.misconfiguration !== undefined && !isStarted(record.os) && now - record.os.at < rebootMs;
+
+/** The sign of a sick Talos under a Ready Node. */
+export const talosSign = "talos";
+
 /** What shows that the machine fails to serve at this moment. Without a cluster, only its power tells. */
 export function signsOf(symptoms: Symptoms): string[] {
   const { cluster, node, record, seen } = symptoms;
@@ -156,7 +169,11 @@ export function signsOf(symptoms: Symptoms): string[] {
   const problems = problemsOf(node).map(({ type }) => type);
   if (seen.node !== "ready") return ["not-ready", ...problems];
   const others = [record?.os?.movedTo && "address-changed", lackOfGpus(symptoms) && "gpus-missing", startupTaint(node)];
-  return [...problems, ...others.filter((sign) => sign !== undefined)];
+  return [
+    ...problems,
+    ...others.filter((sign) => sign !== undefined),
+    ...(isTalosSick(record?.os) || isRetryingBoot(symptoms) ? [talosSign] : []),
+  ];
 }
 
 export const isDown = (symptoms: Symptoms): boolean => signsOf(symptoms).length > 0;

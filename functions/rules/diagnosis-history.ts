@@ -1,4 +1,5 @@
-import { causeOf, gpuSetup, type HealthRecord, isDown, type Symptoms, signsOf, type Trouble } from "./diagnosis-facts.ts";
+import { causeOf, gpuSetup, type HealthRecord, isDown, type Symptoms, signsOf, type Trouble, talosSign } from "./diagnosis-facts.ts";
+import { isTalosSick } from "./talos-health.ts";
 
 const minuteMs = 60_000;
 
@@ -42,7 +43,8 @@ export function withBoot(record: HealthRecord, id: string, now: number, isUnaske
   const { draGpus: _, os: _os, trouble, ...rest } = record;
   const boots = { ids: [...(record.boots?.ids ?? []), id].slice(-keptBoots), at: record.boots ? now : now - underWayMs };
   if (!record.boots) return { ...record, boots };
-  const restarts = isUnasked ? { restarts: withTime(record.restarts, now) } : {};
+  // Talos retries a boot that its configuration stops. Counting those would keep a corrected machine listed for hours.
+  const restarts = isUnasked && !record.os?.misconfiguration ? { restarts: withTime(record.restarts, now) } : {};
   // A restart can be so quick that the Node stays Ready.
   const troubled = trouble ?? (isUnasked ? { since: now, servingSince: now } : undefined);
   return { ...rest, boots, ...restarts, ...(troubled && { trouble: { ...troubled, bootedAt: now } }) };
@@ -83,12 +85,14 @@ export function withService(
   const isUnready = "not-ready" in signs;
   // A Node can flap while it does not serve for another reason. The first time belongs to the outage that is counted already.
   const isUnreadyAgain = isUnready && kept.wasUnready && kept.signs?.["not-ready"] === undefined;
+  // Elections in etcd must not add up to a flapping Node, which a repair would reboot.
+  const isOutage = begins && Object.keys(signs).some((sign) => sign !== talosSign);
   const { os, ...rest } = record;
   return {
     ...rest,
     // What it answered before this outage says nothing about it.
-    ...(os && (!begins || os.movedTo) && { os }),
-    ...((begins || isUnreadyAgain) && seen.isUnasked && { outages: withTime(record.outages, now) }),
+    ...(os && (!begins || os.movedTo || talosSign in signs) && { os }),
+    ...((isOutage || isUnreadyAgain) && seen.isUnasked && !os?.misconfiguration && { outages: withTime(record.outages, now) }),
     trouble: {
       ...kept,
       ...(isPlanned && !symptoms.isLost && { isPlanned }),
@@ -146,4 +150,6 @@ export const isWorthKeeping = (
   { draGpus, gpus, os, outages = [], restarts = [], sleptWith, trouble }: HealthRecord,
   now: number,
 ): boolean =>
-  (trouble ?? sleptWith ?? gpus ?? draGpus ?? os?.movedTo) !== undefined || [...outages, ...restarts].some((at) => now - at < windowMs);
+  (trouble ?? sleptWith ?? gpus ?? draGpus ?? os?.movedTo) !== undefined ||
+  isTalosSick(os) ||
+  [...outages, ...restarts].some((at) => now - at < windowMs);

@@ -1,8 +1,8 @@
 import { shellWord } from "#events";
-import { noted, ofPart, ofReadiness, ofService, ofTalos, ofUnmet, partText } from "./diagnosis-evidence.ts";
-import { hasCrashed, lackOfGpus, type Symptoms } from "./diagnosis-facts.ts";
+import { noted, ofBoot, ofPart, ofReadiness, ofService, ofTalos, ofUnmet, partText } from "./diagnosis-evidence.ts";
+import { lackOfGpus, type Symptoms } from "./diagnosis-facts.ts";
 import { flapsWithoutRestarts, repeated } from "./diagnosis-history.ts";
-import { hands, ofTimes, type Rule, reboot, restart } from "./diagnosis-rule.ts";
+import { hands, ofTimes, type Rule, reboot, restart, talosctl } from "./diagnosis-rule.ts";
 import {
   answers,
   conditionOf,
@@ -15,6 +15,7 @@ import {
   says,
   serviceOf,
 } from "./diagnosis-signs.ts";
+import { hasCrashed } from "./talos-health.ts";
 
 // Causes in a machine's hardware, its identity and its Talos. `causes` has their order.
 
@@ -118,6 +119,7 @@ export const stuckShutdown: Rule = (symptoms) => {
     (isGoingDown || says(symptoms, "shutdown")) && {
       code: "shutdown-stuck",
       summary: "a shutdown has begun and does not end",
+      earlySummary: `the machine is ${stage === "rebooting" ? "rebooting" : "shutting down"}`,
       evidence: isGoingDown ? [ofTalos(`Talos is still ${stage}`, symptoms)] : ofReadiness(symptoms),
       remedy: { level: "power-cycle" },
       hands: "Switch it off and on",
@@ -158,7 +160,7 @@ const ifService =
       summary: `the service ${name} has failed`,
       evidence: [ofService(service, symptoms)],
       remedy: name.startsWith("ext-") ? restart(name) : name === "etcd" ? hands : reboot,
-      hands: `Read why it fails (talosctl -n ${shellWord(symptoms.machine.address ?? symptoms.machine.node)} logs ${shellWord(name)})`,
+      hands: `Read why it fails (${talosctl(symptoms)} logs ${shellWord(name)})`,
     };
   };
 
@@ -181,14 +183,19 @@ export const expiredLogin: Rule = (symptoms) => {
 /** Talos is in a stage that should have ended. An installer must not be interrupted. */
 export const stuckStage: Rule = (symptoms) => {
   const { stage, unmet = [] } = symptoms.record?.os?.status ?? {};
+  const { bootErrors, isPartial } = symptoms.record?.os ?? {};
   const isBooting = stage === "booting" && !hasCrashed(serviceOf(symptoms, "kubelet"));
   if (reports(symptoms) || !(isBooting || stage === "installing" || stage === "upgrading" || stage === "resetting")) return undefined;
   return {
     code: "talos-waits",
     subject: stage,
     summary: `Talos is still ${stage}`,
-    evidence: unmet.filter(({ name }) => name !== "nodeReady").map((one) => ofUnmet(one, symptoms)),
-    remedy: isBooting ? reboot : hands,
+    evidence: [
+      ...(bootErrors ? ofBoot(symptoms) : []),
+      ...unmet.filter(({ name }) => name !== "nodeReady").map((one) => ofUnmet(one, symptoms)),
+    ],
+    // An error that could not be read may be one of the configuration.
+    remedy: isBooting && !isPartial ? reboot : hands,
     hands: "Read on its console what Talos waits for",
   };
 };

@@ -1,4 +1,5 @@
 import type { Clue, Diagnosis, Remedy } from "#adapters/operator/port.ts";
+import { shellWord } from "#events";
 import { noted } from "./diagnosis-evidence.ts";
 import type { Symptoms } from "./diagnosis-facts.ts";
 import { repeated } from "./diagnosis-history.ts";
@@ -7,6 +8,8 @@ import { repeated } from "./diagnosis-history.ts";
 
 /** What a rule has found. */
 export interface Finding extends Pick<Diagnosis, "code" | "subject" | "summary" | "remedy"> {
+  /** Replaces `summary` until the trouble lasts, if the state is normal for a short time. */
+  readonly earlySummary?: string;
   readonly evidence: readonly Clue[];
   /** What a person must do if no restart mends it, or none has. */
   readonly hands: string;
@@ -19,6 +22,8 @@ export const reboot: Remedy = { level: "reboot" };
 export const restart = (service: string): Remedy => ({ level: "restart", service });
 
 export const podsOf = ({ machine }: Symptoms): string => `kubectl get pods -A --field-selector spec.nodeName=${machine.node}`;
+
+export const talosctl = ({ machine }: Symptoms): string => `talosctl -n ${shellWord(machine.address ?? machine.node)}`;
 
 export function ofTimes(what: "outages" | "restarts", symptoms: Symptoms): Clue[] {
   const times = repeated(symptoms.record, what, symptoms.now);

@@ -16,7 +16,7 @@ const maxEvidence = 10;
 const keepPods: readonly DiagnosisCode[] = ["runtime-down", "kubelet-down", "shutdown-stuck", "drive-failed"];
 
 /** With these causes the cluster has lost a machine that still answers. Its recovery only waits for it to fall silent. */
-export const isBeyondRecovery = (code: DiagnosisCode): boolean => code === "kubelet-down" || code === "not-reporting";
+export const isBeyondRecovery = (code: DiagnosisCode): boolean => ["kubelet-down", "not-reporting", "configuration-failed"].includes(code);
 
 /** Why a machine that should serve does not; `undefined` if it serves, or nothing can be known. Reads nothing. */
 export function diagnose(symptoms: Symptoms): Diagnosis | undefined {
@@ -26,7 +26,7 @@ export function diagnose(symptoms: Symptoms): Diagnosis | undefined {
   const [down, chronic] = [isDown(symptoms), isChronic(record, now)];
   const finding = down || chronic ? firstCause(symptoms) : undefined;
   if (!finding) return undefined;
-  const { code, remedy, subject, summary } = finding;
+  const { code, remedy, subject, summary, earlySummary = summary } = finding;
   const repeats = code === "flapping" || code === "restarting" || !down;
   const downSince = trouble.downSince ?? now;
   // The record may not have the boot yet that the Node already shows.
@@ -35,22 +35,28 @@ export function diagnose(symptoms: Symptoms): Diagnosis | undefined {
   const signs = Object.values(signsSince(trouble, symptoms));
   const isExamined = record.os !== undefined || seen.power === "off";
   const cause = causeOf(machine.name, trouble);
+  const lasting = repeats || (isExamined && now - Math.max(downSince, bootedAt, ...signs) >= lastingMs);
   const state = {
     ...(remedy && { remedy }),
     podsCanEnd: (seen.node === "ready" || seen.node === "not-ready") && !keepPods.includes(code) && subject !== "KernelDeadlock",
     ...(!down && { failedLastAt: new Date(Math.max(...(record.outages ?? []), ...(record.restarts ?? []))).toISOString() }),
   };
-  const repair = { machine, hasTalos: symptoms.hasTalos !== false, diagnosis: state, attempts: attemptsFor(symptoms.repairs, cause) };
+  const repair = {
+    machine,
+    hasTalos: symptoms.hasTalos !== false,
+    diagnosis: { ...state, code },
+    attempts: attemptsFor(symptoms.repairs, cause),
+  };
   // Whether an attempt has helped is known only when its run has ended.
   const isBeingTried = repair.attempts.some(({ run }) => run === symptoms.run);
   return {
     code,
     ...(subject !== undefined && { subject }),
-    summary,
+    summary: lasting ? summary : earlySummary,
     cause,
     causeSince: new Date(trouble.since).toISOString(),
     since: new Date(repeats ? trouble.since : downSince).toISOString(),
-    lasting: repeats || (isExamined && now - Math.max(downSince, bootedAt, ...signs) >= lastingMs),
+    lasting,
     evidence: distinct([...finding.evidence, ...allEvidence(symptoms), ...cluesOfRepair(repair.attempts)]).slice(0, maxEvidence),
     next: (isBeingTried ? undefined : insteadOfRepair(repair, finding.hands)) ?? nextStep(finding, symptoms),
     ...state,

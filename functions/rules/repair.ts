@@ -40,7 +40,7 @@ export const cycleOf = (machine: Machine): RestartLevel | undefined => allowedLe
 export interface Case {
   readonly machine: Machine;
   readonly hasTalos: boolean;
-  readonly diagnosis: Pick<Diagnosis, "remedy" | "podsCanEnd" | "failedLastAt">;
+  readonly diagnosis: Pick<Diagnosis, "code" | "remedy" | "podsCanEnd" | "failedLastAt">;
   readonly attempts: readonly Attempt[];
   /** Set if a person has ordered the repair. */
   readonly order?: { readonly level?: RepairLevel | undefined } | undefined;
@@ -68,6 +68,8 @@ export function courseOf(given: Case): Course {
   const { podsCanEnd, remedy } = diagnosis;
   if (!remedy) return { is: "not-sick" };
   if (remedy.level === "hands" && !order) return { is: "hands" };
+  // A correction may need a reboot, so a person can still ask for that level by name.
+  if (diagnosis.code === "configuration-failed" && (order?.level ?? "power-cycle") === "power-cycle") return { is: "hands" };
   if (!order?.level && holds(diagnosis, attempts)) return { is: "holds" };
   const level = order?.level ? meansOf(given).find((one) => one === order.level) : gentlestLeft(given);
   if (level === undefined) return { is: remedy.level === "hands" ? "hands" : "used-up" };

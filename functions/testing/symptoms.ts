@@ -34,24 +34,22 @@ const exited = (name: string): TalosService => ({
   message: `Failed to run service: task "${name}" failed: exit code 1`,
 });
 
+const crash = (name: string, code: number, log: string): string =>
+  `Error running Containerd(${name}), going to restart forever: task "${name}" failed: exit code ${code}: ${log}`;
+
 function kubeletOf(machine: FakeMachine): TalosService {
   if (machine.reports()) return healthy("kubelet");
   if (machine.sickness.of("waits-for-time")) return waiting("kubelet", "time sync");
   const flag = machine.boot.mistakes().badKubeletFlag;
   if (flag === undefined) return exited("kubelet");
-  const log = `E1229 05:32:42.907675    2123 run.go:72] "command failed" err="failed to parse kubelet flag: unknown flag: --${flag}"`;
-  const error = `task "kubelet" failed: exit code 1 (last log ${JSON.stringify(log)})`;
-  return {
-    name: "kubelet",
-    state: "Waiting",
-    healthy: false,
-    message: `Error running Containerd(kubelet), going to restart forever: ${error}`,
-  };
+  const log = `failed to parse kubelet flag: unknown flag: --${flag}`;
+  return { name: "kubelet", state: "Waiting", healthy: false, message: crash("kubelet", 1, log) };
 }
 
 function etcdOf(machine: FakeMachine): TalosService {
-  if (machine.boot.mistakes().badEtcdFlag === undefined) return healthy("etcd");
-  return unhealthy("etcd", "Started task etcd (PID 882) for container etcd");
+  const flag = machine.boot.mistakes().badEtcdFlag;
+  if (flag === undefined) return healthy("etcd");
+  return unhealthy("etcd", crash("etcd", 2, `flag provided but not defined: -${flag}`));
 }
 
 /** The errors that have stopped the current boot. */

@@ -48,6 +48,7 @@ export function createFakeTalos(context: TalosContext): Talos {
     },
     version: () => read("version", () => ({ tag: system.running?.version ?? "", arch: "amd64", mode: "metal" })),
     bootId: () => read("boot id", () => machine.kernel()),
+    bootMarker: () => read("status", () => `marker of ${machine.kernel()}`),
     uptimeMs: () => read("uptime", () => machine.uptimeMs()),
     schematic: () => read("schematic", () => system.running?.schematic),
     extensions: () =>

@@ -30,7 +30,6 @@ test("a Node that is Ready stays cordoned until it offers its GPUs, and no longe
   const site = await startAsleep({ machines: alike(1) });
   const machine = site.world.machine("gpu-1");
   machine.host.gpusMissing = 1;
-  Object.defineProperty(machine.system, "stage", { get: () => "booting", set: () => undefined });
   await site.say("wake-requested", { machine: "gpu-1" });
   await site.until("it is Ready", () => machine.up() && machine.isReady());
   await site.clock.sleep(20_100);
@@ -38,6 +37,18 @@ test("a Node that is Ready stays cordoned until it offers its GPUs, and no longe
   machine.host.gpusMissing = 0;
   await site.clock.sleep(300);
   expect(machine.node.unschedulable).toBe(false);
+});
+
+test("a woken Node stays cordoned until Talos has finished booting", async () => {
+  const site = await startAsleep({ machines: alike(1) });
+  const machine = site.world.machine("gpu-1");
+  const good = machine.system.configuration;
+  machine.system.configuration += "unconfiguredExtension: nut-client\n";
+  const run = await site.say("wake-requested", { machine: "gpu-1" });
+  await site.clock.sleep(4 * minutes);
+  expect([machine.isReady(), machine.node.unschedulable]).toEqual([true, true]);
+  machine.system.configuration = good;
+  expect([await site.ended(run), machine.node.unschedulable]).toEqual(["ok", false]);
 });
 
 test("wakes are staggered, do not count as a storm, and match what the pods need, however many planners run", async () => {

@@ -1,0 +1,77 @@
+// Whether Talos itself is healthy, which a Ready Node does not show. Runs, diagnoses and `doctor` all decide by these rules.
+import type { BootError, EtcdStatus, MachineStatus, TalosService } from "#adapters/os/port.ts";
+
+/** What Talos reports about its boot and its services. */
+export interface TalosHealth {
+  readonly status: MachineStatus;
+  /** Only those that have failed, or must run and do not. */
+  readonly services: readonly TalosService[];
+  /** The other services that an unfinished boot waits for. */
+  readonly pending?: readonly TalosService[];
+  readonly bootErrors?: readonly BootError[];
+  /** Why the etcd member of a control plane is not healthy. */
+  readonly etcdFault?: string;
+  /** The services or the boot errors could not be read. */
+  readonly isPartial?: true;
+}
+
+/** A part of Talos that cannot start with the machine's configuration. */
+export interface Misconfiguration {
+  /** The name of the task, volume or service. */
+  readonly subject: string;
+  /** Quotes Talos. */
+  readonly error: string;
+}
+
+/** Between two tries of a service that crashes, its state is `Waiting` (Talos's system/runner/restart). */
+export const hasCrashed = (service: TalosService | undefined): boolean =>
+  service?.state === "Failed" || (service?.state === "Waiting" && service.message?.startsWith("Error running") === true);
+
+export const serviceText = ({ message, name, state }: TalosService): string =>
+  `service ${name} is ${state === "Running" ? "unhealthy" : state}${message ? `: ${message}` : ""}`;
+
+export const bootErrorText = ({ message, name, source }: BootError): string => `${source} ${name} failed: ${message}`;
+
+/** Why a member that answers is not healthy; `undefined` if it is. */
+export function memberFault({ errors, leader, learner }: EtcdStatus): string | undefined {
+  if (errors.length > 0) return `etcd reports: ${errors.join(", ")}`;
+  if (leader === undefined) return "etcd has no leader";
+  return learner ? "the etcd member is still a learner" : undefined;
+}
+
+/** The errors with which the kubelet and etcd exit if they do not accept their settings. */
+const rejectsConfiguration =
+  /failed to (parse kubelet flag|(load|validate) kubelet config)|exit code 2: (flag provided but not defined|invalid (boolean )?value|Usage:)/;
+/** Early in a boot, a configured extension also lists this condition, together with others. */
+const lacksConfiguration = "Waiting for extension service config";
+
+/** The failure that the machine's configuration causes, and that no restart fixes. */
+export function misconfigurationOf({ bootErrors = [], pending = [], services = [] }: Partial<TalosHealth>): Misconfiguration | undefined {
+  const error = bootErrors.find(({ isConfiguration }) => isConfiguration);
+  if (error) return { subject: error.name, error: bootErrorText(error) };
+  const rejecting = services.find(({ message = "", name }) => ["kubelet", "etcd"].includes(name) && rejectsConfiguration.test(message));
+  // An extension does not explain why another service has failed.
+  const isOnlyFault = services.length === 0 && bootErrors.length === 0;
+  const service = rejecting ?? (isOnlyFault ? pending.find(({ message }) => message === lacksConfiguration) : undefined);
+  return service && { subject: service.name, error: serviceText(service) };
+}
+
+/** Whether Talos is in a stage in which its services should run. */
+export const isStarted = ({ status }: Partial<TalosHealth>): boolean => status?.stage === "booting" || status?.stage === "running";
+
+/** Whether Talos has not finished its boot, or its etcd member is unhealthy. The Node may be Ready in both cases. */
+export const isTalosSick = (health: Partial<TalosHealth> | undefined): boolean =>
+  health?.status?.stage === "booting" || health?.etcdFault !== undefined;
+
+/** Why the machine does not count as back; `undefined` if Talos is running, with a healthy etcd member on a control plane. */
+export function talosFault(health: TalosHealth): string | undefined {
+  const { bootErrors = [], etcdFault, pending = [], services, status } = health;
+  if (status.stage === "running") return etcdFault;
+  const [symptom = etcdFault] = [...bootErrors.map(bootErrorText), ...services.map(serviceText), ...pending.map(serviceText)];
+  const cause = misconfigurationOf(health)?.error ?? symptom;
+  return `Talos is still ${status.stage}${cause === undefined ? "" : ` (${cause})`}`;
+}
+
+/** @param isDeclared whether Lightsout renders the machine's configuration */
+export const correctionAdvice = (machine: string, isDeclared: boolean): string =>
+  `Correct the machine configuration, then run ${isDeclared ? `lightsout config apply ${machine}` : "talosctl apply-config"}`;
