@@ -56,6 +56,8 @@ async function bootNow(machine: string, { cluster, talos }: Pick<Ports, "cluster
 /** The fleet picture shows a sick Talos under a Ready Node only after minutes, so Talos is asked before a machine counts as well. */
 async function diagnosisOf(machine: string, ports: Examining, signal: AbortSignal, node?: NodeView): Promise<Diagnosis | undefined> {
   const known = await ports.diagnoses.of(machine, node);
+  // A machine whose kubelet has just stopped looks silent until the watcher has asked its Talos.
+  if (known?.code === "silent" && !known.lasting) return await ports.diagnoses.examine(machine, signal);
   if (known || ports.talos.absent) return known;
   const health = await answerOrReason(() => readTalosHealth(ports.talos.of(machine), ports.inventory.machine(machine).role, signal));
   return typeof health !== "string" && isTalosSick(health) ? await ports.diagnoses.examine(machine, signal) : undefined;

@@ -44,6 +44,7 @@ tellEverywhere(
     where: "by its power button",
     data: { machine },
     prepare(world) {
+      Object.assign(world.ports.talos, { absent: true });
       world.machine(machine).system.faults.silent = true;
       world.machine(machine).sickness.begin("dead-kubelet");
     },

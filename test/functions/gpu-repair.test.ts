@@ -680,6 +680,17 @@ describe("NVSentinel's label", () => {
     expect([await end(nth(3, machine, "reboot-request")), box.node.labels]).toEqual(["ok: it was restarted since the request", {}]);
   });
 
+  test.for([
+    ["badFile: /etc/a", "cannot boot with its configuration"],
+    ["unconfiguredExtension: a", "Talos is still booting"],
+  ])("fails without a power cycle if the machine boots with %s", async ([line, reason]) => {
+    const { box, end, nth, restarts } = await start(answering);
+    box.system.configuration += `${line}\n`;
+    box.node.labels[label] = "requested-by-nvsentinel";
+    expect(await end(nth(1, machine, "reboot-request"))).toContain(reason);
+    expect([restarts(), box.node.unschedulable]).toEqual([{ ...none, reboot: 1 }, true]);
+  });
+
   test("is answered after a refusal that a clock dates before the request", async () => {
     const { box, clock, end, nth, restarts, rig } = await start(answering);
     await rig.say("freeze-requested", { reason: "wait" });

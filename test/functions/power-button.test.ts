@@ -11,6 +11,7 @@ const sent = ({ writes }: FakeMachine) => writes.map(({ verb }) => verb).filter(
 async function withoutKubelet() {
   const rig = await startRig({ machines: rack, functions: [nodeLost, powerCycle] });
   const box = rig.world.machine(machine);
+  Object.assign(rig.ports.talos, { absent: true });
   box.system.faults.silent = true;
   box.volumes = ["pvc-1"];
   box.sickness.begin("dead-kubelet");

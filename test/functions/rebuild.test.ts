@@ -67,6 +67,7 @@ test("a worker is wiped, reinstalled on its declared disk alone, and proven befo
       "a new boot id",
       "untaint",
       "Node Ready and GPUs allocatable",
+      "Talos is running",
       "what its kubelet asks for",
       "note its checks",
       "it takes pods",

@@ -240,3 +240,10 @@ test("a reboot is called stuck only when it has lasted", async () => {
   await pass(5);
   expect((await diagnosis()).summary).toBe("a shutdown has begun and does not end");
 });
+
+test("a repair that is requested right after the kubelet has stopped does not call the machine silent", async () => {
+  const { box, diagnosis, done, rig, run } = await misconfigured("", machine, {});
+  box.sickness.begin("dead-kubelet");
+  await rig.until("it looks silent", async () => (await diagnosis())?.code === "silent");
+  expect([(await run("repair-requested")).status, done().restarts]).toEqual(["ok", ["kubelet"]]);
+});

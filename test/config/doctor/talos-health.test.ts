@@ -17,8 +17,8 @@ test.for([
 ])("fails with Talos's error for a wrong %s setting", async ([mistake, error]) => {
   const rig = await rigWith(mistakes[mistake]);
   await reboot(rig);
-  const machine = { name: "m", role: mistake === "etcd" ? "control-plane" : "worker", talos: { version: "v1.13.9" } };
-  expect(await checkTalosHealth(machine, { of: () => rig.talos }, 30_000)).toMatchObject([
-    { result: "failure", seen: expect.stringContaining(error), todo: expect.stringContaining("lightsout config apply m") },
+  const machine = { name: "m1", role: mistake === "etcd" ? "control-plane" : "worker", talos: { version: "v1.13.9" } };
+  expect(await checkTalosHealth(machine, rig.talos, 30_000)).toMatchObject([
+    { result: "failure", seen: expect.stringContaining(error), todo: expect.stringContaining("lightsout config apply m1") },
   ]);
 });
