@@ -1,14 +1,17 @@
-import { configApplyRequested, driftCheckRequested, RefusedError, TerminalError } from "#events";
-import { defineFunction } from "./define.ts";
-import { flawOf, stage, tryThenKeep } from "./fragments/apply-config.ts";
+import { configApplyRequested, driftCheckRequested, listed, RefusedError, type Step } from "#events";
+import { defineFunction, type Ports } from "./define.ts";
+import { stage } from "./fragments/apply-config.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { checkBeforeChange, checkWhenDrained, conditionsOf, requireChecks, returnChecked } from "./fragments/checks.ts";
 import { digestOf, readChange } from "./fragments/config-change.ts";
+import { correct } from "./fragments/config-correction.ts";
+import { flawOf, readUnapplied } from "./fragments/config-health.ts";
+import { type Applying, tryThenKeep, untilTrialsEnd } from "./fragments/config-trial.ts";
 import { cordonAndDrain } from "./fragments/drain.ts";
 import { finishOwnChange } from "./fragments/finish-upgrade.ts";
 import { cycledText } from "./fragments/hung-reboot.ts";
-import { restartInto } from "./fragments/restart-into.ts";
-import { orBackInService, uncordon } from "./fragments/service.ts";
+import { keepPrevious, type RestartPorts, restartInto } from "./fragments/restart-into.ts";
+import { orBackInService } from "./fragments/service.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
 import { renewSnapshot, snapshotIfIndispensable } from "./fragments/small-cluster.ts";
 import { changingPorts, wakeFirst } from "./fragments/wake-first.ts";
@@ -24,15 +27,16 @@ export default defineFunction(
     revision: 2,
     ifInterrupted: { after: ["apply-config", "os-reboot"] },
     on: configApplyRequested,
-    uses: [...changingPorts, "storage", "snapshots"],
+    uses: [...changingPorts, "storage", "snapshots", "restrictions"],
     acts: ["cordon", "apply-config", "boot-once", "os-reboot", "force-off", "power-on", "mains-on"],
     certain: ["apply-config"],
     aim: "on",
     timeout: "4h",
   },
   async ({ event, step: first, ports }) => {
-    const { cycleIfHung = false, digest, machine, reboot: reboots } = event.data;
+    const { correction: isCorrection = false, cycleIfHung = false, digest, machine, reboot: reboots } = event.data;
     const step = await wakeFirst(event, await noteSleep(machine, first, ports), first, ports);
+    await untilTrialsEnd(() => [machine], step, ports);
     const change = await step.read("see what differs", (signal) => readChange(machine, ports, signal), { timeout: "2m" });
     if (!change) {
       await finishOwnChange(machine, step, ports);
@@ -42,34 +46,45 @@ export default defineFunction(
     const refuse = (why: string, hint: string) => new RefusedError(`${machine} does not get its declared configuration: ${why}`, { hint });
     if (digestOf(change) !== digest || (change.needsReboot && !reboots))
       throw refuse("the difference is no longer the one that was approved", `lightsout config apply ${machine} --plan`);
-    const flaw = await step.read("see that it serves", (signal) => flawOf(machine, change.from, ports, signal));
-    if (flaw !== null) throw refuse(flaw, `lightsout why ${machine}`);
-
-    const proof = await checkBeforeChange(machine, step, ports);
-    if (reboots) {
-      const snapshot = await snapshotIfIndispensable(machine, step, ports);
-      await cordonAndDrain(machine, step, ports);
-      await renewSnapshot(snapshot, step, ports);
-      await checkWhenDrained(proof, step, ports);
-      await clearNextStart(machine, step, ports);
+    if (!isCorrection) {
+      const flaw = await step.read("see that it serves", (signal) => flawOf(machine, change.from, ports, signal));
+      if (flaw !== null) throw refuse(flaw, `This has changed since the plan. To plan again: lightsout config apply ${machine}`);
     }
-    const failure = await orBackInService(machine, step, ports, async () => {
-      if (!change.needsReboot) return await tryThenKeep(machine, change, step, ports);
-      await step.act(storeStep, stage(machine, change, ports));
-      return undefined;
-    });
-    if (failure !== undefined) {
-      await uncordon(machine, step, ports);
-      step.endsAs("rolled-back");
-      throw new TerminalError(`${machine} failed with the new configuration: ${failure}. Talos has reverted it, and it serves again`, {
-        hint: "Correct its base or its patches",
-      });
-    }
-    const wasCycled = reboots && (await restartInto(machine, { to: change.to, isAgreed: cycleIfHung }, step, ports));
-    if (reboots) await returnChecked(proof, "after", step, ports);
-    else await requireChecks(machine, conditionsOf(proof.checks), "after", step, ports);
+    const unapplied = await step.read("note its unapplied kernel settings", (signal) => readUnapplied(machine, ports, signal));
+    const applying = { machine, change, unapplied, isCorrection, cycleIfHung };
+    const wasCycled = await (isCorrection ? correct : changeHealthy)(applying, reboots, step, ports);
     await step.emit("compare it anew", driftCheckRequested, { machine });
-    const boot = reboots ? ", with a reboot" : change.neverAsks ? "; some changes wait for its next boot" : "";
+    const deferred = listed([...change.atBoot, ...(change.neverAsks ? ["possibly other changes"] : [])]);
+    const boot = reboots ? ", with a reboot" : deferred && `; waiting for its next boot: ${deferred}`;
     return step.endsAs(undefined, `configuration ${change.from} to ${change.to}${boot}${wasCycled ? cycledText : ""}`);
   },
 );
+
+/** Changes a machine that serves. Returns whether its reboot took a power cycle. */
+async function changeHealthy(
+  applying: Applying,
+  reboots: boolean,
+  step: Step,
+  ports: RestartPorts & Pick<Ports, "snapshots">,
+): Promise<boolean> {
+  const { change, machine } = applying;
+  const proof = await checkBeforeChange(machine, step, ports);
+  if (!reboots) {
+    await tryThenKeep(applying, step, ports);
+    await requireChecks(machine, conditionsOf(proof.checks), "after", step, ports);
+    return false;
+  }
+  const snapshot = await snapshotIfIndispensable(machine, step, ports);
+  await cordonAndDrain(machine, step, ports);
+  await renewSnapshot(snapshot, step, ports);
+  await checkWhenDrained(proof, step, ports);
+  await clearNextStart(machine, step, ports);
+  await keepPrevious(machine, step, ports);
+  await orBackInService(machine, step, ports, async () => {
+    if (change.needsReboot) await step.act(storeStep, stage(machine, change, ports));
+    else await tryThenKeep(applying, step, ports);
+  });
+  const wasCycled = await restartInto(applying, proof, step, ports);
+  await returnChecked(proof, "after", step, ports);
+  return wasCycled;
+}

@@ -18,7 +18,7 @@ export default defineFunction(
     id: "drift-check",
     revision: 2,
     on: driftCheckRequested,
-    uses: ["inventory", "cluster", "talos", "configs", "power", "netboot", "history", "policy", "capacity"],
+    uses: ["inventory", "cluster", "talos", "configs", "power", "netboot", "history", "policy", "capacity", "restrictions"],
     timeout: "12h",
   },
   async ({ event, step, ports }) => {

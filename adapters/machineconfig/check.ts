@@ -3,13 +3,24 @@ import { decodeDocuments } from "./decode.ts";
 import { at, type Document, mainOf, parseDocuments } from "./documents.ts";
 import { type Release, releaseOf } from "./release.ts";
 import { clusterRule, conflictRule, documentRule, kubeSpanRule, versionRule } from "./rules/documents.ts";
+import { fileRule } from "./rules/files.ts";
 import { installRule, nvidiaRule } from "./rules/install.ts";
 import { hostnameRule, networkRule, nodeRule } from "./rules/network.ts";
 import { type ConfigProblem, type Expected, error, type Rule, softened } from "./rules/rule.ts";
 import { secretRule } from "./rules/secrets.ts";
 import { valueRule } from "./rules/values.ts";
 
-const ownRules: readonly Rule[] = [clusterRule, versionRule, secretRule, installRule, nvidiaRule, hostnameRule, networkRule, nodeRule];
+const ownRules: readonly Rule[] = [
+  clusterRule,
+  versionRule,
+  secretRule,
+  installRule,
+  nvidiaRule,
+  hostnameRule,
+  networkRule,
+  nodeRule,
+  fileRule,
+];
 /** Rules for what Talos refuses today. A later release may accept it. */
 const talosRules: readonly Rule[] = [documentRule, conflictRule, kubeSpanRule, valueRule];
 

@@ -7,8 +7,10 @@ import { type ComposedConfig, composeMachineConfig, type InstallerImage, install
 import { type ConfigDifference, diffConfig, fingerprint } from "./diff.ts";
 import { createDigests } from "./digests.ts";
 import { type Document, parseDocuments, printDocuments } from "./documents.ts";
+import { effectsOf } from "./effects.ts";
 import { kubernetesComponents, kubernetesImage, kubernetesVersion, namesImage, withImage, withKubernetes } from "./kubernetes.ts";
 import type { ConfigProblem, Declared, MachineConfigs, Stated, Target } from "./port.ts";
+import { redact } from "./redact.ts";
 import { replacementProblems } from "./rules/replaced-installer.ts";
 import { error } from "./rules/rule.ts";
 import { touchesSecret } from "./rules/secrets.ts";
@@ -141,6 +143,8 @@ export function createMachineConfigs(
       const differences = diffConfig(wanted, running);
       return { lines: differences.map(inWords), secrets: differences.filter(touchesSecret).map(placeOf) };
     },
+    effects: effectsOf,
+    redact,
     fingerprint,
     withKubernetes,
     kubernetesImage,

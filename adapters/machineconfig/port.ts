@@ -25,6 +25,10 @@ export interface MachineConfigs {
   diff(machine: string, running: string, target?: Target): Promise<readonly string[]>;
   /** Like `diff`, for any configuration. `secrets` are the places where the two have other secrets of the cluster. */
   compare?(wanted: string, running: string): { readonly lines: readonly string[]; readonly secrets: readonly string[] };
+  /** What a change does at the next boot of this Talos version. */
+  effects?(wanted: string, running: string, version: string): ConfigEffects;
+  /** Hides the values of a configuration in a log line. */
+  redact?(message: string, config: string): string;
   /** A short hash of what a configuration means, whatever its comments and the order of its keys. */
   fingerprint?(config: string): string;
   /**
@@ -36,6 +40,22 @@ export interface MachineConfigs {
   kubernetesVersion(running: string, component: KubernetesComponent): string | undefined;
   /** The image that a running configuration would name for a component in this version; `undefined` if the machine does not run it. */
   kubernetesImage(running: string, component: KubernetesComponent, version: string): string | undefined;
+}
+
+/** The effects of a change that a trial does not show. Contains no configuration value. */
+export interface ConfigEffects {
+  /** The changed settings that take effect only at boot, such as `cluster.etcd`. */
+  readonly atBoot: readonly string[];
+  readonly volumes: readonly VolumeChange[];
+  /** False for a Talos version that is newer than Lightsout's list of such settings. */
+  readonly isComplete: boolean;
+}
+
+/** A change after which Talos cannot open an existing volume. */
+export interface VolumeChange {
+  /** As Talos names it: `EPHEMERAL`, `u-data`. */
+  readonly volume: string;
+  readonly change: "encrypt" | "decrypt" | "replace-keys" | "filesystem";
 }
 
 export type KubernetesComponent = "kube-apiserver" | "kube-controller-manager" | "kube-scheduler" | "kube-proxy" | "kubelet";

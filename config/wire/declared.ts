@@ -7,13 +7,14 @@ import { LightsoutError } from "#events";
 import type { Ports } from "#functions/define.ts";
 import { refusedBoot } from "#functions/operator/why.ts";
 import { keptTarget } from "#functions/probes/system.ts";
+import { onTrialText, unstoredTrial } from "#functions/probes/trial.ts";
 import type { Config } from "../schema/schema.ts";
 import type { RefusedConfig } from "./attention.ts";
 
 /** The part of the operator API for declared configurations, arms and snapshots. No response contains a secret. */
 export function createDeclared(options: {
   config: Config;
-  ports: Pick<Ports, "inventory" | "talos" | "configs" | "snapshots">;
+  ports: Pick<Ports, "inventory" | "talos" | "configs" | "snapshots" | "restrictions">;
   /** `undefined` if no boot server is configured. Then no machine can be armed. */
   arms: Arms | undefined;
   /** Why a newer configuration is not in use. */
@@ -63,11 +64,9 @@ export function createDeclared(options: {
       unaccepted: () => refused()?.accept,
       async diff(machine) {
         const signal = AbortSignal.timeout(20_000);
-        return await configs.diff(
-          known(machine),
-          await talos.of(machine).configuration(signal),
-          await keptTarget(machine, ports, signal).catch(() => ({})),
-        );
+        const running = await talos.of(known(machine)).configuration(signal);
+        const lines = await configs.diff(machine, running, await keptTarget(machine, ports, signal).catch(() => ({})));
+        return (await unstoredTrial(machine, running, ports, signal)) ? [...lines, onTrialText] : lines;
       },
     },
     netboot: {

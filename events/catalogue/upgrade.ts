@@ -54,6 +54,8 @@ export const configRolloutRequested = defineEvent("config-rollout-requested", {
     ...scope,
     /** Drain and reboot each machine that changes, also if its Talos does not ask for it. */
     reboot: z.boolean().optional(),
+    /** Do not reboot a canary to test changes that take effect only at boot. */
+    skipBootTest: z.boolean().optional(),
     reason,
     now,
     confirm,
@@ -67,6 +69,8 @@ export const configApplyRequested = defineEvent("config-apply-requested", {
     machine,
     /** Identifies the approved difference. Any other is refused. */
     digest: z.string().min(1),
+    /** The approved plan says that the machine is broken, and that this configuration is to correct it. */
+    correction: z.boolean().optional(),
     /** The approved plan has a drain and a reboot. */
     reboot: z.boolean(),
     /** It also names the power cycle that ends a reboot that hangs. */

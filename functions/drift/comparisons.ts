@@ -1,4 +1,5 @@
 import { createRecords, driftCheckRequested, stableId, type Worker } from "#events";
+import { isOnTrial, type Trial, trialKey } from "../fleet/trials.ts";
 import { differs, type Survey, type Surveyed } from "./survey.ts";
 import { tokenOf, tokensIn } from "./tokens.ts";
 
@@ -19,7 +20,7 @@ export const beginsWithinMs = 600_000;
  * proposed, and otherwise those with a reported difference, so that it ends with its cause. Returns whether the reports are up to date.
  */
 export async function compareChanged({ machines }: Survey, proposes: boolean, { accept, runs, runtime }: Worker): Promise<boolean> {
-  const { clock, site, store } = runtime;
+  const { clock, store } = runtime;
   const now = clock.now();
   const watched = machines.filter((one) => proposes || differs(one, "configuration", "extensions", "boot-order"));
   if (watched.length === 0) return true;
@@ -32,17 +33,29 @@ export async function compareChanged({ machines }: Survey, proposes: boolean, { 
   const due = states.filter(({ serves, token }) => serves && !known.has(token)).map(({ name }) => name);
   if (due.length === 0) return true;
   const tokens = states.flatMap(({ serves, token }) => (serves || known.has(token) ? token : [])).join("");
-  const accepted = await accept({
-    type: driftCheckRequested.type,
-    lsowner: "lightsout",
-    data: due.length === machines.length ? {} : { machines: due },
-    origin: "operator",
-    source: `lightsout/${site}/drift`,
-    id: stableId("compare", last?.value.run ?? "", tokens),
-  });
+  const data = due.length === machines.length ? {} : { machines: due };
+  const accepted = await requestCheck(data, stableId("compare", last?.value.run ?? "", tokens), { accept, runtime });
   await records.change(key, () => ({ tokens, run: accepted.runs[0], at: now }));
   return false;
 }
+
+/** Has a machine compared when the time is over for a trial that no run has seen to its end. */
+export async function compareAfterTrials({ machines }: Survey, { accept, runtime }: Worker): Promise<void> {
+  const { clock, picture, store } = runtime;
+  const seen = await picture.records<Trial>("seen");
+  for (const one of machines) {
+    const machine = one.machine.name;
+    const trial = seen.get(trialKey(machine))?.value;
+    if (!trial || trial.isCompared || isOnTrial(trial, clock.now()) || one.seen.node?.ready !== "true") continue;
+    await requestCheck({ machine }, stableId("trial", machine, trial.startedAt), { accept, runtime });
+    const compared = (now: Trial | undefined): Trial | undefined =>
+      now?.startedAt === trial.startedAt ? { ...now, isCompared: true } : undefined;
+    await createRecords<Trial>(store.kv, "seen").change(trialKey(machine), compared);
+  }
+}
+
+const requestCheck = (data: object, id: string, { accept, runtime }: Pick<Worker, "accept" | "runtime">): ReturnType<Worker["accept"]> =>
+  accept({ type: driftCheckRequested.type, lsowner: "lightsout", data, origin: "operator", source: `lightsout/${runtime.site}/drift`, id });
 
 /** All that a comparison depends on. Nothing tells of a changed boot device, so a wrong one is read again every hour. */
 function stateOf(one: Surveyed, now: number): string {

@@ -1,6 +1,6 @@
 import { explain, type Source, type Stop, startPolling, type Worker, whileLeading } from "#events";
 import { findDrift } from "./attention.ts";
-import { compareChanged } from "./comparisons.ts";
+import { compareAfterTrials, compareChanged } from "./comparisons.ts";
 import { propose } from "./proposals.ts";
 import { createSurvey, isChanging, type Surveying } from "./survey.ts";
 
@@ -19,6 +19,7 @@ export function watchDrift(
     const proposes = ports.policy.upgrade.propose === true;
     const found = await survey();
     if (!found) return;
+    await compareAfterTrials(found, worker);
     const isCompared = !isChanging(found) && (await compareChanged(found, proposes, worker));
     // A comparison may have ended since the survey began.
     await propose((proposes && isCompared && (await survey())) || found, { proposes, isCompared }, worker);

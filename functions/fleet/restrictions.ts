@@ -18,12 +18,17 @@ import {
   type Settings,
   switchedOffBy,
 } from "#events";
-import { annotationText, holdText } from "../rules/holds.ts";
+import { annotationText, holdText, isCorrectable } from "../rules/holds.ts";
+import { createTrials, type Trials } from "./trials.ts";
 
 /** Which machines must be left alone or are meant to be off. Functions that work on many machines skip them. */
 export interface MachineRestrictions {
   /** Why a machine must be left as it is: held, quarantined, or meant to be off. `undefined` if it is free, or only sleeps. */
-  whyLeftAlone(machine: string): Promise<string | undefined>;
+  whyLeftAlone(machine: string, purpose?: { readonly isCorrection?: boolean | undefined }): Promise<string | undefined>;
+  /** Ends a quarantine for a failed boot or check. Such a quarantine does not keep a corrected configuration from its machine. */
+  endCorrectableQuarantine?(machine: string): Promise<void>;
+  /** A machine is neither recovered nor repaired while a configuration is on trial. */
+  readonly trials?: Trials;
   /** Whether the machine is meant to be off or asleep. */
   isMeantToBeOff(machine: string): Promise<boolean>;
   /** Whether the machine is meant to be away: it should be off, or the run that claims it has taken it down. */
@@ -62,6 +67,11 @@ export function leftAlone(
   return want === "off" ? `${personText(by)} wants it off (${why})` : undefined;
 }
 
+function withoutCorrectable(entry: LedgerEntry): LedgerEntry {
+  const { quarantine, ...rest } = entry;
+  return isCorrectable(quarantine) ? rest : entry;
+}
+
 export function createRestrictions(options: {
   store: EventStore;
   inventory: Inventory;
@@ -71,10 +81,17 @@ export function createRestrictions(options: {
   const { inventory, now, store } = options;
   const [claims, ledger, settings] = [createClaims(store), createLedger(store), createSettings(store, options.clock)];
   return {
-    async whyLeftAlone(machine) {
+    trials: createTrials(store),
+    async endCorrectableQuarantine(machine) {
+      await ledger.change(machine, withoutCorrectable);
+    },
+    async whyLeftAlone(machine, { isCorrection } = {}) {
       const place = inventory.machine(machine);
       const [hold, node, entry] = await Promise.all([settings.holdOn(place, now()), settings.nodeHold(machine), ledger.of(machine)]);
-      return leftAlone({ hold, annotated: annotationText(node, now()), entry }, "may be woken");
+      return leftAlone(
+        { hold, annotated: annotationText(node, now()), entry: isCorrection ? withoutCorrectable(entry) : entry },
+        "may be woken",
+      );
     },
     hasOldEtcd: async (machine) => (await ledger.of(machine)).oldEtcd !== undefined,
     async setOldEtcd(machine, oldEtcd) {

@@ -1,9 +1,11 @@
-import type { KubernetesComponent } from "#adapters/machineconfig/port.ts";
+import type { KubernetesComponent, VolumeChange } from "#adapters/machineconfig/port.ts";
+import type { Talos } from "#adapters/os/port.ts";
 import { isOlder, listed, RefusedError, UnsupportedError } from "#events";
 import type { Ports } from "../define.ts";
 import { keptTarget } from "../probes/system.ts";
+import { unstoredTrial } from "../probes/trial.ts";
 
-export type Comparing = Pick<Ports, "configs" | "inventory" | "talos">;
+export type Comparing = Pick<Ports, "configs" | "inventory" | "talos"> & Partial<Pick<Ports, "restrictions">>;
 
 /** How a machine's configuration would change. It has no secret. */
 export type ConfigChange = {
@@ -14,7 +16,9 @@ export type ConfigChange = {
   readonly lines: readonly string[];
   /** Its Talos takes the change only with a reboot, and refuses to try it. */
   readonly needsReboot: boolean;
-  /** From 1.14 on Talos takes every change without a reboot, also those that have no effect before one. */
+  /** The changed settings that take effect only at boot. */
+  readonly atBoot: readonly string[];
+  /** Its Talos takes every change without a reboot, as from 1.14 on, and `atBoot` may be incomplete. */
   readonly neverAsks: boolean;
   /** Talos will show that the change is on its disk. It cannot before 1.10, or if the same was staged before. */
   readonly showsStored: boolean;
@@ -55,7 +59,7 @@ export function withKubernetesOf(other: string, text: string, { configs }: Pick<
 
 /**
  * Compares what a machine runs with its declared configuration, and has the machine check that in a dry run. Returns `null` if they are the
- * same. Refuses a configuration that has an error, or other secrets of the cluster.
+ * same. Refuses a configuration that has an error, has other secrets of the cluster, or would make a volume unusable.
  */
 export async function readChange(machine: string, ports: Comparing, signal: AbortSignal): Promise<ConfigChange | null> {
   const { configs } = ports;
@@ -70,7 +74,9 @@ export async function readChange(machine: string, ports: Comparing, signal: Abor
   const wanted = await wantedFor(machine, running, ports, signal);
   const { lines, secrets } = given(configs.compare?.(wanted, running), machine);
   const [from, to] = [fingerprintOf(machine, running, ports), fingerprintOf(machine, wanted, ports)];
-  const onDisk = stored === undefined ? from : fingerprintOf(machine, stored, ports);
+  // After a boot, Talos shows no stored configuration until another one is written.
+  const trial = await unstoredTrial(machine, running, ports, signal);
+  const onDisk = stored === undefined ? (trial?.from ?? from) : fingerprintOf(machine, stored, ports);
   if (lines.length === 0 && onDisk === from) return null;
   if (secrets.length > 0) {
     const hint = "Make its base from the secrets of this cluster. To replace a CA, use talosctl rotate-ca, and then update the base";
@@ -78,6 +84,10 @@ export async function readChange(machine: string, ports: Comparing, signal: Abor
   }
   const problem = (await configs.problems(machine)).find(({ level }) => level === "error");
   if (problem) throw refuse([problem.path, problem.message].filter(Boolean).join(": "), `lightsout config check ${machine}`);
+  const effects = configs.effects?.(wanted, running, tag);
+  const fatal = await fatalChange(effects?.volumes ?? [], talos, signal);
+  if (fatal)
+    throw refuse(`the volume ${fatal.volume} would fail at the next boot: ${volumeLimits[fatal.change]}`, volumeHint(machine, fatal));
   const { needsReboot, refusal } = given(await talos.dryRun?.(wanted, signal), machine);
   if (refusal !== undefined) throw refuse(`Talos ${tag} refuses it: ${refusal}`, "Correct its base or its patches");
   return {
@@ -85,7 +95,33 @@ export async function readChange(machine: string, ports: Comparing, signal: Abor
     to,
     lines: onDisk === from ? lines : [...lines, "Its disk has another configuration than it runs, which is replaced"],
     needsReboot,
-    neverAsks: !isOlder(tag, "v1.14.0-alpha.0"),
+    atBoot: effects?.atBoot ?? [],
+    neverAsks: !isOlder(tag, "v1.14.0-alpha.0") && !effects?.isComplete,
     showsStored: talos.storedConfiguration !== undefined && !isOlder(tag, "v1.10.0") && !(stored !== undefined && onDisk === to),
   };
+}
+
+const volumeLimits: Readonly<Record<VolumeChange["change"], string>> = {
+  encrypt: "Talos cannot encrypt an existing volume",
+  decrypt: "Talos cannot remove the encryption of an existing volume",
+  "replace-keys": "none of its current encryption keys would remain",
+  filesystem: "Talos cannot change the file system of an existing volume",
+};
+
+function volumeHint(machine: string, { change, volume }: VolumeChange): string {
+  if (change === "replace-keys") return "Add the new key in another slot, and apply that with --reboot. Then remove the old key";
+  if (["STATE", "EPHEMERAL"].includes(volume)) return `Undo this change, or wipe and reinstall the machine: lightsout rebuild ${machine}`;
+  return "Undo this change, or remove the volume from the configuration, wipe it with talosctl wipe disk, and add it again";
+}
+
+/** The first change that would break a working volume. Undoing such a change must stay possible, so the volume's real state decides. */
+async function fatalChange(changes: readonly VolumeChange[], talos: Talos, signal: AbortSignal): Promise<VolumeChange | undefined> {
+  if (changes.length === 0) return undefined;
+  const volumes = await talos.volumes?.(signal);
+  return changes.find(({ change, volume }) => {
+    const found = volumes?.find(({ name }) => name === volume);
+    if (!found) return true;
+    if (!found.isReady) return false;
+    return change === "filesystem" || found.isEncrypted !== (change === "encrypt");
+  });
 }

@@ -4,11 +4,13 @@ import { DeviceError, explain, LightsoutError, listed as named, present, Unsuppo
 import type { Ports } from "../define.ts";
 import type { Drift } from "../fleet/history.ts";
 import { keptTarget } from "../probes/system.ts";
+import { onTrialText, unstoredTrial } from "../probes/trial.ts";
 import { inLabels, inTaints } from "../rules/node-drift.ts";
 import { planSystem } from "../rules/system-target.ts";
 import { withKubernetesOf } from "./config-change.ts";
 
-type Comparing = Pick<Ports, "inventory" | "cluster" | "talos" | "configs" | "power" | "netboot" | "history">;
+type Comparing = Pick<Ports, "inventory" | "cluster" | "talos" | "configs" | "power" | "netboot" | "history"> &
+  Partial<Pick<Ports, "restrictions">>;
 type Aspect = Drift["of"];
 
 /** How a machine differs from what is declared, what was reported before, and what could not be read and why. */
@@ -126,13 +128,14 @@ async function inConfiguration(machine: string, ports: Comparing, signal: AbortS
   const running = await talos.configuration(signal);
   const kept = await keptTarget(machine, ports, signal);
   const lines = await ports.configs.diff(machine, running, kept);
-  if (lines.length === 0) return undefined;
+  const declared = "as it is composed";
+  if (lines.length === 0) return (await unstoredTrial(machine, running, ports, signal)) && { declared, running: onTrialText };
   const more = lines.length > most ? `; and ${lines.length - most} more` : "";
   const { installer: image } = await readBuild(talos, signal);
   const target = present({ image, met: kept.met });
   const upgraded = withKubernetesOf((await ports.configs.render(machine, target, running)).text, running, ports);
   const onlyVersions = (await ports.configs.diff(machine, upgraded, target)).length === 0;
-  return { declared: "as it is composed", running: `${lines.slice(0, most).join("; ")}${more}`, ...(onlyVersions && { onlyVersions }) };
+  return { declared, running: `${lines.slice(0, most).join("; ")}${more}`, ...(onlyVersions && { onlyVersions }) };
 }
 
 /**

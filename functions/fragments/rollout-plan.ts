@@ -13,14 +13,25 @@ type Planning = Pick<Ports, "inventory" | "cluster" | "configs" | "history" | "r
 export interface Scope {
   readonly pool?: string | undefined;
   readonly machines?: readonly string[] | undefined;
+  /** A person has named the machines, so a broken one may get a corrected configuration. */
+  readonly mayCorrect?: boolean;
+}
+
+/** The machines of a scope. */
+export function machinesIn(scope: Scope, { inventory }: Pick<Ports, "inventory">): Machine[] {
+  const named = scope.machines && [...new Set(scope.machines)].map((name) => inventory.machine(name));
+  return (named ?? inventory.machines()).filter(({ pool }) => scope.pool === undefined || pool === scope.pool);
 }
 
 /** What a look at one machine has found. */
-export type Finding = { readonly is: "left"; readonly why: string } | { readonly is: "there"; readonly runs: string } | Due;
+export type Finding =
+  | { readonly is: "left"; readonly why: string; readonly isBroken?: true }
+  | { readonly is: "there"; readonly runs: string }
+  | Due;
 
 interface Due {
   readonly is: "due";
-  readonly planned: Omit<Planned, "machine" | "role" | "profile" | "canary" | "soaks" | "pool" | "sick">;
+  readonly planned: Omit<Planned, "machine" | "role" | "profile" | "canary" | "soaks" | "pool">;
   /** What changes beyond `from` and `to`, in words. */
   readonly changes?: readonly string[];
   readonly sleeps?: boolean;
@@ -38,16 +49,17 @@ export async function planRollout(
   ports: Planning,
   signal: AbortSignal,
 ): Promise<RolloutPlan> {
-  const { configs, inventory, policy, restrictions } = ports;
-  const named = scope.machines && [...new Set(scope.machines)].map((name) => inventory.machine(name));
-  const machines = (named ?? inventory.machines()).filter(({ pool }) => scope.pool === undefined || pool === scope.pool);
+  const { configs, policy, restrictions } = ports;
+  const machines = machinesIn(scope, ports);
   const findings = new Map<string, Finding>();
   const unfit = new Map<string, string>();
   const look = async ({ name }: Machine) => {
-    const why = (await runsTalos(name, ports)) ? await restrictions.whyLeftAlone(name) : "its Talos is not declared";
+    const why = (await runsTalos(name, ports))
+      ? await restrictions.whyLeftAlone(name, { isCorrection: scope.mayCorrect })
+      : "its Talos is not declared";
     try {
       const found: Finding = why === undefined ? await examine(name) : { is: "left", why };
-      if (found.is === "due") await tryJobs(name, ports, signal);
+      if (found.is === "due" && !found.planned.corrects) await tryJobs(name, ports, signal);
       findings.set(name, found);
     } catch (error) {
       unfit.set(name, explain(error));
@@ -73,15 +85,17 @@ export async function planRollout(
     machine,
     role,
     profile: configs.declared(machine).profile,
+    ...sickness(diagnoses.get(machine)),
     ...planned,
     ...(group !== otherPools && { pool: group }),
-    ...sickness(diagnoses.get(machine)),
   }));
   const asleep = due.flatMap(({ machine, sleeps }) => (sleeps ? machine : []));
+  const broken = all("left").flatMap(({ isBroken, machine }) => (isBroken ? machine : []));
   const changes = alike(due);
   const maxUnavailable = await limitsOf(machines, ports, signal);
   return {
     ...(asleep.length > 0 && { asleep }),
+    ...(broken.length > 0 && { broken }),
     order: wavesOf(members),
     ...(changes.length > 0 && { changes }),
     ...(maxUnavailable && { maxUnavailable }),
@@ -131,7 +145,7 @@ export function canariesText({ order }: RolloutPlan): string {
 
 /** What the question of every rollout says of its order. */
 export function paceText({ asleep, maxUnavailable = {}, order }: RolloutPlan): string {
-  const sick = order.flatMap((one) => (one.sick === undefined ? [] : one.machine));
+  const sick = order.flatMap((one) => (one.sick === undefined || one.corrects ? [] : one.machine));
   const warns = sick.length > 0 ? ` Sick already, and may stop the rollout unless held: ${listed(sick)}.` : "";
   const most = Math.max(1, ...Object.values(maxUnavailable));
   const wakes = asleep ? ` ${asleep.length} of them sleep, and are woken ${most > 1 ? "for their turn" : "one at a time"}.` : "";

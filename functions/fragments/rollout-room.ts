@@ -40,8 +40,8 @@ type LookAtNodes = (signal: AbortSignal) => Promise<{
 }>;
 
 /** While the cluster is watched, only the first look reads every machine of the plan. Later ones read those that do not serve. */
-export function createLookAtNodes({ order, there }: RolloutPlan, { cluster }: Pick<Ports, "cluster">): LookAtNodes {
-  const all = [...order.map(({ machine }) => machine), ...there];
+export function createLookAtNodes({ broken = [], order, there }: RolloutPlan, { cluster }: Pick<Ports, "cluster">): LookAtNodes {
+  const all = [...order.map(({ machine }) => machine), ...there, ...broken];
   const place = new Map(all.map((machine, at) => [machine, at]));
   // The index cannot name a machine that has had no Node since its watch began.
   let neverSeen = all;

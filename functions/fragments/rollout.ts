@@ -1,6 +1,7 @@
 import { type Duration, explain, runCancelRequested, type Step, TerminalError } from "#events";
 import type { Ended } from "../fleet/child-runs.ts";
 import { limitOf, type Planned, type RolloutPlan, rolloutResult, rolloutSteps, type Subject } from "../rules/rollout-plan.ts";
+import { kindOf } from "../rules/waves.ts";
 import { dispatch, quietPause, untilItsTurn, untilQuietHoursEnd } from "./dispatch.ts";
 import { flawOfCanary, type Keeps } from "./rollout-canary.ts";
 import { createLookAtNodes, type RolloutPorts, roomFor, type Standing } from "./rollout-room.ts";
@@ -15,6 +16,8 @@ export interface Rollout {
   dataFor(planned: Planned, isCanary: boolean): object;
   /** Whether a canary's run has tested what it should. If somebody else has changed the machine, the next one like it is the canary. */
   hasTested(ended: Ended): boolean;
+  /** Why a machine cannot replace a canary that was skipped. The rollout then stops. */
+  whyNotCanary?(planned: Planned): string | undefined;
   readonly keeps: Keeps;
 }
 
@@ -35,15 +38,12 @@ interface Progress extends Rollout, Standing {
 /** How long one machine may take, including the time in which people are asked. */
 const perMachine: Duration = "26h";
 
-const kindOf = ({ profile, role }: Planned): string => `${role} ${profile}`;
-
 /**
  * Carries an approved plan out, and returns the result of a run that had nothing to do. Canaries and control planes go alone, other workers
  * side by side as far as the plan allows. After a failure no machine begins, and those under way end.
  */
 export async function rollOut(rollout: Rollout, step: Step, ports: RolloutPorts): Promise<string | undefined> {
   const { plan, subject } = rollout;
-  if (plan.order.length > 0) await untilItsTurn("rollout", step, ports);
   const progress: Progress = {
     ...rollout,
     lookAtNodes: createLookAtNodes(plan, ports),
@@ -87,7 +87,10 @@ function list(machines: readonly Planned[]): string {
 /** Begins the machines in their order, until one fails. Returns how many of them it has reached. */
 async function beginEach(progress: Progress, step: Step, ports: RolloutPorts): Promise<number> {
   const { order } = progress.plan;
+  // Corrections come first and do not queue: the rollout that has the turn may be waiting for their machines.
+  const firstQueued = order.find(({ corrects }) => !corrects);
   for (const [index, next] of order.entries()) {
+    if (next === firstQueued && progress.failures.length === 0) await untilItsTurn("rollout", step, ports);
     const turn = await untilTurnOf(next, index, progress, step, ports);
     if (turn === "stop") return index;
     progress.room = Math.max(0, progress.room - 1);
@@ -98,21 +101,28 @@ async function beginEach(progress: Progress, step: Step, ports: RolloutPorts): P
 
 /** Waits until there is room for the next machine. It is skipped if it must be left alone by then, and a failure stops the rollout. */
 async function untilTurnOf(
-  { machine }: Planned,
+  next: Planned,
   index: number,
   progress: Progress,
   step: Step,
   ports: RolloutPorts,
 ): Promise<"begin" | "skip" | "stop"> {
-  const { failures, now, subject, underWay } = progress;
+  const { failures, now, subject, tested, underWay } = progress;
+  const { corrects, machine } = next;
   while (progress.room === 0 && underWay.size > 0 && failures.length === 0)
     progress.room = await untilEndOrRoom(companions(index, progress), progress, step, ports);
   if (failures.length > 0) return "stop";
   const isFirst = progress.room === 0;
   if (isFirst && !now) await untilQuietHoursEnd(`the ${subject.is} of ${machine}`, step, ports);
-  const against = await step.read(rolloutSteps.against(machine), async () => (await ports.restrictions.whyLeftAlone(machine)) ?? null);
+  const against = await step.read(
+    rolloutSteps.against(machine),
+    async () => (await ports.restrictions.whyLeftAlone(machine, { isCorrection: corrects })) ?? null,
+  );
   if (against !== null) return "skip";
-  if (isFirst) progress.room = await untilFit(index, progress, step, ports);
+  if (corrects) return "begin";
+  const untested = tested.has(kindOf(next)) ? undefined : progress.whyNotCanary?.(next);
+  if (untested !== undefined) failures.push(`the ${subject.is} of ${machine} was not started: ${untested}`);
+  else if (isFirst) progress.room = await untilFit(index, progress, step, ports);
   return failures.length > 0 ? "stop" : "begin";
 }
 
@@ -120,7 +130,7 @@ async function untilTurnOf(
 async function begin(next: Planned, progress: Progress, step: Step, ports: RolloutPorts): Promise<void> {
   const { failures, lastOfKind, subject, tested, underWay } = progress;
   const { machine, to } = next;
-  const isCanary = !tested.has(kindOf(next));
+  const isCanary = !next.corrects && !tested.has(kindOf(next));
   const child = { name: subject.childStep(machine), event: subject.event, data: progress.dataFor(next, isCanary) };
   if (!goesAlone(next, progress)) {
     await step.emit(child.name, child.event, child.data);
@@ -160,7 +170,13 @@ async function untilFit(index: number, progress: Progress, step: Step, ports: Ro
   const machine = upcoming[0]?.machine;
   const look = (signal: AbortSignal) => roomFor(upcoming, progress, ports, signal);
   const options = { every: "15s", within: "1h", planned: upcoming.length } as const;
-  const room = await step.until(`all is well before ${machine}`, async (signal) => (await look(signal)).count || undefined, options);
+  const countOrThrow = async (signal: AbortSignal): Promise<number | undefined> => {
+    const { count, why } = await look(signal);
+    // Lists show the error as what the run waits for.
+    if (why !== undefined) throw new Error(why);
+    return count || undefined;
+  };
+  const room = await step.until(`all is well before ${machine}`, countOrThrow, options);
   if (room) return room;
   const obstacle = await step.read(`what stands before ${machine}`, (signal) => look(signal).then(({ why }) => why ?? null, explain));
   if (obstacle !== null) progress.failures.push(`the ${progress.subject.is} of ${machine} was not started: ${obstacle}`);

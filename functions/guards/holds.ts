@@ -2,7 +2,7 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { ActIntent, Guard, LedgerEntry, Settings } from "#events";
 import { personText } from "#events";
-import { disrupts, isHardOrder } from "../rules/acts.ts";
+import { disrupts, worksWithoutCluster } from "../rules/acts.ts";
 import { annotationText, heldAsLastSeen, heldByNode, holdText, judgeLedger } from "../rules/holds.ts";
 import { allow, held, wait } from "../rules/verdict.ts";
 
@@ -39,7 +39,7 @@ export function holdGuard(options: {
       return heldByNode(await node(intent.machine), now());
     } catch (error) {
       const seen = heldAsLastSeen(intent.machine, await settings.nodeHold(intent.machine), now());
-      if (seen === undefined && disrupts(intent) && !isHardOrder(intent)) throw error;
+      if (seen === undefined && disrupts(intent) && !worksWithoutCluster(intent)) throw error;
       return seen;
     }
   };

@@ -11,7 +11,7 @@ import {
   UnsupportedError,
   verdictOfError,
 } from "#events";
-import { disrupts, isHardOrder, isNonDisruptive, isShedding, revives } from "../rules/acts.ts";
+import { disrupts, isNonDisruptive, isShedding, revives, worksWithoutCluster } from "../rules/acts.ts";
 import { judgeIdentity, judgeNode, twinsIn } from "../rules/identity.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { type Answer, allow, ask, refuse } from "../rules/verdict.ts";
@@ -98,7 +98,7 @@ export function identityGuard(options: {
       // Powering on, and a power cut that a person requests, must work while the cluster is down. Then the BMC and the inventory are
       // enough.
       const node = await options.node(intent.machine).catch((error: unknown) => {
-        if (!disrupts(intent) || isHardOrder(intent)) return undefined;
+        if (!disrupts(intent) || worksWithoutCluster(intent)) return undefined;
         throw error;
       });
       // No kubelet has reported to the restored Node of a sleeper yet, so there is nothing to compare.

@@ -1,3 +1,4 @@
+import { isOnTrial } from "../fleet/trials.ts";
 import {
   type ActIntent,
   type EventStore,
@@ -48,7 +49,7 @@ const gateMs = 700;
  * it shows a sign of life or has no open incident, the recovery waits. If nobody was watching when it was lost, a person is asked.
  */
 export function lostGuard(
-  ports: Pick<Ports, "inventory" | "power" | "cluster" | "os">,
+  ports: Pick<Ports, "inventory" | "power" | "cluster" | "os" | "history" | "restrictions">,
   incident: (machine: string) => Promise<Incident | undefined>,
   justFound: (intent: ActIntent) => Promise<Finding | undefined>,
 ): Guard {
@@ -57,6 +58,8 @@ export function lostGuard(
     async check(intent) {
       if (!recovers(intent) || !(intent.verb === "cordon" || switchesOff(intent.verb)))
         return allow("this act needs no proof that the machine is lost");
+      if (intent.function.on !== recoveryRequested && isOnTrial(await ports.restrictions.trials?.of(intent.machine), ports.history.now()))
+        return wait("a configuration is on trial, and the machine may return when Talos reverts it");
       const loss = await incident(intent.machine);
       const open = loss?.state === "open";
       // The cut that follows the cordon always gets a probe of its own.

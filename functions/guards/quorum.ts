@@ -13,7 +13,8 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 import { canAskEtcd, controlPlanesOf, etcdOf, pictureOf } from "../probes/etcd-picture.ts";
-import { byOperator, isHardOrder, isNameConfirmed, mayStopWork } from "../rules/acts.ts";
+import { hasEtcdFailedToStart } from "../probes/etcd-service.ts";
+import { byOperator, isConfirmedCorrection, isHardOrder, isNameConfirmed, mayStopWork, worksWithoutCluster } from "../rules/acts.ts";
 import { judgeQuorum, memberNameOf } from "../rules/etcd.ts";
 import { type Answer, allow, refuse, wait } from "../rules/verdict.ts";
 import { type ControlPlaneSources, judgeUnknownEtcd } from "./unknown-etcd.ts";
@@ -44,6 +45,8 @@ export function quorumGuard(options: QuorumOptions): Guard {
     if (answer.says === "allow") return answer;
     const why = answer.says === "ask" ? "etcd cannot be asked" : answer.reason;
     if (isNameConfirmed(intent) && isHardOrder(intent)) return allow(`${byOperator(intent)} has confirmed its name, although ${why}`);
+    if (isConfirmedCorrection(intent) && (await hasEtcdFailedToStart(intent.machine, options, AbortSignal.timeout(askMs))))
+      return allow(`its etcd member has not started in this boot, and ${byOperator(intent)} has confirmed its name`);
     if (answer.says === "ask") return answer;
     // Refuse a person's request at once. An automatic run waits, because etcd may recover, and so does a run that has already acted.
     const message = `etcd could lose its majority: ${why}${hardPowerHint(intent)}`;
@@ -119,7 +122,7 @@ async function exemption(intent: ActIntent, { inventory, node }: QuorumOptions):
   const { role } = inventory.machine(intent.machine);
   if (role === "control-plane") return undefined;
   const found = await node(intent.machine).catch((error: unknown) => {
-    if (isHardOrder(intent)) return undefined;
+    if (worksWithoutCluster(intent)) return undefined;
     throw error;
   });
   if (!found?.controlPlane) return allow("not a control-plane machine");

@@ -1,7 +1,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Storage } from "#adapters/storage/port.ts";
 import { type ActIntent, type Clock, cached, createSlot, type Guard, type Reservations, type Runs } from "#events";
-import { isHardOrder, mayStopWork, recovers } from "../rules/acts.ts";
+import { isConfirmedCorrection, isHardOrder, mayStopWork, recovers } from "../rules/acts.ts";
 import { type Answer, allow, ask, wait } from "../rules/verdict.ts";
 
 /**
@@ -25,7 +25,11 @@ export function storageGuard(options: {
   const isExempt = async (intent: ActIntent): Promise<string | undefined> => {
     if (!mayStopWork(intent)) return "it takes no machine away";
     if (skipsStorage(intent)) return "it does not wait for the storage";
-    return (await node(intent.machine))?.ready === "true" ? undefined : "its Node does not serve, so the storage loses nothing more";
+    const found = await node(intent.machine).catch((error: unknown) => {
+      if (isConfirmedCorrection(intent)) return undefined;
+      throw error;
+    });
+    return found?.ready === "true" ? undefined : "its Node does not serve, so the storage loses nothing more";
   };
 
   const unhealthy = (machine: string, why: string) => wait(`the storage is not healthy, and may need ${machine}: ${why}`);

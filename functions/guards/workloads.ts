@@ -1,7 +1,7 @@
 import type { PodView } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { ActIntent, Guard } from "#events";
-import { byOperator, disrupts, recovers, takesDown } from "../rules/acts.ts";
+import { byOperator, disrupts, isConfirmedCorrection, recovers, takesDown } from "../rules/acts.ts";
 import { allow, ask, refuse } from "../rules/verdict.ts";
 
 /** Never interrupts a machine that runs Lightsout or its event store, unless a person confirms the machine's name in the request. */
@@ -32,7 +32,11 @@ export function petGuard(options: { inventory: Inventory; pods: (machine: string
       // The run drains the machine first, and asks about the pods that it cannot move. Others may start until the machine goes down.
       if (byOperator(intent) !== undefined && (!takesDown(intent) || recovers(intent)))
         return declared[0] === undefined ? allow("a person asked for it") : ask(declared[0]);
-      const pods = (await options.pods(machine)).filter((pod) => pod.irreplaceable === "pet");
+      const all = await options.pods(machine).catch((error: unknown) => {
+        if (isConfirmedCorrection(intent)) return [];
+        throw error;
+      });
+      const pods = all.filter((pod) => pod.irreplaceable === "pet");
       const names = pods.map((pod) => `${pod.namespace}/${pod.name}`).toSorted();
       const running = names.length === 0 ? [] : [`Pets run on ${machine}: ${names.join(", ")}`];
       const reasons = [...declared, ...running];

@@ -19,6 +19,7 @@ import {
   type Stop,
   stableId,
 } from "#events";
+import { createTrials, isOnTrial } from "../fleet/trials.ts";
 import { createBootWatcher } from "./boot-watcher.ts";
 import { leastGraceMs, noteGrace, shortGrace } from "./grace.ts";
 import { createHeldNodes } from "./held-nodes.ts";
@@ -76,6 +77,7 @@ export function watchCluster(options: {
   const keepHolds = createHeldNodes(runtime.settings);
   const noteBoots = createBootWatcher(runtime, options.runs);
   const recovery = runtime.specs.filter((spec) => isBuiltinThat(isRecovery, spec.on)).map((spec) => spec.id);
+  const trials = createTrials(runtime.store);
   const watched = new Map<string, Watched>();
   const stop = new AbortController();
   const readyEvents = createReadyEvents(options, source, stop.signal);
@@ -231,10 +233,11 @@ export function watchCluster(options: {
   };
 
   /**
-   * Whether the run that holds the machine has switched it off or restarted it. A run that only waits, or only changes records in the
-   * cluster, does not explain a loss.
+   * Whether a configuration is on trial, or the run that holds the machine has switched it off or restarted it. A run that only waits, or
+   * only changes records in the cluster, does not explain a loss.
    */
   const isTakenAway = async (machine: string, { healthyAt }: Watched): Promise<boolean> => {
+    if (isOnTrial(await trials.of(machine), clock.now())) return true;
     const holder = await runtime.claims.holder(machine);
     if (!holder || recovery.includes(holder.function)) return false;
     const taken = lastDisruption((await readJournal(runtime.store, holder.subject)).entries);

@@ -14,6 +14,7 @@ import {
   upgradeRequested,
   wakeRequested,
 } from "#events";
+import { restorePrefix } from "./journals.ts";
 
 /** The authenticated person who requested this run; `undefined` for a recovery, and when no person requested it. */
 export const byOperator = (intent: Pick<ActIntent, "event" | "function">): string | undefined =>
@@ -49,6 +50,19 @@ export const isHardOrder = (intent: Pick<ActIntent, "event" | "function">): bool
 /** Whether the person who requested this run has repeated the machine's name (`--confirm`). */
 export const isNameConfirmed = (intent: ActIntent): boolean =>
   byOperator(intent) !== undefined && (intent.event.data as { confirm?: string }).confirm === intent.machine;
+
+/** Whether a person has approved this configuration for a machine that is broken. */
+export const isCorrection = ({ event }: Pick<ActIntent, "event">): boolean =>
+  builtinTypeOf(event) === configApplyRequested.type &&
+  event.lsactor !== undefined &&
+  (event.data as { correction?: boolean }).correction === true;
+
+/** Whether the act corrects or restores the configuration of a broken machine whose name a person has repeated. */
+export const isConfirmedCorrection = (intent: ActIntent): boolean =>
+  intent.function.on === configApplyRequested && isNameConfirmed(intent) && (isCorrection(intent) || intent.step.startsWith(restorePrefix));
+
+/** Whether guards do not need an answer of the cluster's API. The machine may be why the API is down. */
+export const worksWithoutCluster = (intent: ActIntent): boolean => isHardOrder(intent) || isConfirmedCorrection(intent);
 
 /** Acts that do not interrupt the machine: they change its records in the cluster or its running configuration. */
 export const isNonDisruptive = (intent: Pick<ActIntent, "verb">): boolean =>

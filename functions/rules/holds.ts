@@ -1,6 +1,6 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { type ActIntent, checksWhole, type Hold, type LedgerEntry, type NodeHold, personText, switchesOn } from "#events";
-import { isHardOrder, sleeps, wakes, wakesFirst } from "./acts.ts";
+import { isCorrection, isHardOrder, sleeps, wakes, wakesFirst } from "./acts.ts";
 import { type Answer, allow, refuse } from "./verdict.ts";
 
 /** Describes a hold: who set it, what it covers, until when, and why. */
@@ -39,13 +39,18 @@ export function heldAsLastSeen(machine: string, seen: NodeHold | undefined, now:
   );
 }
 
+/** Whether a corrected configuration may end this quarantine: the machine has not booted, or has failed a check. */
+export const isCorrectable = (quarantine: LedgerEntry["quarantine"]): boolean =>
+  quarantine?.notBooted === true || quarantine?.failedCheck === true;
+
 /** Whether this is the order that can end the quarantine. */
 function passes(
-  { failedCheck, notBooted }: NonNullable<LedgerEntry["quarantine"]>,
+  quarantine: NonNullable<LedgerEntry["quarantine"]>,
   { event, function: spec }: Pick<ActIntent, "function"> & Partial<Pick<ActIntent, "event">>,
 ): boolean {
   if (event === undefined) return false;
-  return notBooted ? isHardOrder({ event, function: spec }) : failedCheck === true && checksWhole(event);
+  if (isCorrection({ event })) return isCorrectable(quarantine);
+  return quarantine.notBooted ? isHardOrder({ event, function: spec }) : quarantine.failedCheck === true && checksWhole(event);
 }
 
 /** Judges an act by the machine's entry in the ledger: its quarantine, its sleep, and whether it is meant to be on or off. */

@@ -113,3 +113,14 @@ export const alreadyConfigured = "it already runs its declared configuration";
 
 /** The step that writes a configuration to a machine's disk: after its trial, or for its next boot. */
 export const storeStep = "write it to the disk";
+
+/** The step that puts a configuration on trial. */
+export const trialStep = "try the configuration";
+
+/** Whether a run has started a trial, and has not stored that configuration. */
+export const isInTrial = (entries: readonly Entry[]): boolean =>
+  entries.some((entry) => entry.is === "intent" && entry.step === trialStep) &&
+  !entries.some((entry) => entry.is === "outcome" && entry.step === storeStep);
+
+/** How the names of the steps begin that restore the old configuration after a failed boot. */
+export const restorePrefix = "restore its old configuration: ";

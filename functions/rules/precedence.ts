@@ -16,8 +16,8 @@ import {
   servingRequested,
   waitsFor,
 } from "#events";
-import { incidentOf, isPlanned, obeysQuietHours } from "./acts.ts";
-import { foundOff, installerStep } from "./journals.ts";
+import { incidentOf, isCorrection, isPlanned, obeysQuietHours } from "./acts.ts";
+import { foundOff, installerStep, isInTrial } from "./journals.ts";
 import { decidedIn } from "./repair.ts";
 
 /**
@@ -80,6 +80,8 @@ export const precedence: Precedence = (by, holder) => {
   if (holder.function === "battery-back") return isOrder(by) || ["rebuild", "etcd-bootstrap", "revive"].includes(by.function);
   if (isOrder(holder) && positionOf(by) < positionOf(holder) && !passesLater(by, holder)) return false;
   if (always[by.function]?.includes(holder.function)) return true;
+  if (isCorrection(by) && yieldsToCorrection(holder)) return true;
+  if (by.function === "node-lost" && explainsLoss(holder)) return false;
   // The cluster has lost a machine whose kubelet is dead, but that is what its repair is about. It ends by itself if the machine goes silent.
   if (by.function === "node-lost" && isSickRepair(builtinTypeOf(holder.event)) && !decidedIn(holder.entries).podsCanEnd) return false;
   if (isRepair(builtinTypeOf(holder.event)) && interruptsRepair(by, holder)) return true;
@@ -105,6 +107,21 @@ export const precedence: Precedence = (by, holder) => {
   if (holder.function === "revive" && by.function === "power-on") return waits && hasCut(holder.entries);
   return waits && (answered[by.function]?.includes(holder.function) ?? false);
 };
+
+/** A trial may silence its machine until Talos reverts it, and a correction is about a machine that is down. Both end by themselves. */
+function explainsLoss(holder: Contender): boolean {
+  const { entries, function: name } = holder;
+  if (name !== "config-apply" || waitsFor(entries)?.is === "parked" || waitsForQuiet(entries)) return false;
+  return isCorrection(holder) || isInTrial(entries);
+}
+
+/** A corrected configuration takes over from runs that wait in vain: for the machine to go silent, or to return from a restart. */
+function yieldsToCorrection({ entries, event, function: name }: Contender): boolean {
+  const hasRestarted = lastStart(entries) !== undefined;
+  if (recoveries.includes(name)) return hasRestarted || lastDisruption(entries) === undefined;
+  if (name === "config-apply") return hasRestarted && waitsFor(entries) !== undefined;
+  return hasRestarted && (name === "power-on" || name === "power-cycle" || isSickRepair(builtinTypeOf(event)));
+}
 
 /** Only a hard order passes a later one: a weaker form of the same, or one that wants the same state and waits for an answer. */
 function passesLater(by: Contender, holder: Contender): boolean {

@@ -3,7 +3,7 @@ import type { MaxUnavailable, Policy } from "./policy.ts";
 import type { Placed } from "./waves.ts";
 
 /** One machine that a rollout will change. */
-export type Planned = Pick<Placed, "machine" | "role" | "profile" | "canary" | "soaks" | "sick"> & {
+export type Planned = Pick<Placed, "machine" | "role" | "profile" | "canary" | "soaks" | "sick" | "corrects" | "atBoot"> & {
   /** Versions of Talos, or the fingerprints of configurations. */
   readonly from: string;
   readonly to: string;
@@ -32,6 +32,10 @@ export type RolloutPlan = {
   readonly theyRun?: readonly string[];
   /** The machines that are left alone, and why. */
   readonly left: { readonly [machine: string]: string };
+  /** The machines of `left` that do not serve. They count against `maxUnavailable`. */
+  readonly broken?: readonly string[];
+  /** What the rollout would wait for if it started now. */
+  readonly obstacle?: string;
 };
 
 /** What a rollout brings to its machines. Its table is read from its journal, by the names of these steps. */

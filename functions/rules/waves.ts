@@ -5,7 +5,14 @@ export interface RolloutMachine {
   readonly profile: string;
   /** Why it did not serve when the plan was made. */
   readonly sick?: string;
+  /** It is broken, and the change is to correct that. It goes first, and is no canary. */
+  readonly corrects?: true;
+  /** The changed settings that Talos accepts now, and reads only at boot. */
+  readonly atBoot?: readonly string[];
 }
+
+/** A canary stands for the machines of its kind. */
+export const kindOf = ({ atBoot = [], profile, role }: RolloutMachine): string => [role, profile, ...atBoot].join(" ");
 
 /** A machine with its role in the rollout. A canary goes first, and tests the version for the machines like it. */
 export interface Placed extends RolloutMachine {
@@ -22,12 +29,14 @@ export interface Placed extends RolloutMachine {
 export function wavesOf<Member extends RolloutMachine>(given: readonly Member[]): (Member & Placed)[] {
   // A sick machine shows little about a version, and its failure would keep those after it waiting.
   const members = given.toSorted((a, b) => Number(a.sick !== undefined) - Number(b.sick !== undefined));
-  const kindOf = ({ profile, role }: RolloutMachine) => `${role} ${profile}`;
-  const byKind = Map.groupBy(members, kindOf);
+  const byKind = Map.groupBy(
+    members.filter(({ corrects }) => !corrects),
+    kindOf,
+  );
   const placed = members.map((one) => {
     const [first, second] = byKind.get(kindOf(one)) ?? [];
     return { ...one, canary: first === one, soaks: first === one && second !== undefined };
   });
   const wave = ({ canary, role }: Placed) => (role === "control-plane" ? (canary ? 1 : 2) : canary ? 0 : 3);
-  return placed.toSorted((a, b) => wave(a) - wave(b));
+  return placed.toSorted((a, b) => Number(!a.corrects) - Number(!b.corrects) || wave(a) - wave(b));
 }

@@ -14,7 +14,7 @@ export interface FakeConfigs extends MachineConfigs {
   readonly differs: Map<string, readonly string[]>;
   /**
    * More lines of a machine's configuration. Before Talos 1.14 the key `files` changes only with a reboot. `secret` stands for the secrets of
-   * the cluster.
+   * the cluster. `etcd` takes effect only at boot. `badSysctl` and `badModule` name a kernel setting that Talos cannot apply.
    */
   readonly patches: Map<string, readonly string[]>;
   /** The configuration as `render` returns it. */
@@ -30,6 +30,8 @@ const fakeSchematic = "4c4c4544".repeat(8);
 const emptySchematic = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba";
 
 type Declaration = Omit<Declared, "installer" | "installerOf" | "schematic" | "extensions" | "stated"> & Stated;
+
+const bootKeys = ["files", "etcd", "badFile", "badEtcdFlag", "badVolume"];
 
 const controlPlaneParts = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"] as const;
 
@@ -124,6 +126,11 @@ export function createFakeConfigs(machines: readonly { readonly name: string; re
       lines: differences(running, wanted).map((line) => line.replace(/(?<=^. secret: ).*/, "(hidden)")),
       secrets: lineOf(wanted, "secret") === lineOf(running, "secret") ? [] : ["secret"],
     }),
+    effects(wanted, running) {
+      const atBoot = bootKeys.filter((key) => lineOf(wanted, key) !== lineOf(running, key));
+      const change = lineOf(wanted, "badVolume") === undefined ? "decrypt" : "encrypt";
+      return { atBoot, volumes: atBoot.includes("badVolume") ? [{ volume: "EPHEMERAL", change }] : [], isComplete: true };
+    },
     fingerprint: (config) => hash("sha256", config, "hex").slice(0, 12),
     kubernetesVersion: lineOf,
     kubernetesImage(running, component, version) {

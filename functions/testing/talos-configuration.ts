@@ -4,7 +4,15 @@ import { differences, lineOf } from "./configs.ts";
 import { minorOf } from "./system.ts";
 import type { TalosContext } from "./talos-context.ts";
 
-type Calls = "configuration" | "storedConfiguration" | "diffConfiguration" | "judgeConfiguration" | "dryRun" | "applyConfiguration";
+type Calls =
+  | "configuration"
+  | "storedConfiguration"
+  | "diffConfiguration"
+  | "judgeConfiguration"
+  | "dryRun"
+  | "applyConfiguration"
+  | "unappliedSettings"
+  | "volumes";
 
 /** What a fake Talos does with configurations. `take` throws for one that it refuses, and `diff` is its dry run. */
 export function createFakeConfiguration(
@@ -21,7 +29,8 @@ export function createFakeConfiguration(
 
   const judge = (config: string) =>
     faults.refusesConfig ?? (config.includes("machine:") ? lineOf(config, "mistake") : "the v1alpha1 document is missing");
-  const needsReboot = (config: string) => minor() < 14 && lineOf(config, "files") !== lineOf(system.configuration, "files");
+  const needsReboot = (config: string) =>
+    minor() < 14 && ["files", "badFile"].some((key) => lineOf(config, key) !== lineOf(system.configuration, key));
   const take = (config: string) => {
     const refusal = judge(config);
     if (refusal !== undefined) throw fail("apply-config", "LO_TALOS_REFUSED", "none", refusal);
@@ -59,6 +68,21 @@ export function createFakeConfiguration(
     storedConfiguration: () =>
       read("stored configuration", () =>
         minor() >= 10 && storedIn === machine.kernel() ? (system.staged ?? system.configuration) : undefined,
+      ),
+    // Talos 1.13.9 stays ready without them (kernel_param_spec.go and kernel_module_spec.go in internal/app/machined/pkg/controllers/runtime).
+    unappliedSettings: () =>
+      read("kernel settings", () => ({
+        parameters: (lineOf(system.configuration, "badSysctl")?.split(" ") ?? []).map((key) => `proc.sys.${key}`),
+        modules: lineOf(system.configuration, "badModule")?.split(" ") ?? [],
+      })),
+    // A plain volume that is to be encrypted stays ready until the next boot, as recorded in `config-effects-1.13`.
+    volumes: () =>
+      read("volumes", () =>
+        ["STATE", "EPHEMERAL"].map((volume) => ({
+          name: volume,
+          isReady: machine.boot.mistakes().badVolume !== volume,
+          isEncrypted: false,
+        })),
       ),
     diffConfiguration: (config, mode) => read("apply-config --dry-run", () => ({ ...diff(config), mode: admit(config, mode) })),
     judgeConfiguration: (config) => read("apply-config --dry-run", () => judge(config)),

@@ -59,10 +59,10 @@ test("drains and reboots for a change that Talos refuses to try", async () => {
   expect(rig.world.violations()).toEqual([]);
 });
 
-test("reboots Talos 1.14 only on request, and otherwise says that changes may wait", async () => {
+test("Talos 1.14 takes a file without a reboot, and the plan says that it waits for one", async () => {
   const rig = await start(["files: motd"], { talos: "v1.14.0" });
-  const { plan, run } = await asked(rig, { machines: ["w-1"] });
-  expect(plan.changes[0].lines.at(-1)).toContain("some changes wait for the next boot");
+  const { plan, run } = await asked(rig, { machines: ["w-1"], skipBootTest: true });
+  expect(plan.changes[0].lines.at(-1)).toContain("Takes effect only at boot: files");
   await rig.answer(run, true);
   expect(await rig.ended(run)).toBe("ok");
   expect(await rig.ended(await approved(rig, { machines: ["w-2"], reboot: true }))).toBe("ok");

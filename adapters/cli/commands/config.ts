@@ -96,6 +96,7 @@ interface ApplyOptions extends SendOptions {
   readonly pool?: string;
   readonly all?: boolean;
   readonly reboot?: boolean;
+  readonly skipBootTest?: boolean;
   readonly now?: boolean;
   readonly confirm?: string;
 }
@@ -108,15 +109,16 @@ function addApply(config: Command, shell: Shell): void {
     .option("--pool <pool>", "every machine of a pool")
     .option("--all", "every machine")
     .option("--reboot", "drain and reboot each machine that changes, also if its Talos does not ask for it")
+    .option("--skip-boot-test", "do not reboot a canary to test changes that take effect only at boot")
     .option("--now", "do not wait for the end of quiet hours")
     .option("--confirm <machine>", "its name again; needed to reboot the machine that runs Lightsout, or the only control plane");
   addSendOptions(apply).action(
-    shell.action(async (names: readonly string[], { all, confirm, now, pool, reboot, ...rest }: ApplyOptions) => {
+    shell.action(async (names: readonly string[], { all, confirm, now, pool, reboot, skipBootTest, ...rest }: ApplyOptions) => {
       if ([names[0], pool, all].filter((one) => one !== undefined).length !== 1)
         throw new Failure("usage", "It is not clear what to configure", { hint: "Give one of these: machines, --pool <pool> or --all" });
       const machines = names.length > 0 ? names.map(readMachine) : undefined;
       const what = machines ? listed(machines) : pool === undefined ? "all machines" : `the pool ${pool}`;
-      const event = { type: "config-rollout-requested", data: { machines, pool, reboot, now, confirm } };
+      const event = { type: "config-rollout-requested", data: { machines, pool, reboot, skipBootTest, now, confirm } };
       return send(shell, `configuration of ${what}`, event, { ...rest, asks: "If a configuration differs it asks you, and shows how" });
     }),
   );

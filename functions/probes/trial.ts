@@ -1,0 +1,22 @@
+import type { Ports } from "../define.ts";
+import type { Trial } from "../fleet/trials.ts";
+
+/**
+ * The trial whose configuration a machine runs without having it on its disk. That can outlast the trial's time, because a dry run of
+ * talosctl stops Talos's timer.
+ */
+export async function unstoredTrial(
+  machine: string,
+  running: string,
+  { configs, restrictions, talos }: Pick<Ports, "configs" | "talos"> & Partial<Pick<Ports, "restrictions">>,
+  signal: AbortSignal,
+): Promise<Trial | undefined> {
+  const trial = await restrictions?.trials?.of(machine);
+  if (!trial || configs.fingerprint?.(running) !== trial.to) return undefined;
+  const [bootId, stored] = await Promise.all([talos.of(machine).bootId(signal), talos.of(machine).storedConfiguration?.(signal)]);
+  const isStored = stored !== undefined && configs.fingerprint?.(stored) === trial.to;
+  return bootId === trial.bootId && !isStored ? trial : undefined;
+}
+
+/** The difference that such a machine has, although it runs its declared configuration. */
+export const onTrialText = "The running configuration is only on trial, and is not stored on the disk";
