@@ -27,7 +27,8 @@ it("config apply shows a difference without secrets, tries it on Talos, and keep
     return { exit, out: lines.join("\n") };
   };
 
-  const asked = await run("config apply --pool worker --wait");
+  const asked = await run("config apply --pool worker --skip-boot-test --wait");
+  expect(asked.out).toContain("Takes effect only at boot: machine.registries.config.*.auth");
   expect(asked.out).toMatch(/worker-01 +\w{12} +\w{12} +planned +canary\n/);
   expect(asked.out).toContain('machine.sysctls: declared {"vm.swappiness":"7"}');
   const id = /lightsout approve (\w+)/.exec(asked.out)?.[1];
@@ -39,6 +40,10 @@ it("config apply shows a difference without secrets, tries it on Talos, and keep
 
   patch("{ env: { GRPC_GO_LOG_VERBOSITY_LEVEL: '2' } }");
   expect((await run("config apply worker-01 --plan")).out).toMatch(/planned +canary, reboots/);
+  patch("{ files: [{ path: /etc/multipath.conf, op: create, content: x }] }");
+  expect(await run("config check worker-01")).toEqual({ exit: 1, out: expect.stringContaining("outside /var") });
+  patch("{ systemDiskEncryption: { ephemeral: { provider: luks2, keys: [{ slot: 0, nodeID: {} }] } } }");
+  expect(await run("config apply worker-01 --plan")).toEqual({ exit: 1, out: expect.stringContaining("EPHEMERAL would fail") });
   patch("{ token: zzzzzz.0123456789abcdef }");
   expect(await run("config apply worker-01 --plan")).toEqual({
     exit: 1,

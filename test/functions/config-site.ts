@@ -16,6 +16,7 @@ export async function startConfigSite(...options: Parameters<typeof startSite>) 
   return {
     ...site,
     plan,
+    runs: async (machine?: string) => (await site.runs(machine)).filter((run) => run.function !== "drift-repair"),
     runOf,
     declare(lines: string[], names = rig.world.machines().map(({ name }) => name)) {
       for (const name of names) rig.world.configs.patches.set(name, lines);
