@@ -1,5 +1,5 @@
-import { isMap, parseDocuments } from "./documents.ts";
 import { hidden } from "./arguments.ts";
+import { isMap, parseDocuments } from "./documents.ts";
 import { textOf } from "./scalars.ts";
 
 /** These keys say which item an error is about. */

@@ -1,4 +1,15 @@
-import { type Act, DeviceError, explain, filterAsync, listed, type Observation, RefusedError, type Step, TerminalError } from "#events";
+import {
+  type Act,
+  DeviceError,
+  explain,
+  filterAsync,
+  GateClosedError,
+  listed,
+  type Observation,
+  RefusedError,
+  type Step,
+  TerminalError,
+} from "#events";
 import type { Ports } from "../define.ts";
 import { isOnTrial, trialMinutes } from "../fleet/trials.ts";
 import { storeStep, trialStep } from "../rules/journals.ts";
@@ -50,7 +61,9 @@ function onTrial(machine: string, change: ConfigChange, ports: TrialPorts): Act 
     const text = await approved(machine, change, ports)(running, signal);
     const bootId = await ports.talos.of(machine).bootId(signal);
     // Recorded before the request, so that no crash leaves a trial unknown.
-    await ports.restrictions.trials?.set(machine, { from, to, bootId, startedAt: ports.history.now() });
+    await ports.restrictions.trials?.set(machine, { from, to, bootId, startedAt: ports.history.now() }).catch((error: unknown) => {
+      throw new GateClosedError(machine, "apply-config", `the trial cannot be recorded: ${explain(error)}`);
+    });
     return text;
   };
   return {

@@ -1,4 +1,3 @@
-import { isOnTrial } from "../fleet/trials.ts";
 import {
   type ActIntent,
   type EventStore,
@@ -10,6 +9,7 @@ import {
   switchesOff,
 } from "#events";
 import type { Ports } from "../define.ts";
+import { isOnTrial } from "../fleet/trials.ts";
 import { confirmLost, type Finding, findingOfNode } from "../probes/lost.ts";
 import { recovers } from "../rules/acts.ts";
 import { lastFinding } from "../rules/journals.ts";

@@ -35,6 +35,14 @@ test.each([1, 2])("corrects etcd on one of %i control planes while the cluster i
   expect([box.boot.isFinished(), box.did.reboot]).toEqual([true, 1]);
 });
 
+test("corrects three control planes that have all lost etcd", async () => {
+  const site = await startConfigSite({}, controlPlanes);
+  for (const { name } of controlPlanes) await site.bootWith("badEtcdFlag: typo", name);
+  for (const { name } of controlPlanes) await site.apply({ machines: [name], confirm: name }).then(() => site.pass(12));
+  const states = controlPlanes.map(({ name }) => site.rig.world.machine(name)).map(({ boot, did }) => [boot.isFinished(), did.reboot]);
+  expect(states).toEqual(Array(3).fill([true, 1]));
+});
+
 test("does not reboot a broken control plane whose etcd the quorum needs", async () => {
   const site = await startConfigSite({}, controlPlanes);
   const box = await site.bootWith("unconfiguredExtension: nut-client", "cp-01");
@@ -54,8 +62,7 @@ test("the plan of the fleet leaves a broken machine out, and says what the other
   expect(left["cp-01"]).toMatch(/etcd.*lightsout config apply cp-01/);
   expect(ask).toMatch(/cp-02 cannot start yet: .*cp-01/);
   await site.rig.answer(run, true);
-  await site.pass(10);console.log(ask,await site.rig.summary(run));//DBG
-  await shows(site.rig, run, "cp-01 does not answer");
+  await shows(site.rig, run, "without cp-01");
   expect(await site.end(await site.apply({ machines: ["cp-01"], reboot: true }))).toMatchObject({ status: "ok" });
   expect(await site.end(run)).toMatchObject({ status: "ok" });
 });

@@ -103,6 +103,5 @@ test("no trial is sent that cannot be recorded, and you are notified", async () 
   site.declare(["label: a"]);
   await site.apply(one);
   await site.pass(20);
-console.log(await site.rig.runtime.attention.all(),await site.rig.lines((await site.runOf("w-01")).run));//DBG
   expect([site.box.did.apply, JSON.stringify(await site.entries())]).toEqual([0, expect.stringContaining("the disk is full")]);
 });

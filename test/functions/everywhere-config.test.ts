@@ -1,6 +1,6 @@
-import { createRestrictions } from "#functions/fleet/restrictions.ts";
 import { expect, test } from "vitest";
 import configApply from "#functions/config-apply.ts";
+import { createRestrictions } from "#functions/fleet/restrictions.ts";
 import { crashEverywhere, createFakeWorld } from "#functions/testing/mod.ts";
 import { agreeing, notTheSameLookAgain } from "./everywhere.ts";
 import { guardsOf } from "./rig.ts";

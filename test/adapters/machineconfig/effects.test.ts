@@ -71,5 +71,7 @@ test.each([
 
 test("a log line keeps the names of flags and loses their values", () => {
   const config = machine('kubelet: {extraArgs: {max-pod: hunter2, labels: "a=s3cret,b=c"}}');
-  expect(redact('invalid argument "hunter2" for "--max-pod", s3cret', config)).toBe('invalid argument "(hidden)" for "--max-pod", (hidden)');
+  expect(redact('invalid argument "hunter2" for "--max-pod", s3cret', config)).toBe(
+    'invalid argument "(hidden)" for "--max-pod", (hidden)',
+  );
 });
