@@ -45,8 +45,6 @@ export function quorumGuard(options: QuorumOptions): Guard {
     if (answer.says === "allow") return answer;
     const why = answer.says === "ask" ? "etcd cannot be asked" : answer.reason;
     if (isNameConfirmed(intent) && isHardOrder(intent)) return allow(`${byOperator(intent)} has confirmed its name, although ${why}`);
-    if (isConfirmedCorrection(intent) && (await hasEtcdFailedToStart(intent.machine, options, AbortSignal.timeout(askMs))))
-      return allow(`its etcd member has not started in this boot, and ${byOperator(intent)} has confirmed its name`);
     if (answer.says === "ask") return answer;
     // Refuse a person's request at once. An automatic run waits, because etcd may recover, and so does a run that has already acted.
     const message = `etcd could lose its majority: ${why}${hardPowerHint(intent)}`;
@@ -116,11 +114,17 @@ function answerWhileTaken(holder: string, intent: ActIntent): Answer {
  * Allows an act that cannot affect the quorum, and returns `undefined` if the quorum must be checked. Refuses if the inventory and the Node
  * disagree about the machine's role.
  */
-async function exemption(intent: ActIntent, { inventory, node }: QuorumOptions): Promise<Answer | undefined> {
+async function exemption(intent: ActIntent, options: QuorumOptions): Promise<Answer | undefined> {
+  const { inventory, node } = options;
   // This includes the out-of-service taint: the machine is already off, and the act itself proves that.
   if (!mayStopWork(intent)) return allow("it takes no etcd member down");
   const { role } = inventory.machine(intent.machine);
-  if (role === "control-plane") return undefined;
+  if (role === "control-plane") {
+    // Such a correction takes no slot: the run that has it may be waiting for the majority that this member restores.
+    const isDown =
+      isConfirmedCorrection(intent) && (await hasEtcdFailedToStart(intent.machine, options, AbortSignal.timeout(askMs)).catch(() => false));
+    return isDown ? allow(`its etcd member has not started in this boot, and ${byOperator(intent)} has confirmed its name`) : undefined;
+  }
   const found = await node(intent.machine).catch((error: unknown) => {
     if (worksWithoutCluster(intent)) return undefined;
     throw error;

@@ -58,6 +58,7 @@ export const validations: readonly Difference[] = [
   { because: "stricter: any disk could be overwritten", cases: ["diskSelector empty"] },
   { because: "stricter: it shows that a patch was applied twice", cases: ["interface twice"] },
   { because: "stricter: the API server speaks only TLS", cases: ["endpoint without https"] },
+  { because: "stricter: Talos accepts it, and stops its next boot", cases: ["file outside of /var", "file with an unknown operation"] },
   { because: "stricter: Kubernetes refuses this label from a worker", cases: ["label, protected, on a worker"] },
   {
     because: "stricter: the machine would not install itself, or not find its cluster",
