@@ -2,7 +2,7 @@ import type { TalosService } from "#adapters/os/port.ts";
 import { DeviceError, explain, listed } from "#events";
 import type { Ports } from "../define.ts";
 import { isServing, nodeWithGpus } from "../gpus/offered.ts";
-import { hasCrashed } from "../rules/diagnosis-facts.ts";
+import { hasCrashed } from "../rules/talos-health.ts";
 import { type Comparing, runningFingerprint } from "./config-change.ts";
 import { etcdNow } from "./etcd.ts";
 
