@@ -1,8 +1,8 @@
 import { rebuildRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { noteChecks, returnChecked } from "./fragments/checks.ts";
-import { decommission, requireDispensable } from "./fragments/decommission.ts";
-import { installMachine, prepareBoot, requireValidConfig } from "./fragments/install.ts";
+import { decommission, requireDispensable, requireRebuildable } from "./fragments/decommission.ts";
+import { installMachine, prepareBoot } from "./fragments/install.ts";
 import { proveJoined } from "./fragments/joined.ts";
 import { noteBootId } from "./fragments/service.ts";
 import { restoreIfAsleep } from "./fragments/sleeper.ts";
@@ -38,7 +38,7 @@ export default defineFunction(
   },
   async ({ event, step, ports }) => {
     const { machine } = event.data;
-    await step.read("its configuration is right", () => requireValidConfig(machine, ports));
+    await step.read("its configuration is right", () => requireRebuildable(machine, ports));
     const found = await agreeToWipe(machine, step, ports);
     const profile = await prepareBoot(machine, true, step, ports, found.system);
     await requireDispensable(machine, found, step, ports);

@@ -80,6 +80,13 @@ export interface BootError {
   readonly isConfiguration: boolean;
 }
 
+/** A first installation from which the machine has not booted yet. */
+export interface UnfinishedInstall {
+  /** `pending`, `installing`, `waiting-for-reboot` or `failed`. */
+  readonly phase: string;
+  readonly error?: string;
+}
+
 /** One run of the installer for an upgrade. */
 export type InstallerRun = {
   /** Opaque. It distinguishes two runs of the same image. */

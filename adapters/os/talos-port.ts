@@ -21,6 +21,7 @@ import type {
   TalosVersion,
   TalosVolume,
   UnappliedSettings,
+  UnfinishedInstall,
 } from "./talos-facts.ts";
 
 /** Clients for the Talos machine API, with a direct connection to each machine. */
@@ -87,6 +88,8 @@ export interface Talos {
   upgradePending(signal?: AbortSignal): Promise<boolean>;
   /** The last upgrade that was started in this boot; `undefined` before 1.13, and if Talos's log of 1 MiB has none. */
   lastUpgrade?(signal?: AbortSignal): Promise<InstallerRun | undefined>;
+  /** From 1.14 on an UnattendedInstallConfig installs while the stage is `booting`, and only this shows that it has not finished. */
+  unfinishedInstall?(signal?: AbortSignal): Promise<UnfinishedInstall | undefined>;
   system(signal?: AbortSignal): Promise<SystemInformation>;
   disks(signal?: AbortSignal): Promise<readonly TalosDisk[]>;
   /** The volumes as they are now, whatever the configuration requests. */
@@ -191,7 +194,7 @@ export interface TalosReceipt {
 export type RebootMode = "default" | "power-cycle" | "force";
 
 export interface ResetOptions {
-  /** Cordon, drain and leave etcd first. If one of these fails, the machine logs the failure and continues. */
+  /** Cordon, drain and leave etcd first. A failed drain is only logged. If it cannot leave etcd, the machine reboots without a wipe. */
   readonly graceful: boolean;
   /** If false, the machine powers off. */
   readonly reboot: boolean;
@@ -248,7 +251,7 @@ export interface UpgradeReceipt extends TalosReceipt {
 export interface TalosEtcd {
   /**
    * Whether etcd has started on this machine. It is false while etcd waits to be bootstrapped or to join, and requests to it time out
-   * then. It does not show whether the cluster is healthy.
+   * then. It does not show whether the cluster is healthy, and is true also for an etcd that keeps crashing.
    */
   running(signal?: AbortSignal): Promise<boolean>;
   /** Why and when Talos has given up starting etcd; `undefined` if it has not. The next `bootstrap` clears it. */

@@ -35,17 +35,21 @@ export async function openTalosFor(
       options.now,
       "Make a new one: talosctl config new while this one is valid, else talosctl gen config --with-secrets --output-types talosconfig",
     );
-    const role = roles.includes("os:admin")
-      ? ok("role", "os:admin")
-      : warning(
-          "role",
-          `${roles.join(", ") || "none"}: Lightsout can read machines, but not change them`,
-          "Use a talosconfig with the role os:admin",
-        );
-    return { findings: [login, role], talos };
+    return { findings: [login, judgeRoles(roles)], talos };
   } catch (error) {
     return { findings: [broken("talosconfig", error)] };
   }
+}
+
+function judgeRoles(roles: readonly string[]): Finding {
+  if (roles.includes("os:admin")) return ok("role", "os:admin");
+  return warning("role", `${roles.join(", ") || "none"}: Lightsout ${abilitiesOf(roles)}`, "Use a talosconfig with the role os:admin");
+}
+
+function abilitiesOf(roles: readonly string[]): string {
+  if (roles.includes("os:operator"))
+    return "can restart services, reboot, shut down and take snapshots, but not upgrade, read or apply configurations, or change etcd";
+  return roles.includes("os:reader") ? "can read machines, but not change them" : "can neither read nor change machines";
 }
 
 /**

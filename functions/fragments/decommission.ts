@@ -16,6 +16,7 @@ import { orBackInService } from "./service.ts";
 import { readSilentDisks } from "./silent-disks.ts";
 import { isOld, type Taken, takeSnapshot } from "./snapshot.ts";
 import { onlyIf, prefixed } from "./steps.ts";
+import { requireTalosRole } from "./talos-role.ts";
 import { agreeAgain, type Found, lookBeforeWiping, reports } from "./wipe-question.ts";
 
 type Wiping = Pick<
@@ -34,6 +35,13 @@ type Wiping = Pick<
   | "policy"
   | "capacity"
 >;
+
+/** Refuses a rebuild with a wrong configuration, or with a role that may not remove the etcd member or reset the machine. */
+export async function requireRebuildable(machine: string, ports: Wiping): Promise<void> {
+  await requireValidConfig(machine, ports);
+  const needsAdmin = ports.inventory.machine(machine).role === "control-plane" || ports.netboot.way(machine).by === "media";
+  if (needsAdmin) requireTalosRole("os:admin", `Rebuilding ${machine}`, ports);
+}
 
 /**
  * Checks that the cluster can do without the machine. Storage must be healthy. If its pods do not fit elsewhere, a person may decide to go

@@ -81,7 +81,8 @@ export const removeDeadMember = (machine: string, member: NonNullable<OwnMember>
   },
   settle: "60s",
   patient: true,
-  undo: `lightsout power on ${machine}`,
+  // A removed member cannot join again with its old data.
+  undo: `lightsout rebuild ${machine}`,
 });
 
 async function isGone(machine: string, { id, name }: NonNullable<OwnMember>, ports: Asking, signal: AbortSignal): Promise<Observation> {

@@ -235,7 +235,7 @@ async function runsAsDeclared(machine: string, agreed: DiskPlan, step: Step, por
   });
 }
 
-type Running = { readonly version: string; readonly schematic: string | null; readonly bootId: string };
+type Running = { readonly version: string; readonly schematic: string | null };
 
 /** What the machine runs, if it has booted from its declared disk with the version and the schematic that were to be installed. */
 async function asDeclared(machine: string, agreed: DiskPlan, ports: Installing, signal: AbortSignal): Promise<Running | undefined> {
@@ -250,11 +250,15 @@ async function asDeclared(machine: string, agreed: DiskPlan, ports: Installing, 
   // The name of a site's own installer does not say what is in it.
   const isOwn = !factoryInstallerIn(image ?? installer);
   if (!there || tag !== version || (runs !== schematic && !isOwn)) return undefined;
-  return { version, schematic: runs, bootId: await talos.bootId(signal) };
+  // Read last: the system disk appears as soon as the installer has partitioned it, and the system in memory has the same version.
+  if (await talos.unfinishedInstall?.(signal)) return undefined;
+  return { version, schematic: runs };
 }
 
 async function describeRunning(machine: string, ports: Installing, signal: AbortSignal): Promise<string> {
   const talos = ports.talos.of(machine);
+  const install = await talos.unfinishedInstall?.(signal);
+  if (install) return `its installation is in the phase ${install.phase}${install.error ? `: ${install.error}` : ""}`;
   const installed = (await talos.disks(signal)).find(({ system }) => system);
   const schematic = (await talos.schematic(signal)) ?? "none";
   return `${(await talos.version(signal)).tag}, schematic ${schematic.slice(0, 12)}, ${(await talos.status(signal)).stage}, ${installed ? `from ${installed.device}` : "not from a disk"}`;

@@ -14,6 +14,7 @@ import { orBackInService } from "./service.ts";
 import { type Condition, onlyIf, prefixed, unlessNeedless, untilItAnswers } from "./steps.ts";
 import { askIfSwitchedOff } from "./switch-off.ts";
 import { switchOn } from "./switch-on.ts";
+import { requireTalosRole } from "./talos-role.ts";
 
 type Repairing = Examining & Restarting;
 
@@ -35,6 +36,7 @@ export async function tryLevel(repair: Repair, found: Sickness, course: Try, ste
   const whyNot = (signal: AbortSignal) => whyOutdated(repair, found, ports, signal);
   const given = { machine, found, course, note, whyNot };
 
+  if (level === "reboot") await step.read("check the Talos role", () => requireTalosRole("os:operator", `Rebooting ${machine}`, ports));
   if (doubt === "mends-nothing" && !(await isAgreed(given, doubt, step, ports))) return false;
   if (service !== undefined) return await restartService(service, given, step, ports);
   // The cordon comes before the question, so that nobody is asked about what a storm, a hold or trust does not allow.
@@ -51,7 +53,7 @@ export async function tryLevel(repair: Repair, found: Sickness, course: Try, ste
     await detachedOrAgreed(machine, asking, ports);
   }
   const how = level === "reboot" ? level : await step.read("what cycles its power", () => cycleOf(ports.inventory.machine(machine)));
-  if (how) await restart(how, { machine, bootId: found.bootId, note }, step, ports);
+  if (how) await restart(how, { machine, bootId: found.bootId, bootMarker: found.bootMarker, note }, step, ports);
   return how !== undefined;
 }
 

@@ -13,16 +13,13 @@ import { cordoning } from "./service.ts";
 import { type Adapt, unlessNeedless } from "./steps.ts";
 import { askIfSwitchedOff, channelOf, halt, lacksAgent, shutdown, unlessStarted } from "./switch-off.ts";
 import { switchOn } from "./switch-on.ts";
-import { reboot } from "./talos.ts";
+import { type KnownBoot, rebootThroughFirmware } from "./talos-role.ts";
 
 /** The ports that are needed to restart a machine at any level. */
 export type Restarting = Cutting & Pick<Ports, "talos" | "netboot" | "history" | "storage">;
 
-/** One restart of a drained machine. */
-interface Restart {
-  readonly machine: string;
-  /** The boot that it ends. If somebody else ends that boot first, nothing is sent. */
-  readonly bootId: string;
+/** One restart of a drained machine. If somebody else ends its boot first, nothing is sent. */
+interface Restart extends KnownBoot {
   /** Records the attempt. It may be called more than once. */
   readonly note: () => Promise<unknown>;
   /** The machine has not come back from an earlier restart, so it cannot be asked to shut down. */
@@ -63,9 +60,9 @@ type Way = (order: Restart, noted: Adapt, step: Step, ports: Restarting) => Prom
 
 const ways: Readonly<Record<RestartLevel, Way>> = {
   // Talos reboots by kexec unless it is told otherwise, and a kexec does not reset the PCIe bus.
-  async reboot({ bootId, machine }, noted, step, ports) {
-    await forfeitLeadership(machine, step, ports);
-    const act: Act = { ...noted(reboot(machine, bootId, "power-cycle", ports)), within: "5m" };
+  async reboot(order, noted, step, ports) {
+    await forfeitLeadership(order.machine, step, ports);
+    const act: Act = { ...noted(rebootThroughFirmware(order, ports)), within: "5m" };
     return (await actWhenDrained("reboot through the firmware", act, step, ports, { attempts: 1 })).result !== "already";
   },
 

@@ -4,6 +4,7 @@ import type { Ports } from "../define.ts";
 import { controlPlanesOf } from "../probes/etcd-picture.ts";
 import { identityOf } from "./disks.ts";
 import { etcdAnywhere } from "./etcd.ts";
+import { requireTalosRole } from "./talos-role.ts";
 
 type Restoring = Pick<Ports, "inventory" | "power" | "talos" | "snapshots" | "cluster" | "restrictions">;
 
@@ -20,6 +21,7 @@ export type RestorePlan = {
 /** Looks at the snapshot and at the control planes. Refuses a restore that must not be done. */
 export async function planRestore(machine: string, snapshot: string, ports: Restoring, signal: AbortSignal): Promise<RestorePlan> {
   if (ports.inventory.machine(machine).role !== "control-plane") throw new RefusedError(`${machine} is not a control plane`);
+  requireTalosRole("os:admin", "Restoring etcd", ports);
   const kept = await ports.snapshots.list(signal);
   const found = kept.find(({ name }) => name === snapshot);
   if (!found) {

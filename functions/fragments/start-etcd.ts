@@ -2,6 +2,7 @@ import { type Act, DeviceError, type Observation } from "#events";
 import type { Ports } from "../define.ts";
 import { failedToStart, notOurs } from "../rules/journals.ts";
 import { etcdAnywhere } from "./etcd.ts";
+import { requireTalosRole } from "./talos-role.ts";
 
 type Starting = Pick<Ports, "inventory" | "power" | "talos">;
 
@@ -40,6 +41,7 @@ export function startEtcd(machine: string, recover: boolean, ports: Starting): A
       return { is: "done", seen: `${failedToStart} on ${machine}: ${why}` };
     },
     async perform(permit) {
+      requireTalosRole("os:admin", "Starting etcd", ports);
       pause = 2;
       // Check again, now that no other run can start etcd: another run may have started it after this run's first check. A machine that
       // runs etcd answers at once. One that is off would delay the check for longer than the gate stays open, hence the timeout.

@@ -160,7 +160,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
   const powers = new Map(machines.map((machine) => [machine.name, createFakePower(machine, clock, reached)]));
   const sleep = (ms: number, signal?: AbortSignal) => clock.sleep(ms, signal);
   const talosAt = (machine: FakeMachine, at?: string) =>
-    createFakeTalos(createTalosContext({ machine, at, around, sleep, machines: () => machines }));
+    createFakeTalos(createTalosContext({ machine, at, around, sleep, machines: () => machines, roles: () => talos.credential().roles }));
   const systems = new Map(machines.map((machine) => [machine.name, talosAt(machine)]));
   const inventory: Inventory = {
     site,

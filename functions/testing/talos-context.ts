@@ -3,6 +3,7 @@ import { type ActVerb, admit, DeviceError, type DeviceErrorCode, type Effect, ty
 import type { Surroundings } from "./boot.ts";
 import type { FakeMachine } from "./machine.ts";
 import { addressesOf, hasMoved } from "./symptoms.ts";
+import { roleAllows } from "./talos-roles.ts";
 
 interface ActHow {
   /** Default `running`. */
@@ -20,6 +21,8 @@ export interface TalosContext {
   readonly sleep: (ms: number, signal?: AbortSignal) => Promise<void>;
   /** All machines, for the list of discovered members. */
   readonly machines: () => readonly FakeMachine[];
+  /** Those of our certificate. */
+  readonly roles: () => readonly string[];
   /** Reads from the machine. Throws like the real port if the machine does not answer. */
   read<T>(operation: string, work: () => T, from?: "running" | "maintenance"): Promise<T>;
   /**
@@ -43,7 +46,9 @@ export interface TalosContext {
 }
 
 /** Passes calls to the Talos API of one fake machine, and applies the machine's faults to them. */
-export function createTalosContext(options: Pick<TalosContext, "machine" | "at" | "around" | "sleep" | "machines">): TalosContext {
+export function createTalosContext(
+  options: Pick<TalosContext, "machine" | "at" | "around" | "sleep" | "machines" | "roles">,
+): TalosContext {
   const { at, machine } = options;
   const { name, facts, system } = machine;
   const { faults } = system;
@@ -71,6 +76,10 @@ export function createTalosContext(options: Pick<TalosContext, "machine" | "at" 
     if (found !== from)
       throw fail(operation, "LO_TALOS_CERTIFICATE", "none", from === "running" ? "it is in maintenance" : "it has a configuration");
   };
+  const authorize = (operation: string, isAct: boolean): void => {
+    const call = { operation, isAct, version: system.running?.version ?? "" };
+    if (!options.roles().some((role) => roleAllows(role, call))) throw fail(operation, "LO_TALOS_AUTH", "none", "not authorized");
+  };
   const who = (): SystemInformation => ({
     ...(facts.uuid === undefined ? {} : { uuid: facts.uuid }),
     ...(facts.serial === undefined ? {} : { serial: facts.serial }),
@@ -85,6 +94,7 @@ export function createTalosContext(options: Pick<TalosContext, "machine" | "at" 
     endOf: (actor) => ends.get(actor),
     async read(operation, work, from = "running") {
       reach(operation, from);
+      if (from === "running") authorize(operation, false);
       return work();
     },
     async act(permit, verb, work, { from = "running", about = name } = {}) {
@@ -95,6 +105,7 @@ export function createTalosContext(options: Pick<TalosContext, "machine" | "at" 
       if ((facts.uuid !== undefined && uuid !== facts.uuid) || (facts.serial !== undefined && serial !== facts.serial))
         throw fail(verb, "LO_TALOS_IDENTITY", "none", `it says it is ${uuid ?? serial}`);
       await permit.gate();
+      if (from === "running") authorize(verb, true);
       options.around.reached({ machine: about, verb, run: permit.run });
       const answer = work();
       if (faults.losesAnswers) throw fail(verb, "LO_TALOS_UNREACHABLE", "unknown", "the connection ended before the answer");

@@ -345,6 +345,14 @@ describe("other machines", () => {
     expect([await end(nth()), box.writes.map(({ verb }) => verb)]).toEqual([expect.stringMatching(/^ok: repaired/), verbs]);
   });
 
+  test("os:operator reboots it, although that role may not read the boot id", async () => {
+    const { box, end, fail, nth, ports } = await start({ upTo: "reboot" });
+    const credential = { ...ports.talos.credential(), roles: ["os:operator"] };
+    ports.talos.credential = () => credential;
+    await fail({ xid: 119, curedBy: "reboot" });
+    expect([await end(nth()), box.did.reboot]).toEqual([expect.stringMatching(/^ok: repaired/), 1]);
+  });
+
   test("a control plane that etcd can spare is repaired", async () => {
     const { end, fail, nth, restarts } = await start({ count: 3, each: { role: "control-plane" } });
     await fail();

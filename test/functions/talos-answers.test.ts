@@ -164,3 +164,10 @@ test("a fake worker answers once a control plane is back, and a wiped control pl
   await clock.sleep(600_000);
   expect([await presence(), world.etcd.members.map(({ lost }) => lost)]).toEqual(["ours", [false, false, false]]);
 });
+
+test("a machine whose unattended install has not finished is not taken for installed", async () => {
+  const rig = await cluster({ worker: { disposable: true } });
+  rig.world.ports.talos.of(machine).unfinishedInstall = async () => ({ phase: "failed", error: "disk is full" });
+  const { reason } = await endOf(rig, await rig.say("rebuild-requested", { machine }));
+  expect(reason).toContain("its installation is in the phase failed: disk is full");
+});

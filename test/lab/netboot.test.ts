@@ -1,4 +1,4 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { configFor, createSite } from "./boot-site.ts";
 import type { RackMachine } from "./rack.ts";
 
@@ -97,29 +97,16 @@ test("a machine that is not armed boots its disk, even if it tries the network f
   expect(await starts()).toEqual({ how: "firmware", version: "v1.12.11" });
 });
 
-test("a machine whose configuration selects no disk is not installed, and says why", async () => {
+test("a machine whose configuration selects no disk is not installed, says why, and reboots", async () => {
   const site = await createSite([worker({ state: "blank" })], {
     config: (machine) => configFor(site.rack, machine, { serial: "NOT-THERE" }),
   });
   const { os } = site.rack.talos("w1");
+  const said = vi.spyOn(os, "say");
+  const pressed = vi.spyOn(os.host, "press");
   await site.arm("w1");
-  site.rack.host("w1").press("on", "finger");
-  await expect.poll(() => os.console.at(-1), poll).toContain("failed to install");
-  const why = "no disk found matching provided parameters: serial: NOT-THERE";
-  const talos = site.talos("w1");
-  expect(await talos.status()).toMatchObject({ stage: "installing" });
-  const lines: string[] = [];
-  for await (const line of talos.dmesg()) lines.push(line);
-  expect(lines.join("\n")).toContain(why);
-  const stop = new AbortController();
-  for await (const { fact } of talos.events({ from: "all" }, stop.signal)) {
-    if (fact.kind !== "sequence" || !fact.error) continue;
-    expect(fact).toMatchObject({ sequence: "install", error: { code: "fatal", message: expect.stringContaining(why) } });
-    break;
-  }
-  expect(os.storage.writes).toEqual([]);
-  expect((await talos.disks()).every(({ system }) => !system)).toBe(true);
-  // What is corrected is installed.
-  await talos.applyConfiguration(site.permit("w1", "apply-config"), configFor(site.rack, "w1"), { mode: "auto" });
-  await expect.poll(() => os.storage.writes, poll).toEqual(["install v1.13.9 on nvme0n1"]);
+  os.host.press("on", "finger");
+  await expect.poll(() => pressed.mock.calls, poll).toContainEqual(["reset", "talos"]);
+  expect(said).toHaveBeenCalledWith(expect.stringContaining("no disk found matching provided parameters: serial: NOT-THERE"));
+  expect([os.storage.writes, os.storage.system]).toEqual([[], undefined]);
 });

@@ -151,6 +151,7 @@ export async function createTalosApi(options: {
       service,
       method: name,
       minor,
+      version: os.running().version,
       roles: os.config === undefined ? undefined : (roles ?? []),
       controlPlane: roleNow() === "control-plane",
     });

@@ -14,6 +14,10 @@ export interface BootState {
   etcdFlag?: string | undefined;
   /** Why and when Talos gave up starting etcd. */
   etcdFailure?: { readonly message: string; readonly at: number } | undefined;
+  /** An etcd that crashes is between two starts. Tests set this. */
+  etcdAwaitsRestart?: boolean;
+  /** Of an UnattendedInstallConfig. */
+  install?: { readonly phase: string; readonly error?: string };
   /** The kubelet hangs until it is restarted. Tests set this. */
   kubeletHangs?: boolean;
   /** The lifecycle service holds its lock. */

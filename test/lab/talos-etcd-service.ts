@@ -12,6 +12,7 @@ export function etcdService(scene: LabScene): Partial<ServiceImpl<typeof Machine
   const quorum = (context: HandlerContext) => (etcd?.quorate() ? own(context) : hang(context.signal));
 
   return {
+    // Talos needs cri and an empty data directory, and answers before etcd starts (1.9.0 to 1.14: Bootstrap in v1alpha1_server.go).
     bootstrap({ recoverEtcd, recoverSkipHashCheck }) {
       if (os.faults.notReadyToBootstrap || !os.servicesRun()) refuse(Code.FailedPrecondition, "bootstrap is not available yet");
       if (!membership || membership.hasData()) refuse(Code.AlreadyExists, "etcd data directory is not empty");
@@ -64,6 +65,8 @@ export function etcdService(scene: LabScene): Partial<ServiceImpl<typeof Machine
       }
     },
     async etcdRecover(request, context) {
+      // It needs /var/lib (1.9.0 to 1.14: EtcdRecover in v1alpha1_server.go).
+      if (os.boot.volumeError) refuse(Code.FailedPrecondition, "etcd service is not ready for recovery yet");
       const chunks: Uint8Array[] = [];
       for await (const { bytes } of request) chunks.push(bytes);
       // A stream that was reset ends here as one that was sent whole does; the signal tells them apart.
@@ -79,6 +82,7 @@ export function etcdService(scene: LabScene): Partial<ServiceImpl<typeof Machine
       scene.effects.push("forfeit-leadership");
       return { messages: [{ member: etcd?.forfeit(name) ?? "" }] };
     },
+    // It removes the member, stops etcd and deletes its data before it answers (1.9.0 to 1.14: internal/pkg/etcd/etcd.go).
     async etcdLeaveCluster(_, context) {
       const { id } = await quorum(context);
       if (etcd?.members.length === 1) {

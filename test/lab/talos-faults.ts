@@ -4,7 +4,7 @@ export interface TalosFaults {
   locked: boolean;
   /** So many configurations are rejected, because the machine looks at another one. */
   busyApplies: number;
-  /** Every sequence is acknowledged, begins, and fails with these words. */
+  /** Every sequence is acknowledged, begins, and fails with these words. The reboot that should follow never comes. */
   sequenceFails: string | undefined;
   /** A drain, or the stop of the pods before a reboot, never ends: acknowledged, begun, and the machine stays up. */
   drainHangs: boolean;

@@ -20,6 +20,7 @@ const kinds: readonly LabKind[] = [
   kind("runtime", "ExtensionStatuses.runtime"),
   kind("runtime", "ImageFactorySchematics.runtime", { since: 14 }),
   kind("runtime", "BootIDs.runtime", { since: 14 }),
+  kind("runtime", "UnattendedInstallStatuses.runtime", { since: 14 }),
   kind("runtime", "SecurityStates"),
   kind("runtime", "MetaKeys.runtime"),
   kind("runtime", "KernelParamSpecs.runtime"),

@@ -1,5 +1,5 @@
 import { ConfigLoadErrorEventSchema } from "#adapters/os/talos/gen/events_pb.ts";
-import type { Clock } from "#events";
+import { type Clock, messageOf } from "#events";
 import type { StartHow } from "./host.ts";
 import { mountEphemeral, unknownFlag, waitForServices, writeUserFiles } from "./talos-boot.ts";
 import { readLabConfig } from "./talos-config.ts";
@@ -98,7 +98,23 @@ async function configured(life: Life, text: string): Promise<void> {
     storage.config = text;
     return await runServices(life);
   }
+  if (os.reading()?.install?.match !== undefined) return await installUnattended(life, text);
   os.begin("install", "kexec", { takesOver: true, work: () => install(life, text) });
+}
+
+/** A controller installs, not a sequence, so the stage is never `installing` (1.14: controllers/runtime/unattended_install.go). */
+async function installUnattended(life: Life, text: string): Promise<void> {
+  const { os } = life;
+  const { boot } = os;
+  os.enter("booting", false);
+  boot.install = { phase: "installing" };
+  try {
+    await install(life, text);
+    boot.install = { phase: "waiting-for-reboot" };
+    os.begin("reboot", "kexec", { takesOver: true });
+  } catch (error) {
+    boot.install = { phase: "failed", error: messageOf(error) };
+  }
 }
 
 /** The maintenance service waits up to 10 s for its open streams. Then a worker needs a certificate from a control plane. */
@@ -118,6 +134,8 @@ async function install(life: Life, text: string): Promise<void> {
   if (!slot) throw new Error(`failed to install: failed to pull ${wanted?.image}: not found`);
   os.say(`installing Talos ${slot.version} to disk /dev/${disk.id}`);
   os.storage.partition(disk.id);
+  // Any disk with a META partition is the system disk (1.9.0 to 1.14: controllers/block/system_disk.go).
+  os.storage.system = disk.id;
   await life.work(installMs);
   if (os.faults.installer !== 0) throw new Error(`failed to install: installer exited with ${os.faults.installer}`);
   os.storage.installed(disk.id, slot);

@@ -54,8 +54,9 @@ export function machineService(scene: LabScene): Partial<ServiceImpl<typeof Mach
       }
       scene.effects.push(`reset mode=${mode} ${labels.join("+") || "all"} ${userDisksToWipe.join("+")}`.trim());
       const work = () => {
-        // A failure to leave is logged, and the sequence continues.
-        if (graceful && etcd?.quorate()) membership?.leave();
+        // Unlike a failed drain, this ends the sequence before the wipe (1.9.0 to 1.14: Reset in v1alpha1_sequencer.go).
+        if (graceful && membership?.hasData() && !etcd?.quorate()) throw new Error("failed to leave cluster: etcdserver: no leader");
+        if (graceful) membership?.leave();
         if (mode !== ResetRequest_WipeMode.USER_DISKS) os.storage.wipe(labels);
         os.storage.wipeUserDisks(userDisksToWipe);
       };
@@ -78,6 +79,7 @@ export function machineService(scene: LabScene): Partial<ServiceImpl<typeof Mach
       const actorId = os.begin("upgrade", rebootMode === UpgradeRequest_RebootMode.POWERCYCLE ? "firmware" : "kexec", { work });
       return { messages: [{ ack: "Upgrade request received", actorId }] };
     },
+    // It switches the default entry, whichever system runs, and names no actor (1.9.0 to 1.14: Rollback in v1alpha1_server.go).
     rollback() {
       const other = os.storage.next === "a" ? "b" : "a";
       if (!os.slots[other]) refuse(Code.Unknown, "previous UKI not found");

@@ -38,7 +38,8 @@ export function createMembership(os: () => TalosOs, etcd: LabEtcd): TalosMembers
       for (;;) {
         const own = membership.own();
         if (own && !own.learner && etcd.quorate()) return;
-        // A machine without data removes the member that has its name, and joins. A removed member must be wiped first.
+        // A machine without data removes the member that has its name, and joins. A removed member must be wiped first
+        // (1.9.0 to 1.14: addMember in system/services/etcd.go).
         const free = !membership.hasData() && etcd.quorate();
         const old = free && etcd.members.find((member) => member.name === name());
         if (old) etcd.remove(old.id, "replace");

@@ -38,7 +38,7 @@ export function labResources(scene: {
   discovered: readonly DiscoveredMember[] | undefined;
 }): LabResource[] {
   const { os, minor, role, address } = scene;
-  const { disks, slots, system } = os.storage;
+  const { disks, system } = os.storage;
   const { factory = "factory.talos.dev", schematic, secureBoot = false, version } = os.running();
   const { identity, name, gpus } = os.host;
   const runtime = (type: string, id: string, spec: LabResource["spec"]) => ({ namespace: "runtime", type: `${type}.talos.dev`, id, spec });
@@ -78,6 +78,7 @@ export function labResources(scene: {
     link("dummy0", { kind: "dummy", hardwareAddr: "56:00:00:00:00:01", linkState: false }),
     ...os.host.macs.map((mac, index) => link(`eno${index + 1}`, { hardwareAddr: mac, permanentAddr: mac, driver: "igb" })),
     ...scene.services.map(({ id, healthy = false }) => runtime("Services.v1alpha1", id, { running: true, healthy, unknown: false })),
+    ...(os.boot.install ? [runtime("UnattendedInstallStatuses.runtime", "unattended-install", os.boot.install)] : []),
     ...kernelResources(os),
     ...(os.config === undefined
       ? []
@@ -123,9 +124,7 @@ export function labResources(scene: {
         }),
       ),
     ),
-    ...(system !== undefined && (slots.a || slots.b)
-      ? [runtime("SystemDisks.block", "system-disk", { diskID: system, devPath: `/dev/${system}` })]
-      : []),
+    ...(system !== undefined ? [runtime("SystemDisks.block", "system-disk", { diskID: system, devPath: `/dev/${system}` })] : []),
     ...(os.config === undefined
       ? []
       : [

@@ -28,6 +28,7 @@ interface Rule {
 const readers = ["os:operator", "os:reader"];
 const etcdReaders = [...readers, "os:etcd:backup"];
 
+/** As in Talos 1.9.6 to 1.14: internal/app/machined/pkg/system/services/machined.go. */
 const rules: Readonly<Record<string, Rule>> = {
   "machine.MachineService/Version": { roles: readers },
   "machine.MachineService/ApplyConfiguration": { maintenance: true },
@@ -57,17 +58,25 @@ const rules: Readonly<Record<string, Rule>> = {
   "cosi.resource.State/List": { roles: readers, maintenance: true },
 };
 
+const hasEarlyRules = /^v1\.(9\.[0-5]|10\.0)$/;
+const earlyRules: Readonly<Record<string, Rule>> = {
+  EtcdMemberList: { roles: readers },
+  EtcdStatus: { roles: ["os:operator"] },
+  EtcdAlarmList: { roles: ["os:operator"] },
+};
+
 /** Checks a call as this version of Talos does before it executes it. */
 export function demandAllowed(call: {
   service: string;
   method: string;
   minor: number;
+  version: string;
   /** `undefined`: the machine is in maintenance and nobody is authenticated. */
   roles: readonly string[] | undefined;
   controlPlane: boolean;
 }): void {
   const { method, minor, roles, service } = call;
-  const found = rules[`${service}/${method}`] ?? {};
+  const found = { ...rules[`${service}/${method}`], ...(hasEarlyRules.test(call.version) && earlyRules[method]) };
   if (minor < (found.from ?? 0)) refuse(Code.Unimplemented, `unknown service ${service}`);
   if (!roles && found.maintenance) return;
   if (!roles && minor < 13) {

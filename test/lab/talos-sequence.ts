@@ -14,7 +14,7 @@ export interface Sequence {
   readonly ending: "kexec" | "firmware" | "off";
   /** It cancels any sequence that runs. Without this, only a reboot does, and only a reboot or a reset. */
   readonly takesOver?: boolean;
-  /** If this throws, the sequence has failed, and the machine stays up. */
+  /** If this throws, the sequence has failed, and the machine reboots. */
   readonly work?: () => void | Promise<void>;
 }
 
@@ -40,7 +40,9 @@ export async function runSequence(life: Life, sequence: Sequence): Promise<void>
     os.enter(kinds[name].stage, true);
     await sequence.work?.();
   } catch (error) {
-    if (os.sequence === sequence) stop(life, sequence, Code.FATAL, error instanceof Error ? error.message : String(error));
+    if (os.sequence !== sequence) return;
+    stop(life, sequence, Code.FATAL, error instanceof Error ? error.message : String(error));
+    if (os.faults.sequenceFails === undefined) await rebootAfterFatalError(life);
   }
   if (signal.aborted || os.sequence !== sequence) return;
   os.events.emit(TaskEventSchema, { task: "stopAllServices" }, actor);
@@ -49,6 +51,13 @@ export async function runSequence(life: Life, sequence: Sequence): Promise<void>
   if (ending === "off") os.host.press("graceful-off", "talos");
   else if (ending === "kexec" && os.slots[os.storage.next]) os.host.kexec();
   else os.host.press("reset", "talos");
+}
+
+/** As in Talos 1.9.0 to 1.14: internal/app/machined/main.go. */
+async function rebootAfterFatalError({ os, pause }: Life): Promise<void> {
+  os.enter("rebooting", true);
+  await pause(10_000);
+  os.host.press("reset", "talos");
 }
 
 function takeLock(life: Life, sequence: Sequence): boolean {

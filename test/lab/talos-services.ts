@@ -45,6 +45,8 @@ function etcd(scene: LabScene): LabService {
   if (etcdFlag !== undefined) {
     const usage = "Usage:\n\n  etcd [flags]\n    Start an etcd server.";
     const log = [`flag provided but not defined: -${etcdFlag}`, usage];
+    // Only a service in the state Running has a resource (1.9.0 to 1.14: controllers/v1alpha1/service.go).
+    if (scene.os.boot.etcdAwaitsRestart) return { id, state: "Waiting", events: [crash(scene, id, 2, usage)], log };
     return { id, state: "Running", events: [crash(scene, id, 2, usage), started(id)], log };
   }
   if (scene.membership?.own()) return healthy(id);

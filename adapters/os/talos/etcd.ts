@@ -5,7 +5,7 @@ import type { DeadMember, EtcdAlarm, TalosEtcd, TalosReceipt } from "../port.ts"
 import { sent } from "./acts.ts";
 import { type Client, checkedMessage, onlyMessage } from "./client.ts";
 import { answerOf, talosError } from "./failures.ts";
-import { EtcdMemberAlarm_AlarmType as Alarm, MachineService } from "./gen/machine_pb.ts";
+import { EtcdMemberAlarm_AlarmType as Alarm, MachineService, type ServiceInfo } from "./gen/machine_pb.ts";
 import { getResource } from "./resources.ts";
 import { flag } from "./spec.ts";
 
@@ -21,7 +21,7 @@ const alarmNames: Readonly<Record<number, EtcdAlarm["alarm"]>> = { [Alarm.NOSPAC
 export function createEtcd(client: Client, timeoutMs: number, longMs: number): TalosEtcd {
   const { ask } = client;
   return {
-    running: async (signal) => flag((await getResource(ask, service, { operation: "etcd service", signal }))?.running),
+    running: (signal) => hasStarted(client, signal),
     failure: (signal) => readFailure(client, signal),
     members: (signal) =>
       ask(MachineService, { operation: "etcd members", timeoutMs, signal }, async (calls, options) =>
@@ -77,13 +77,25 @@ export function createEtcd(client: Client, timeoutMs: number, longMs: number): T
   };
 }
 
-const readFailure = ({ ask }: Client, signal: AbortSignal | undefined): Promise<string | undefined> =>
-  ask(MachineService, { operation: "service etcd", signal }, async (calls, options) => {
-    const etcd = onlyMessage(await calls.serviceList({}, options)).services.find(({ id }) => id === "etcd");
-    if (etcd?.state !== "Failed") return undefined;
-    const { msg = "Talos gives no reason", ts } = etcd.events?.events.at(-1) ?? {};
-    return `${msg.slice(0, 300)}${ts ? ` (${timestampDate(ts).toJSON()})` : ""}`;
-  });
+const readService = ({ ask }: Client, signal: AbortSignal | undefined): Promise<ServiceInfo | undefined> =>
+  ask(MachineService, { operation: "service etcd", signal }, async (calls, options) =>
+    onlyMessage(await calls.serviceList({}, options)).services.find(({ id }) => id === "etcd"),
+  );
+
+/** After each crash the resource is gone for 5 s. Such an etcd has its data, and must not look like one that waits for a bootstrap. */
+async function hasStarted(client: Client, signal: AbortSignal | undefined): Promise<boolean> {
+  if (flag((await getResource(client.ask, service, { operation: "etcd service", signal }))?.running)) return true;
+  const etcd = await readService(client, signal);
+  if (etcd?.state === "Running") return true;
+  return etcd?.state === "Waiting" && (etcd.events?.events.some(({ msg }) => msg.includes("going to restart")) ?? false);
+}
+
+async function readFailure(client: Client, signal: AbortSignal | undefined): Promise<string | undefined> {
+  const etcd = await readService(client, signal);
+  if (etcd?.state !== "Failed") return undefined;
+  const { msg = "Talos gives no reason", ts } = etcd.events?.events.at(-1) ?? {};
+  return `${msg.slice(0, 300)}${ts ? ` (${timestampDate(ts).toJSON()})` : ""}`;
+}
 
 /** Well below the largest message that Talos accepts. */
 const chunkBytes = 1024 * 1024;

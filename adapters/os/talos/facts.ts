@@ -1,6 +1,6 @@
 import { Code, ConnectError } from "@connectrpc/connect";
 import { present } from "#events";
-import type { Extension, MachineStage, MachineStatus, SystemInformation, TalosMember, TalosNode } from "../port.ts";
+import type { Extension, MachineStage, MachineStatus, SystemInformation, TalosMember, TalosNode, UnfinishedInstall } from "../port.ts";
 import { type Ask, type Call, checkedMessage } from "./client.ts";
 import { talosError } from "./failures.ts";
 import { State } from "./gen/cosi_pb.ts";
@@ -130,6 +130,19 @@ export async function readSystem(ask: Ask, signal: AbortSignal | undefined): Pro
     manufacturer: text(spec.manufacturer),
     product: text(spec.productName),
   });
+}
+
+/** Reads the state of an unattended installation; `undefined` if there is none, or it has finished. */
+export async function readUnfinishedInstall(
+  ask: Ask,
+  machine: string,
+  signal: AbortSignal | undefined,
+): Promise<UnfinishedInstall | undefined> {
+  if (!since((await readVersion(ask, machine, signal)).tag, 14)) return undefined;
+  const spec = await getResource(ask, runtime("UnattendedInstallStatuses", "unattended-install"), { operation: "install status", signal });
+  // Talos omits the first phase.
+  const phase = text(spec?.phase) ?? "pending";
+  return !spec || phase === "installed" ? undefined : { phase, ...present({ error: text(spec.error)?.slice(0, 300) }) };
 }
 
 /** The name and addresses that the kubelet is started with. */

@@ -16,6 +16,7 @@ import {
   readSchematic,
   readStatus,
   readSystem,
+  readUnfinishedInstall,
   readUpgradePending,
   readUptimeMs,
 } from "./facts.ts";
@@ -116,6 +117,7 @@ export function createMachine(options: MachineOptions): { readonly talos: Talos;
     services: (signal) => readServices(ask, clock, signal),
     bootErrors: (signal) => readBootErrors(client, signal),
     unappliedSettings: (signal) => readUnappliedSettings(client, signal),
+    unfinishedInstall: (signal) => readUnfinishedInstall(ask, machine, signal),
     lastUpgrade: (signal) => readLastUpgrade(client, signal),
     upgradePending: (signal) => readUpgradePending(ask, signal),
     system: (signal) => system(ask, signal),

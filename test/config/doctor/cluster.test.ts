@@ -112,6 +112,8 @@ test("reports a read-only talosconfig, an expired one, and machines that do not 
   const keep = (text: string) => writeFileSync(join(folder, "talosconfig"), text);
   keep(rack.authority.talosconfig(["os:reader"]));
   expect(complaints(await ask())).toEqual(["warning talos/role: os:reader: Lightsout can read machines, but not change them"]);
+  keep(rack.authority.talosconfig(["os:operator"]));
+  expect(complaints(await ask())).toEqual([expect.stringContaining("os:operator: Lightsout can restart services, reboot, shut down")]);
   keep(rack.authority.talosconfig(["os:admin"], { days: [-10, -1] }));
   expect(one(await ask(), "talos", "talosconfig")).toMatchObject({ result: "failure", seen: expect.stringContaining("expired on") });
   keep(rack.talosconfig);

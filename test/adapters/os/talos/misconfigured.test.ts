@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { findFailedTask } from "#adapters/os/talos/boot-errors.ts";
 import { kubeletOf } from "#test/lab/talos-kubelet.ts";
 import { mistakes, reboot, rigWith, workerWith } from "./misconfigured.ts";
-import { type Rig, until } from "./rig.ts";
+import { createRig, type Rig, until } from "./rig.ts";
 
 const reasons = async ({ machine }: Rig) =>
   (await machine.services()).flatMap(({ healthy, message }) => (healthy === false ? message : []));
@@ -88,4 +88,38 @@ test.each([
     ...[` * ${error}`, "", "[talos] controller failed", "its second line"].map(user),
   ];
   expect(await findFailedTask(log)).toMatchObject({ message: `1 error occurred: * ${error}`, isConfiguration });
+});
+
+test("an etcd that keeps crashing counts as started between its starts", async () => {
+  const rig = await rigWith(mistakes.etcd);
+  await reboot(rig);
+  rig.os.boot.etcdAwaitsRestart = true;
+  expect(await rig.machine.etcd.running()).toBe(true);
+});
+
+test("an unattended install that has not finished looks like a boot from the disk, except for its own status", async () => {
+  const { machine, os } = await createRig({ version: "v1.14.0", maintenance: true });
+  os.faults.installer = 1;
+  os.configure(`${workerWith()}---\nkind: UnattendedInstallConfig\nprovisioning: {diskSelector: {match: 'disk.transport == "nvme"'}}\n`);
+  await until(async () =>
+    expect(await machine.unfinishedInstall()).toEqual({ phase: "failed", error: expect.stringContaining("exited with 1") }),
+  );
+  expect([(await machine.status()).stage, (await machine.disks())[0].system]).toEqual(["booting", true]);
+});
+
+test.each(["v1.9.6", "v1.14.0"])("an installed %s has no unfinished install", async (version) => {
+  expect(await (await createRig({ version })).machine.unfinishedInstall()).toBeUndefined();
+});
+
+test("a graceful reset without quorum reboots the machine and wipes nothing", async () => {
+  const { box, machine, os, permit } = await rigWith("machine: {type: controlplane}\n");
+  box.etcd?.join("m2", () => false);
+  await machine.reset(permit("os-reset"), { graceful: true, reboot: false, wipe: { what: "system-disk" } });
+  await until(() => expect(os.boots).toHaveLength(2));
+  expect(os.storage.writes).toEqual([]);
+});
+
+test("os:reader may not read etcd's status before Talos 1.9.6", async () => {
+  const { machine } = await rigWith(mistakes.etcd, { version: "v1.9.5", roles: ["os:reader"] });
+  await expect(machine.etcd.status()).rejects.toMatchObject({ code: "LO_TALOS_AUTH" });
 });
