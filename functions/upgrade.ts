@@ -10,6 +10,7 @@ import { movedText } from "./fragments/moved.ts";
 import { startNewSystem } from "./fragments/new-system.ts";
 import { uncordon, untaint } from "./fragments/service.ts";
 import { renewSnapshot, snapshotIfIndispensable } from "./fragments/small-cluster.ts";
+import { failIfMisconfigured } from "./fragments/talos-health.ts";
 import { requireServing, requireUpgraded, waitForOutcome } from "./fragments/upgrade.ts";
 import { wakeAndPlan } from "./fragments/upgrade-plan.ts";
 import { changingPorts } from "./fragments/wake-first.ts";
@@ -65,6 +66,7 @@ export default defineFunction(
       await untaint(machine, step, ports);
       await (outcome.is === "upgraded" ? returnChecked(proof, "after", step, ports) : uncordon(machine, step, ports));
     }
+    if (outcome.is === "lost") await failIfMisconfigured(machine, step, ports);
     await requireUpgraded(machine, outcome, target, step);
     const proven = () => ({ profile: ports.configs.declared(machine).profile, version: target.version, schematic: target.schematic });
     if (ports.policy.scale.size > 0) await step.run("sleepers may wake with this system", () => ports.capacity.noteProven(proven()));

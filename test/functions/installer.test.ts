@@ -77,3 +77,12 @@ test("an installer that somebody else has started is not interrupted", async () 
   expect(box.did).toMatchObject({ upgrade: 0, reboot: 0 });
   await inService(rig);
 });
+
+test("no power cycle is offered if the configuration stops the boot after an upgrade", async () => {
+  const { rig, box, request } = await start();
+  box.system.configuration += "\nbadFile: /etc/multipath.conf\n";
+  const { reason, status } = await endOf(rig, await request());
+  expect([status, reason]).toEqual(["failed", expect.stringContaining("cannot boot with its configuration")]);
+  expect(reason).not.toContain("power cycle");
+  expect(box.did.off).toBe(0);
+});
