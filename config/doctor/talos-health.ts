@@ -1,4 +1,5 @@
 import type { TalosMachines } from "#adapters/os/port.ts";
+import { shellWord } from "#events";
 import { readTalosHealth } from "#functions/probes/talos-health.ts";
 import { correctionAdvice, misconfigurationOf, talosFault } from "#functions/rules/talos-health.ts";
 import type { MachineConfig } from "../schema/schema.ts";
@@ -13,7 +14,8 @@ export function checkTalosHealth({ name, role, talos }: MachineConfig, all: Talo
     const fault = talosFault(health);
     const mistake = misconfigurationOf(health);
     if (mistake) return [failure(check, fault ?? mistake.error, correctionAdvice(name, talos?.version !== undefined))];
-    if (fault !== undefined) return [failure(check, fault, `If the machine is restarting, wait. Otherwise: lightsout why ${name}`)];
+    if (fault !== undefined)
+      return [failure(check, fault, `If the machine is restarting, wait. Otherwise: lightsout why ${shellWord(name)}`)];
     return [ok(check, role === "control-plane" ? "Talos is running, and the etcd member is healthy" : "Talos is running")];
   });
 }

@@ -124,7 +124,9 @@ function withoutRestarts(entry: NewEntry, misconfigured: readonly Diagnosed[]): 
     names.flatMap((name) => [`lightsout recover ${name}`, `lightsout power cycle ${name}`, `lightsout power cycle ${name} --hard`]),
   );
   const others = entry.commands.filter((command) => !restarts.has(command));
-  return others.length === entry.commands.length ? entry : { ...entry, commands: [...new Set([`lightsout why ${names[0]}`, ...others])] };
+  return others.length === entry.commands.length
+    ? entry
+    : { ...entry, commands: [...new Set([`lightsout why ${shellWord(names[0] ?? "")}`, ...others])] };
 }
 
 function needsPerson({ diagnosis, facts }: Diagnosed): boolean {

@@ -247,3 +247,13 @@ test("a repair that is requested right after the kubelet has stopped does not ca
   await rig.until("it looks silent", async () => (await diagnosis())?.code === "silent");
   expect([(await run("repair-requested")).status, done().restarts]).toEqual(["ok", ["kubelet"]]);
 });
+
+test.for(mistakes)("the advised config apply returns a machine that is quarantined with %s", async ([line, name]) => {
+  const { box, entries, pass, rig, run } = await misconfigured(line, name);
+  await run("power-cycle");
+  const rollout = await rig.say("config-rollout-requested", { machines: [name] });
+  await rig.answer(rollout, true);
+  expect(await rig.ended(rollout)).toBe("ok");
+  await pass(5);
+  expect([box.isReady(), box.node.unschedulable, await entries()]).toEqual([true, false, []]);
+});
