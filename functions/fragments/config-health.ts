@@ -1,8 +1,8 @@
-import type { TalosService } from "#adapters/os/port.ts";
 import { DeviceError, explain, listed } from "#events";
 import type { Ports } from "../define.ts";
 import { isServing, nodeWithGpus } from "../gpus/offered.ts";
-import { hasCrashed } from "../rules/talos-health.ts";
+import { readTalosHealth } from "../probes/talos-health.ts";
+import { bootErrorText, serviceText } from "../rules/talos-health.ts";
 import { type Comparing, runningFingerprint } from "./config-change.ts";
 import { etcdNow } from "./etcd.ts";
 
@@ -16,28 +16,23 @@ export function unlessUnreadable(error: unknown): undefined {
   throw error;
 }
 
-/** Whether a service has crashed or fails its health check. */
-export const isFailing = (service: TalosService): boolean => hasCrashed(service) || service.healthy === false;
-
 /** Why Talos is not running and ready, in its own words and without configuration values; `null` if it is. */
 export async function talosFlaw(machine: string, ports: Comparing, signal: AbortSignal): Promise<string | null> {
   const talos = ports.talos.of(machine);
   const { ready, stage, unmet } = await talos.status(signal);
   if (stage === "running" && ready) return null;
-  const [errors = [], services = [], running] = await Promise.all([
-    stage === "booting" ? talos.bootErrors?.(signal).catch(unlessUnreadable) : undefined,
-    talos.services?.(signal).catch(unlessUnreadable),
+  const [{ bootErrors = [], pending = [], services }, running] = await Promise.all([
+    readTalosHealth(talos, ports.inventory.machine(machine).role, signal),
     talos.configuration(signal),
   ]);
-  const quote = ({ message = "not healthy", name }: Pick<TalosService, "message" | "name">): string =>
-    `${name}: ${ports.configs.redact?.(message, running) ?? message}`;
   const fromCauseToSymptom = [
-    errors.map(quote),
-    services.filter(hasCrashed).map(quote),
+    bootErrors.map(bootErrorText),
+    services.map(serviceText),
+    pending.map(serviceText),
     unmet.map(({ reason }) => reason),
-    services.filter(({ state }) => state === "Waiting").map(quote),
   ];
-  const reasons = fromCauseToSymptom.find((some) => some.length > 0)?.join("; ");
+  const quoted = fromCauseToSymptom.find((some) => some.length > 0)?.join("; ") ?? "";
+  const reasons = ports.configs.redact?.(quoted, running) ?? quoted;
   return `its Talos is ${stage}${ready ? "" : ", not ready"}${reasons ? ` (${reasons.slice(0, maxReasonLength)})` : ""}`;
 }
 

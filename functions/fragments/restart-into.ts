@@ -1,10 +1,12 @@
 import { DeniedError, explain, isDecidedByPerson, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
+import { readTalosHealth } from "../probes/talos-health.ts";
 import { restorePrefix, storeStep } from "../rules/journals.ts";
+import { hasCrashed, misconfigurationOf } from "../rules/talos-health.ts";
 import { onDisk } from "./apply-config.ts";
 import { type Proof, returnChecked } from "./checks.ts";
 import { fingerprintOf, runningFingerprint } from "./config-change.ts";
-import { isFailing, newlyUnapplied, talosFlaw, unlessUnreadable } from "./config-health.ts";
+import { newlyUnapplied, talosFlaw, unlessUnreadable } from "./config-health.ts";
 import type { Applying } from "./config-trial.ts";
 import { actWhenDrained } from "./drained.ts";
 import { forfeitLeadership } from "./etcd.ts";
@@ -94,11 +96,11 @@ function watchBoot(machine: string, oldBootId: string, ports: RestartPorts): (si
   return async (signal) => {
     const boot = await newBoot(machine, oldBootId, ports, signal);
     if (!boot || boot.isFinished) return boot;
-    const talos = ports.talos.of(machine);
-    if ((await talos.bootErrors?.(signal))?.some(({ isConfiguration }) => isConfiguration)) return boot;
+    const health = await readTalosHealth(ports.talos.of(machine), ports.inventory.machine(machine).role, signal);
+    if (health.bootErrors?.some(({ isConfiguration }) => isConfiguration)) return boot;
     firstSeenAt ??= ports.history.now();
     if (ports.history.now() - firstSeenAt < failingMs) return undefined;
-    return (await talos.services?.(signal))?.some(isFailing) ? boot : undefined;
+    return misconfigurationOf(health) || health.services.some(hasCrashed) ? boot : undefined;
   };
 }
 
