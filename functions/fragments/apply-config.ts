@@ -2,7 +2,7 @@ import type { ApplyOptions } from "#adapters/os/port.ts";
 import { type Act, type Permit, RefusedError } from "#events";
 import type { Ports } from "../define.ts";
 import { type Comparing, type ConfigChange, fingerprintOf, wantedFor } from "./config-change.ts";
-import { asRefusal } from "./steps.ts";
+import { asRefusal, onlyIf } from "./steps.ts";
 
 /**
  * Sends a machine the configuration that `next` makes of the running one. If `next` returns `undefined`, nothing is sent. Every change of a
@@ -30,13 +30,30 @@ const changedSince = (machine: string) =>
     hint: `See the new difference with: lightsout config apply ${machine} --plan`,
   });
 
-/** Makes the approved configuration. Its secrets are in no journal, so it is composed again. */
-export const approved = (machine: string, change: ConfigChange, ports: Comparing) => async (running: string, signal: AbortSignal) => {
-  const wanted = await wantedFor(machine, running, ports, signal);
-  const isSame = fingerprintOf(machine, running, ports) === change.from && fingerprintOf(machine, wanted, ports) === change.to;
-  if (!isSame) throw changedSince(machine);
-  return wanted;
-};
+/**
+ * An act that sends the approved configuration. Its secrets are in no journal, so it is composed again. That takes many reads, and happens
+ * before the act, where a timeout is retried.
+ */
+export function withApproved(
+  machine: string,
+  change: ConfigChange,
+  ports: Comparing,
+  actWith: (next: (running: string) => string) => Act,
+): Act {
+  let composed: { readonly running: string; readonly wanted: string } | undefined;
+  const compose = async (signal: AbortSignal): Promise<void> => {
+    const running = await ports.talos.of(machine).configuration(signal);
+    const wanted = await wantedFor(machine, running, ports, signal);
+    const isSame = fingerprintOf(machine, running, ports) === change.from && fingerprintOf(machine, wanted, ports) === change.to;
+    if (!isSame) throw changedSince(machine);
+    composed = { running, wanted };
+  };
+  const next = (running: string): string => {
+    if (composed?.running !== running) throw changedSince(machine);
+    return composed.wanted;
+  };
+  return onlyIf(compose, actWith(next));
+}
 
 /** What all acts that send a configuration share. */
 export const actOn = (machine: string) =>
@@ -67,4 +84,4 @@ export function onDisk(
 
 /** Writes the approved configuration to the disk, for the next boot. */
 export const stage = (machine: string, change: ConfigChange, ports: Comparing): Act =>
-  onDisk(machine, change, { mode: "staged", next: approved(machine, change, ports) }, ports);
+  withApproved(machine, change, ports, (next) => onDisk(machine, change, { mode: "staged", next }, ports));

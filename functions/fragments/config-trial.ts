@@ -13,7 +13,7 @@ import {
 import type { Ports } from "../define.ts";
 import { isOnTrial, trialMinutes } from "../fleet/trials.ts";
 import { storeStep, trialStep } from "../rules/journals.ts";
-import { actOn, approved, onDisk, sendConfiguration } from "./apply-config.ts";
+import { actOn, onDisk, sendConfiguration, withApproved } from "./apply-config.ts";
 import { type ConfigChange, fingerprintOf, runningFingerprint } from "./config-change.ts";
 import { flawOf, type HealthPorts, newlyUnapplied, otherConfiguration, ownFlaw, unlessUnreadable } from "./config-health.ts";
 import { uncordon } from "./service.ts";
@@ -51,14 +51,13 @@ export async function untilTrialsEnd(machines: () => readonly string[], step: St
 }
 
 /** A second trial would make Talos revert to the first, so none is sent while the machine runs the new configuration. */
-function onTrial(machine: string, change: ConfigChange, ports: TrialPorts): Act {
-  const { from, to } = change;
+function onTrial(machine: string, { from, to }: ConfigChange, approved: (running: string) => string, ports: TrialPorts): Act {
   const look = async (signal: AbortSignal): Promise<Observation> => {
     const now = await runningFingerprint(machine, ports, signal);
     return { is: now === to ? "done" : "not-done", seen: `it runs the configuration ${now}` };
   };
   const next = async (running: string, signal: AbortSignal): Promise<string> => {
-    const text = await approved(machine, change, ports)(running, signal);
+    const text = approved(running);
     const bootId = await ports.talos.of(machine).bootId(signal);
     // Recorded before the request, so that no crash leaves a trial unknown.
     await ports.restrictions.trials?.set(machine, { from, to, bootId, startedAt: ports.history.now() }).catch((error: unknown) => {
@@ -88,7 +87,8 @@ const closeTrial = (machine: string, step: Step, { restrictions }: TrialPorts): 
 /** Puts a configuration on trial, and stores it once the machine serves with it. Otherwise waits for Talos's revert, and throws. */
 export async function tryThenKeep(applying: Applying, step: Step, ports: TrialPorts): Promise<void> {
   const { change, isCorrection, machine, unapplied } = applying;
-  await step.act(trialStep, onTrial(machine, change, ports));
+  const trial = withApproved(machine, change, ports, (approved) => onTrial(machine, change, approved, ports));
+  await step.act(trialStep, trial);
   // Kubernetes takes 50 seconds to notice a kubelet that has gone.
   await step.sleep("let it take effect", "1m", { since: trialStep });
   const flaw = async (signal: AbortSignal): Promise<string | null> => {

@@ -18,6 +18,7 @@ import {
   whileLeading,
 } from "#events";
 import type { Ports } from "../define.ts";
+import { isOnTrial, type Trial, trialKey } from "../fleet/trials.ts";
 import { gpuNeedOf, trackRequest } from "../gpus/repair-needs.ts";
 import { type RebootRequest, requestKey } from "../gpus/repairs.ts";
 import { repairsGpus } from "../rules/gpu-repair.ts";
@@ -82,7 +83,8 @@ function createRound(runtime: RuntimeContext, ports: Watching) {
       const diagnosis = diagnoses.get(machine);
       const tried = diagnosis && (seen.get(repairKey(machine))?.value as RepairRecord | undefined);
       const holder = claims.get(key)?.value;
-      const mayRepair = diagnosis && (!isBusy(holder) || yielding.includes(holder?.function ?? ""));
+      const trial = seen.get(trialKey(machine))?.value as Trial | undefined;
+      const mayRepair = diagnosis && !isOnTrial(trial, clock.now()) && (!isBusy(holder) || yielding.includes(holder?.function ?? ""));
       const ofSickness = mayRepair ? sickNeedOf(machine, diagnosis, { tried, gpus: record }, ports) : undefined;
       const ofGpus = node && node.ready !== "unknown" && !isBusy(holder) ? gpuNeedOf(machine, node, known, ports) : undefined;
       if (!(ofSickness ?? ofGpus) || entry?.want === "off" || entry?.quarantine) return void judged.delete(machine);

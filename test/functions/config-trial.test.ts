@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { startConfigSite } from "./config-site.ts";
 import { nothing } from "./repair/site.ts";
 
@@ -104,4 +104,30 @@ test("no trial is sent that cannot be recorded, and you are notified", async () 
   await site.apply(one);
   await site.pass(20);
   expect([site.box.did.apply, JSON.stringify(await site.entries())]).toEqual([0, expect.stringContaining("the disk is full")]);
+});
+
+test("a kubelet that dies in a cancelled trial is repaired only after the trial", async () => {
+  const site = await startConfigSite({ repair: "power-cycle" });
+  site.declare(["label: a"]);
+  const run = await site.apply(one);
+  await site.onTrial();
+  site.box.sickness.begin("dead-kubelet");
+  await site.rig.say("run-cancel-requested", { run });
+  await site.pass(6.5);
+  expect(site.done()).toEqual(nothing);
+  await site.pass(10);
+  expect([site.done().restarts, site.serves()]).toEqual([["kubelet"], true]);
+});
+
+test("a timeout while the approved configuration is composed is retried", async () => {
+  const site = await startConfigSite();
+  site.declare(["label: a"]);
+  const { run } = await site.plan(one);
+  const { render } = site.rig.world.configs;
+  const slowly = (...given) => site.pass(0.5).then(() => render(...given));
+  // The first call compares, and the second is for the trial.
+  vi.spyOn(site.rig.world.configs, "render").mockImplementationOnce(render).mockImplementationOnce(slowly);
+  await site.rig.answer(run, true);
+  const { reason, status } = await site.end(run);
+  expect([status, site.box.did.apply], reason).toEqual(["ok", 2]);
 });
