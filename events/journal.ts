@@ -5,6 +5,7 @@ import { explain, LightsoutError, TerminalError } from "./errors.ts";
 import type { Json } from "./json.ts";
 import type { ActVerb } from "./runtime/permit.ts";
 import { type EventStore, encodeToken } from "./store.ts";
+import { type Uptime, uptimeOf } from "./uptime.ts";
 
 /** The id of the run that a function starts for an event. */
 export const runIdOf = (site: string, functionId: string, source: string, id: string): string => stableId(site, functionId, source, id);
@@ -197,7 +198,7 @@ export type Fact =
     };
 
 /** A fact with its writer. If a response of the store was lost, `id` shows whether a stored entry is our own. */
-export type Entry = Fact & { readonly v: number; readonly id: string; readonly by: string; readonly at: number };
+export type Entry = Fact & { readonly v: number; readonly id: string; readonly by: string; readonly at: number; readonly uptime?: Uptime };
 
 /** Another worker owns the run now: stop, touch nothing, acknowledge nothing. */
 export class RunLostError extends LightsoutError {
@@ -281,7 +282,14 @@ export function createJournal(options: {
     last: () => last,
     stillOurs: async () => !signal.aborted && (await store.log.read("journal", subject, { after: last, limit: 1 })).length === 0,
     async append(fact) {
-      const entry: Entry = { ...withShortTexts(fact), v: journalFormat, id: randomUUID(), by: worker, at: clock.now() };
+      const entry: Entry = {
+        ...withShortTexts(fact),
+        v: journalFormat,
+        id: randomUUID(),
+        by: worker,
+        at: clock.now(),
+        uptime: uptimeOf(clock),
+      };
       for (let attempt = 0; ; attempt += 1) {
         // Code that still runs after its run was lost or has ended must not write any more.
         if (signal.aborted || isFinished(entries)) throw new RunLostError(run);

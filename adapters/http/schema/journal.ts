@@ -33,7 +33,13 @@ const storedEvent = component<CloudEvent>()(
 );
 
 /** The fields of every entry. */
-const written = { v: z.int(), id: z.string(), by: z.string(), at: z.number().describe("milliseconds since 1970, on its writer's clock") };
+const written = {
+  v: z.int(),
+  id: z.string(),
+  by: z.string(),
+  at: z.number().describe("milliseconds since 1970, on its writer's clock"),
+  uptime: z.strictObject({ boot: z.string(), ms: z.number() }).exactOptional().describe("the monotonic clock of its writer's host"),
+};
 
 const entryOf = <const Is extends string, Shape extends z.ZodRawShape>(is: Is, shape: Shape) =>
   z.strictObject({ is: z.literal(is), ...shape, ...written });
