@@ -48,7 +48,7 @@ async function measureFleet({ ports, runtime, stopFile }: Sources): Promise<Flee
   if (!(await runtime.store.health()).ok) return undefined;
   const store = await picture.read();
   const { members, now } = await ports.capacity.fleet();
-  const { freeze, holds } = activeSettings(await picture.records("settings"), now);
+  const { freeze, holds } = activeSettings(await picture.records("settings"), now, clock);
   const factsOf = await readFacts({ ports, runtime }, { nodes: nodesSeen(ports.cluster) });
   const all = [...members.values()];
   const records = await picture.records("seen");
@@ -57,7 +57,7 @@ async function measureFleet({ ports, runtime, stopFile }: Sources): Promise<Flee
   return {
     machines,
     runs: await createRuns(store).open(),
-    attention: await createAttention(store, clock).all(),
+    attention: runtime.localProblems.addTo(await createAttention(store, clock).all()),
     frozen: (stopFile() ?? freeze) !== undefined,
     holds: holds.length,
     readAt: await powerReadSince(store),

@@ -171,7 +171,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
       return [...(records?.values() ?? [])].map(({ value }) => value);
     };
     const open = (await seen<Partial<RunSummary>>("runs")).filter(({ run }) => run !== undefined);
-    const attention = await seen<AttentionEntry>("attention");
+    const attention = runtime.localProblems.addTo(await seen<AttentionEntry>("attention"));
     const waiting = (what: AttentionEntry["severity"]) => attention.filter(({ severity }) => severity === what).length;
     return {
       ok: detail.ok,

@@ -43,7 +43,7 @@ export function createBoard(sources: ScreenSources): () => Promise<Board> {
     const ended = new Set(finished.map(({ id }) => id));
     const open = (await createRuns(memory).open()).filter(({ run }) => !ended.has(run));
     const [fleet, capacity] = await Promise.all([ports.capacity.fleet(), readCapacity()]);
-    const { holds } = activeSettings(await picture.records("settings"), fleet.now);
+    const { holds } = activeSettings(await picture.records("settings"), fleet.now, clock);
     const machines = await readTiles(sources, { ...fleet, load: fleet.load ?? lastLoad() }, open);
     const lost = new Set(machines.filter((tile) => tile.lost).map(({ id }) => id));
     const urgency = ({ machine = "" }: QuestionCard) => Number(lost.has(machine));
@@ -64,7 +64,7 @@ export function createBoard(sources: ScreenSources): () => Promise<Board> {
         fleet,
       ),
       questions: (await readCards(open, fleet)).toSorted((a, b) => urgency(b) - urgency(a) || a.at - b.at),
-      attention: (await createAttention(memory, clock).all()).filter(({ id }) => !id.startsWith("question/")),
+      attention: runtime.localProblems.addTo(await createAttention(memory, clock).all()).filter(({ id }) => !id.startsWith("question/")),
       next: upcoming(fleet.now, holds, capacity, scheduled(fleet.now)),
       pending: pendingWork(fleet.load),
       history: await siteHistory(runtime),
