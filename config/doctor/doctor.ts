@@ -27,7 +27,7 @@ import { checkNode } from "./node.ts";
 import { checkOpenRuns } from "./open-runs.ts";
 import { checkNotifications } from "./people.ts";
 import { checkNightwatch, checkScale, findSleepers } from "./scale.ts";
-import { checkServer, findRunning, listenOf, type Running, readPins, readSleepers, servesSite } from "./server.ts";
+import { checkServer, findRunning, listenOf, type Running, readMayAct, readPins, readSleepers, servesSite } from "./server.ts";
 import { checkSnapshots } from "./snapshots.ts";
 import { checkStorage } from "./storage.ts";
 import { checkStore } from "./store.ts";
@@ -110,7 +110,7 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
       ...of("talos", talos.findings),
       ...of("etcd", await checkEtcd(config, inventory, cluster, withinMs)),
       ...of("ups", await findings("reading", withinMs, (signal) => checkUps(config, signal))),
-      ...of("people", await checkNotifications(config, withinMs)),
+      ...of("people", await checkNotifications(config, withinMs, runs && (await readMayAct(running, env.LIGHTSOUT_TOKEN)))),
       ...of("mqtt", await findings("broker", withinMs, (signal) => checkMqtt(config, signal))),
       ...of("BMC events", await findings("receiver", withinMs, () => checkReceiver(config, runs, now()))),
       ...of("netboot", netboot),

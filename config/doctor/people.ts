@@ -6,11 +6,16 @@ import { notifyPolicyOf } from "../wire/notifier.ts";
 import { openChats } from "../wire/people.ts";
 import { type Finding, failure, findings, ok, warning } from "./check.ts";
 
-/** Checks that somebody is told and may answer, and that the services know the addresses. Sends no message and no heartbeat. */
-export async function checkNotifications(config: Config, withinMs: number): Promise<readonly Finding[]> {
+/**
+ * Checks that somebody is notified and may answer, and that the services know the addresses. Sends no message and no heartbeat.
+ *
+ * @param isTrusted whether the running Lightsout may act, which `lightsout trust` can allow without the file
+ */
+export async function checkNotifications(config: Config, withinMs: number, isTrusted = false): Promise<readonly Finding[]> {
+  const mayAct = isTrusted || config.machines.some(({ trust }) => trust !== "observe");
   const chats = await openChats(config);
   const addresses = await Promise.all(recipientsOf(chats).map((one) => checkAddress(one, withinMs)));
-  return [...judgeLists(config, chats), ...addresses.flat(), ...judgeHeartbeat(config)];
+  return [...judgeLists(config, chats, mayAct), ...addresses.flat(), ...judgeHeartbeat(config, mayAct)];
 }
 
 const checkAddress = ({ chat, name, person }: Recipient, withinMs: number) =>
@@ -19,11 +24,11 @@ const checkAddress = ({ chat, name, person }: Recipient, withinMs: number) =>
     return [ok(name, `${seen}. Try it with: lightsout notify test ${person}`)];
   });
 
-function* judgeLists(config: Config, chats: readonly Chat[]): Iterable<Finding> {
+function* judgeLists(config: Config, chats: readonly Chat[], mayAct: boolean): Iterable<Finding> {
   const { normal, roles, urgent, url } = notifyPolicyOf(config);
   const told = [...new Set([...urgent, ...normal])];
   if (told.length === 0) {
-    if (config.machines.some(({ trust }) => trust !== "observe"))
+    if (mayAct)
       yield warning("told", "Lightsout may act, but nobody is told when it asks or fails", "Write people, as docs/people.md shows");
     return;
   }
@@ -39,8 +44,14 @@ function* judgeLists(config: Config, chats: readonly Chat[]): Iterable<Finding> 
     yield warning("links", "messages have no link to the dashboard", "Write http.url: the address that a phone can open");
 }
 
-function judgeHeartbeat({ notify: { heartbeat } }: Config): Finding[] {
-  if (!heartbeat) return [];
+function judgeHeartbeat(config: Config, mayAct: boolean): Finding[] {
+  const { heartbeat } = config.notify;
+  if (!heartbeat) {
+    const seen = "Lightsout may act, but no heartbeat watches it: if Lightsout or its host stops, nobody is notified";
+    const todo =
+      "Set notify.heartbeat to a push URL of Uptime Kuma or healthchecks.io, unless Prometheus already alerts when Lightsout is down";
+    return mayAct ? [warning("heartbeat", seen, todo)] : [];
+  }
   const url = URL.parse(heartbeat.reveal());
   return url && /^https?:$/.test(url.protocol) && !url.username && !url.password
     ? [ok("heartbeat", `it goes to ${url.host}`)]

@@ -87,6 +87,11 @@ export async function readSleepers(running: Running, token: string | undefined):
   return machines?.flatMap(({ name, state }) => (state === "asleep" || state === "waking" ? name : []));
 }
 
+/** Asks a running Lightsout whether it may act on any machine. Returns `undefined` if it does not say. Never rejects. */
+export async function readMayAct(running: Running, token: string | undefined): Promise<boolean | undefined> {
+  return (await readMachines<MachineRow>("/v1/machines", running, token))?.some(({ trustInForce }) => trustInForce !== "observe");
+}
+
 async function readMachines<Row>(path: string, running: Running, token: string | undefined): Promise<Row[] | undefined> {
   const machines = (await readJson<{ machines?: Row[] }>(path, running, token))?.machines;
   return Array.isArray(machines) ? machines : undefined;

@@ -12,6 +12,8 @@ test.for<[string, RegExp]>([
   [machine, /^$/],
   [`trust: ask\n${machine}`, /^warning: Lightsout may act, but nobody is told/],
   [`${sam}\n${links}\nnotify: { heartbeat: @TOPIC }`, /^$/],
+  [`trust: auto\n${machine}\n${sam}\n${links}`, /^warning: Lightsout may act, but no heartbeat watches it[^\n]*$/],
+  [`trust: auto\n${machine}\n${sam}\n${links}\nnotify: { heartbeat: @TOPIC }`, /^$/],
   [sam, /^warning: messages have no link/],
   [`${sam}\n${links}\nnotify: { urgent: [], normal: [sam] }`, /^warning: nobody is on this list$/],
   [`${sam.replace("admin", "viewer")}\n${links}`, /^warning: nobody who is told can answer from a message: sam$/],
@@ -28,4 +30,10 @@ test.for<[string, RegExp]>([
   expect(found.flatMap(({ result, seen }) => (result === "ok" ? [] : `${result}: ${seen}`)).join("\n")).toMatch(said);
   expect(JSON.stringify(found)).not.toContain("s3cret");
   expect(ntfy.requests.filter(({ url }) => !url.searchParams.has("poll"))).toEqual([]);
+});
+
+test("trust that was raised by a command needs a heartbeat too", async () => {
+  const config = parseConfig(machine, { file: "lightsout.yaml", folder: "/nowhere", env: {} });
+  const warning = { result: "warning", seen: expect.stringContaining("no heartbeat") };
+  expect(await checkNotifications(config, 30_000, true)).toContainEqual(expect.objectContaining(warning));
 });
