@@ -12,7 +12,7 @@ import { switchOn } from "./fragments/switch-on.ts";
 export default defineFunction(
   {
     id: "battery-back",
-    revision: 2,
+    revision: 3,
     ifInterrupted: beginningAnew,
     on: batteryBackRequested,
     uses: ["inventory", "power", "cluster", "os", "talos", "netboot", "history", "shed", "mains", "drills"],

@@ -14,7 +14,7 @@ import { requireTalosRunning } from "./fragments/talos-health.ts";
 export default defineFunction(
   {
     id: "check",
-    revision: 1,
+    revision: 2,
     on: checkRequested,
     uses: ["inventory", "cluster", "talos"],
     acts: ["cordon"],

@@ -11,7 +11,7 @@ import { changingPorts, wakeFirst } from "./fragments/wake-first.ts";
 export default defineFunction(
   {
     id: "component-upgrade",
-    revision: 2,
+    revision: 3,
     ifInterrupted: beginningAnew,
     on: componentUpgradeRequested,
     uses: changingPorts,

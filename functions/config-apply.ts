@@ -24,7 +24,7 @@ import { alreadyConfigured, storeStep } from "./rules/journals.ts";
 export default defineFunction(
   {
     id: "config-apply",
-    revision: 2,
+    revision: 3,
     ifInterrupted: { after: ["apply-config", "os-reboot"] },
     on: configApplyRequested,
     uses: [...changingPorts, "storage", "snapshots", "restrictions"],

@@ -15,7 +15,7 @@ const subject = subjects["config-rollout"];
 export default defineFunction(
   {
     id: "config-rollout",
-    revision: 1,
+    revision: 2,
     on: configRolloutRequested,
     uses: [...rolloutUses, "snapshots"],
     timeout: "30d",

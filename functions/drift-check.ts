@@ -16,7 +16,7 @@ const atOnce = 16;
 export default defineFunction(
   {
     id: "drift-check",
-    revision: 2,
+    revision: 3,
     on: driftCheckRequested,
     uses: ["inventory", "cluster", "talos", "configs", "power", "netboot", "history", "policy", "capacity", "restrictions"],
     timeout: "12h",

@@ -21,7 +21,7 @@ import { requireWayToSwitchOff } from "./fragments/wake-only.ts";
 export default defineFunction(
   {
     id: "drill",
-    revision: 2,
+    revision: 3,
     ifInterrupted: {
       after: takingDown,
       async finish(run) {

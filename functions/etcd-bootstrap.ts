@@ -10,7 +10,7 @@ import { failedToStart, notOurs } from "./rules/journals.ts";
 export default defineFunction(
   {
     id: "etcd-bootstrap",
-    revision: 2,
+    revision: 3,
     ifInterrupted: {
       after: ["bootstrap"],
       async finish({ acts, machine, ports, step }) {

@@ -10,7 +10,7 @@ import { controlPlanesOf } from "./probes/etcd-picture.ts";
 export default defineFunction(
   {
     id: "etcd-restore",
-    revision: 2,
+    revision: 3,
     ifInterrupted: {
       after: [],
       async finish({ event, ports, step }) {

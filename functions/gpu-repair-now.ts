@@ -9,7 +9,7 @@ import { setAside } from "./rules/gpu-repair.ts";
 export default defineFunction(
   {
     id: "gpu-repair-now",
-    revision: 2,
+    revision: 3,
     ifInterrupted: anewWhenBack,
     on: gpuRepairRequested,
     uses: repairPorts,

@@ -29,7 +29,7 @@ const needsRestart = ({ next }: State) => restartLevels.some((level) => level ==
 export default defineFunction(
   {
     id: "gpu-repair",
-    revision: 2,
+    revision: 3,
     ifInterrupted: anewWhenBack,
     on: gpuRepairDue,
     uses: repairPorts,

@@ -15,7 +15,7 @@ import { requireUnused } from "./fragments/unused.ts";
 export default defineFunction(
   {
     id: "install",
-    revision: 2,
+    revision: 3,
     ifInterrupted: { after: ["power-on", "configure"] },
     on: installRequested,
     uses: ["inventory", "power", "cluster", "talos", "configs", "netboot", "childRuns", "policy", "restrictions", "capacity"],

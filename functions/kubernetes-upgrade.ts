@@ -10,7 +10,7 @@ import { planKubernetes, pullImages, requireControlPlaneImages, switchOnFirst } 
 export default defineFunction(
   {
     id: "kubernetes-upgrade",
-    revision: 2,
+    revision: 3,
     on: kubernetesUpgradeRequested,
     uses: ["inventory", "cluster", "talos", "configs", "power", "restrictions", "childRuns", "policy", "history", "capacity"],
     timeout: "48h",

@@ -19,7 +19,7 @@ import { wakeLost } from "./fragments/wake-only.ts";
 export default defineFunction(
   {
     id: "node-lost",
-    revision: 2,
+    revision: 3,
     ifInterrupted: finishingRecovery,
     on: nodeLost,
     uses: [

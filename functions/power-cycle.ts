@@ -23,7 +23,7 @@ import { isFulfilled } from "./rules/journals.ts";
 export default defineFunction(
   {
     id: "power-cycle",
-    revision: 2,
+    revision: 3,
     ifInterrupted: finishingRestart,
     on: powerCycle,
     uses: [

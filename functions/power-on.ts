@@ -13,7 +13,7 @@ import { switchOn } from "./fragments/switch-on.ts";
 export default defineFunction(
   {
     id: "power-on",
-    revision: 2,
+    revision: 3,
     ifInterrupted: beginningAnew,
     on: powerOnRequested,
     uses: [

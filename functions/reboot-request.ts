@@ -20,7 +20,7 @@ import { allowedLevels } from "./rules/ladder.ts";
 export default defineFunction(
   {
     id: "reboot-request",
-    revision: 2,
+    revision: 3,
     ifInterrupted: {
       after: takingDown,
       async finish(run) {

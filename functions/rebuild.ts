@@ -13,7 +13,7 @@ import { agreeToWipe } from "./fragments/wipe-question.ts";
 export default defineFunction(
   {
     id: "rebuild",
-    revision: 2,
+    revision: 3,
     ifInterrupted: { after: ["etcd-remove-member", "os-reset", "force-off", "boot-once", "power-on", "configure"] },
     on: rebuildRequested,
     uses: [

@@ -10,7 +10,7 @@ import nodeLost from "./node-lost.ts";
 export default defineFunction(
   {
     id: "recover",
-    revision: 2,
+    revision: 3,
     ifInterrupted: finishingRecovery,
     on: recoveryRequested,
     uses: nodeLost.uses as readonly (keyof Ports)[],

@@ -10,7 +10,7 @@ import repair from "./repair.ts";
 export default defineFunction(
   {
     id: "repair-now",
-    revision: 1,
+    revision: 2,
     ifInterrupted: anewWhenBack,
     on: repairRequested,
     uses: repair.uses as readonly (keyof Ports)[],

@@ -14,7 +14,7 @@ import { levelText } from "./rules/repair.ts";
 export default defineFunction(
   {
     id: "repair",
-    revision: 1,
+    revision: 2,
     ifInterrupted: anewWhenBack,
     on: repairDue,
     uses: [

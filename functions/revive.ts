@@ -20,7 +20,7 @@ import { revivalFailed } from "./probes/mains.ts";
 export default defineFunction(
   {
     id: "revive",
-    revision: 2,
+    revision: 3,
     ifInterrupted: {
       after: ["mains-off"],
       async finish(run) {

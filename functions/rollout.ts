@@ -15,7 +15,7 @@ const subject = subjects.rollout;
 export default defineFunction(
   {
     id: "rollout",
-    revision: 2,
+    revision: 3,
     on: rolloutRequested,
     uses: rolloutUses,
     timeout: "30d",

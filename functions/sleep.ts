@@ -20,7 +20,7 @@ const isAsleep = async (machine: string, { capacity }: Pick<Ports, "capacity">):
 export default defineFunction(
   {
     id: "sleep",
-    revision: 2,
+    revision: 3,
     ifInterrupted: {
       after: ["cordon", "os-shutdown", "power-off", "mains-off"],
       async finish(run) {

@@ -22,7 +22,7 @@ import { notStartedCold } from "./rules/journals.ts";
 export default defineFunction(
   {
     id: "upgrade",
-    revision: 2,
+    revision: 3,
     ifInterrupted: { after: ["upgrade", "os-reboot"], finish: finishUpgrade },
     on: upgradeRequested,
     uses: [...changingPorts, "storage", "childRuns", "snapshots"],

@@ -14,7 +14,7 @@ import { unneeded } from "./rules/journals.ts";
 export default defineFunction(
   {
     id: "wake",
-    revision: 2,
+    revision: 3,
     ifInterrupted: beginningAnew,
     on: wakeRequested,
     uses: [

@@ -1,4 +1,5 @@
 import { expect, test, vi } from "vitest";
+import { batteryOffRequested } from "#events";
 import { startConfigSite } from "./config-site.ts";
 import { nothing } from "./repair/site.ts";
 
@@ -130,4 +131,20 @@ test("a timeout while the approved configuration is composed is retried", async 
   await site.rig.answer(run, true);
   const { reason, status } = await site.end(run);
   expect([status, site.box.did.apply], reason).toEqual(["ok", 2]);
+});
+
+const batteryLow = { machine: "w-01", reason: "the battery is low" };
+
+test.each([
+  ["a UPS shutdown", "superseded", (rig) => rig.runtime.bus.publish(batteryOffRequested, batteryLow, { id: "ups", source: "test" })],
+  ["a hard power-off", "superseded", (rig) => rig.say("power-off-requested", { machine: "w-01", hard: true })],
+  ["a power-off", "refused", (rig) => rig.say("power-off-requested", { machine: "w-01" })],
+])("%s ends a trial, and nothing is stored", async (_, status, request) => {
+  const site = await startConfigSite();
+  site.declare(["label: a"]);
+  await site.apply(one);
+  await site.onTrial();
+  await request(site.rig);
+  await site.pass(3);
+  expect([(await site.runOf("w-01")).outcome.status, site.box.power(), site.box.did.apply]).toEqual([status, "off", 1]);
 });

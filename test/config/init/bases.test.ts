@@ -137,7 +137,7 @@ test("with the saved bases no machine differs, and nothing is to upgrade or appl
     expect(await readChange(name, ports, AbortSignal.timeout(10_000))).toBeNull();
     expect((await ports.configs.problems(name)).filter(({ level }) => level === "error")).toEqual([]);
   }
-  expect((await run("upgrade", "--all", "--plan")).out).toMatch(/^rollout would do nothing: 4 already run v1.13.9/);
+  expect((await run("upgrade", "--all", "--plan")).out).toMatch(/^rollout would do nothing: All 5 already run v1.13.9/);
   expect((await run("upgrade", "documents", "--confirm", "documents", "--plan")).out).toContain("would do nothing");
   // A rebuild must not depend on DHCP, on the order of disks or on an old installer.
   expect((await ports.configs.render("upgraded")).text).toMatch(
