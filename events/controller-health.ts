@@ -1,3 +1,4 @@
+import type { Problem } from "./attention/problem.ts";
 import { type Clock, createSharedTimer, type SharedTimer } from "./clock.ts";
 import { explain, LightsoutError } from "./errors.ts";
 import type { RuntimeContext, RuntimeLog } from "./runtime/context.ts";
@@ -8,6 +9,7 @@ export interface ControllerHealth {
   /** Completes the sentence "Lightsout cannot ...". */
   readonly task: string;
   readonly isCritical: boolean;
+  readonly listedAs?: Pick<Problem, "kind" | "subject"> | undefined;
   /** `standby`: another instance leads. `retrying`: a recent failure, or another system's outage. `failing` and `hung` are problems. */
   readonly state: "ok" | "standby" | "retrying" | "failing" | "hung";
   readonly lastSuccessAt?: number | undefined;
@@ -16,7 +18,7 @@ export interface ControllerHealth {
 }
 
 /** Whether a controller's state is a problem. */
-export const isBroken = ({ state }: ControllerHealth): boolean => state === "failing" || state === "hung";
+export const isBroken = ({ state }: Pick<ControllerHealth, "state">): boolean => state === "failing" || state === "hung";
 
 const minuteMs = 60_000;
 /** Failures for this long are a problem, and so is work without progress. Counted in timer ticks, so a paused process adds no time. */
@@ -25,6 +27,7 @@ const limitMinutes = 5;
 interface Registry {
   readonly controllers: Set<() => ControllerHealth>;
   timer?: SharedTimer;
+  realGraceMs?: number;
 }
 
 type Instance = Partial<Pick<RuntimeContext, "worker">>;
@@ -58,6 +61,11 @@ export function registerController(
   };
 }
 
+/** For the lab, whose clock is fast while its devices time out in real time: work gets another real minute before it counts as hung. */
+export function allowForRealTimeouts(instance: Instance): void {
+  registryOf(instance).realGraceMs = minuteMs;
+}
+
 /** One piece of monitored work. */
 export interface Attempt {
   readonly signal: AbortSignal;
@@ -72,6 +80,7 @@ interface Monitor {
   run<Result>(key: string, work: (attempt: Attempt) => Promise<Result>, limit?: number): Promise<Result>;
   /** Notes the end of a round, which is a success unless some work is failing. */
   noteSuccess(): void;
+  hasFailed(key: string): boolean;
   tick(): void;
   /** Aborts all work, because the controller stops. */
   abort(): void;
@@ -84,6 +93,8 @@ interface Active {
   readonly key: string;
   readonly limit: number;
   progressMinute: number;
+  /** When it passed its limit, in real time. */
+  overdueAt?: number | undefined;
   reject(error: unknown): void;
 }
 
@@ -97,16 +108,17 @@ interface Streak {
   readonly lastMono: number;
 }
 
-interface Monitored extends Pick<ControllerHealth, "name" | "task"> {
+interface Monitored extends Pick<ControllerHealth, "listedAs" | "name" | "task"> {
   readonly isCritical?: boolean;
   isOutage?(error: unknown): boolean;
 }
 
 /** Creates the monitor of a controller. */
 export function createMonitor(
-  { clock, log }: { readonly clock: Clock; readonly log: Pick<RuntimeLog, "note"> },
-  { isCritical = false, isOutage, name, task }: Monitored,
+  instance: Instance & { readonly clock: Clock; readonly log: Pick<RuntimeLog, "note"> },
+  { isCritical = false, isOutage, name, listedAs, task }: Monitored,
 ): Monitor {
+  const { clock, log } = instance;
   const active = new Set<Active>();
   const streaks = new Map<string, Streak>();
   let abort = new AbortController();
@@ -148,6 +160,7 @@ export function createMonitor(
       };
       const progress = (): void => {
         own.progressMinute = minute;
+        own.overdueAt = undefined;
       };
       const settle = async (): Promise<void> => {
         try {
@@ -165,7 +178,12 @@ export function createMonitor(
 
   const endHungWork = (): void => {
     const isStopping = abort.signal.aborted;
-    const hung = [...active].filter(({ limit, progressMinute }) => minute - progressMinute > (isStopping ? 1 : limit));
+    const { realGraceMs = 0 } = registryOf(instance);
+    const hung = [...active].filter((work) => {
+      if (minute - work.progressMinute <= (isStopping ? 1 : work.limit)) return false;
+      work.overdueAt ??= performance.now();
+      return performance.now() - work.overdueAt >= realGraceMs;
+    });
     for (const work of hung) {
       const error = new LightsoutError("LO_CONTROLLER_HUNG", `no progress for over ${isStopping ? 1 : work.limit} min (${work.key})`);
       record(work.key, error, true);
@@ -181,6 +199,7 @@ export function createMonitor(
 
   return {
     run,
+    hasFailed: (key) => streaks.has(key),
     noteSuccess(): void {
       if (streaks.size === 0) lastSuccessAt = clock.now();
     },
@@ -196,7 +215,7 @@ export function createMonitor(
     health(isStandby: boolean): ControllerHealth {
       const worst = streaks.values().find(({ state }) => state !== "retrying") ?? streaks.values().next().value;
       const failure = worst && { why: worst.why, since: worst.since, agoMs: clock.mono() - worst.lastMono };
-      return { name, task, isCritical, state: worst?.state ?? (isStandby ? "standby" : "ok"), lastSuccessAt, failure };
+      return { name, task, isCritical, listedAs, state: worst?.state ?? (isStandby ? "standby" : "ok"), lastSuccessAt, failure };
     },
   };
 }

@@ -1,7 +1,8 @@
 import type { Found } from "./attention/site.ts";
 import { type Attempt, type ControllerHealth, createMonitor, registerController } from "./controller-health.ts";
+import { explain } from "./errors.ts";
 import { isLeader } from "./leader.ts";
-import { forEachConcurrently } from "./loops.ts";
+import { forEachConcurrently, jittered } from "./loops.ts";
 import type { RuntimeContext } from "./runtime/context.ts";
 import { createControl } from "./runtime/control.ts";
 import type { Stop } from "./store.ts";
@@ -17,12 +18,16 @@ export interface Controller {
   readonly name: string;
   /** Completes the sentence "Lightsout cannot ...". */
   readonly task: string;
+  /** Its problem while it is broken. Default: `controller/<name>`. */
+  readonly listedAs?: ControllerHealth["listedAs"];
   /** Which instances reconcile. With `share` all do, each for its machines (`shareOf`). Two leaders can overlap for a moment. */
   readonly runsOn: "leader" | "share" | "all";
   /** Machines are unprotected while it fails, so its problem is urgent. */
   readonly isCritical?: boolean;
   /** The pause after a round that returns no other. */
   readonly everyMs: number;
+  /** Counts `everyMs` from the start of a round, with some jitter, so that instances do not all ask at once. */
+  readonly isJittered?: boolean;
   /** The pause before the first round. Default: none. */
   readonly firstAfterMs?: number;
   /** A fixed pause after a failed round, instead of the backoff. */
@@ -64,6 +69,8 @@ export interface ControllerContext {
 export interface Round extends ControllerContext {
   /** Shows that a long round does not hang. */
   progress(): void;
+  /** Counts the round as failed, although it goes on. */
+  fail(error: unknown): void;
   /** Calls `work` for every item, `atOnce` at a time. Each is progress. If one rejects, the round goes on, but counts as failed. */
   each<Item>(items: readonly Item[], atOnce: number, work: (item: Item) => Promise<unknown>): Promise<void>;
 }
@@ -114,8 +121,9 @@ export function runController(runtime: ControllerRuntime, controller: Controller
     if (!hooks.isWatching()) await hooks.watch();
     const mayRun = controller.runsOn !== "leader" || (await hooks.checkLeadership());
     if (!mayRun || attempt.signal.aborted) return controller.everyMs;
+    const began = clock.mono();
     const nextMs = await controller.reconcile(roundOf(context, attempt));
-    return nextMs ?? controller.everyMs;
+    return nextMs ?? (controller.isJittered ? jittered(controller.everyMs)(clock.mono() - began) : controller.everyMs);
   };
 
   /** Waits for `ms`, a wake-up, or a change of leadership. */
@@ -137,15 +145,14 @@ export function runController(runtime: ControllerRuntime, controller: Controller
     while (!control.ended) {
       const began = clock.mono();
       isWoken = false;
-      let nextMs: number;
-      try {
-        nextMs = await monitor.run(roundKey, reconcile);
+      // The monitor records and logs an error.
+      let nextMs = await monitor.run(roundKey, reconcile).catch(() => undefined);
+      if (nextMs === undefined || monitor.hasFailed(roundKey)) {
+        failures += 1;
+        nextMs = Math.min(nextMs ?? maxRetryMs, backoffMs(controller, failures));
+      } else {
         failures = 0;
         if (!hooks.isStandby()) monitor.noteSuccess();
-      } catch {
-        // The monitor has recorded and logged the error.
-        failures += 1;
-        nextMs = backoffMs(controller, failures);
       }
       const minPauseMs = controller.minPauseMs?.(clock.mono() - began) ?? 0;
       if (minPauseMs > 0) await sleep(minPauseMs);
@@ -168,9 +175,16 @@ export function runController(runtime: ControllerRuntime, controller: Controller
   const { problems } = controller;
   return Object.assign(stop, {
     started: Promise.resolve(started),
-    problems: problems && ((): ReturnType<Source> => monitor.run("problems", () => problems(), problemsLimitMinutes)),
+    problems: problems && ((): ReturnType<Source> => monitor.run("problems", () => problems(), problemsLimitMinutes).catch(throwRecorded)),
     health,
   });
+}
+
+/** A failure of `problems` that already counts against its own controller. */
+export class RecordedError extends Error {}
+
+function throwRecorded(cause: unknown): never {
+  throw new RecordedError(explain(cause), { cause });
 }
 
 function roundOf({ track, wake }: ControllerContext, { fail, progress, signal }: Attempt): Round {
@@ -185,7 +199,7 @@ function roundOf({ track, wake }: ControllerContext, { fail, progress, signal }:
     };
     await forEachConcurrently(items, atOnce, attempt, signal);
   };
-  return { signal, wake, track, progress, each };
+  return { signal, wake, track, progress, fail, each };
 }
 
 /** Starts and ends a controller's `watch` and `lead`. */

@@ -124,6 +124,18 @@ export function effectOf(error: unknown): Effect {
   return error instanceof RefusedError ? "none" : "unknown";
 }
 
+/** Whether a device or another system has failed, refused or timed out, as opposed to a failure of the store or a bug. */
+export function isDeviceFailure(error: unknown): boolean {
+  if (error instanceof LightsoutError) return !error.code.startsWith("LO_STORE");
+  return error instanceof Error && (error.name === "TimeoutError" || error.name === "AbortError");
+}
+
+/** For `catch` in a controller: one device that fails is no failure of the controller. Throws every other error again. */
+export function ignoreDeviceFailure(error: unknown): undefined {
+  if (isDeviceFailure(error)) return undefined;
+  throw error;
+}
+
 /** A thrown value as one line for a person: its message and its hint. */
 export function explain(error: unknown): string {
   if (error instanceof LightsoutError) return error.hint === undefined ? error.message : `${error.message}. ${error.hint}`;

@@ -1,6 +1,6 @@
 export { type Advice, byHand } from "./attention/advice.ts";
 export { type Command, commandText, lightsout, program } from "./attention/command.ts";
-export { keepAttention } from "./attention/keeper.ts";
+export { attentionController, keepAttention } from "./attention/keeper.ts";
 export { type ProblemKind, traitsOf } from "./attention/kinds.ts";
 export type { Attention, AttentionEntry, NewEntry, StoredEntry } from "./attention/list.ts";
 export { createAttention } from "./attention/list.ts";
@@ -18,7 +18,8 @@ export { type Claim, createClaims } from "./claims.ts";
 export type { Ages, Clock } from "./clock.ts";
 export { createAges, scaledClock, systemClock, withinOr } from "./clock.ts";
 export { type Controller, type ControllerContext, type Round, type RunningController, runController } from "./controller.ts";
-export { type ControllerHealth, controllerHealth, isBroken, registerController } from "./controller-health.ts";
+export { allowForRealTimeouts, type ControllerHealth, controllerHealth, isBroken, registerController } from "./controller-health.ts";
+export { controllerProblem } from "./controller-problems.ts";
 export type {
   CloudEvent,
   EventDefinition,
@@ -39,6 +40,8 @@ export {
   effectOf,
   explain,
   GateClosedError,
+  ignoreDeviceFailure,
+  isDeviceFailure,
   LightsoutError,
   messageOf,
   RefusedError,
@@ -132,7 +135,7 @@ export type { Rate, Reservations, Use } from "./reservations.ts";
 export { createReservations, createSlot, parseRate } from "./reservations.ts";
 export { noteRestored } from "./restored.ts";
 export type { Loss } from "./rounds.ts";
-export { emitRound, endLoss, nextRounds, reportLosses, startRounds } from "./rounds.ts";
+export { emitRound, endLoss, nextRounds, reportLosses, roundsController, startRounds } from "./rounds.ts";
 export type { RunSummary, Runs } from "./runs.ts";
 export { completeKey, createRuns, finishedRunNames, maxClockSkewMs, readNewest } from "./runs.ts";
 export { Approved } from "./runtime/approved.ts";

@@ -1,5 +1,5 @@
 import { nodeLost } from "./catalogue/node.ts";
-import { explain } from "./errors.ts";
+import { type Controller, type ControllerContext, type Round, runController } from "./controller.ts";
 import { type Incident, incidentEventId, isRecovery } from "./incidents.ts";
 import { type Entry, journalSubject, readJournal, runIdOf } from "./journal.ts";
 import { lastDisruption } from "./journal-queries.ts";
@@ -102,37 +102,45 @@ const releases = new Set(["hold-released", "freeze-released", "trust-changed"]);
  * cluster is visible again, or a service of the machine stops responding. So rounds are also retried without an event, less and less often,
  * as long as nothing was done to the machine.
  */
-export async function startRounds(runtime: RuntimeContext, runs: Runs): Promise<Stop> {
+export function roundsController(runtime: RuntimeContext, runs: Runs): Controller {
   const recovery = runtime.specs.filter((spec) => isBuiltinThat(isRecovery, spec.on)).map((spec) => spec.id);
-  const check = (which: Selection = {}) =>
-    nextRounds(runtime, runs, which).catch((error) => runtime.log.note("warn", `cannot check the open incidents: ${explain(error)}`));
-  // A command for many machines sends an event for each.
-  const checkAll = shareReadings(check);
-  const from = await runtime.bus.position();
-  const unfollow = await runtime.bus.follow(from, ({ event }) => {
-    if (event.lsowner === "site") return;
-    if (releases.has(event.type)) void checkAll();
-    const data = event.data as { function?: string; machine?: string; reachable?: boolean };
-    // A machine without a BMC can be recovered while a person attests that it is off.
-    if (event.type === "off-attested" && data.machine !== undefined) void check({ machine: data.machine });
-    if (event.type === "cluster-seen" && data.reachable) void check({ withoutEvent: true });
-    if (event.type !== "run-finished" || data.machine === undefined || recovery.includes(data.function ?? "")) return;
-    void check({ machine: data.machine });
-  });
-  const stop = new AbortController();
-  const checking = (async () => {
-    for (;;) {
-      await runtime.clock.sleep(checkMs, stop.signal).catch(() => undefined);
-      if (stop.signal.aborted) return;
-      await sweepOrders(runtime).catch((error) => runtime.log.note("warn", `cannot check the orders: ${explain(error)}`));
-      await check({ withoutEvent: true });
-    }
-  })();
-  return async () => {
-    stop.abort();
-    await unfollow();
-    await checking;
+  const watch = async ({ track }: ControllerContext): Promise<Stop> => {
+    const check = (which: Selection = {}): Promise<unknown> => track("event", () => nextRounds(runtime, runs, which));
+    // A command for many machines sends an event for each.
+    const checkAll = shareReadings(check);
+    const from = await runtime.bus.position();
+    return await runtime.bus.follow(from, ({ event }) => {
+      if (event.lsowner === "site") return;
+      if (releases.has(event.type)) void checkAll();
+      const data = event.data as { function?: string; machine?: string; reachable?: boolean };
+      // A machine without a BMC can be recovered while a person attests that it is off.
+      if (event.type === "off-attested" && data.machine !== undefined) void check({ machine: data.machine });
+      if (event.type === "cluster-seen" && data.reachable) void check({ withoutEvent: true });
+      if (event.type !== "run-finished" || data.machine === undefined || recovery.includes(data.function ?? "")) return;
+      void check({ machine: data.machine });
+    });
   };
+  const reconcile = async ({ each, fail }: Round): Promise<void> => {
+    await sweepOrders(runtime).catch(fail);
+    await each(await seenOpen(runtime), atOnce, (machine) => nextRounds(runtime, runs, { machine, withoutEvent: true }));
+  };
+  return {
+    name: "incidents",
+    task: "retry the recovery of lost machines",
+    runsOn: "all",
+    isCritical: true,
+    everyMs: checkMs,
+    firstAfterMs: checkMs,
+    watch,
+    reconcile,
+  };
+}
+
+/** Retries the recovery of open incidents until it is stopped. */
+export async function startRounds(runtime: RuntimeContext, runs: Runs): Promise<Stop> {
+  const running = runController(runtime, roundsController(runtime, runs));
+  await running.started;
+  return running;
 }
 
 interface Selection {
@@ -145,18 +153,17 @@ interface Selection {
 /** How many incidents are checked at the same time. */
 const atOnce = 16;
 
+/** The fleet picture only says where to look. What it does not show yet is a new loss, and its watcher starts the first round. */
+const seenOpen = async ({ picture }: Pick<RuntimeContext, "picture">): Promise<string[]> =>
+  [...(await picture.records<Incident>("incidents")).values()].flatMap(({ value }) => (value.state === "open" ? value.machine : []));
+
 /**
  * Starts a new round for every open incident that no run works on. Each round starts only once, however many workers call this at the same
  * time. If the current round has no run yet, its event is emitted again instead, because the worker that should have emitted it may have
  * died. Skips machines that are meant to be off, machines in quarantine, and machines whose recovery a person has ended.
  */
 export async function nextRounds(runtime: RuntimeContext, runs: Runs, which: Selection = {}): Promise<void> {
-  // The fleet picture only says where to look. What it does not show yet is a new loss, and its watcher starts the first round.
-  const seenOpen = async () =>
-    [...(await runtime.picture.records<Incident>("incidents")).values()].flatMap(({ value }) =>
-      value.state === "open" ? value.machine : [],
-    );
-  const machines = which.machine === undefined ? await seenOpen() : [which.machine];
+  const machines = which.machine === undefined ? await seenOpen(runtime) : [which.machine];
   const begin = async (machine: string) => {
     const incident = await runtime.incidents.of(machine);
     if (incident?.state !== "open" || incident.ended) return;

@@ -1,4 +1,4 @@
-import { explain, type RuntimeContext, type Stop, servingRequested, stableId, startPolling } from "#events";
+import { type Controller, type Round, type RuntimeContext, servingRequested, stableId } from "#events";
 import type { Cluster } from "./port.ts";
 
 /** Prefix of a kubelet's user name at the API server. */
@@ -8,22 +8,20 @@ const prefix = "system:node:";
  * Watches for kubelets that request a serving certificate, and publishes `serving-requested` once for each request, even if several workers
  * watch. A request for a Node that is not in the inventory is logged and left alone.
  */
-export function watchKubeletCertificates(options: {
+export function kubeletCertificatesController(options: {
   cluster: Pick<Cluster, "servingRequests">;
-  runtime: Pick<RuntimeContext, "bus" | "clock" | "log" | "site">;
+  runtime: Pick<RuntimeContext, "bus" | "log" | "site">;
   inventory: { byNode(node: string): { readonly name: string } | undefined };
   /** Default 10 seconds. */
   everyMs?: number;
-}): Stop {
+}): Controller {
   const { cluster, inventory, runtime, everyMs = 10_000 } = options;
-  const { bus, clock, log } = runtime;
+  const { bus, log } = runtime;
   const source = `lightsout/${runtime.site}/serving`;
   let handled = new Set<string>();
-  let failing = false;
 
-  const poll = async (signal: AbortSignal) => {
+  const reconcile = async ({ signal }: Round): Promise<void> => {
     const requests = await cluster.servingRequests(signal);
-    failing = false;
     if (requests.length === 0 && handled.size === 0) return;
     // Forget requests that are no longer listed: a decided request never comes back.
     handled = new Set(requests.map(({ uid }) => uid).filter((uid) => handled.has(uid)));
@@ -36,10 +34,5 @@ export function watchKubeletCertificates(options: {
     }
   };
 
-  const round = (signal: AbortSignal) =>
-    poll(signal).catch((error) => {
-      if (!failing && !signal.aborted) log.note("warn", `cannot read the requests for serving certificates: ${explain(error)}`);
-      failing = true;
-    });
-  return startPolling(clock, round, () => everyMs);
+  return { name: "kubelet-certificates", task: "read the requests for serving certificates", runsOn: "all", everyMs, reconcile };
 }

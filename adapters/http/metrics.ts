@@ -1,5 +1,5 @@
 import { Counter, Gauge, Registry } from "prom-client";
-import { createPause, type PartHealth } from "#events";
+import { createPause, isBroken, type PartHealth } from "#events";
 import { type Figures, type FleetFigures, type MachineFigures, machineStates } from "../operator/figures.ts";
 import { gpuStates } from "../operator/gpus.ts";
 import type { HardwareRow, OperatorApi, UpsRow } from "../operator/port.ts";
@@ -25,6 +25,20 @@ function* ofWorker({ clusterUp, counts, fleet, upToDate }: Figures, about: Label
   yield ["process_cpu_seconds_total", "Processor time of this process.", [[(user + system) / 1e6]]];
   yield ["process_resident_memory_bytes", "Memory of this process.", [[process.memoryUsage.rss()]]];
   yield ["process_start_time_seconds", "When this process started.", [[seconds(performance.timeOrigin)]]];
+}
+
+function* ofControllers({ controllers = [] }: Figures): Generator<Metric> {
+  const active = controllers.filter(({ state }) => state !== "standby");
+  yield [
+    "lightsout_controller_up",
+    "0 while a controller keeps failing, or hangs.",
+    active.map((one) => [!isBroken(one), { controller: one.name }]),
+  ];
+  yield [
+    "lightsout_controller_last_success_timestamp_seconds",
+    "When a controller last finished a round without a failure.",
+    active.map(({ lastSuccessAt, name }) => [seconds(lastSuccessAt), { controller: name }]),
+  ];
 }
 
 /** One sample for each value of a label, also where the count is 0. */
@@ -136,6 +150,7 @@ function* ofGpus({ gpus }: FleetFigures): Generator<Metric> {
 
 function* metricsOf(figures: Figures, about: Labels): Generator<Metric> {
   yield* ofWorker(figures, about);
+  yield* ofControllers(figures);
   if (!figures.fleet) return;
   yield* ofSite(figures.fleet);
   yield* ofEnergy(figures.fleet);

@@ -5,4 +5,4 @@ export { createDnsmasqConfig, type DnsmasqOptions } from "./dnsmasq.ts";
 export { type BootServer, createNetboot, type NetbootNotice, type NetbootOptions } from "./netboot.ts";
 export { type BootDeclaration, createPreparation, imageOf } from "./prepare.ts";
 export { createProfile } from "./profile.ts";
-export { publishBootRefused, type RefusedBoot, watchArms } from "./watcher.ts";
+export { armsController, publishBootRefused, type RefusedBoot } from "./watcher.ts";

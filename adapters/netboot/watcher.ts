@@ -1,4 +1,14 @@
-import { bootRefused, explain, isEventOf, type Runs, type RuntimeContext, runFinished, type Stop, stableId, startPolling } from "#events";
+import {
+  bootRefused,
+  type Controller,
+  explain,
+  isEventOf,
+  type Round,
+  type Runs,
+  type RuntimeContext,
+  runFinished,
+  stableId,
+} from "#events";
 import type { Arms } from "./port.ts";
 
 /** A client that was refused to boot as an armed machine, and why. */
@@ -25,38 +35,34 @@ export async function publishBootRefused(
  * Disarms every machine whose run has ended, however it ended. Reacts to the event that a run has finished. Also checks all arms at the
  * start and at intervals, because the worker that should publish the event may have died.
  */
-export async function watchArms(options: {
+export function armsController(options: {
   arms: Pick<Arms, "all" | "disarm">;
-  runtime: Pick<RuntimeContext, "bus" | "clock" | "log">;
+  runtime: Pick<RuntimeContext, "bus">;
   runs: Pick<Runs, "get">;
   /** Default 5 minutes. */
   everyMs?: number;
-}): Promise<Stop> {
+}): Controller {
   const { arms, runtime, runs, everyMs = 300_000 } = options;
-  const { bus, clock, log } = runtime;
-
-  const disarm = async (machine: string, run: string) => {
-    await arms.disarm(machine, { run, why: "its run has ended" }).catch((error) => {
-      log.note("error", `${machine}: could not be disarmed after run ${run} ended: ${explain(error)}`);
-    });
-  };
-  const disarmFinished = async () => {
-    for (const { machine, run, state } of await arms.all()) {
-      if (state !== "armed") continue;
-      // A run without an index entry ended long ago: every run that can arm a machine gets its entry before it begins.
-      const status = (await runs.get(run))?.status ?? "finished";
-      if (status === "finished") await disarm(machine, run);
-    }
-  };
-
-  const unfollow = await bus.follow(await bus.position(), ({ event }) => {
-    if (!isEventOf(runFinished, event)) return;
-    const { machine, run } = event.data as { machine?: string; run: string };
-    if (machine !== undefined) void disarm(machine, run);
-  });
-  const poll = () => disarmFinished().catch((error) => log.note("warn", `could not check which machines are armed: ${explain(error)}`));
-  const stop = startPolling(clock, poll, () => everyMs);
-  return async () => {
-    await Promise.all([stop(), unfollow()]);
+  const { bus } = runtime;
+  const disarm = (machine: string, run: string): Promise<unknown> => arms.disarm(machine, { run, why: "its run has ended" });
+  return {
+    name: "netboot",
+    task: "disarm network boots whose runs have ended",
+    runsOn: "all",
+    everyMs,
+    watch: async ({ track }) =>
+      bus.follow(await bus.position(), ({ event }) => {
+        if (!isEventOf(runFinished, event)) return;
+        const { machine, run } = event.data as { machine?: string; run: string };
+        if (machine !== undefined) void track("event", () => disarm(machine, run));
+      }),
+    async reconcile({ each }: Round): Promise<void> {
+      const armed = (await arms.all()).filter(({ state }) => state === "armed");
+      await each(armed, 1, async ({ machine, run }) => {
+        // A run without an index entry ended long ago: every run that can arm a machine gets its entry before it begins.
+        const status = (await runs.get(run))?.status ?? "finished";
+        if (status === "finished") await disarm(machine, run);
+      });
+    },
   };
 }

@@ -1,4 +1,4 @@
-import { createControl, explain, type Found, isLeader, patienceMs, type Source, type Stop, whileLeading } from "#events";
+import { type Controller, controllerHealth, type Found, patienceMs, type Round, type Stop } from "#events";
 import { type Audience, recipientsOf } from "./audience.ts";
 import type { NotifierContext } from "./context.ts";
 import { createDelivery, type Delivery } from "./delivery.ts";
@@ -8,6 +8,7 @@ import { createMatters, type Matters } from "./matter.ts";
 import { createUpdate, settleMs } from "./update.ts";
 import { startWatchdog, type UpdateStatus } from "./watchdog.ts";
 
+const controllerName = "notifier";
 /** The time between two rounds while no matter is open. A change of the attention list wakes it at once. */
 const idleMs = 60_000;
 /** The minimum time between two rounds, because many changes come at once. */
@@ -18,68 +19,78 @@ const unreachableMs = 60_000;
 const finishMs = 3000;
 
 /**
- * Tells people what needs them, and takes their answers, while this worker leads. `troubles` lists the services that fail.
+ * Tells people what needs them, and takes their answers, while this worker leads. Its problems are the services that fail.
  *
  * @param everyMs how often the worker checks whether it leads
  */
-export function startNotifier(context: NotifierContext, everyMs?: number): { readonly stop: Stop; readonly troubles: Source } {
-  let troubles = (): readonly Found[] => [];
-  const start = () => {
-    const leading = lead(context);
-    troubles = leading.troubles;
-    return leading.stop;
+export function notifierController(context: NotifierContext, everyMs = 5000): Controller {
+  let leading: Leading | undefined;
+  return {
+    name: controllerName,
+    task: updateTask,
+    listedAs: { kind: "notify", subject: updateTask },
+    runsOn: "leader",
+    everyMs: idleMs,
+    retryMs: debounceMs + settleMs,
+    leaderCheckMs: () => everyMs,
+    minPauseMs: () => debounceMs,
+    lead({ wake }): Stop {
+      leading = lead(context, wake);
+      return leading.stop;
+    },
+    reconcile: async (round) => leading?.reconcile(round),
+    problems: async () => leading?.troubles() ?? [],
   };
-  return { stop: whileLeading(context.runtime, start, everyMs), troubles: async () => troubles() };
+}
+
+interface Leading {
+  readonly stop: Stop;
+  reconcile(round: Round): Promise<number | undefined>;
+  troubles(): readonly Found[];
 }
 
 /** The work of the leader: it updates the matters, delivers them, and listens for answers. */
-function lead(context: NotifierContext): { readonly stop: Stop; troubles(): readonly Found[] } {
+function lead(context: NotifierContext, wake: () => void): Leading {
   const { clock, log, picture, store } = context.runtime;
-  const control = createControl(clock);
+  let isStopped = false;
   const requests = new AbortController();
   const matters = createMatters(store);
   const update = createUpdate(context, matters);
   const { audience, deliveries } = createDeliveries(context, matters, requests.signal);
-  const status: UpdateStatus = { updatedAt: clock.mono() };
+  const status: UpdateStatus = {
+    updatedAt: clock.mono(),
+    get why(): string | undefined {
+      return controllerHealth(context.runtime).find(({ name }) => name === controllerName)?.failure?.why;
+    },
+  };
   /** Why a task fails, by the name of the task. */
   const failing = new Map<string, string | undefined>();
   const reporter = (what: string) => (why: string | undefined) => {
-    if (why !== undefined && failing.get(what) === undefined && !control.ended) log.note("warn", `cannot ${what}: ${why}`);
+    if (why !== undefined && failing.get(what) === undefined && !isStopped) log.note("warn", `cannot ${what}: ${why}`);
     failing.set(what, why);
   };
 
-  let isBusy = false;
-  const round = async () => {
-    // The next leader may have begun before this one is stopped.
-    if (!(await isLeader(context.runtime))) return;
+  const reconcile = async ({ signal }: Round): Promise<number | undefined> => {
     const all = await update();
-    if (control.ended) return;
+    if (signal.aborted) return undefined;
     for (const delivery of deliveries.values()) delivery.deliver(all);
-    isBusy = all.some(({ severity }) => severity !== "news");
     status.updatedAt = clock.mono();
+    return debounceMs + (all.some(({ severity }) => severity !== "news") ? settleMs : idleMs);
   };
-  const loop = (async () => {
-    while (!control.ended) {
-      status.why = await round().then(() => undefined, explain);
-      reporter(updateTask)(status.why);
-      await clock.sleep(debounceMs, control.signal).catch(() => undefined);
-      await control.wait(isBusy ? settleMs : idleMs);
-    }
-  })();
 
-  const inboxOf = createInboxes(context, matters, control.wake);
+  const inboxOf = createInboxes(context, matters, wake);
   const stops = [
-    picture.onChange((bucket) => bucket === "attention" && control.wake()),
+    picture.onChange((bucket) => bucket === "attention" && wake()),
     startWatchdog(context, audience, status, reporter("send the heartbeat")),
     ...context.chats.flatMap((chat) => chat.listen?.({ ...inboxOf(chat.kind), trouble: reporter(`get answers from ${chat.kind}`) }) ?? []),
   ];
   return {
+    reconcile,
     troubles: () => [...failing, ...[...deliveries].map(([name, one]) => [`tell ${name}`, one.failure()?.why] as const)].flatMap(entriesOf),
     async stop() {
-      control.end({ kind: "stopped" });
-      control.abort.abort();
+      isStopped = true;
       for (const delivery of deliveries.values()) delivery.deliver([]);
-      const finished = Promise.all([loop, ...stops.map((stop) => stop()), ...[...deliveries.values()].map((one) => one.idle())]);
+      const finished = Promise.all([...stops.map((stop) => stop()), ...[...deliveries.values()].map((one) => one.idle())]);
       await Promise.race([finished, clock.sleep(finishMs, requests.signal)]);
       requests.abort();
       await finished;

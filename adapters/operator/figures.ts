@@ -1,4 +1,4 @@
-import type { AttentionEntry, RunSummary } from "#events";
+import type { AttentionEntry, ControllerHealth, RunSummary } from "#events";
 import type { Saving, UpsRow } from "./capacity.ts";
 import type { Diagnosis } from "./diagnosis.ts";
 import type { GpuRow } from "./gpus.ts";
@@ -53,6 +53,7 @@ export interface Figures {
   readonly clusterUp?: boolean | undefined;
   /** Whether the newest `lightsout.yaml` is in force. */
   readonly upToDate: boolean;
+  readonly controllers?: readonly Pick<ControllerHealth, "lastSuccessAt" | "name" | "state">[];
   readonly counts?: Counts | undefined;
   /** Absent while the store does not work. */
   readonly fleet?: FleetFigures | undefined;

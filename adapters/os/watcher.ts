@@ -1,17 +1,18 @@
 import { hash } from "node:crypto";
 import {
+  type Controller,
   encodeToken,
   explain,
-  forEachConcurrently,
   forgetMarks,
+  ignoreDeviceFailure,
+  isDeviceFailure,
   isSameJson,
-  jittered,
   type LedgerEntry,
+  LightsoutError,
   type Obligation,
+  type Round,
   type RuntimeContext,
-  type Stop,
   shareOf,
-  startPolling,
 } from "#events";
 import { type Build, readBuild, type Talos, type TalosMachines } from "./port.ts";
 import { createSeen, publishChanges, type Seen } from "./seen.ts";
@@ -25,7 +26,7 @@ const atOnce = 16;
  * a change is published even if it happened while no watcher ran. Nothing is published for a machine that does not respond. The live
  * workers share the machines between them.
  */
-export function watchTalos(options: {
+export function talosController(options: {
   talos: TalosMachines;
   machines: () => readonly string[];
   runtime: Pick<RuntimeContext, "bus" | "claims" | "clock" | "log" | "picture" | "site" | "store" | "worker">;
@@ -35,7 +36,7 @@ export function watchTalos(options: {
   everyMs?: number;
   /** How often a configuration is read. Default 10 minutes. */
   configEveryMs?: number;
-}): Stop {
+}): Controller {
   const { talos, machines, runtime, configs, everyMs = 30_000, configEveryMs = 600_000 } = options;
   const { clock, log } = runtime;
   const seen = createSeen(runtime.store);
@@ -48,7 +49,7 @@ export function watchTalos(options: {
     const before = await seen.of(machine);
     const os = talos.of(machine);
     const presence = await os.presence(signal);
-    if (presence.is === "foreign") throw new Error(`${machine} shows ${presence.seen}`);
+    if (presence.is === "foreign") throw new LightsoutError("LO_TALOS_IDENTITY", `${machine} shows ${presence.seen}`);
     if (presence.is === "silent") return;
     const now =
       presence.is === "maintenance" ? { ...before, presence: "maintenance" as const } : await running(machine, os, before, signal);
@@ -105,26 +106,22 @@ export function watchTalos(options: {
 
   /** The machines of this worker. Leaves out those that sleep, because each would delay the round by a timeout. */
   const mine = async () => {
-    const share = await shareOf(runtime.worker(), runtime.store).catch(() => undefined);
-    ledger = await runtime.picture.records<LedgerEntry>("ledger").catch(() => undefined);
-    const watched = new Set(share && machines().filter(share.isMine));
+    const share = await shareOf(runtime.worker(), runtime.store);
+    ledger = await runtime.picture.records<LedgerEntry>("ledger");
+    const watched = new Set(machines().filter(share.isMine));
     seen.forgetAllBut(watched);
     return [...watched].filter((machine) => !ledger?.get(encodeToken(machine))?.value.asleep);
   };
 
-  const round = async (signal: AbortSignal) =>
-    forEachConcurrently(
-      await mine(),
-      atOnce,
-      (machine) =>
-        poll(machine, signal).catch((error) => {
-          if (!failing.has(machine) && !signal.aborted) log.note("warn", `cannot read the state of Talos: ${explain(error)}`);
-          failing.add(machine);
-        }),
-      signal,
+  const reconcile = async ({ each, signal }: Round): Promise<void> =>
+    each(await mine(), atOnce, (machine) =>
+      poll(machine, signal).catch((error) => {
+        if (!isDeviceFailure(error)) throw error;
+        if (!failing.has(machine) && !signal.aborted) log.note("warn", `cannot read the state of Talos: ${explain(error)}`);
+        failing.add(machine);
+      }),
     );
-
-  return startPolling(clock, round, jittered(everyMs));
+  return { name: "talos", task: "record boots and changes of Talos", runsOn: "share", everyMs, isJittered: true, reconcile };
 }
 
 const pendingUpgradeOf = (entry: LedgerEntry | undefined): Obligation | undefined =>
@@ -140,8 +137,11 @@ async function isStillPending({ bootId }: Obligation, os: Talos, signal: AbortSi
  * Deletes the mark `pending-upgrade` from the ledger when somebody has restarted the machine, or has rolled the upgrade back.
  * On a machine without a BMC, no run would remove the mark.
  */
-export function watchPendingUpgrades(talos: TalosMachines, runtime: Pick<RuntimeContext, "claims" | "clock" | "ledger" | "picture">): Stop {
-  const round = async (signal: AbortSignal) => {
+export function pendingUpgradesController(
+  talos: TalosMachines,
+  runtime: Pick<RuntimeContext, "claims" | "clock" | "ledger" | "picture">,
+): Controller {
+  const reconcile = async ({ each, signal }: Round): Promise<void> => {
     const check = async (entry: LedgerEntry) => {
       const { left, machine } = entry;
       const mark = pendingUpgradeOf(entry);
@@ -150,12 +150,7 @@ export function watchPendingUpgrades(talos: TalosMachines, runtime: Pick<Runtime
     };
     const entries = [...(await runtime.picture.records<LedgerEntry>("ledger")).values()].map(({ value }) => value);
     const marked = entries.filter(pendingUpgradeOf);
-    // The next round asks again where a machine or the store did not answer.
-    await forEachConcurrently(marked, atOnce, (entry) => check(entry).catch(() => undefined), signal);
+    await each(marked, atOnce, (entry) => check(entry).catch(ignoreDeviceFailure));
   };
-  return startPolling(
-    runtime.clock,
-    (signal) => round(signal).catch(() => undefined),
-    () => 600_000,
-  );
+  return { name: "pending-upgrades", task: "check pending upgrades", runsOn: "all", everyMs: 300_000, reconcile };
 }

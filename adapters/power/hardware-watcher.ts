@@ -1,15 +1,16 @@
 import {
+  type Controller,
   createRecords,
   encodeToken,
   explain,
   type HardwareSeen,
   hardwareKey,
+  isDeviceFailure,
   type PowerSeen,
   powerKey,
+  type Round,
   type RuntimeContext,
-  type Stop,
   shareOf,
-  startPolling,
 } from "#events";
 import { withLowPriority } from "./governor.ts";
 import type { Powers } from "./port.ts";
@@ -41,7 +42,7 @@ interface Options {
  * Reads the health and firmware of every machine once an hour, one machine after the other, and keeps the readings in the store. The live
  * workers share the machines. All other requests to a BMC go first. A BMC that is silent, or whose machine a run holds, is left alone.
  */
-export function watchHardware({ machines, power, runtime }: Options): Stop {
+export function hardwareController({ machines, power, runtime }: Options): Controller {
   const { clock, log, picture, store } = runtime;
   const records = createRecords<HardwareSeen>(store.kv, "seen");
   const reading = new Map<string, Promise<void>>();
@@ -68,20 +69,27 @@ export function watchHardware({ machines, power, runtime }: Options): Stop {
     };
   };
 
-  const read = async (machine: string, { from, last }: Due, signal: AbortSignal) => {
-    try {
-      const found = await withLowPriority(async () => power.of(machine).hardware?.(last, signal));
+  const read = async (machine: string, { from, last }: Due, { signal, track }: Round): Promise<void> => {
+    // Not monitored: a reading yields to all other requests, so it may take long on one slow BMC.
+    const [answer] = await Promise.allSettled([withLowPriority(async () => power.of(machine).hardware?.(last, signal))]);
+    if (answer.status === "rejected" && isDeviceFailure(answer.reason)) {
+      if (!failedAt.has(machine) && !signal.aborted)
+        log.note("warn", `cannot read the hardware health of ${machine}: ${explain(answer.reason)}`);
+      return void failedAt.set(machine, clock.mono());
+    }
+    // One key for all, because a large fleet reads no machine twice within minutes.
+    await track("reading", async () => {
+      if (answer.status === "rejected") throw answer.reason;
+      const found = answer.value;
       if (!found) return void unable.add(machine);
       const at = new Date(clock.now()).toISOString();
       await records.change(hardwareKey(machine), () => ({ ...found, at, fullyAt: last?.fullyAt ?? at, ...(from && { from }) }));
       failedAt.delete(machine);
-    } catch (error) {
-      if (!failedAt.has(machine) && !signal.aborted) log.note("warn", `cannot read the hardware health of ${machine}: ${explain(error)}`);
-      failedAt.set(machine, clock.mono());
-    }
+    });
   };
 
-  const round = async (signal: AbortSignal) => {
+  const readDue = async (round: Round): Promise<void> => {
+    const { progress, signal } = round;
     const able = machines.filter((machine) => !unable.has(machine));
     const due = able.length === 0 ? [] : able.filter(await finder());
     if (due.length === 0) return;
@@ -91,26 +99,28 @@ export function watchHardware({ machines, power, runtime }: Options): Stop {
       if (index >= withoutPause) await clock.sleep(pauseMs, signal);
       while (reading.size >= atOnce) await clock.sleep(apartMs, signal);
       // A round may take most of an hour.
+      progress();
       const stillDue = (await finder())(machine);
       if (!stillDue) continue;
       reading.set(
         machine,
-        read(machine, stillDue, signal).then(() => void reading.delete(machine)),
+        read(machine, stillDue, round).then(() => void reading.delete(machine)),
       );
     }
   };
 
   const started = clock.mono();
-  const stop = startPolling(
-    clock,
-    // The power watcher reports a store that does not answer, and the next round tries again.
-    (signal) => round(signal).catch(() => undefined),
-    // At first the rounds follow closely, because the power watcher is still meeting the BMCs.
-    () => Math.min(roundMs, Math.max(1000, (clock.mono() - started) / 2)),
-  );
-  return async () => {
-    await stop();
-    await Promise.all(reading.values());
+  return {
+    name: "hardware",
+    task: "record the hardware health of machines",
+    runsOn: "share",
+    everyMs: roundMs,
+    watch: () => () => Promise.all(reading.values()),
+    async reconcile(round: Round): Promise<number> {
+      await readDue(round);
+      // At first the rounds follow closely, because the power watcher is still meeting the BMCs.
+      return Math.min(roundMs, Math.max(1000, (clock.mono() - started) / 2));
+    },
   };
 }
 

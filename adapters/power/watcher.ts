@@ -1,21 +1,20 @@
 import {
+  type Controller,
   encodeToken,
   endCut,
   explain,
   type Json,
-  jittered,
   type LedgerEntry,
   machineFoundOff,
   notePowerRound,
   type PowerSeen,
   powerChanged,
   powerKey,
+  type Round,
   type RuntimeContext,
-  type Stop,
   shareOf,
   stableId,
   standingCut,
-  startPolling,
   switchedOffBy,
 } from "#events";
 import { raceAbort } from "../race-abort.ts";
@@ -51,8 +50,8 @@ interface Stored {
   readonly value?: PowerSeen;
 }
 
-/** Stops the watcher when it is called. */
-export interface PowerWatcher extends Stop {
+/** The controller that reads power states. */
+export interface PowerWatcher extends Controller {
   /** Reads one machine before its turn, as a poll does. Rejects if the store does not answer. */
   readNow(machine: string, signal: AbortSignal): Promise<void>;
 }
@@ -65,7 +64,7 @@ export interface PowerWatcher extends Stop {
  * The store keeps the last known state. If there are several workers, the one that writes a change to the store publishes it. A change that
  * happened while no worker was running is published at the next poll. If a BMC does not respond, the last known state of its machine stays.
  */
-export function watchPower(options: {
+export function powerController(options: {
   power: Powers;
   mains?: Mains;
   machines: () => readonly string[];
@@ -168,9 +167,10 @@ export function watchPower(options: {
     const written = silent.get(machine);
     if (written === undefined) log.note("warn", `cannot read the power state: ${explain(error)}`);
     const writes = !before?.silent && (written === undefined || clock.mono() - written >= silenceAgainMs);
-    silent.set(machine, writes ? clock.mono() : (written ?? Number.NEGATIVE_INFINITY));
+    silent.set(machine, written ?? Number.NEGATIVE_INFINITY);
     if (!writes) return;
     await write({ machine, ...before, silent: { since: new Date(clock.now()).toISOString(), why: explain(error) } }, revision);
+    silent.set(machine, clock.mono());
   };
 
   const poll = async (machine: string, stored: Stored, identifies: boolean, signal: AbortSignal) => {
@@ -193,49 +193,46 @@ export function watchPower(options: {
     }
   };
 
-  /** Whether the log already says that the store is unreachable. */
-  let storeUnreachable = false;
   let rounds = 0;
-  const round = async (signal: AbortSignal) => {
+  const reconcile = async ({ signal, track }: Round): Promise<void> => {
     let failed = false;
-    const onStoreError = (error: unknown) => {
-      if (!storeUnreachable && !signal.aborted) log.note("warn", `cannot store changes of power states: ${explain(error)}`);
-      storeUnreachable = true;
-      failed = true;
-    };
     const began = new Date(clock.now()).toISOString();
     const worker = runtime.worker();
-    const [known, share] = (await Promise.all([picture.records<PowerSeen>("seen"), shareOf(worker, store)]).catch(onStoreError)) ?? [];
-    ledger = (await picture.records<LedgerEntry>("ledger").catch(onStoreError)) ?? undefined;
-    const mine = share ? options.machines().filter(share.isMine) : [];
+    const [known, share] = await Promise.all([picture.records<PowerSeen>("seen"), shareOf(worker, store)]);
+    ledger = await picture.records<LedgerEntry>("ledger");
+    const mine = options.machines().filter(share.isMine);
     const groups = Math.ceil(mine.length / groupSize);
     const pace = createPace(clock, (1000 * atOnce) / (groups * perSecond), signal);
     for (const [index, machine] of mine.entries()) {
       if (index > 0 && index % atOnce === 0) await pace();
       if (signal.aborted) break;
       if (asking.has(machine)) continue;
-      const asked = poll(machine, known?.get(powerKey(machine)) ?? {}, index % groups === rounds % groups, signal).catch(onStoreError);
-      asking.set(
-        machine,
-        asked.then(() => void asking.delete(machine)),
-      );
+      const identifies = index % groups === rounds % groups;
+      const asked = track(machine, () => poll(machine, known.get(powerKey(machine)) ?? {}, identifies, signal).then(() => true));
+      const finish = (isStored: boolean | undefined): void => {
+        failed ||= !isStored;
+        asking.delete(machine);
+      };
+      asking.set(machine, asked.then(finish));
     }
     rounds += 1;
     await Promise.race([Promise.all(asking.values()), clock.sleep(slowMs, signal).catch(() => undefined)]);
     // A worker without a lease has read nothing. If a change could not be stored, the records are as old as before.
-    const isComplete = share?.workers.includes(worker) && !failed && !signal.aborted;
-    if (share && isComplete) await notePowerRound(store, worker, began, share.workers).catch(onStoreError);
-    storeUnreachable = failed;
+    if (share.workers.includes(worker) && !failed && !signal.aborted) await notePowerRound(store, worker, began, share.workers);
   };
-  const stop = startPolling(clock, round, jittered(everyMs));
   const readNow = async (machine: string, signal: AbortSignal) => {
     // A poll that is under way may have read the state before it changed.
     await raceAbort(asking.get(machine) ?? Promise.resolve(), signal);
     await poll(machine, (await picture.records<PowerSeen>("seen")).get(powerKey(machine)) ?? {}, false, signal);
   };
-  const stopAll = async () => {
-    await stop();
-    await Promise.all(asking.values());
+  return {
+    name: "power",
+    task: "keep the power states of machines up to date",
+    runsOn: "share",
+    isCritical: true,
+    everyMs,
+    isJittered: true,
+    reconcile,
+    readNow,
   };
-  return Object.assign(stopAll, { readNow });
 }

@@ -1,14 +1,4 @@
-import {
-  type Clock,
-  explain,
-  forEachConcurrently,
-  patienceMs,
-  type RuntimeContext,
-  type Source,
-  type Stop,
-  startPolling,
-  whileLeading,
-} from "#events";
+import { type Clock, type Controller, forEachConcurrently, type Round, type RuntimeContext } from "#events";
 import type { MachineLabels } from "./labels.ts";
 import type { Matcher, Silences } from "./port.ts";
 
@@ -86,33 +76,24 @@ export function createSilencer({ away, machines, silences }: Options, clock: Pic
 }
 
 /**
- * Keeps the silences on one worker, beside the runs, so that no act waits for Alertmanager. `find` reports a failure that lasts. Stopping
+ * Keeps the silences on one worker, beside the runs, so that no act waits for Alertmanager. Stopping
  * leaves the silences to the next worker; without one they run out.
  */
-export function keepSilences(
-  runtime: Pick<RuntimeContext, "clock" | "log" | "store" | "worker">,
-  options: Options,
-): { readonly stop: Stop; readonly find: Source } {
-  const { clock, log } = runtime;
-  const what = "Lightsout cannot keep silences in Alertmanager: machines that are away as planned may raise alerts";
-  let why: string | undefined;
-  const stop = whileLeading(runtime, () => {
-    const update = createSilencer(options, clock);
-    const round = async (signal: AbortSignal) => {
-      const failure = await update(signal).then(() => undefined, explain);
-      if (signal.aborted) return;
-      if (failure !== undefined && failure !== why) log.note("warn", `${what}. ${failure}`);
-      why = failure;
-    };
-    return startPolling(clock, round, () => (why === undefined ? lookMs : listMs));
-  });
-  const entry = {
-    id: "alertmanager",
-    severity: "normal",
-    what,
-    machines: [],
-    commands: ["lightsout doctor"],
-    afterMs: patienceMs,
-  } as const;
-  return { stop, find: async () => (why === undefined ? [] : [{ ...entry, why }]) };
+export function silencesController({ clock }: Pick<RuntimeContext, "clock">, options: Options): Controller {
+  let update: ReturnType<typeof createSilencer> | undefined;
+  return {
+    name: "silences",
+    task: "keep silences in Alertmanager",
+    listedAs: { kind: "alertmanager" },
+    runsOn: "leader",
+    everyMs: lookMs,
+    retryMs: listMs,
+    lead: () => () => {
+      update = undefined;
+    },
+    reconcile({ signal }: Round): Promise<void> {
+      update ??= createSilencer(options, clock);
+      return update(signal);
+    },
+  };
 }

@@ -3,7 +3,16 @@ import { statSync } from "node:fs";
 import { stat } from "node:fs/promises";
 import { resolve } from "node:path";
 import { readBytesSync } from "#adapters/files/read.ts";
-import { explain, LightsoutError, type RuntimeLog, type Stop, startPolling, systemClock } from "#events";
+import {
+  type Controller,
+  explain,
+  LightsoutError,
+  type RuntimeLog,
+  registerController,
+  runController,
+  type Stop,
+  systemClock,
+} from "#events";
 import { type LoadedConfig, loadConfig } from "../load.ts";
 import { machinesMissing } from "./last-inventory.ts";
 import { type Serving, tooEarly } from "./live-reload.ts";
@@ -22,7 +31,9 @@ const checksUntilComplete = 30;
  */
 export function watchConfig(
   file: string,
-  serving: Pick<Serving, "replace" | "outdated" | "accepted"> & { readonly lightsout: Pick<Serving["lightsout"], "fingerprint"> },
+  serving: Pick<Serving, "replace" | "outdated" | "accepted"> & {
+    readonly lightsout: Partial<Pick<Serving["lightsout"], "fingerprint" | "worker">>;
+  },
   options: { log: Pick<RuntimeLog, "note">; everyMs?: number; read?: FileVersions },
 ): Stop {
   const { log, everyMs = 1000, read = new Map([[resolve(file), versionOf(file)]]) } = options;
@@ -45,6 +56,7 @@ export function watchConfig(
       const { config, inventory } = loaded;
       const changes = await serving.replace(config, { ...inventory, unfinished: inventory.file !== file && checks < checksUntilComplete });
       log.note("info", `${why}: ${file} is in use${changes.length === 0 ? ", and changes nothing" : `: it ${changes.join("; ")}`}`);
+      register();
       logWarnings(loaded, log);
       const { fingerprint } = serving.lightsout;
       if (fingerprint !== undefined && fingerprint !== before) log.note("warn", `The API has a new key. ${fingerprintHint(fingerprint)}`);
@@ -73,16 +85,23 @@ export function watchConfig(
     seen = now;
     // A file that differs at each check is still being written.
     if (checks === 1 && [...read].some(([path, version]) => versionOf(path) !== version)) await queue("changed");
-    else if (await serving.accepted().catch(() => false)) await queue("accepted");
+    else if (await serving.accepted()) await queue("accepted");
   };
   const hangUp = () => void queue("SIGHUP");
   process.on("SIGHUP", hangUp);
-  const stopPolling = startPolling(systemClock, check, () => everyMs);
+  const controller: Controller = { name: "configuration", task: "watch its configuration files", runsOn: "all", everyMs, reconcile: check };
+  const running = runController({ clock: systemClock, log }, controller);
+  /** This controller outlives the workers, so each new one is given its health. */
+  const register = (): void => {
+    const { worker } = serving.lightsout;
+    if (worker) registerController(worker.runtime, running.health);
+  };
+  register();
   return async () => {
     stopped = true;
     clearTimeout(again);
     process.off("SIGHUP", hangUp);
-    await stopPolling();
+    await running();
     await working;
   };
 }

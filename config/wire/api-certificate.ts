@@ -7,7 +7,7 @@ import { readText } from "#adapters/files/read.ts";
 import { createKey, fingerprintOf, type KeyPair, readPair } from "#adapters/http/certificate.ts";
 import { writePrivate } from "#adapters/private-file.ts";
 import { isLoopback } from "#adapters/url-host.ts";
-import { type Clock, explain, jittered, LightsoutError, type RuntimeLog, type Stop, startPolling } from "#events";
+import { type Clock, type Controller, explain, LightsoutError, type RuntimeLog } from "#events";
 import type { ApiTls } from "../schema/http.ts";
 
 export interface ApiCertificate {
@@ -15,10 +15,10 @@ export interface ApiCertificate {
   /** People compare this fingerprint at `lightsout login`. Only set if Lightsout made the certificate itself. */
   readonly fingerprint?: string;
   /**
-   * Checks every minute for a new certificate, renews a self-signed one if due, and passes it to `use`. If that fails, the error is logged
-   * and the old certificate stays in use.
+   * Checks every minute for a new certificate, renews a self-signed one if due, and passes it to `use`. If that fails, the
+   * old certificate stays in use.
    */
-  follow(use: (pair: KeyPair) => void): Stop;
+  renewal(use: (pair: KeyPair) => void): Controller;
 }
 
 /** Returns `undefined` if the API is served without TLS. */
@@ -34,23 +34,16 @@ export async function openCertificate(
   return {
     pair,
     ...(tls.kind === "self-signed" && { fingerprint: fingerprintOf(readPair(pair)) }),
-    follow(use) {
-      let [used, logged] = [pair, ""];
-      const check = async () => {
-        try {
-          const now = await read();
-          if (now.cert === used.cert && now.key === used.key) return;
-          use(now);
-          used = now;
-          log.note("info", `the API uses a new certificate, valid until ${readPair(now).validTo}`);
-        } catch (error) {
-          // The certificate and its key may not match until both files are written. The next check tries again.
-          const why = explain(error);
-          if (why !== logged) log.note("warn", `the API keeps its current certificate: ${why}`);
-          logged = why;
-        }
+    renewal(use) {
+      let used = pair;
+      const reconcile = async (): Promise<void> => {
+        const now = await read();
+        if (now.cert === used.cert && now.key === used.key) return;
+        use(now);
+        used = now;
+        log.note("info", `the API uses a new certificate, valid until ${readPair(now).validTo}`);
       };
-      return startPolling(clock, check, jittered(60_000));
+      return { name: "api-certificate", task: "renew the API's certificate", runsOn: "all", everyMs: 60_000, isJittered: true, reconcile };
     },
   };
 }

@@ -5,14 +5,13 @@ import {
   activeSettings,
   attestationEnded,
   type Clock,
+  type Controller,
   explain,
-  forEachConcurrently,
-  jittered,
+  ignoreDeviceFailure,
   LightsoutError,
+  type Round,
   type RuntimeContext,
   type Settings,
-  type Stop,
-  startPolling,
   UnsupportedError,
   type Worker,
 } from "#events";
@@ -37,7 +36,7 @@ export async function checkAttestation(machine: string, { power, settings, clock
  * Nobody else reads the power of a machine without a BMC while it serves. Otherwise the attestation would still count when the machine is
  * lost later.
  */
-export function watchAttested({
+export function attestationsController({
   power,
   runtime,
   everyMs = 60_000,
@@ -45,24 +44,14 @@ export function watchAttested({
   power: Powers;
   runtime: Pick<RuntimeContext, "clock" | "picture">;
   everyMs?: number;
-}): Stop {
+}): Controller {
   const { clock, picture } = runtime;
-  const round = async (signal: AbortSignal) => {
+  const reconcile = async ({ each, signal }: Round): Promise<void> => {
     const { attested } = activeSettings(await picture.records("settings"), clock.now());
-    await forEachConcurrently(
-      [...attested],
-      atOnce,
-      async (machine) => {
-        // A machine that does not answer stays attested.
-        await power
-          .of(machine)
-          .state(signal)
-          .catch(() => undefined);
-      },
-      signal,
-    );
+    // A machine that does not answer stays attested.
+    await each([...attested], atOnce, (machine) => power.of(machine).state(signal).catch(ignoreDeviceFailure));
   };
-  return startPolling(clock, (signal) => round(signal).catch(() => undefined), jittered(everyMs));
+  return { name: "attestations", task: "check machines that are attested off", runsOn: "all", everyMs, isJittered: true, reconcile };
 }
 
 /** How many attested machines are read at the same time. */

@@ -2,7 +2,7 @@ import { type Servers, serveGroups } from "#adapters/autoscaler/serve.ts";
 import type { Listeners } from "#adapters/http/mod.ts";
 import type { OperatorApi } from "#adapters/operator/port.ts";
 import { submitEvent } from "#adapters/operator/submit.ts";
-import { explain, jittered, RefusedError, type RuntimeContext, type Stop, startPolling, systemClock } from "#events";
+import { type Controller, RefusedError, type RuntimeContext, runController, type Stop, systemClock } from "#events";
 import { startNodeGroups } from "#functions/autoscaler/node-groups.ts";
 import type { Ports } from "#functions/define.ts";
 import type { AutoscalerConfig } from "../schema/autoscaler.ts";
@@ -31,6 +31,13 @@ export async function serveAutoscaler(
   const served = await serveGroups(groups, { ...config, tls: tls && (await readMutualTls(tls)) }, servers);
   started(served.close);
   if (!tls) return;
-  const warn = (error: unknown) => runtime.log.note("warn", `the earlier certificates stay in use: ${explain(error)}`);
-  started(startPolling(systemClock, () => readMutualTls(tls).then(served.renew).catch(warn), jittered(60_000)));
+  const renewal: Controller = {
+    name: "autoscaler-certificates",
+    task: "reload the certificates for cluster-autoscaler",
+    runsOn: "all",
+    everyMs: 60_000,
+    isJittered: true,
+    reconcile: async () => served.renew(await readMutualTls(tls)),
+  };
+  started(runController({ ...runtime, clock: systemClock }, renewal));
 }

@@ -10,9 +10,9 @@ import { createDestinations, type Destinations } from "#adapters/triggers/bmc/de
 import { createReceiver } from "#adapters/triggers/bmc/receiver.ts";
 import { allSubscribed } from "#adapters/triggers/bmc/records.ts";
 import { createRereads } from "#adapters/triggers/bmc/rereads.ts";
-import { keepSubscriptions } from "#adapters/triggers/bmc/subscriptions.ts";
+import { subscriptionsController } from "#adapters/triggers/bmc/subscriptions.ts";
 import { hostInUrl, hostOf } from "#adapters/url-host.ts";
-import { explain, LightsoutError, type RuntimeContext, type Stop, systemClock } from "#events";
+import { explain, LightsoutError, type RuntimeContext, runController, type Stop, systemClock } from "#events";
 import type { BmcEventsConfig } from "../schema/bmc-events.ts";
 import type { Config } from "../schema/schema.ts";
 
@@ -43,7 +43,7 @@ export async function startBmcEvents(config: Config, { listeners, operator, powe
     const [frozen, { others, own }] = await Promise.all([operator.frozen(), operator.held(machine)]);
     return frozen !== undefined || own.length + others.length > 0;
   };
-  started(keepSubscriptions({ runtime, power, destinations, selfSigned: !bmcEvents?.tls, isLeftAlone }));
+  started(runController(runtime, subscriptionsController({ runtime, power, destinations, selfSigned: !bmcEvents?.tls, isLeftAlone })));
 }
 
 /** Where BMCs reach the receiver. */

@@ -8,7 +8,17 @@ import { createMachineConfigs } from "#adapters/machineconfig/mod.ts";
 import { publishBootRefused } from "#adapters/netboot/mod.ts";
 import type { MachineRow } from "#adapters/operator/port.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
-import { type Clock, type EventStore, type ReadableStore, type RuntimeLog, type Stop, systemClock, type Worker } from "#events";
+import {
+  allowForRealTimeouts,
+  type Clock,
+  type EventStore,
+  type ReadableStore,
+  type RuntimeLog,
+  runController,
+  type Stop,
+  systemClock,
+  type Worker,
+} from "#events";
 import type { Ports } from "#functions/define.ts";
 import { createOperatorApi } from "#functions/operator/operator.ts";
 import { createTally, type Tally } from "#functions/operator/tally.ts";
@@ -149,6 +159,7 @@ async function openParts(config: Config, options: ComposeOptions, { opened }: St
       cni: createCni({ by: config.cni, apply: (text, signal) => cluster.cluster.apply(text, signal), kubeconfig: kubeconfig.where }),
     },
   });
+  if (clock !== systemClock) allowForRealTimeouts(siteWorker.worker.runtime);
   return { ...siteWorker, clock, log, drills, inventory, store, listeners, tally, refused, cluster, powers, netboot };
 }
 
@@ -190,8 +201,10 @@ async function startListeners(
   const { app, listeners, log, netboot, operator, worker } = parts;
   const certificate = await openCertificate(config.http.tls, { host: checkOpen(app, listen).host, clock: systemClock, log });
   const http = opened(await listeners.serve("api", app, listen, certificate?.pair));
-  if (certificate) started(certificate.follow((pair) => http.renew(pair)));
-  if (config.nightwatch) started(await serveNightwatch(config.nightwatch, { operator, listeners, certificate, log }));
+  const { runtime } = worker;
+  const renewal = certificate?.renewal((pair) => http.renew(pair));
+  if (renewal) started(runController({ ...runtime, clock: systemClock }, renewal));
+  if (config.nightwatch) started(await serveNightwatch(config.nightwatch, { operator, listeners, certificate, runtime }));
   const boot = await netboot.listen((request) => void publishBootRefused(worker.runtime, request));
   if (boot) opened(boot);
   return {
@@ -214,13 +227,13 @@ async function startWork(config: Config, parts: Parts & Interfaces, { started }:
   if (config.store.kind === "nats") started(await openNatsIngress(config.store, config.site, worker, log));
   const notifies = chats.length > 0 || config.notify.heartbeat !== undefined;
   const notifier = notifies ? (await import("./notifier.ts")).tellPeople(config, { runtime, operator, chats, inventory }) : undefined;
-  if (notifier) stopAfterWorker(notifier.stop);
   const alerts = watchAlerts(config, { worker, inventory, readinessOf: cluster.readinessOf }, started);
   const { readNow } = await startWatchers(config, {
     ...{ worker, ports, arms: netboot.arms, refused, started, stopAfterWorker },
     watchesCluster: cluster.configured,
     watchesTalos: !ports.talos.absent,
-    sources: { notify: notifier?.troubles ?? (async () => []), alerts },
+    notifier,
+    sources: { alerts },
   });
   if (config.autoscaler) {
     const { serveAutoscaler } = await import("./autoscaler.ts");

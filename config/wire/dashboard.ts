@@ -1,8 +1,8 @@
 import { dashboardRoutes } from "#adapters/dashboard/routes.ts";
 import type { PageRoute } from "#adapters/http/route.ts";
-import { memoize, type Stop, type Worker } from "#events";
+import { memoize, runController, type Stop, type Worker } from "#events";
 import type { ScreenSources } from "#functions/operator/screen/board.ts";
-import { keepHistory } from "#functions/operator/screen/history.ts";
+import { historyController } from "#functions/operator/screen/history.ts";
 import { createScreen } from "#functions/operator/screen/screen.ts";
 import { readCron } from "../schema/cron.ts";
 import type { Config } from "../schema/schema.ts";
@@ -20,7 +20,8 @@ export function openDashboard(
   parts: Pick<ScreenSources, "clusterHealth" | "operator" | "ports"> & { worker: Worker; started: (stop: Stop) => void },
 ): readonly PageRoute[] {
   const { ports, started, worker } = parts;
-  if (config.watts || ports.policy.scale.size > 0) started(keepHistory(worker.runtime, ports, config.timezone));
+  if (config.watts || ports.policy.scale.size > 0)
+    started(runController(worker.runtime, historyController(worker.runtime, ports, config.timezone)));
   // Finding a time in a time zone is slow, so it is done once a minute.
   const after = memoize((minute: number) => {
     const now = minute * 60_000;

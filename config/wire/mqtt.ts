@@ -1,7 +1,7 @@
 import { type OperatorApi, redactedFor } from "#adapters/operator/port.ts";
-import { startBridge } from "#adapters/triggers/mqtt/bridge.ts";
+import { mqttController } from "#adapters/triggers/mqtt/bridge.ts";
 import { topicsOf } from "#adapters/triggers/mqtt/topics.ts";
-import { milliseconds, type RuntimeContext, type Stop, whileLeading } from "#events";
+import { milliseconds, type RuntimeContext, runController, type Stop } from "#events";
 import type { MqttConfig } from "../schema/mqtt.ts";
 import { ingressName } from "./ingress.ts";
 
@@ -13,8 +13,9 @@ export function startMqtt(
   const { dashboard, operator, runtime } = parts;
   const { attention, clock, log, site } = runtime;
   const chosen = operator.inventory().filter(({ pool }) => mqtt.pools?.includes(pool) ?? true);
-  return whileLeading(runtime, () =>
-    startBridge({
+  return runController(
+    runtime,
+    mqttController({
       clock,
       dashboard,
       log,

@@ -3,20 +3,20 @@ import type { Chat } from "#adapters/chat/port.ts";
 import { finderOf } from "#adapters/inventory/mod.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { NotifierContext, NotifyPolicy } from "#adapters/notify/context.ts";
-import { startNotifier } from "#adapters/notify/notifier.ts";
+import { notifierController } from "#adapters/notify/notifier.ts";
 import { createHeartbeat } from "#adapters/notify/watchdog.ts";
 import { redactDifferences, redactedFor } from "#adapters/operator/port.ts";
-import { memoize, milliseconds } from "#events";
+import { type Controller, memoize, milliseconds } from "#events";
 import { reachable } from "../schema/people.ts";
 import { createQuietUntil } from "../schema/quiet.ts";
 import type { Config } from "../schema/schema.ts";
 import { ingressName } from "./ingress.ts";
 
-/** Starts the notifier. A site without addresses and without a heartbeat does not load this file. */
+/** Creates the notifier. A site without addresses and without a heartbeat does not load this file. */
 export function tellPeople(
   config: Config,
   { everyMs, inventory, ...parts }: Pick<NotifierContext, "runtime" | "operator" | "chats"> & { inventory: Inventory; everyMs?: number },
-): ReturnType<typeof startNotifier> {
+): Controller {
   const { heartbeat } = config.notify;
   const context: NotifierContext = {
     runtime: parts.runtime,
@@ -27,7 +27,7 @@ export function tellPeople(
     ingressOf: ingressName,
     heartbeat: heartbeat && createHeartbeat(heartbeat),
   };
-  return startNotifier(context, everyMs);
+  return notifierController(context, everyMs);
 }
 
 /** A chat service reads every message, so it gets only what a viewer may see, whatever the role of the recipient. */

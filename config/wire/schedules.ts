@@ -1,13 +1,4 @@
-import {
-  type Clock,
-  driftCheckRequested,
-  etcdSnapshotRequested,
-  explain,
-  type RuntimeLog,
-  type Stop,
-  stableId,
-  type Worker,
-} from "#events";
+import { type Clock, type Controller, driftCheckRequested, etcdSnapshotRequested, type Round, stableId, type Worker } from "#events";
 import { readCron } from "../schema/cron.ts";
 import type { Config } from "../schema/schema.ts";
 
@@ -40,39 +31,27 @@ export const schedulesOf = ({ drift, snapshots }: Pick<Config, "drift" | "snapsh
  * Publishes each schedule's event when it is due. Each due time leads to only one event, however many workers publish it and however often
  * they restart.
  */
-export function startSchedules(options: {
+export function schedulesController(options: {
   schedules: readonly Schedule[];
   timezone: string;
   site: string;
   accept: Worker["accept"];
   clock: Clock;
-  log: Pick<RuntimeLog, "note">;
-}): Stop {
-  const { accept, clock, log, schedules, site, timezone } = options;
-  const stop = new AbortController();
-
-  const follow = async ({ name, cron, type, data }: Schedule) => {
-    const times = readCron(cron, timezone);
-    let published = Number.NEGATIVE_INFINITY;
-    while (times && !stop.signal.aborted) {
-      const now = clock.now();
-      const due = times.last(now) ?? published;
-      if (due > published && due > now - recentMs) {
-        const id = stableId("schedule", name, due);
-        // The origin is `operator` because a person wrote the schedule.
-        await accept({ type, lsowner: "lightsout", data, origin: "operator", source: `lightsout/${site}/schedule`, id }).then(
-          () => {
-            published = due;
-          },
-          (error) => log.note("warn", `${name}, due at ${new Date(due).toISOString()}, could not be started yet: ${explain(error)}`),
-        );
-      }
-      await clock.sleep(Math.min((times.next(now) ?? now + maxSleepMs) - now, maxSleepMs), stop.signal).catch(() => undefined);
-    }
+}): Controller {
+  const { accept, clock, site, timezone } = options;
+  const schedules = options.schedules.map((schedule) => ({ ...schedule, times: readCron(schedule.cron, timezone) }));
+  const published = new Map<string, number>();
+  const reconcile = async ({ each }: Round): Promise<number> => {
+    const now = clock.now();
+    await each(schedules, schedules.length, async ({ data, name, times, type }) => {
+      const due = times?.last(now);
+      if (due === undefined || due <= Math.max(published.get(name) ?? 0, now - recentMs)) return;
+      const id = stableId("schedule", name, due);
+      // The origin is `operator` because a person wrote the schedule.
+      await accept({ type, lsowner: "lightsout", data, origin: "operator", source: `lightsout/${site}/schedule`, id });
+      published.set(name, due);
+    });
+    return Math.min(now + maxSleepMs, ...schedules.flatMap(({ times }) => times?.next(now) ?? [])) - now;
   };
-  const following = schedules.map(follow);
-  return async () => {
-    stop.abort();
-    await Promise.all(following);
-  };
+  return { name: "schedules", task: "start scheduled work", runsOn: "all", everyMs: maxSleepMs, reconcile };
 }

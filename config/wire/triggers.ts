@@ -7,11 +7,11 @@ import { createDowntimeFinder } from "#adapters/triggers/downtime.ts";
 import { createHintSender } from "#adapters/triggers/hints.ts";
 import { createMachineLabels } from "#adapters/triggers/labels.ts";
 import type { ReadinessOf, Triggers } from "#adapters/triggers/port.ts";
-import { keepSilences } from "#adapters/triggers/silences.ts";
+import { silencesController } from "#adapters/triggers/silences.ts";
 import { findUnusable } from "#adapters/triggers/unusable.ts";
 import { createWebhookReceiver } from "#adapters/triggers/webhook.ts";
 import { webhookKey } from "#adapters/webhook-signature.ts";
-import { type Clock, type EventDefinition, LightsoutError, type Source, type Stop, systemClock, type Worker } from "#events";
+import { type Clock, type EventDefinition, LightsoutError, runController, type Source, type Stop, systemClock, type Worker } from "#events";
 import type { Finding } from "../schema/problem.ts";
 import { eventProblems, type TriggersConfig } from "../schema/triggers.ts";
 import { ingressName } from "./ingress.ts";
@@ -69,7 +69,8 @@ export function watchAlerts(
   const silences = openSilences(config, runtime.site);
   if (!silences) return () => findUnusable(runtime);
   const machines = createMachineLabels(inventory, config.alertmanager);
-  const keeper = keepSilences(runtime, { silences, machines, away: createDowntimeFinder(runtime, inventory, readinessOf) });
-  started(() => keeper.stop().finally(silences.close));
-  return async () => [...(await findUnusable(runtime)), ...(await keeper.find())];
+  const away = createDowntimeFinder(runtime, inventory, readinessOf);
+  const stop = runController(runtime, silencesController(runtime, { silences, machines, away }));
+  started(() => stop().finally(silences.close));
+  return () => findUnusable(runtime);
 }

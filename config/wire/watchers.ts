@@ -1,48 +1,48 @@
 import { hash } from "node:crypto";
-import { watchKubeletCertificates } from "#adapters/cluster/kubelet-certificate-watcher.ts";
+import { kubeletCertificatesController } from "#adapters/cluster/kubelet-certificate-watcher.ts";
 import type { Cluster, Picture } from "#adapters/cluster/port.ts";
 import { finderOf } from "#adapters/inventory/mod.ts";
-import { watchArms } from "#adapters/netboot/mod.ts";
+import { armsController } from "#adapters/netboot/mod.ts";
 import type { Arms } from "#adapters/netboot/port.ts";
-import { watchPendingUpgrades, watchTalos } from "#adapters/os/watcher.ts";
+import { pendingUpgradesController, talosController } from "#adapters/os/watcher.ts";
 import { withLowPriority } from "#adapters/power/governor.ts";
-import { watchHardware } from "#adapters/power/hardware-watcher.ts";
-import { type PowerWatcher, watchPower } from "#adapters/power/watcher.ts";
+import { hardwareController } from "#adapters/power/hardware-watcher.ts";
+import { type PowerWatcher, powerController } from "#adapters/power/watcher.ts";
 import { findInBmcEvents } from "#adapters/triggers/bmc/records.ts";
 import {
+  attentionController,
+  type Controller,
   type Incident,
-  jittered,
-  keepAttention,
+  isDeviceFailure,
   milliseconds,
   type RuntimeContext,
+  roundsController,
+  runController,
   type Source,
   type Stop,
   shareOf,
-  startPolling,
-  startRounds,
   type Worker,
 } from "#events";
 import type { Ports } from "#functions/define.ts";
 import { findSick } from "#functions/diagnosis/attention.ts";
-import { watchHealth } from "#functions/diagnosis/watcher.ts";
+import { diagnosisController } from "#functions/diagnosis/watcher.ts";
 import { driftSource } from "#functions/drift/attention.ts";
-import { watchDrift } from "#functions/drift/watcher.ts";
+import { driftController } from "#functions/drift/watcher.ts";
 import { findInGpus } from "#functions/gpus/attention.ts";
 import { findSetAside } from "#functions/gpus/repair-needs.ts";
-import { watchGpus } from "#functions/gpus/watcher.ts";
+import { gpusController } from "#functions/gpus/watcher.ts";
 import { findInCluster } from "#functions/recovery/attention.ts";
 import { createIsCovered } from "#functions/recovery/covered.ts";
 import { findNewNodes } from "#functions/recovery/new-nodes.ts";
-import { createStormKeeper } from "#functions/recovery/storms.ts";
-import { watchCluster } from "#functions/recovery/watcher.ts";
-import { watchRepairs } from "#functions/repair/watcher.ts";
-import { findInCapacity } from "#functions/scaling/attention.ts";
-import { startScaler } from "#functions/scaling/scaler.ts";
+import { stormsController } from "#functions/recovery/storms.ts";
+import { recoveryController } from "#functions/recovery/watcher.ts";
+import { repairController } from "#functions/repair/watcher.ts";
+import { scalingController } from "#functions/scaling/scaler.ts";
 import type { Config } from "../schema/schema.ts";
 import { differentMachines, expiringLogins, missingSnapshots, type RefusedConfig, refusedConfiguration } from "./attention.ts";
-import { watchAttested } from "./attested.ts";
+import { attestationsController } from "./attested.ts";
 import { stormLimits } from "./policy.ts";
-import { schedulesOf, startSchedules } from "./schedules.ts";
+import { schedulesController, schedulesOf } from "./schedules.ts";
 
 interface WatcherOptions {
   readonly worker: Worker;
@@ -56,17 +56,110 @@ interface WatcherOptions {
   readonly refused: () => RefusedConfig | undefined;
   /** Other causes that need a person. */
   readonly sources?: Readonly<Record<string, Source>>;
+  /** Absent if nobody is notified. */
+  readonly notifier?: Controller | undefined;
+  /** Lets a test change a controller, or leave it out. */
+  readonly adapt?: (controller: Controller) => Controller | undefined;
   readonly started: (stop: Stop) => void;
   /** Like `started`, but for what is stopped after the worker. */
   readonly stopAfterWorker: (stop: Stop) => void;
 }
 
-/** Starts all watchers and schedules. Each one's stop function is passed to `started` as soon as it runs. */
+/** One entry of the list of controllers. */
+interface Listed {
+  /** Absent if this configuration does not need it. */
+  readonly controller: Controller | undefined | false;
+  /** The name under which its problems are stored, if not its own. Entries of that name end when the controller is absent. */
+  readonly source?: string;
+  /** A stopping worker may wait minutes for its runs. Meanwhile it keeps its lease, so others rely on it to lead and to watch its share. */
+  readonly outlivesWorker?: true;
+}
+
+/** The controllers of a configuration. They start in this order, and stop in the reverse. */
+async function listControllers(config: Config, options: WatcherOptions, power: PowerWatcher): Promise<Listed[]> {
+  const { arms, intervalsMs, notifier, ports, watchesCluster, watchesTalos, worker } = options;
+  const { accept, runs, runtime } = worker;
+  const { clock, site } = runtime;
+  const { configs, inventory, talos } = ports;
+  const every = (key: keyof NonNullable<typeof intervalsMs>): { everyMs?: number } => (intervalsMs ? { everyMs: intervalsMs[key] } : {});
+  const { cluster, observed } = shareWatch(ports.cluster);
+  const inCluster = findInCluster({ runtime, placeOf: finderOf(inventory) });
+  await observed.watch(inCluster.saw);
+  const losses = { cluster, runtime, runs, graceMs: milliseconds(config.grace), ...(intervalsMs && { tickMs: intervalsMs.nodes }) };
+  const diagnosis = { cluster: observed, withLowPriority, ...(intervalsMs && { slowerBy: intervalsMs.nodes / 5000 }) };
+  const drift = { hasCluster: watchesCluster, everyMs: intervalsMs && 3 * intervalsMs.nodes };
+  const machines = (): string[] => inventory.machines().map(({ name }) => name);
+  const withBmc = config.machines.flatMap(({ bmc, name }) => (bmc ? name : []));
+  const hasGpus = inventory.machines().some(({ gpus }) => gpus > 0);
+  const ups = ports.supplies.length > 0 ? await import("#functions/ups/watcher.ts") : undefined;
+  const schedules = schedulesOf(config);
+  return [
+    { controller: notifier, source: "notify", outlivesWorker: true },
+    { controller: removedMachinesController(runtime, ports) },
+    { controller: roundsController(runtime, runs) },
+    { controller: diagnosisController(runtime, ports, diagnosis) },
+    { controller: watchesCluster && stormsController({ cluster: observed, runtime, inventory, limits: stormLimits(config) }) },
+    { controller: watchesCluster && { ...recoveryController(losses), problems: inCluster.find }, source: "cluster" },
+    { controller: watchesCluster && kubeletCertificatesController({ cluster, inventory, runtime, ...every("serving") }) },
+    { controller: watchesCluster && repairController(runtime, ports, intervalsMs?.nodes) },
+    { controller: watchesCluster && (await scalingController(runtime, ports, intervalsMs?.scaler)), source: "capacity" },
+    { controller: power, outlivesWorker: true },
+    { controller: hardwareController({ power: ports.power, machines: withBmc, runtime }) },
+    { controller: attestationsController({ power: ports.power, runtime, ...every("power") }) },
+    { controller: watchesTalos && talosController({ talos, machines, runtime, configs, ...every("talos") }), outlivesWorker: true },
+    { controller: watchesTalos && pendingUpgradesController(talos, runtime) },
+    {
+      controller: hasGpus && { ...gpusController(runtime, ports), problems: () => findInGpus(runtime, ports) },
+      source: "gpus",
+      outlivesWorker: true,
+    },
+    { controller: driftController(worker, ports, drift), source: driftSource },
+    { controller: arms && armsController({ arms, runtime, runs }) },
+    { controller: ups?.upsController(worker, ports, intervalsMs?.ups), outlivesWorker: true },
+    { controller: ups?.upsStorageController(runtime, ports), outlivesWorker: true },
+    { controller: schedules.length > 0 && schedulesController({ schedules, timezone: config.timezone, site, accept, clock }) },
+  ];
+}
+
+/** Starts all controllers, and last the one that lists their problems. Each stop function is handed over as soon as its controller runs. */
 export async function startWatchers(config: Config, options: WatcherOptions): Promise<Pick<PowerWatcher, "readNow">> {
-  const { arms, intervalsMs, ports, refused, started, stopAfterWorker, watchesCluster, worker } = options;
-  const { runtime, runs } = worker;
+  const { adapt = (controller) => controller, ports, refused, started, stopAfterWorker, watchesCluster } = options;
+  const { runtime } = options.worker;
+  const sources = otherSources(config, options);
+  // A cluster that does not answer is one problem, not one for each controller that asks it.
+  const isOutage = (error: unknown): boolean => isDeviceFailure(error) && !ports.cluster.seen()?.reachable;
+  const start = async ({ controller, outlivesWorker, source }: Listed): Promise<void> => {
+    const adapted = controller && adapt({ isOutage, ...controller });
+    if (source !== undefined) sources[source] = async () => [];
+    if (!adapted) return;
+    const running = runController(runtime, adapted);
+    (outlivesWorker ? stopAfterWorker : started)(running);
+    if (running.problems) sources[source ?? adapted.name] = running.problems;
+    await running.started;
+  };
+  const power = powerControllerOf(config, options);
+  for (const listed of await listControllers(config, options, power)) await start(listed);
+
+  const isCovered = watchesCluster ? createIsCovered(ports, runtime) : undefined;
+  const attention = attentionController({
+    runtime,
+    placeOf: finderOf(ports.inventory),
+    sources,
+    diagnose: findSick({ runtime, ports }, isCovered),
+    isCovered,
+    nodes: () => ports.cluster.seen()?.nodes,
+    own: () => refusedConfiguration(refused()),
+  });
+  await start({ controller: attention, outlivesWorker: true });
+  return { readNow: power.readNow };
+}
+
+/** The sources of problems that need no loop of their own. */
+function otherSources(config: Config, options: WatcherOptions): Record<string, Source> {
+  const { ports } = options;
+  const { runtime } = options.worker;
   const placeOf = finderOf(ports.inventory);
-  const sources: Record<string, Source> = {
+  return {
     ...options.sources,
     snapshots: missingSnapshots(config, ports.snapshots, runtime.clock),
     logins: expiringLogins(config, ports.talos, runtime.clock),
@@ -77,72 +170,16 @@ export async function startWatchers(config: Config, options: WatcherOptions): Pr
     "gpus-aside": () => findSetAside(ports),
     // Ends the entry of a broker that was removed from the configuration.
     ...(!config.mqtt && { mqtt: async () => [] }),
-    // Ends the entries of scaling when no pool scales any more.
-    capacity: async () => [],
-    // Ends the entries of GPUs when no machine has any more.
-    gpus: async () => [],
     // Ends the entries of a UPS that was removed from the configuration.
     ...(ports.supplies.length === 0 && { ups: async () => [] }),
   };
-  started(forgetRemoved(runtime, ports));
-  started(await startRounds(runtime, runs));
-  const health = watchHealth(runtime, ports, { withLowPriority, ...(intervalsMs && { slowerBy: intervalsMs.nodes / 5000 }) });
-  started(health);
-  if (watchesCluster) Object.assign(sources, await startClusterWatchers(config, options, health.saw));
-  // A stopping worker keeps its share of the machines for as long as it has its lease, so their watchers stop after it.
-  const { readNow } = startMachineWatchers(config, options);
-  if (ports.inventory.machines().some(({ gpus }) => gpus > 0)) {
-    stopAfterWorker(watchGpus(runtime, ports));
-    sources.gpus = () => findInGpus(runtime, ports);
-  }
-  const drift = watchDrift(worker, ports, { hasCluster: watchesCluster, everyMs: intervalsMs && 3 * intervalsMs.nodes });
-  started(drift.stop);
-  sources[driftSource] = drift.find;
-  if (arms) started(await watchArms({ arms, runtime, runs }));
-  const isCovered = watchesCluster ? createIsCovered(ports, runtime) : undefined;
-  // A stopping worker may wait minutes for its runs, and keeps its lease meanwhile. While that lease exists, other workers may rely on this
-  // one to update the list. So it must continue until the worker has stopped.
-  const diagnose = findSick({ runtime, ports }, isCovered);
-  const nodes = () => ports.cluster.seen()?.nodes;
-  stopAfterWorker(keepAttention({ runtime, placeOf, sources, diagnose, isCovered, nodes, own: () => refusedConfiguration(refused()) }));
-  if (ports.supplies.length > 0) stopAfterWorker((await import("#functions/ups/watcher.ts")).watchUps(worker, ports, intervalsMs?.ups));
-  const { accept } = worker;
-  const { clock, log, site } = runtime;
-  started(startSchedules({ schedules: schedulesOf(config), timezone: config.timezone, site, accept, clock, log }));
-  return { readNow };
 }
 
-/** Watches Nodes, storms, the certificates of kubelets and pending pods. Returns the sources of what needs a person there. */
-async function startClusterWatchers(
-  config: Config,
-  { intervalsMs, ports, started, worker }: WatcherOptions,
-  saw: (picture: Picture) => void,
-): Promise<Record<string, Source>> {
-  const { runtime, runs } = worker;
-  const { inventory } = ports;
-  const keepStorms = createStormKeeper({ runtime, inventory, limits: stormLimits(config) });
-  const shown = findInCluster({ runtime, placeOf: finderOf(inventory) });
-  const cluster = withObservers(ports.cluster, keepStorms, shown.saw, saw);
-  const graceMs = milliseconds(config.grace);
-  started(await watchCluster({ cluster, runtime, runs, graceMs, ...(intervalsMs && { tickMs: intervalsMs.nodes }) }));
-  started(watchKubeletCertificates({ cluster, inventory, runtime, ...(intervalsMs && { everyMs: intervalsMs.serving }) }));
-  const stopRepairs = watchRepairs(runtime, ports, intervalsMs?.nodes);
-  if (stopRepairs) started(stopRepairs);
-  const stopScaler = await startScaler(runtime, ports, intervalsMs?.scaler);
-  if (!stopScaler) return { cluster: shown.find };
-  started(stopScaler);
-  return { cluster: shown.find, capacity: async () => findInCapacity(await ports.capacity.fleet(), ports) };
-}
-
-/** Watches the power and the hardware of the machines, and their Talos. */
-function startMachineWatchers(
-  config: Config,
-  { intervalsMs, ports, started, stopAfterWorker, watchesTalos, worker: { runtime } }: WatcherOptions,
-): PowerWatcher {
+function powerControllerOf(config: Config, { intervalsMs, ports, worker: { runtime } }: WatcherOptions): PowerWatcher {
   const machines = () => config.machines.filter(({ bmc, mains }) => bmc ?? mains).map((machine) => machine.name);
   const isMetered = (machine: string) => config.watts !== undefined || ports.policy.scale.has(ports.inventory.machine(machine).pool);
   const bmcs = new Map(config.machines.map(({ bmc, name }) => [name, bmc ?? {}]));
-  const powerWatcher = watchPower({
+  return powerController({
     power: ports.power,
     mains: ports.mains,
     machines,
@@ -152,27 +189,17 @@ function startMachineWatchers(
     runtime,
     ...(intervalsMs && { everyMs: intervalsMs.power }),
   });
-  stopAfterWorker(powerWatcher);
-  started(watchHardware({ power: ports.power, machines: config.machines.flatMap(({ bmc, name }) => (bmc ? name : [])), runtime }));
-  started(watchAttested({ power: ports.power, runtime, ...(intervalsMs && { everyMs: intervalsMs.power }) }));
-  if (watchesTalos) {
-    const { configs, inventory, talos } = ports;
-    const names = () => inventory.machines().map(({ name }) => name);
-    stopAfterWorker(watchTalos({ talos, machines: names, runtime, configs, ...(intervalsMs && { everyMs: intervalsMs.talos }) }));
-    started(watchPendingUpgrades(talos, runtime));
-  }
-  return powerWatcher;
 }
 
 /**
  * Ends the incidents of machines that are no longer in the inventory, because nothing could recover them. It waits until all workers know
  * the same machines: one that still knows the machine would open a new incident, for which the machine could be power-cycled again.
  */
-function forgetRemoved(
+function removedMachinesController(
   { clock, incidents, log, picture, store, worker }: Pick<RuntimeContext, "clock" | "incidents" | "log" | "picture" | "store" | "worker">,
   { inventory }: Pick<Ports, "inventory">,
-): Stop {
-  const round = async () => {
+): Controller {
+  const reconcile = async (): Promise<void> => {
     for (const { value } of (await picture.records<Incident>("incidents")).values()) {
       if (value.state === "closed" || inventory.has(value.machine)) continue;
       if (!(await shareOf(worker(), store)).isAgreed) return;
@@ -180,15 +207,27 @@ function forgetRemoved(
       log.note("info", `${value.machine} was lost, and is no longer in the inventory: its incident is closed`);
     }
   };
-  // The next round tries again what the store did not accept.
-  return startPolling(clock, () => round().catch(() => undefined), jittered(5 * 60_000));
+  return {
+    name: "removed-machines",
+    task: "close the incidents of removed machines",
+    runsOn: "all",
+    everyMs: 5 * 60_000,
+    isJittered: true,
+    reconcile,
+  };
 }
 
-/** Returns the same cluster, but its `watch` also passes every picture to `others`. This way the cluster is only watched once. */
-const withObservers = (cluster: Cluster, ...others: readonly ((picture: Picture) => void)[]): Cluster => ({
-  ...cluster,
-  watch: (onChange) =>
-    cluster.watch((picture) => {
-      for (const saw of [...others, onChange]) saw(picture);
-    }),
-});
+/** Watches the cluster only once: `observed.watch` gets the pictures of `cluster.watch`. */
+function shareWatch(original: Cluster): { readonly cluster: Cluster; readonly observed: Pick<Cluster, "watch"> } {
+  const observers = new Set<(picture: Picture) => void>();
+  const watch: Cluster["watch"] = (onChange) =>
+    original.watch((picture) => {
+      for (const saw of observers) saw(picture);
+      onChange(picture);
+    });
+  const observe: Cluster["watch"] = async (saw) => {
+    observers.add(saw);
+    return async () => void observers.delete(saw);
+  };
+  return { cluster: { ...original, watch }, observed: { watch: observe } };
+}

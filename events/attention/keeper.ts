@@ -1,9 +1,11 @@
+import { type Controller, RecordedError, type Round, runController } from "../controller.ts";
+import { createControllerProblems } from "../controller-problems.ts";
 import { explain } from "../errors.ts";
 import { isGpusKey } from "../gpus.ts";
 import { isHealthKey } from "../health-key.ts";
 import { isAlertsKey, isPowerKey } from "../power-seen.ts";
-import { createControl } from "../runtime/control.ts";
 import type { Bucket, Stop } from "../store.ts";
+import type { Problem } from "./problem.ts";
 
 import { type AttentionOptions, createAttentionUpdate } from "./update.ts";
 
@@ -16,42 +18,38 @@ const seenCauses = [isPowerKey, isAlertsKey, isGpusKey, isHealthKey];
 const gatherMs = 3000;
 
 /**
- * Keeps the list of what needs a person up to date, until it is stopped. Only one worker, the one whose lease comes first, updates the
+ * Keeps the list of what needs a person up to date. Only one worker, the one whose lease comes first, updates the
  * entries from the store and `sources`. What only this process knows comes from `own`, and leaves the list when the process ends.
  */
-export function keepAttention(options: AttentionOptions): Stop {
-  const { clock, log, picture } = options.runtime;
-  const control = createControl(clock);
-  let changed = false;
-  const stopListening = picture.onChange((bucket, key) => {
-    if (!causes.includes(bucket) || (bucket === "seen" && !seenCauses.some((isCause) => isCause(key)))) return;
-    changed = true;
-    control.wake();
+export function attentionController(options: AttentionOptions): Controller {
+  const findBroken = createControllerProblems(options.runtime);
+  let broken: readonly Problem[] = [];
+  let current: Round | undefined;
+  const ownProblems = (): Problem[] => [...(options.ownProblems?.() ?? []), ...broken];
+  const update = createAttentionUpdate({ ...options, ownProblems }, (source, error) => {
+    current?.progress();
+    if (!(error instanceof RecordedError)) current?.fail(new Error(`${source}: ${explain(error)}`, { cause: error }));
   });
-  /** Failures of the previous round and of this one. A failure is logged only in the first round in which it occurs. */
-  let known = new Set<string>();
-  let failures = new Set<string>();
-  const noteFailure = (what: string, error: unknown) => {
-    const message = `${what}: ${explain(error)}`;
-    if (!known.has(message)) log.note("warn", message);
-    failures.add(message);
-    return undefined;
+  return {
+    name: "attention",
+    task: "update the attention list",
+    runsOn: "all",
+    isCritical: true,
+    everyMs,
+    gatherMs,
+    watch: ({ wake }) =>
+      options.runtime.picture.onChange((bucket, key) => {
+        if (causes.includes(bucket) && (bucket !== "seen" || seenCauses.some((isCause) => isCause(key)))) wake();
+      }),
+    async reconcile(round: Round): Promise<number> {
+      current = round;
+      broken = await findBroken();
+      return Math.min(everyMs, Math.max(gatherMs, await update()));
+    },
   };
+}
 
-  const update = createAttentionUpdate(options, (name, error) => noteFailure(`cannot find out what needs a person (${name})`, error));
-  const keeping = (async () => {
-    while (!control.ended) {
-      changed = false;
-      const dueInMs = await update().catch((error: unknown) => noteFailure("cannot update the list of what needs a person", error));
-      [known, failures] = [failures, new Set()];
-      await control.wait(Math.min(everyMs, Math.max(gatherMs, dueInMs ?? everyMs)));
-      if (changed && !control.ended) await clock.sleep(gatherMs, control.signal).catch(() => undefined);
-    }
-  })();
-  return async () => {
-    control.end({ kind: "stopped" });
-    control.abort.abort();
-    stopListening();
-    await keeping;
-  };
+/** Keeps the attention list up to date until it is stopped. */
+export function keepAttention(options: AttentionOptions): Stop {
+  return runController(options.runtime, attentionController(options));
 }

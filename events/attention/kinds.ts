@@ -95,6 +95,7 @@ const kinds = {
   certificate: {},
   configuration: {},
   workers: {},
+  controller: {},
   notify: {},
   mqtt: {},
   alerts: {},

@@ -1,4 +1,12 @@
-import { forEachConcurrently, gpuFaultsDismissed, type HardwareSeen, hardwareKey, isSameJson, type RuntimeContext } from "#events";
+import {
+  type ControllerContext,
+  forEachConcurrently,
+  gpuFaultsDismissed,
+  type HardwareSeen,
+  hardwareKey,
+  isSameJson,
+  type RuntimeContext,
+} from "#events";
 import type { Ports } from "../define.ts";
 import { type MachineFacts, symptomsOf } from "../fleet/status.ts";
 import { readTalosHealth, runsOtherOs } from "../probes/talos-health.ts";
@@ -10,10 +18,10 @@ import { examineBmc, examineOs, tried } from "./examine.ts";
 import type { Notes } from "./notes.ts";
 
 /** How long a machine must not have served before it is asked, how often it is asked then, and how many are asked at the same time. */
-const osPace = { afterMs: 30_000, everyMs: 60_000, atOnce: 32, batch: 256 };
-const bmcPace = { afterMs: 3 * 60_000, everyMs: 10 * 60_000, atOnce: 8, batch: 64 };
+const osPace = { name: "Talos", afterMs: 30_000, everyMs: 60_000, atOnce: 32, batch: 256 };
+const bmcPace = { name: "BMC", afterMs: 3 * 60_000, everyMs: 10 * 60_000, atOnce: 8, batch: 64 };
 /** Machines that serve are checked in one batch, because each batch needs a pass over the whole fleet. */
-const screeningPace = { afterMs: 0, everyMs: 60_000, atOnce: 16, batch: Number.POSITIVE_INFINITY };
+const screeningPace = { name: "screening", afterMs: 0, everyMs: 60_000, atOnce: 16, batch: Number.POSITIVE_INFINITY };
 
 export interface ExaminationOptions {
   readonly runtime: RuntimeContext;
@@ -23,7 +31,7 @@ export interface ExaminationOptions {
   readonly withLowPriority: <Result>(work: () => Promise<Result>) => Promise<Result>;
   /** Called when some machines have been asked. */
   readonly onAnswers: () => void;
-  readonly onError: (error: unknown) => void;
+  readonly track: ControllerContext["track"];
   readonly signal: AbortSignal;
 }
 
@@ -32,7 +40,7 @@ type Reason = { readonly occasion: string; readonly repeats: boolean } | undefin
 
 /** Asks the machines that do not serve, in the background, and stores their answers. Checks the others for a sick Talos. */
 export function createExaminations(options: ExaminationOptions) {
-  const { notes, onAnswers, onError, ports, runtime, signal, withLowPriority } = options;
+  const { notes, onAnswers, ports, runtime, signal, track, withLowPriority } = options;
   const { bus, clock, picture } = runtime;
 
   const queue = (
@@ -41,15 +49,19 @@ export function createExaminations(options: ExaminationOptions) {
     examine: (facts: MachineFacts) => Promise<void>,
     afterBatch?: () => void,
   ) => {
-    const asked = new Map<string, { readonly occasion: string; readonly at: number }>();
+    const asked = new Map<string, { readonly occasion: string; readonly at: number; readonly hasFailed?: true }>();
     let batch: Promise<void> | undefined;
     const isDue = (facts: MachineFacts) => {
       const [reason, last] = [reasonOf(facts), asked.get(facts.machine.name)];
+      if (reason && last?.hasFailed) return clock.mono() - last.at >= osPace.everyMs;
       return reason && (last?.occasion !== reason.occasion || (reason.repeats && clock.mono() - last.at >= pace.everyMs));
     };
     const ask = async (facts: MachineFacts) => {
       asked.set(facts.machine.name, { occasion: reasonOf(facts)?.occasion ?? "", at: clock.mono() });
-      await examine(facts).catch(onError);
+      const { name } = facts.machine;
+      const isDone = await track(`${pace.name} of ${name}`, () => examine(facts).then(() => true));
+      // An answer that could not be stored is asked for again, however rarely this machine is due.
+      if (!isDone) asked.set(name, { occasion: reasonOf(facts)?.occasion ?? "", at: clock.mono(), hasFailed: true });
     };
     const askedAt = ({ machine }: MachineFacts) => asked.get(machine.name)?.at ?? Number.MIN_SAFE_INTEGER;
     return {
@@ -62,7 +74,6 @@ export function createExaminations(options: ExaminationOptions) {
           afterBatch?.();
         });
       },
-      ended: () => batch,
     };
   };
 
@@ -124,7 +135,6 @@ export function createExaminations(options: ExaminationOptions) {
     begin(all: readonly MachineFacts[]): void {
       for (const one of queues) one.begin(all);
     },
-    ended: () => Promise.all(queues.map((one) => one.ended())),
   };
 }
 

@@ -1,5 +1,5 @@
-import type { NodeView, Picture } from "#adapters/cluster/port.ts";
-import { createPause, explain, forEachConcurrently, isHealthKey, isLeader, type RuntimeContext, type Stop, startPolling } from "#events";
+import type { Cluster, NodeView, Picture } from "#adapters/cluster/port.ts";
+import { type Controller, type ControllerContext, createPause, isHealthKey, type Round, type RuntimeContext, type Stop } from "#events";
 import type { Ports } from "../define.ts";
 import { waitsForPerson } from "../fleet/fleet.ts";
 import { readFacts } from "../fleet/read-facts.ts";
@@ -19,35 +19,24 @@ const atOnce = 16;
 /** A look at so many machines takes long enough to keep timers and sockets waiting. */
 const largeFleet = 1000;
 
-export interface DiagnosisWatcher extends Stop {
-  /** Takes the pictures of the cluster's watch. */
-  saw(picture: Picture): void;
+interface Options extends Partial<Pick<ExaminationOptions, "withLowPriority">> {
+  /** Default: a watch of its own. */
+  readonly cluster?: Pick<Cluster, "watch">;
+  readonly slowerBy?: number;
 }
 
 /**
  * Notes when machines stop serving, restart or lose GPUs, and asks Talos and the BMC about those that do not serve. Diagnoses are derived
  * from these notes. Only the leader does this, and it finds its work in the fleet picture. A simulation looks `slowerBy` times as seldom.
  */
-export function watchHealth(
+export function diagnosisController(
   runtime: RuntimeContext,
   ports: Ports,
-  { slowerBy = 1, withLowPriority = (work) => work() }: Partial<Pick<ExaminationOptions, "withLowPriority"> & { slowerBy: number }> = {},
-): DiagnosisWatcher {
-  const { clock, log, picture } = runtime;
-  const stopped = new AbortController();
-  const { signal } = stopped;
-  let lastError: string | undefined;
-  const onError = (error: unknown) => {
-    const why = explain(error);
-    if (why !== lastError && !signal.aborted) log.note("warn", `cannot note the health of machines: ${why}`);
-    lastError = why;
-  };
-  let dueAt = Number.NEGATIVE_INFINITY;
-  const lookSoon = () => {
-    dueAt = clock.mono();
-  };
+  { cluster = ports.cluster, slowerBy = 1, withLowPriority = (work) => work() }: Options = {},
+): Controller {
+  const { clock, picture } = runtime;
   const notes = createNotes(runtime);
-  const examinations = createExaminations({ runtime, ports, notes, withLowPriority, onAnswers: lookSoon, onError, signal });
+  let examinations: ReturnType<typeof createExaminations> | undefined;
   /** The machines that served or were Ready at the last look. Only they can have an outage. */
   const served = new Set<string>();
   const looks = new Map<string, NodeView>();
@@ -72,9 +61,9 @@ export function watchHealth(
   };
 
   /** Returns whether a machine does not serve. */
-  const look = async (): Promise<boolean> => {
+  const look = async ({ each }: Round): Promise<boolean> => {
     const nodes = nodesSeen(ports.cluster);
-    if ((!nodes && !ports.cluster.absent) || !(await isLeader(runtime))) {
+    if (!nodes && !ports.cluster.absent) {
       served.clear();
       return false;
     }
@@ -83,36 +72,20 @@ export function watchHealth(
     watched.until = clock.now();
     const twinOf = twinFinder(ports.cluster.seen()?.nodes ?? []);
     const machines = ports.inventory.machines();
-    await forEachConcurrently(
-      machines,
-      atOnce,
-      async (machine) => {
-        const facts = factsOf(machine);
-        await note(facts, twinOf(facts));
-        if (machines.length >= largeFleet) await pause();
-      },
-      signal,
-    );
+    await each(machines, atOnce, async (machine) => {
+      const facts = factsOf(machine);
+      await note(facts, twinOf(facts));
+      if (machines.length >= largeFleet) await pause();
+    });
     const records = [...(await picture.records<HealthRecord>("seen")).values()].filter(({ key }) => isHealthKey(key));
     for (const { value } of records) if (!ports.inventory.has(value.machine)) await notes.remove(value.machine);
     // The records that were just written.
-    if (nodes) examinations.begin(machines.map(factsOf).filter(shouldServe));
+    if (nodes) examinations?.begin(machines.map(factsOf).filter(shouldServe));
     return records.some(({ value }) => value.trouble?.downSince !== undefined);
   };
 
-  const round = async () => {
-    if (clock.mono() < dueAt) return;
-    dueAt = clock.mono() + paceMs.quiet;
-    const isTroubled = await look().catch((error: unknown) => {
-      onError(error);
-      return true;
-    });
-    if (isTroubled) dueAt = Math.min(dueAt, clock.mono() + slowerBy * paceMs.troubled);
-  };
-  const stopPolling = startPolling(clock, round, () => slowerBy * paceMs.changed);
-
   let count: number | undefined;
-  const saw = ({ changed, nodes, reachable }: Picture) => {
+  const saw = ({ changed, nodes, reachable }: Picture, lookSoon: () => void) => {
     const now = reachable ? nodes.length : undefined;
     if (now !== count) {
       looks.clear();
@@ -124,12 +97,21 @@ export function watchHealth(
       looks.set(node.name, node);
     }
   };
-  const stop = async () => {
-    stopped.abort();
-    await stopPolling();
-    await examinations.ended();
+  return {
+    name: "diagnosis",
+    task: "record the health of machines",
+    runsOn: "leader",
+    isCritical: true,
+    everyMs: paceMs.quiet,
+    retryMs: slowerBy * paceMs.troubled,
+    minPauseMs: () => slowerBy * paceMs.changed,
+    watch({ signal, track, wake }: ControllerContext): Promise<Stop> {
+      examinations = createExaminations({ runtime, ports, notes, withLowPriority, onAnswers: wake, track, signal });
+      return cluster.watch((seen) => saw(seen, wake));
+    },
+    lead: () => () => served.clear(),
+    reconcile: async (round) => ((await look(round)) ? Math.min(paceMs.quiet, slowerBy * paceMs.troubled) : paceMs.quiet),
   };
-  return Object.assign(stop, { saw });
 }
 
 /** Most changes only renew a lease. What this misses is noted at the next regular look. */

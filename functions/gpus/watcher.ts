@@ -1,17 +1,21 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import {
   alertsKey,
-  createControl,
+  type Controller,
+  type ControllerContext,
   createGpuRecords,
   encodeToken,
   explain,
   type Gpu,
   gpusKey,
+  ignoreDeviceFailure,
+  isDeviceFailure,
   isGpusKey,
   jittered,
   type LedgerEntry,
   type MachineGpus,
   openFaults,
+  type Round,
   type RuntimeContext,
   type Stop,
   shareOf,
@@ -60,16 +64,16 @@ interface Watched {
   lacks?: boolean;
 }
 
-type Runtime = Pick<RuntimeContext, "clock" | "log" | "picture" | "store" | "worker">;
+type Runtime = Pick<RuntimeContext, "clock" | "picture" | "store" | "worker">;
 
 /**
  * Watches the machines with GPUs that are assigned to this worker. Following each kernel log only tells when to inspect: `Gpus.inspect`
  * reads the whole log and counts what is new in it, so a stream that breaks loses nothing.
  */
-export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus" | "inventory" | "power" | "talos">): Stop {
-  const { clock, log, picture, store } = runtime;
+export function gpusController(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus" | "inventory" | "power" | "talos">): Controller {
+  const { clock, picture, store } = runtime;
   const records = createGpuRecords(store);
-  const control = createControl(clock);
+  let wake: (() => void) | undefined;
   const watched = new Map<string, Watched>();
   const tasks = new Set<Promise<unknown>>();
   const queue: (readonly [machine: string, one: Watched])[] = [];
@@ -81,7 +85,7 @@ export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus
   const inspectIn = (one: Watched | undefined, ms: number) => {
     if (!one || one.due <= clock.mono() + ms) return;
     one.due = clock.mono() + ms;
-    if (ms < roundMs) control.wake();
+    if (ms < roundMs) wake?.();
   };
 
   /** A new kind of sign is stored at once: the machine may hang, or a flood may push the line out of its log, before it is read. */
@@ -128,7 +132,7 @@ export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus
     await records.change(machine, clock.now(), (before) => withSerials(before, found));
   };
 
-  const inspect = async (machine: string, one: Watched) => {
+  const inspect = async (machine: string, one: Watched, { track }: ControllerContext) => {
     const { signal } = one.stop;
     one.streamed.clear();
     one.due = Number.POSITIVE_INFINITY;
@@ -137,9 +141,10 @@ export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus
       one.failed = false;
       if (faults.length > 0 || one.lacks) inspectIn(one, delayMs.faulty);
       else if (!ports.talos.absent) inspectIn(one, jittered(delayMs.healthy)(0));
-      start(askBmc(machine, one, gpus));
+      void track(`serials of ${machine}`, () => askBmc(machine, one, gpus).catch(ignoreDeviceFailure));
     } catch (error) {
       if (signal.aborted) return;
+      if (!isDeviceFailure(error)) throw error;
       inspectIn(one, one.failed ? delayMs.faulty : lastRetryMs);
       one.failed = true;
       // Without Talos there is no log, and a Node that is not Ready has an entry of its own.
@@ -148,20 +153,20 @@ export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus
     }
   };
 
-  const inspectQueued = async () => {
+  const inspectQueued = async (context: ControllerContext) => {
     inspecting += 1;
     for (let next = queue.shift(); next; next = queue.shift()) {
       const [machine, one] = next;
-      // If the store rejects a write, the next inspection repeats it.
-      if (!one.stop.signal.aborted) await inspect(machine, one).catch(() => undefined);
+      const isDone = one.stop.signal.aborted || (await context.track(machine, () => inspect(machine, one, context).then(() => true)));
+      if (!isDone) inspectIn(one, lastRetryMs);
       one.isQueued = false;
-      if (one.due < clock.mono() + roundMs) control.wake();
+      if (one.due < clock.mono() + roundMs) wake?.();
     }
     inspecting -= 1;
   };
 
   /** Returns when the next machine is due. */
-  const inspectDue = (): number => {
+  const inspectDue = (context: ControllerContext): number => {
     const now = clock.mono();
     let next = Number.POSITIVE_INFINITY;
     for (const [machine, one] of watched) {
@@ -170,7 +175,7 @@ export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus
       if (one.isQueued) queue.push([machine, one]);
       else next = Math.min(next, one.due);
     }
-    while (queue.length > 0 && inspecting < atOnce) start(inspectQueued());
+    while (queue.length > 0 && inspecting < atOnce) start(inspectQueued(context));
     return next;
   };
 
@@ -184,12 +189,13 @@ export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus
     Object.assign(one, { shown, lacks });
   };
 
-  const round = async () => {
+  const assign = async (signal: AbortSignal) => {
     const [share, ledger, seen] = await Promise.all([
       shareOf(runtime.worker(), store),
       picture.records<LedgerEntry>("ledger"),
       picture.records("seen"),
     ]);
+    signal.throwIfAborted();
     const nodes = new Map(ports.cluster.seen()?.nodes.map((node) => [node.machine, node]));
     const before = watched.size;
     for (const { gpus, name } of ports.inventory.machines()) {
@@ -219,29 +225,28 @@ export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus
       if (isGpusKey(key) && !ports.inventory.has(value.machine)) await records.forgetIfOld(value.machine, clock.now());
   };
 
-  const watch = async () => {
-    let [roundAt, isFailing] = [Number.NEGATIVE_INFINITY, false];
-    while (!control.ended) {
-      if (clock.mono() >= roundAt) {
-        roundAt = clock.mono() + roundMs;
-        const error = await round().catch(explain);
-        if (error && !isFailing) log.note("warn", `cannot find out whose GPUs to watch: ${error}`);
-        isFailing = Boolean(error);
+  let assignAt = Number.NEGATIVE_INFINITY;
+  return {
+    name: "gpus",
+    task: "watch GPUs for faults",
+    runsOn: "share",
+    everyMs: roundMs,
+    watch(context: ControllerContext): Stop {
+      wake = context.wake;
+      void context.track("removed machines", forgetRemoved);
+      start(ports.cluster.watchGpuTaints((machine) => inspectIn(watched.get(machine), delayMs.newSign), context.signal));
+      return async () => {
+        for (const { stop } of watched.values()) stop.abort();
+        await Promise.all(tasks);
+      };
+    },
+    async reconcile(round: Round): Promise<number> {
+      if (clock.mono() >= assignAt) {
+        assignAt = clock.mono() + roundMs;
+        await round.track("assignment", assign);
       }
-      if (control.ended) return;
       // A tiny fraction of a millisecond may not move the clock at all.
-      await control.wait(Math.ceil(Math.min(inspectDue(), roundAt) - clock.mono()));
-    }
-  };
-
-  start(forgetRemoved());
-  start(ports.cluster.watchGpuTaints((machine) => inspectIn(watched.get(machine), delayMs.newSign), control.signal));
-  const watching = watch();
-  return async () => {
-    control.end({ kind: "stopped" });
-    control.abort.abort();
-    await watching;
-    for (const { stop } of watched.values()) stop.abort();
-    await Promise.all(tasks);
+      return Math.ceil(Math.min(inspectDue(round), assignAt) - clock.mono());
+    },
   };
 }

@@ -8,7 +8,7 @@ import {
   type Words,
   wordFor,
 } from "#adapters/operator/port.ts";
-import { activeSettings, cached, createAttention, createRuns, explain, powerReadSince } from "#events";
+import { activeSettings, cached, controllerHealth, createAttention, createRuns, explain, powerReadSince } from "#events";
 import type { Member } from "../fleet/fleet.ts";
 import { readFacts } from "../fleet/read-facts.ts";
 import { type MachineFacts, statusOf } from "../fleet/status.ts";
@@ -33,6 +33,7 @@ export function createFigures(sources: Sources): Pick<OperatorApi, "figures" | "
       fleet,
       clusterUp: sources.clusterHealth().ok && ports.cluster.seen()?.reachable,
       upToDate: sources.configs.refused() === undefined,
+      controllers: controllerHealth(runtime),
       counts: sources.tally?.read(runtime.specs),
     };
   });

@@ -1,23 +1,24 @@
-import type { Picture } from "#adapters/cluster/port.ts";
+import type { Cluster, Picture } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
-import { createStorms, explain, type RuntimeContext, type Storm } from "#events";
+import { type Controller, createStorms, type RuntimeContext, type Storm } from "#events";
 import { fleet, inCommon, nextStorms, type Outage, type StormLimits, stormsIn } from "../rules/storms.ts";
 import { areSeveralUnknown, fromPicture, readCutOff, readStorms } from "./outage.ts";
 
 /** Minimum time between two checks of the cluster. */
-const everyMs = 10_000;
+const apartMs = 10_000;
 
 /**
  * Keeps the storms in the store up to date, and reports each to people, with what its machines have in common. Every worker may do this at
  * the same time. While the cluster's API does not answer, nothing changes.
  */
-export function createStormKeeper(options: {
+export function stormsController(options: {
+  cluster: Pick<Cluster, "watch">;
   runtime: RuntimeContext;
   inventory: Inventory;
   limits: StormLimits;
-}): (picture: Picture) => void {
+}): Controller {
   const { inventory, limits, runtime } = options;
-  const { attention, clock, log, store } = runtime;
+  const { attention, clock, store } = runtime;
   const storms = createStorms(store);
   const sources = { ...runtime, inventory };
   let lookedAt = Number.NEGATIVE_INFINITY;
@@ -41,10 +42,22 @@ export function createStormKeeper(options: {
     mayHoldStorms = (await storms.change(next)).length > 0;
   };
 
-  return (picture) => {
-    if (!picture.reachable || clock.mono() - lookedAt < everyMs) return;
-    lookedAt = clock.mono();
-    look(picture).catch((error) => log.note("warn", `cannot check whether too many machines are lost: ${explain(error)}`));
+  let latest: Picture | undefined;
+  return {
+    name: "storms",
+    task: "check whether too many machines are lost",
+    runsOn: "all",
+    everyMs: 60_000,
+    watch: ({ wake }) =>
+      options.cluster.watch((picture) => {
+        latest = picture;
+        if (!picture.reachable || clock.mono() - lookedAt < apartMs) return;
+        lookedAt = clock.mono();
+        if (mayHoldStorms || areSeveralUnknown(picture.nodes)) wake();
+      }),
+    async reconcile(): Promise<void> {
+      if (latest?.reachable) await look(latest);
+    },
   };
 }
 

@@ -1,9 +1,9 @@
 import { type Cluster, isShuttingDown, type NodeView, type Picture } from "#adapters/cluster/port.ts";
 import {
+  type Controller,
+  type ControllerContext,
   clusterSeen,
   endLoss,
-  explain,
-  forEachConcurrently,
   type Incident,
   isAsleep,
   isBuiltinThat,
@@ -12,6 +12,7 @@ import {
   lastDisruption,
   nextRounds,
   nodeLostBefore,
+  type Round,
   type Runs,
   type RuntimeContext,
   readJournal,
@@ -60,14 +61,14 @@ const lateMs = 5000;
  * The store records which machines were healthy, so a machine that dies while Lightsout restarts is reported as lost too. If no process
  * watched for 15 minutes, the recovery asks a person first.
  */
-export function watchCluster(options: {
+export function recoveryController(options: {
   cluster: Cluster;
   runtime: RuntimeContext;
   runs: Runs;
   graceMs: number;
   /** How often machines are checked for losses. Default 1 second. */
   tickMs?: number;
-}): Promise<Stop> {
+}): Controller {
   const { cluster, runtime, tickMs = 1000 } = options;
   const { clock, bus, log } = runtime;
   const graceMs = Math.max(options.graceMs, leastGraceMs);
@@ -87,29 +88,24 @@ export function watchCluster(options: {
   let seeingSince: number | undefined;
   let baselined = false;
 
-  /** Problems that are already logged and not over yet. A check every second must not fill the log with them. */
-  const troubles = new Set<string>();
-  const trouble = (error: unknown) => {
-    const why = explain(error);
-    if (!troubles.has(why)) log.note("warn", `trouble while watching the cluster: ${why}`);
-    troubles.add(why);
-  };
-  const guarded = (work: Promise<unknown> | undefined) => void work?.catch(trouble);
+  let context: ControllerContext | undefined;
+  const track = (key: string, work: Promise<unknown> | undefined): void => void (work && context?.track(key, () => work));
 
   const onPicture = (next: Picture) => {
     if (next.reachable !== picture.reachable) reachability(next);
     picture = next;
-    guarded(keepHolds(next));
+    track("holds", keepHolds(next));
     if (!next.reachable) return;
     for (const node of next.changed) if (node.machine !== undefined) see(node.machine, node);
-    if (readyEvents.hasReturns()) guarded(readyEvents.reportReturns());
+    if (readyEvents.hasReturns()) track("returns", readyEvents.reportReturns());
   };
 
   const reachability = (next: Picture) => {
     seeingSince = undefined;
     const detail = next.reachable ? "the cluster's API answers" : "the cluster's API does not answer: no Node counts as lost until it does";
     log.note(next.reachable ? "info" : "warn", detail);
-    guarded(
+    track(
+      "reachability",
       bus.publish(clusterSeen, { reachable: next.reachable, detail }, { id: stableId("seen", runtime.worker(), clock.now()), source }),
     );
     if (next.reachable) beginGrace();
@@ -119,11 +115,11 @@ export function watchCluster(options: {
   const beginGrace = () => {
     seeingSince = clock.mono();
     for (const one of watched.values()) one.renewedAt = seeingSince;
-    guarded(noteGrace(runtime.store, { since: clock.now(), until: clock.now() + graceMs }));
+    track("grace", noteGrace(runtime.store, { since: clock.now(), until: clock.now() + graceMs }));
   };
 
   const see = (machine: string, node: NodeView) => {
-    guarded(noteBoots(machine, node, clock.mono() - (seeingSince ?? clock.mono())));
+    track("boots", noteBoots(machine, node, clock.mono() - (seeingSince ?? clock.mono())));
     const before = watched.get(machine);
     const renewed = before !== undefined && node.leaseRenewed !== before.node.leaseRenewed;
     const one: Watched = before ?? { machine, node, renewedAt: clock.mono(), healthyAt: 0, ready: "missing", settled: false, checkAt: 0 };
@@ -143,14 +139,14 @@ export function watchCluster(options: {
     if (!before) watched.set(machine, one);
     if (node.ready === one.ready) return;
     one.ready = node.ready;
-    guarded(readyEvents.changed(machine, node, before === undefined));
+    track("readiness", readyEvents.changed(machine, node, before === undefined));
   };
 
   /** Whether a machine is gone and is due for a check. */
   const gone = (one: Watched) =>
     !one.settled && one.node.ready === "unknown" && clock.mono() - one.renewedAt >= leastGraceMs && clock.mono() >= one.checkAt;
 
-  const findLosses = async () => {
+  const findLosses = async ({ each }: Round) => {
     if (readyEvents.hasReturns()) await readyEvents.reportReturns();
     await lastHealthy.remember();
     if (seeingSince === undefined || clock.mono() - seeingSince < graceMs) return;
@@ -159,7 +155,7 @@ export function watchCluster(options: {
       const incident = await lossOf(one.machine, one);
       if (incident) losses.push({ incident, returned: hasReturned(one, incident) });
     };
-    await forEachConcurrently([...watched.values()].filter(gone), atOnce, check, stop.signal);
+    await each([...watched.values()].filter(gone), atOnce, check);
     // Settle a machine only after its loss is stored. If the store refuses the loss, the next check reports it again.
     if (losses.length > 0) {
       const reported = await reportLosses(runtime, options.runs, losses);
@@ -202,8 +198,8 @@ export function watchCluster(options: {
       return undefined;
     }
     // The picture may be out of date, and a run may just have brought the machine back, so read the Node again.
-    const now = await cluster.node(machine).catch(() => "no answer" as const);
-    if (now === "no answer" || (now && now.ready !== "unknown")) return undefined;
+    const now = await cluster.node(machine);
+    if (now && now.ready !== "unknown") return undefined;
     if (one.healthyAt === 0 && !lastHealthy.has(machine)) {
       await neverHealthy(machine);
       one.settled = true;
@@ -211,7 +207,7 @@ export function watchCluster(options: {
     }
     const known = await runtime.incidents.of(machine);
     const returned = known?.state === "open" && hasReturned(one, known);
-    // This loss is already reported, or a person has ended its recovery. `startRounds` does the rest.
+    // This loss is already reported, or a person has ended its recovery. `roundsController` does the rest.
     if (known?.state === "open" && !returned && (known.ended || one.healthyAt === 0)) {
       one.settled = true;
       return undefined;
@@ -251,32 +247,39 @@ export function watchCluster(options: {
     log.note("warn", `${machine}: ${reason}`);
   };
 
-  const ticking = async () => {
-    const gapMs = Math.max(graceMs / 2, tickMs + lateMs);
-    let before = { mono: clock.mono(), wall: clock.now() };
-    while (!stop.signal.aborted) {
-      await clock.sleep(tickMs, stop.signal).catch(() => undefined);
-      const now = { mono: clock.mono(), wall: clock.now() };
+  const gapMs = Math.max(graceMs / 2, tickMs + lateMs);
+  const readClocks = (): { mono: number; wall: number } => ({ mono: clock.mono(), wall: clock.now() });
+  let before = readClocks();
+  return {
+    name: "recovery",
+    task: "detect lost machines",
+    runsOn: "all",
+    isCritical: true,
+    everyMs: tickMs,
+    firstAfterMs: tickMs,
+    // A longer pause would look like a stop of this process.
+    retryMs: tickMs,
+    async watch(given: ControllerContext): Promise<Stop> {
+      context = given;
+      given.signal.onabort = () => stop.abort();
+      const unwatch = await cluster.watch(onPicture);
+      before = readClocks();
+      return unwatch;
+    },
+    async reconcile(round: Round): Promise<void> {
+      const now = readClocks();
       const paused = now.mono - before.mono > gapMs;
       const jumped = Math.abs(now.wall - before.wall - (now.mono - before.mono)) > gapMs;
-      before = now;
       if ((paused || jumped) && seeingSince !== undefined) {
         beginGrace();
         log.note("warn", `${paused ? "this process was stopped" : "the clock was changed"}: every Node gets a new grace period`);
       }
-      await findLosses().then(() => troubles.clear(), trouble);
-      // A slow response must not count as a stop of this process.
-      before = { mono: clock.mono(), wall: clock.now() };
-    }
+      try {
+        await findLosses(round);
+      } finally {
+        // A slow response must not count as a stop of this process.
+        before = readClocks();
+      }
+    },
   };
-
-  return (async () => {
-    const unwatch = await cluster.watch(onPicture);
-    const ended = ticking();
-    return async () => {
-      stop.abort();
-      await unwatch();
-      await ended;
-    };
-  })();
 }

@@ -2,20 +2,17 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import { causeText, type Diagnosis } from "#adapters/operator/port.ts";
 import {
   type Claim,
+  type Controller,
   type EventDefinition,
   encodeToken,
-  explain,
-  forEachConcurrently,
   gpusKey,
   type LedgerEntry,
   type MachineGpus,
+  type Round,
   type RunSummary,
   type RuntimeContext,
   repairDue,
   repairRequested,
-  type Stop,
-  startPolling,
-  whileLeading,
 } from "#events";
 import type { Ports } from "../define.ts";
 import { isOnTrial, type Trial, trialKey } from "../fleet/trials.ts";
@@ -39,17 +36,9 @@ const yielding = ["node-lost", "gpu-repair", "reboot-request"];
  * is missing or left over, and for a request of NVSentinel. It decides by the fleet picture and not by events, so a repair that another
  * run has interrupted begins again. Nothing is started unless `repair`, `gpuFaults` or `nvsentinel` asks for it.
  */
-export function watchRepairs(runtime: RuntimeContext, ports: Watching, everyMs = 5000): Stop | undefined {
+export function repairController(runtime: RuntimeContext, ports: Watching, everyMs = 5000): Controller | undefined {
   if (!repairsGpus(ports) && !repairsSick(ports)) return undefined;
-  const { clock, log } = runtime;
-  const round = createRound(runtime, ports);
-  let trouble: string | undefined;
-  const poll = async (signal: AbortSignal) => {
-    const now = await round(signal).then(() => undefined, explain);
-    if (now !== undefined && now !== trouble) log.note("warn", `cannot tell which machines need a repair: ${now}`);
-    trouble = now;
-  };
-  return whileLeading(runtime, () => startPolling(clock, poll, () => everyMs), everyMs);
+  return { name: "repair", task: "start repairs", runsOn: "leader", isCritical: true, everyMs, reconcile: createRound(runtime, ports) };
 }
 
 function createRound(runtime: RuntimeContext, ports: Watching) {
@@ -59,7 +48,7 @@ function createRound(runtime: RuntimeContext, ports: Watching) {
   /** A need that lasts is judged once a minute, because that asks the store and the cluster. */
   const judged = new Map<string, { readonly about: string; readonly at: number }>();
   let mayHoldStorms = watchesSick;
-  return async (signal: AbortSignal): Promise<void> => {
+  return async ({ each, signal }: Round): Promise<void> => {
     const { nodes = [], reachable } = ports.cluster.seen() ?? {};
     if (!reachable) return;
     const [seen, ledger, claims, runs, diagnoses] = await Promise.all([
@@ -102,7 +91,7 @@ function createRound(runtime: RuntimeContext, ports: Watching) {
 
     const machines = new Map<string, NodeView | undefined>([...diagnoses.keys()].map((machine) => [machine, undefined]));
     for (const node of watchesGpus ? nodes : []) if (node.machine !== undefined && node.bootID !== "") machines.set(node.machine, node);
-    await forEachConcurrently([...machines], 16, look, signal);
+    await each([...machines], 16, look);
   };
 }
 

@@ -1,12 +1,10 @@
 import type { Load } from "#adapters/scheduling/port.ts";
 import {
   type Bucket,
-  createControl,
-  explain,
-  isLeader,
+  type Controller,
+  type ControllerContext,
   listed,
   type RuntimeContext,
-  type Stop,
   scaleUpRequested,
   sleepRequested,
   stableId,
@@ -14,6 +12,7 @@ import {
 import type { Ports } from "../define.ts";
 import { type Fleet, isSleepUnfinished, type Member, waitsForPerson } from "../fleet/fleet.ts";
 import { backoffOf, createScaleRecords, isWorkloadCause, type Learned } from "../fleet/records.ts";
+import { findInCapacity } from "./attention.ts";
 import { createDemandKeeper } from "./demands.ts";
 import { createIdleJudge, sleepsLeft } from "./down.ts";
 import { createLearner } from "./learner.ts";
@@ -38,49 +37,38 @@ const watched: readonly Bucket[] = ["capacity", "ledger", "runs", "settings"];
  *
  * @param quietMs the time between two rounds if nothing changes and no machine is wanted
  */
-export async function startScaler(runtime: RuntimeContext, ports: Scaling, quietMs = 60_000): Promise<Stop | undefined> {
-  const { clock, log, picture } = runtime;
+export async function scalingController(runtime: RuntimeContext, ports: Scaling, quietMs = 60_000): Promise<Controller | undefined> {
+  const { clock, picture } = runtime;
   const anySleeps = async () =>
     (await picture.records<Learned>("capacity")).values().some(({ value }) => value.sleep && ports.inventory.has(value.machine));
   if (ports.policy.scale.size === 0 && !(await anySleeps())) return undefined;
-  const control = createControl(clock);
   let round: ReturnType<typeof createRound> | undefined;
-  const stopListening = picture.onChange((bucket) => round && watched.includes(bucket) && control.wake());
-  const unwatch = await ports.scheduling.watch(control.wake);
-  let trouble: string | undefined;
   let lastAt = clock.mono();
-
-  const look = async (): Promise<number> => {
-    const leads = await isLeader(runtime);
-    const fleet = leads ? await ports.capacity.fleet() : undefined;
-    // A machine may have been busy while this process did not look, so all times count from the start again.
-    if (!fleet?.load || clock.mono() - lastAt > 3 * quietMs) round = undefined;
-    lastAt = clock.mono();
-    if (!fleet?.load) return ports.scheduling.seen()?.pending.length ? busyMs : quietMs;
-    round ??= createRound(runtime, ports, quietMs);
-    const nextMs = await round(fleet, fleet.load);
-    trouble = undefined;
-    return nextMs;
-  };
-  const scaling = (async () => {
-    while (!control.ended) {
-      const began = clock.mono();
-      const nextMs = await look().catch((error: unknown) => {
-        if (trouble !== explain(error)) log.note("warn", `cannot decide which machines wake or sleep: ${explain(error)}`);
-        trouble = explain(error);
-        return busyMs;
-      });
-      // In a large and busy cluster, this limits the scaler to a tenth of the time.
-      const pauseMs = Math.min(busyMs, Math.max(gatherMs, 9 * (clock.mono() - began)));
-      await clock.sleep(pauseMs, control.signal).catch(() => undefined);
-      await control.wait(nextMs - pauseMs);
-    }
-  })();
-  return async () => {
-    control.end({ kind: "stopped" });
-    control.abort.abort();
-    stopListening();
-    await Promise.all([scaling, unwatch()]);
+  const idleMs = (): number => (ports.scheduling.seen()?.pending.length ? busyMs : quietMs);
+  return {
+    name: "scaling",
+    task: "decide which machines wake or sleep",
+    runsOn: "leader",
+    everyMs: quietMs,
+    retryMs: busyMs,
+    leaderCheckMs: idleMs,
+    // In a large and busy cluster, this limits the scaler to a tenth of the time.
+    minPauseMs: (tookMs) => Math.min(busyMs, Math.max(gatherMs, 9 * tookMs)),
+    watch: ({ wake }) => ports.scheduling.watch(wake),
+    lead({ wake }: ControllerContext): () => void {
+      round = undefined;
+      return picture.onChange((bucket) => round && watched.includes(bucket) && wake());
+    },
+    async reconcile(): Promise<number> {
+      const fleet = await ports.capacity.fleet();
+      // A machine may have been busy while this process did not look, so all times count from the start again.
+      if (!fleet.load || clock.mono() - lastAt > 3 * quietMs) round = undefined;
+      lastAt = clock.mono();
+      if (!fleet.load) return idleMs();
+      round ??= createRound(runtime, ports, quietMs);
+      return await round(fleet, fleet.load);
+    },
+    problems: async () => findInCapacity(await ports.capacity.fleet(), ports),
   };
 }
 

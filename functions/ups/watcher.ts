@@ -1,13 +1,12 @@
 import {
+  type Controller,
   createRecords,
   explain,
-  isLeader,
   isSameJson,
   type LedgerEntry,
   type NewEntry,
+  type Round,
   type RuntimeContext,
-  type Stop,
-  startPolling,
   type Worker,
 } from "#events";
 import type { Ports } from "../define.ts";
@@ -22,27 +21,26 @@ const gapMs = 60_000;
 /** While only the numbers of a reading change, it is stored this often. */
 const storeEveryMs = 60_000;
 /** How often the cluster is asked which machines hold storage. */
-const askClusterMs = 600_000;
+const askClusterMs = 300_000;
 const storageKey = "ups-storage";
 
 /**
  * Reads every UPS, stores what it sees, and orders machines off and back. Only the worker whose lease comes first does this. Another one
  * continues from the store: it has the stages that were reached, and the ledger has the machines that are shed.
  */
-export function watchUps(worker: Worker, ports: Pick<Ports, "inventory" | "policy" | "storage" | "supplies">, everyMs = 5000): Stop {
+export function upsController(
+  worker: Worker,
+  ports: Pick<Ports, "inventory" | "policy" | "storage" | "supplies">,
+  everyMs = 5000,
+): Controller {
   const { runtime } = worker;
-  const { attention, clock, log, picture, store } = runtime;
-  const { inventory, supplies } = ports;
+  const { attention, clock, picture } = runtime;
+  const { supplies } = ports;
   const readers = supplies.map((supply) => createReader(supply, runtime));
   const [shutDown, bringBack] = [createShutdown(worker, ports), createReturn(worker, ports)];
   let told: readonly NewEntry[] | undefined;
-  let trouble: string | undefined;
 
-  const look = async (signal: AbortSignal) => {
-    if (!(await isLeader(runtime))) {
-      told = undefined;
-      return;
-    }
+  const reconcile = async ({ signal }: Round): Promise<void> => {
     const seen = await Promise.all(readers.map((read) => read(signal)));
     const [ledger, capacity] = await Promise.all([picture.records<LedgerEntry>("ledger"), picture.records<string[]>("capacity")]);
     const storage = new Set(capacity.get(storageKey)?.value);
@@ -53,26 +51,35 @@ export function watchUps(worker: Worker, ports: Pick<Ports, "inventory" | "polic
       ...entriesOfStuck("back", await bringBack(round)),
     ];
     if (!told || !isSameJson(told, entries)) await attention.sync("ups", entries);
-    [told, trouble] = [entries, undefined];
+    told = entries;
   };
-  const warn = (error: unknown, signal: AbortSignal) => {
-    if (trouble !== explain(error) && !signal.aborted) log.note("warn", `trouble while watching the UPS: ${explain(error)}`);
-    trouble = explain(error);
+  return {
+    name: "ups",
+    task: "watch the UPS",
+    runsOn: "leader",
+    isCritical: true,
+    everyMs,
+    // A battery leaves no time for a backoff.
+    retryMs: everyMs,
+    lead: () => () => {
+      told = undefined;
+    },
+    reconcile,
   };
+}
 
-  /** The cluster cannot be asked for its storage nodes when they are needed, so they are stored while it runs. */
-  const noteStorage = async (signal: AbortSignal) => {
+/** Stores which machines hold storage, because the cluster cannot be asked for them when the power returns. */
+export function upsStorageController(
+  { picture, store }: Pick<RuntimeContext, "picture" | "store">,
+  ports: Pick<Ports, "inventory" | "storage">,
+): Controller {
+  const { inventory } = ports;
+  const reconcile = async ({ signal }: Round): Promise<void> => {
     const found = [...(await ports.storage.nodes(signal)).keys()].flatMap((node) => inventory.byNode(node)?.name ?? []).toSorted();
     if ([...(await picture.records<LedgerEntry>("ledger")).values()].some(({ value }) => value.shed)) return;
     await createRecords<string[]>(store.kv, "capacity").change(storageKey, (now = []) => (isSameJson(now, found) ? undefined : found));
   };
-
-  const repeat = (work: (signal: AbortSignal) => Promise<void>, pauseMs: number) => {
-    const round = (signal: AbortSignal) => work(signal).catch((error: unknown) => warn(error, signal));
-    return startPolling(clock, round, () => pauseMs);
-  };
-  const stops = [repeat(look, everyMs), repeat(noteStorage, askClusterMs)];
-  return async () => void (await Promise.all(stops.map((stop) => stop())));
+  return { name: "ups-storage", task: "record which machines hold storage", runsOn: "all", everyMs: askClusterMs, reconcile };
 }
 
 /** Returns a function that reads one UPS and stores its state. Durations are measured on the monotonic clock, and only while it is read. */

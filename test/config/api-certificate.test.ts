@@ -10,6 +10,7 @@ import { createApp, createListeners } from "#adapters/http/mod.ts";
 import { signOwn } from "#adapters/http/self-signed.ts";
 import type { ApiTls } from "#config/schema/http.ts";
 import { openCertificate } from "#config/wire/api-certificate.ts";
+import { runController } from "#events";
 import { createFakeTime } from "#events/testing/mod.ts";
 import { createFakeOperator } from "#test/adapters/http/operator.ts";
 import { tokens } from "#test/adapters/http/rig.ts";
@@ -30,7 +31,7 @@ function open(tls: ApiTls, { host = "10.0.0.5", laterMs = 0 } = {}) {
   const clock = createFakeTime().clock({ wallOffsetMs });
   onTestFinished(() => clock.kill());
   const log = { note: (_: string, message: string) => void notes.push(message) };
-  return { notes, opened: openCertificate(tls, { host, clock, log }) };
+  return { clock, log, notes, opened: openCertificate(tls, { host, clock, log }) };
 }
 
 /** The certificate that this server shows. */
@@ -125,25 +126,28 @@ describe("a certificate in files", () => {
   test("is used as soon as it is renewed; one that does not match its key is logged, and the previous one stays in use", async () => {
     const first = issue(1);
     put(first);
-    const { notes, opened } = open(files());
+    const { clock, log, notes, opened } = open(files());
     const certificate = await opened;
     const app = createApp(createFakeOperator(), { tokens });
     const server = await createListeners().serve("api", app, "127.0.0.1:0", certificate?.pair);
     onTestFinished(() => server.close());
-    const stop = certificate?.follow((pair) => server.renew(pair));
+    const stop = runController(
+      { clock, log },
+      certificate.renewal((pair) => server.renew(pair)),
+    );
     onTestFinished(() => stop?.());
     const shown = () => shownAt(server.url);
     expect(server.url).toMatch(/^https:/);
     expect(await shown()).toBe(first.cert);
 
     writeFileSync(join(folder, "cert.pem"), issue(2).cert);
-    await eventually(() => expect(notes.join()).toContain("the API keeps its current certificate"));
+    await eventually(() => expect(notes.join()).toContain("cannot renew the API's certificate"));
     expect(await shown()).toBe(first.cert);
 
     const second = issue(3);
     put(second);
     await eventually(async () => expect(await shown()).toBe(second.cert));
-    expect(notes.at(-1)).toContain("the API uses a new certificate, valid until");
+    expect(notes.join()).toContain("the API uses a new certificate, valid until");
   });
 
   test("that cannot be used is refused at the start, with the reason and without content of the key", async () => {

@@ -1,8 +1,8 @@
 import { describe, expect, it, onTestFinished } from "vitest";
 import { parseConfig } from "#config/load.ts";
 import { readCron } from "#config/schema/cron.ts";
-import { schedulesOf, startSchedules } from "#config/wire/schedules.ts";
-import { createMemoryStore, createWorker, etcdSnapshotRequested, type Incoming, stableId } from "#events";
+import { schedulesController, schedulesOf } from "#config/wire/schedules.ts";
+import { createMemoryStore, createWorker, etcdSnapshotRequested, type Incoming, runController, stableId } from "#events";
 import { createFakeTime, type FakeTime } from "#events/testing/mod.ts";
 import { defineFunction } from "#functions/define.ts";
 import { editorErrors } from "./editor.ts";
@@ -18,18 +18,20 @@ function scheduled(cron: string, options: { time?: FakeTime; timezone?: string; 
   const clock = time.clock({ wallOffsetMs });
   const asked: string[] = [];
   const notes: string[] = [];
-  const stop = startSchedules({
-    schedules: snapshot(cron),
-    timezone,
-    site: "test",
-    clock,
-    log: { note: (_, message) => notes.push(message) },
-    async accept({ id = "" }: Incoming) {
-      if (fails()) throw new Error("the store is away");
-      asked.push(id);
-      return { id, position: 1, runs: [], repeated: false };
-    },
-  });
+  const stop = runController(
+    { clock, log: { note: (_, message) => notes.push(message) } },
+    schedulesController({
+      schedules: snapshot(cron),
+      timezone,
+      site: "test",
+      clock,
+      async accept({ id = "" }: Incoming) {
+        if (fails()) throw new Error("the store is away");
+        asked.push(id);
+        return { id, position: 1, runs: [], repeated: false };
+      },
+    }),
+  );
   onTestFinished(async () => {
     await stop();
     clock.kill();
@@ -71,7 +73,7 @@ describe("a schedule", () => {
     const { asked, clock, notes } = scheduled("0 3 * * *", { fails: () => away });
     await clock.sleep(3 * hours + 5 * minutes);
     expect(asked).toEqual([]);
-    expect(notes[0]).toBe("etcd-snapshot, due at 2026-01-01T03:00:00.000Z, could not be started yet: the store is away");
+    expect(notes[0]).toBe("cannot start scheduled work: the store is away");
     away = false;
     await clock.sleep(2 * minutes);
     expect(asked).toEqual([idOf("2026-01-01T03:00:00Z")]);
@@ -98,14 +100,16 @@ describe("a schedule", () => {
     const worker = createWorker({ site: "test", store, clock, functions: [take], ports: {}, guards: () => [] });
     await worker.start();
     const start = () =>
-      startSchedules({
-        schedules: snapshot("0 3 * * *"),
-        timezone: "UTC",
-        site: "test",
-        clock,
-        accept: worker.accept,
-        log: { note: () => undefined },
-      });
+      runController(
+        { clock, log: { note: () => undefined } },
+        schedulesController({
+          schedules: snapshot("0 3 * * *"),
+          timezone: "UTC",
+          site: "test",
+          clock,
+          accept: worker.accept,
+        }),
+      );
     const first = [start(), start()];
     await clock.sleep(4 * hours);
     await Promise.all(first.map((stop) => stop()));

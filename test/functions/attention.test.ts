@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
-import { watchPower } from "#adapters/power/watcher.ts";
-import { type AttentionEntry, createMemoryStore, createWorker, keepAttention, type NewEntry } from "#events";
+import { powerController } from "#adapters/power/watcher.ts";
+import { type AttentionEntry, createMemoryStore, createWorker, keepAttention, type NewEntry, runController } from "#events";
 import { createFakeTime } from "#events/testing/mod.ts";
 import { findInCluster } from "#functions/recovery/attention.ts";
 import { lost, rack, startRig } from "./rig.ts";
@@ -22,7 +22,7 @@ async function watched(
   const { find, saw } = findInCluster({ runtime, placeOf });
   const stops = [
     await world.ports.cluster.watch(saw),
-    watchPower({ power: world.ports.power, machines: () => rack, runtime }),
+    runController(runtime, powerController({ power: world.ports.power, machines: () => rack, runtime })),
     keepAttention({ runtime, placeOf, sources: { cluster: find }, own: () => [] }),
   ];
   onTestFinished(async () => {

@@ -1,11 +1,11 @@
 import { expect, onTestFinished, test } from "vitest";
 import { createApp } from "#adapters/http/mod.ts";
-import { alertsKey, createGpuRecords, openFaults, type RuntimeContext } from "#events";
+import { alertsKey, createGpuRecords, openFaults, type RuntimeContext, runController } from "#events";
 import gpuDismiss from "#functions/gpu-dismiss.ts";
 import gpuFault from "#functions/gpu-fault.ts";
 import { findInGpus } from "#functions/gpus/attention.ts";
 import { createGpus } from "#functions/gpus/gpus.ts";
-import { watchGpus } from "#functions/gpus/watcher.ts";
+import { gpusController } from "#functions/gpus/watcher.ts";
 import { judgeFault } from "#functions/rules/gpu-verdict.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
 import { createRig as createCli } from "#test/adapters/cli/rig.ts";
@@ -22,7 +22,7 @@ async function start(machines: readonly FakeMachineOptions[] = [{ name: "gpu", g
   world.api.watchMs = 10_000;
   const stops = [await ports.cluster.watch(() => undefined)];
   const stopWatching = async () => void (await Promise.all(stops.splice(1).map((stop) => stop())));
-  const watch = (as: RuntimeContext = runtime, over = ports) => void stops.push(watchGpus(as, over));
+  const watch = (as: RuntimeContext = runtime, over = ports) => void stops.push(runController(as, gpusController(as, over)));
   onTestFinished(stopWatching);
   watch();
   await clock.sleep(30_000);

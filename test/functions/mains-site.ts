@@ -1,7 +1,6 @@
-import { expect, onTestFinished } from "vitest";
+import { expect } from "vitest";
 import type { Ports } from "#functions/define.ts";
 import { createFakeUps, type FakeMachine, type FakeMachineOptions } from "#functions/testing/mod.ts";
-import { watchUps } from "#functions/ups/watcher.ts";
 import { minutes, type Site, startSite } from "./scaling/site.ts";
 import { policy } from "./ups/closet.ts";
 
@@ -73,7 +72,6 @@ export async function startOnUps(options: Partial<FakeMachineOptions>, drilled?:
   const device = createFakeUps();
   const supply = { name: "eaton", device, feeds: new Set([machine]), off: [{ pools: ["edge"], after: "2m" }], back: policy.back } as const;
   const site = await startFed(options, drilled, [supply]);
-  onTestFinished(watchUps(site.worker, site.ports));
   return { ...site, device };
 }
 

@@ -163,7 +163,9 @@ test("a machine that is only partly dead is one entry for a person, and its reco
   box.hang();
   await rig.clock.sleep(4 * 60 * minuteMs);
   expect(await rig.runsOf("gpu-02")).toHaveLength(1);
-  expect((await rig.runtime.attention.all()).map(({ what }) => what)).toEqual(["gpu-02 is lost, and nothing is being done about it"]);
+  expect((await rig.runtime.attention.all()).map(({ what }) => what)).toEqual([
+    "gpu-02 is lost, and nothing is being done about it: the kubelet runs, but does not reach the cluster",
+  ]);
   expect(box.did).toEqual(untouched);
   box.host.kubeletAnswers = false;
   await rig.until("it is back", () => box.isReady(), 60 * minuteMs);

@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
-import { watchPendingUpgrades } from "#adapters/os/watcher.ts";
+import { pendingUpgradesController } from "#adapters/os/watcher.ts";
+import { runController } from "#events";
 import nodeLost from "#functions/node-lost.ts";
 import powerOn from "#functions/power-on.ts";
 import rebuild from "#functions/rebuild.ts";
@@ -35,7 +36,7 @@ test("power on does not hide a pending upgrade", async () => {
 
 test("a pending upgrade that a person has started with a restart is no longer listed as pending", async () => {
   const rig = await startRig({ machines: ["gpu-01", "gpu-02", "gpu-03"], functions: [...functions, nodeLost], watch: true });
-  onTestFinished(watchPendingUpgrades(rig.world.ports.talos, rig.runtime));
+  onTestFinished(runController(rig.runtime, pendingUpgradesController(rig.world.ports.talos, rig.runtime)));
   const box = await leaveUpgradePending(rig);
   box.press("off");
   box.press("on", 60_000);
@@ -46,7 +47,7 @@ test("a pending upgrade that a person has started with a restart is no longer li
 
 test("the mark stays while the upgrade is pending, and goes without any run when Talos has none pending", async () => {
   const rig = await startRig({ machines: ["gpu-01", "gpu-02", "gpu-03"], functions });
-  onTestFinished(watchPendingUpgrades(rig.world.ports.talos, rig.runtime));
+  onTestFinished(runController(rig.runtime, pendingUpgradesController(rig.world.ports.talos, rig.runtime)));
   const box = await leaveUpgradePending(rig);
   const marks = async () => (await rig.runtime.ledger.of("gpu-01")).left?.obligations.map(({ kind }) => kind) ?? [];
   await rig.clock.sleep(3_600_000);

@@ -1,13 +1,13 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { finderOf } from "#adapters/inventory/mod.ts";
-import { watchTalos } from "#adapters/os/watcher.ts";
-import { keepAttention } from "#events";
+import { talosController } from "#adapters/os/watcher.ts";
+import { keepAttention, runController } from "#events";
 import componentUpgrade from "#functions/component-upgrade.ts";
 import configApply from "#functions/config-apply.ts";
 import configRollout from "#functions/config-rollout.ts";
 import { standingOf } from "#functions/drift/standing.ts";
 import { targetsOf } from "#functions/drift/targets.ts";
-import { watchDrift } from "#functions/drift/watcher.ts";
+import { driftController } from "#functions/drift/watcher.ts";
 import driftCheck from "#functions/drift-check.ts";
 import kubernetesUpgrade from "#functions/kubernetes-upgrade.ts";
 import rollout from "#functions/rollout.ts";
@@ -31,13 +31,13 @@ async function start({ machines = workers, propose = true, ...options } = {}) {
   const restart = async (meanwhile = async () => undefined) => {
     await stop();
     await meanwhile();
-    const [one, other] = [watchDrift(worker, ports), watchDrift(worker, ports)];
+    const [one, other] = [runController(runtime, driftController(worker, ports)), runController(runtime, driftController(worker, ports))];
     stops.push(
-      one.stop,
-      other.stop,
+      one,
+      other,
       await ports.cluster.watch(() => undefined),
-      watchTalos({ talos: ports.talos, machines: () => names, runtime, configs: ports.configs }),
-      keepAttention({ runtime, placeOf: finderOf(ports.inventory), sources: { drift: one.find }, own: () => [] }),
+      runController(runtime, talosController({ talos: ports.talos, machines: () => names, runtime, configs: ports.configs })),
+      keepAttention({ runtime, placeOf: finderOf(ports.inventory), sources: { drift: one.problems }, own: () => [] }),
     );
   };
   await restart();

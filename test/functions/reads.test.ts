@@ -1,12 +1,12 @@
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
-import { createMemoryStore, createStorms, type EventStore, powerKey, recordsIn } from "#events";
+import { createMemoryStore, createStorms, type EventStore, powerKey, recordsIn, runController } from "#events";
 import { followLosses } from "#functions/guards/repeat.ts";
 import { readLosses } from "#functions/operator/losses.ts";
 import { readCutOff, readStorms } from "#functions/recovery/outage.ts";
-import { createStormKeeper } from "#functions/recovery/storms.ts";
+import { stormsController } from "#functions/recovery/storms.ts";
 import { fleet, stormsIn } from "#functions/rules/storms.ts";
 import { createFakeTime } from "#functions/testing/mod.ts";
 import { rack, startRig } from "./rig.ts";
@@ -142,8 +142,8 @@ test("a storm does not end because the fleet picture lags", async () => {
   const before = createMemoryStore({ clock });
   await recordsIn(before, clock, 0).settings.setHold({ scope: "pool", name: "workers", ...hold });
   const picture = { ...runtime.picture, read: async () => before };
-  const keep = createStormKeeper({ runtime: { ...runtime, picture }, inventory: ports.inventory, limits });
-  keep({ reachable: true, nodes: await ports.cluster.nodes(), changed: [] });
+  const { cluster, inventory } = ports;
+  onTestFinished(runController(runtime, stormsController({ cluster, runtime: { ...runtime, picture }, inventory, limits })));
   await clock.sleep(1000);
   expect(await storms.all()).toEqual([storm]);
 });

@@ -1,30 +1,20 @@
 import { onTestFinished } from "vitest";
-import { finderOf } from "#adapters/inventory/mod.ts";
 import {
   type Approvals,
   createMemoryStore,
   type Entry,
   type FunctionSpec,
-  keepAttention,
   type RunSummary,
   type RuntimeContext,
   readJournal,
-  startRounds,
   type Worker,
 } from "#events";
 import type { Ports } from "#functions/define.ts";
-import { findSetAside } from "#functions/gpus/repair-needs.ts";
 import nodeLost from "#functions/node-lost.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import powerOff from "#functions/power-off.ts";
 import powerOn from "#functions/power-on.ts";
-import { findInCluster } from "#functions/recovery/attention.ts";
-import { createStormKeeper } from "#functions/recovery/storms.ts";
-import { watchCluster } from "#functions/recovery/watcher.ts";
-import { watchRepairs } from "#functions/repair/watcher.ts";
 import type { Policy } from "#functions/rules/policy.ts";
-import { findInCapacity } from "#functions/scaling/attention.ts";
-import { startScaler } from "#functions/scaling/scaler.ts";
 import {
   createFakeTime,
   createFakeWorld,
@@ -34,7 +24,8 @@ import {
   line,
   nothingDone,
 } from "#functions/testing/mod.ts";
-import { assemble, guardsOf, storm } from "./assemble.ts";
+import { assemble, guardsOf } from "./assemble.ts";
+import { only, startControllers } from "./controllers.ts";
 
 export { guardsOf };
 
@@ -67,7 +58,8 @@ export interface Rig {
 /** A Lightsout with fake ports and fake time. It has every guard, and by default `node-lost` and the power functions. */
 export async function startRig(
   options: FakeWorldOptions & {
-    watch?: boolean;
+    /** Starts the product's controllers: all, or those with these names. Without it, only open incidents are retried. */
+    watch?: boolean | readonly string[];
     drills?: boolean;
     functions?: readonly FunctionSpec[];
     approvals?: Approvals;
@@ -86,25 +78,8 @@ export async function startRig(
   const { ports, worker } = assemble({ ...options, functions, store, clock, world, stopFile: () => rig.stopFile });
   const { runtime, runs } = worker;
   await worker.start();
-  const stops: (() => void | Promise<void>)[] = [await startRounds(runtime, runs)];
-  if (options.watch) {
-    const { cluster, inventory } = world.ports;
-    stops.push(await watchCluster({ cluster, runtime, runs, graceMs: 40_000 }));
-    stops.push(await cluster.watch(createStormKeeper({ runtime, inventory, limits: storm })));
-    const placeOf = finderOf(inventory);
-    const stopScaler = await startScaler(runtime, ports);
-    if (stopScaler) stops.push(stopScaler);
-    const capacity = async () => findInCapacity(await ports.capacity.fleet(), ports);
-    const inCluster = findInCluster({ runtime, placeOf });
-    if (stopScaler) stops.push(await cluster.watch(inCluster.saw));
-    const stopRepairs = watchRepairs(runtime, ports);
-    if (stopRepairs) stops.push(stopRepairs);
-    const sources = {
-      ...(stopScaler && { capacity, cluster: inCluster.find }),
-      ...(stopRepairs && { "gpus-aside": () => findSetAside(ports) }),
-    };
-    stops.push(keepAttention({ runtime, placeOf, sources, nodes: () => cluster.seen()?.nodes, own: () => [] }));
-  }
+  const names = options.watch === true ? undefined : ["incidents", ...(options.watch || [])];
+  const stops: (() => void | Promise<void>)[] = [await startControllers({ worker, ports }, { adapt: only(names) })];
   stops.push(
     () => worker.stop(),
     () => clock.kill(),

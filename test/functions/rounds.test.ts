@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from "vitest";
-import { createMemoryStore, createWorker, type GuardSources, startRounds } from "#events";
+import { createMemoryStore, createWorker, type GuardSources, runController, startRounds } from "#events";
 import { createHistory } from "#functions/fleet/history.ts";
 import nodeLost from "#functions/node-lost.ts";
-import { watchCluster } from "#functions/recovery/watcher.ts";
+import { recoveryController } from "#functions/recovery/watcher.ts";
 import { precedence } from "#functions/rules/precedence.ts";
 import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
 import { guardsOf, type Rig, rack, startRig, untouched } from "./rig.ts";
@@ -159,7 +159,10 @@ test.each([-2, 2])(
       const worker = createWorker({ site: "test", store, clock: mine, functions: [nodeLost], ports: { ...ports }, guards, precedence });
       const { runtime, runs } = worker;
       await worker.start();
-      const stops = [await startRounds(runtime, runs), await watchCluster({ cluster: ports.cluster, runtime, runs, graceMs: 40_000 })];
+      const stops = [
+        await startRounds(runtime, runs),
+        runController(runtime, recoveryController({ cluster: ports.cluster, runtime, runs, graceMs: 40_000 })),
+      ];
       onTestFinished(async () => {
         for (const stop of stops) await stop();
         await worker.stop();

@@ -1,5 +1,4 @@
-import { expect, onTestFinished, test } from "vitest";
-import { watchPower } from "#adapters/power/watcher.ts";
+import { expect, test } from "vitest";
 import { switchedOffBy } from "#events";
 import { type Rig, rack, startRig } from "./rig.ts";
 
@@ -8,7 +7,6 @@ const machine = "gpu-02";
 /** A site in which a run has just left the machine off, although it is meant to be on. */
 async function afterOurCut() {
   const rig = await startRig({ machines: rack.map((name) => ({ name, patience: "30s" as const, offFor: "60s" as const })), watch: true });
-  onTestFinished(watchPower({ power: rig.ports.power, machines: () => [machine], runtime: rig.runtime }));
   const box = rig.world.machine(machine);
   await rig.clock.sleep(60_000);
   const cycle = await rig.say("power-cycle", { machine, hard: true });

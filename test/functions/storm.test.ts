@@ -1,5 +1,4 @@
-import { expect, onTestFinished, test } from "vitest";
-import { watchPower } from "#adapters/power/watcher.ts";
+import { expect, test } from "vitest";
 import { createStorms } from "#events";
 import { lost, rack, shows, startRig, untouched } from "./rig.ts";
 
@@ -113,8 +112,7 @@ test("machines that a person has taken out of service do not count towards a sto
 
 test("machines that lost their mains power are not a storm, and those that are meant to be on are switched on again", async () => {
   const rig = await startRig({ machines: rack.map((name) => ({ name, foundOff: "power-on" as const })), watch: true });
-  const { runtime, world } = rig;
-  onTestFinished(watchPower({ power: world.ports.power, machines: () => rack, runtime }));
+  const { world } = rig;
   await rig.clock.sleep(180_000);
   const dark = rack.slice(0, 4).map((name) => world.machine(name));
   for (const box of dark) {
@@ -128,8 +126,7 @@ test("machines that lost their mains power are not a storm, and those that are m
 test("silent Wake-on-LAN machines count for a storm: they are woken, and their neighbour behind the dead switch is not cut", async () => {
   const machines = rack.map((name, index) => (index < 3 ? { name, switchedBy: "wol" as const, foundOff: "power-on" as const } : { name }));
   const rig = await startRig({ machines, watch: true });
-  const { runtime, world } = rig;
-  onTestFinished(watchPower({ power: world.ports.power, machines: () => rack, runtime }));
+  const { world } = rig;
   await rig.clock.sleep(180_000);
   for (const name of rack.slice(0, 4)) world.machine(name).isolate();
   await rig.clock.sleep(3_600_000);

@@ -1,7 +1,6 @@
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { loadFunctions } from "#config/wire/functions.ts";
 import { createFakeUps } from "#functions/testing/mod.ts";
-import { watchUps } from "#functions/ups/watcher.ts";
 import { cluster, endOf, inService } from "./clusters.ts";
 import { reload } from "./reload.ts";
 import { shows } from "./rig.ts";
@@ -23,7 +22,6 @@ async function start(talos = "v1.13.9") {
     onReached: ({ run, verb }) => void reached.push({ run, verb, at: site.clock.mono() }),
   });
   site.world.api.watchMs = 5000;
-  onTestFinished(watchUps(site.worker, site.ports));
   await site.ports.gpus.inspect(machine);
   await site.clock.sleep(minutes);
   const box = site.world.machine(machine);

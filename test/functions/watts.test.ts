@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
-import { watchPower } from "#adapters/power/watcher.ts";
-import { type ActIntent, createMemoryStore, type EventStore, type GuardSources, powerKey, wattsKey } from "#events";
+import { powerController } from "#adapters/power/watcher.ts";
+import { type ActIntent, createMemoryStore, type EventStore, type GuardSources, powerKey, runController, wattsKey } from "#events";
 import { wattsGuard } from "#functions/guards/watts.ts";
 import powerOn from "#functions/power-on.ts";
 import { createWattsBudget } from "#functions/rules/watts.ts";
@@ -21,7 +21,12 @@ async function start(limit: number) {
     watch: true,
   });
   const { runtime, world } = rig;
-  onTestFinished(watchPower({ power: world.ports.power, machines: () => ["a", "b", "c"], isMetered: (name) => name !== "c", runtime }));
+  onTestFinished(
+    runController(
+      runtime,
+      powerController({ power: world.ports.power, machines: () => ["a", "b", "c"], isMetered: (name) => name !== "c", runtime }),
+    ),
+  );
   await rig.clock.sleep(200_000);
   return rig;
 }
@@ -118,7 +123,7 @@ test("a preview shows the limit, and reserves nothing", async () => {
 
 test("a run with a share waits if somebody has switched another machine on since, and the later share yields", async () => {
   const { clock, runtime, world } = await startRig({ machines: ["a", "b", "c"].map(off) });
-  onTestFinished(watchPower({ power: world.ports.power, machines: () => ["a", "b", "c"], runtime }));
+  onTestFinished(runController(runtime, powerController({ power: world.ports.power, machines: () => ["a", "b", "c"], runtime })));
   await clock.sleep(200_000);
   const claims = { holder: async (name) => ({ run: `run-${name}` }) };
   const guard = wattsGuard({ limit: 1000 }, { ...runtime, claims }, world.ports);

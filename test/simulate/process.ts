@@ -243,12 +243,10 @@ export async function startProcess(options: {
             inventory: ports.inventory,
             everyMs: pace.leases.heartbeatMs,
           });
-    if (notifier) stops.push(notifier.stop);
-    const sources = { notify: notifier?.troubles ?? (async () => []) };
     const watched = { arms: undefined, watchesCluster: true, watchesTalos: true, refused: () => undefined, intervalsMs: pace.lookMs };
     const { cluster, readinessOf } = rememberCluster(ports.cluster);
     const seeing = { ...ports, cluster: { ...ports.cluster, watch: cluster.watch } };
-    await startWatchers(config, { worker, ports: seeing, ...watched, sources, started, stopAfterWorker: (stop) => void stops.push(stop) });
+    await startWatchers(config, { worker, ports: seeing, ...watched, notifier, started, stopAfterWorker: (stop) => void stops.push(stop) });
     const alice = { operator, who: { name: "alice", role: "admin" }, headers: new Headers() } as const;
     return {
       worker,

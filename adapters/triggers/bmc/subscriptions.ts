@@ -1,17 +1,16 @@
 import {
+  type Controller,
   createRecords,
   effectOf,
   explain,
-  forEachConcurrently,
   jittered,
   LightsoutError,
   type PowerSeen,
   powerKey,
+  type Round,
   type RuntimeContext,
-  type Stop,
   shareOf,
   stableId,
-  startPolling,
   UnsupportedError,
 } from "#events";
 import { withLowPriority } from "../../power/governor.ts";
@@ -43,13 +42,13 @@ const maxUnlisted = 2;
  * Keeps one subscription on each BMC that should have one, and none on the others. The worker that reads a machine's power does this. It
  * checks at once when that BMC was silent, because a restart makes some BMCs forget their subscriptions.
  */
-export function keepSubscriptions(options: KeeperOptions): Stop {
+export function subscriptionsController(options: KeeperOptions): Controller {
   const { destinations, power, runtime } = options;
   const { clock, log, picture, store } = runtime;
   const able = new Map(destinations.machines.map((machine) => [machine, power.of(machine).events]));
   const dueAt = new Map<string, number>();
 
-  const round = async (signal: AbortSignal) => {
+  const reconcile = async ({ each, signal }: Round): Promise<void> => {
     const [seen, { isAgreed, isMine }] = await Promise.all([picture.records<PowerSeen>("seen"), shareOf(runtime.worker(), store)]);
     for (const { machine } of await allSubscribed(runtime)) {
       if (able.get(machine) || !isAgreed || !isMine(machine)) continue;
@@ -64,10 +63,16 @@ export function keepSubscriptions(options: KeeperOptions): Stop {
       const isDone = !isConcerned || (await check(machine, events, options, signal));
       dueAt.set(machine, clock.mono() + jittered(isDone ? againMs : retryMs)(0));
     };
-    await forEachConcurrently([...able], atOnce, (entry) => look(entry).catch(() => undefined), signal);
+    await each([...able], atOnce, look);
   };
-  // Only the store can fail here, which health reports. The next round tries again.
-  return startPolling(clock, (signal) => round(signal).catch(() => undefined), jittered(roundMs));
+  return {
+    name: "bmc-events",
+    task: "maintain the event subscriptions of BMCs",
+    runsOn: "share",
+    everyMs: roundMs,
+    isJittered: true,
+    reconcile,
+  };
 }
 
 function recordOf(machine: string, { store }: Pick<RuntimeContext, "store">) {

@@ -1,5 +1,6 @@
-import { type Clock, createPause, explain, forEachConcurrently, type RuntimeContext, type Stop, startPolling } from "#events";
+import { type Clock, type Controller, createPause, explain, forEachConcurrently, type Round, type RuntimeContext } from "#events";
 import type { OperatorApi } from "../../operator/port.ts";
+import { raceAbort } from "../../race-abort.ts";
 import { type Broker, type Connection, withBroker } from "./broker.ts";
 import { type Buttons, createPresses, type Presses } from "./buttons.ts";
 import { createDiscovery } from "./discovery.ts";
@@ -28,29 +29,68 @@ const reportAfterMs = 2 * 60_000;
 const atOnce = 8;
 
 /**
- * Shows the site in Home Assistant and takes the presses of its buttons, until it is stopped. All workers use one client id, so the broker
+ * Shows the site in Home Assistant and takes the presses of its buttons. All workers use one client id, so the broker
  * serves only one of them, and a successor keeps the devices available.
  */
-export function startBridge(options: BridgeOptions): Stop {
-  const { broker, clock, offlineAfterMs, operator, topics } = options;
-  const will = { clientId: `lightsout-${operator.site}`, topic: topics.status, text: "offline", afterS: Math.ceil(offlineAfterMs / 1000) };
-  const presses = createPresses(operator, options);
-  const report = createReport(options);
-  const serve = async (connection: Connection) => {
-    const publish = await openPublisher(connection, presses, options);
-    await listen(connection, presses, options);
-    for (;;) {
-      const readMs = await publish();
-      // Reading a large fleet takes about a twentieth of the time.
-      await clock.sleep(Math.max(everyMs, Math.min(20 * readMs, 60_000)), connection.ended);
-      await report.works();
-    }
+export function mqttController(options: BridgeOptions): Controller {
+  const presses = createPresses(options.operator, options);
+  let report: ReturnType<typeof createReport> | undefined;
+  let session: Session | undefined;
+  const disconnect = (): void => {
+    session?.close();
+    session = undefined;
   };
-  return startPolling(
-    clock,
-    (signal) => withBroker(broker, { signal, will }, serve).catch((error: unknown) => (signal.aborted ? undefined : report.fails(error))),
-    () => everyMs,
-  );
+  return {
+    name: "mqtt",
+    task: "publish to Home Assistant",
+    runsOn: "leader",
+    everyMs,
+    retryMs: everyMs,
+    leaderCheckMs: () => everyMs,
+    // To mark the devices as unavailable.
+    worksWithoutStore: true,
+    // `report` lists every failure.
+    isOutage: () => true,
+    lead(): () => void {
+      report = createReport(options);
+      return disconnect;
+    },
+    async reconcile({ signal }: Round): Promise<number> {
+      try {
+        session?.ended.throwIfAborted();
+        // Only a connection that has lasted counts: two sites of one name disconnect each other.
+        if (session) await report?.works();
+        session ??= await openSession(presses, options, signal);
+        // Reading a large fleet takes about a twentieth of the time.
+        return Math.max(everyMs, Math.min(20 * (await session.publish()), 60_000));
+      } catch (error) {
+        signal.throwIfAborted();
+        disconnect();
+        await report?.fails(error);
+        throw error;
+      }
+    },
+  };
+}
+
+/** A connection that stays open between rounds. */
+interface Session extends Pick<Connection, "ended"> {
+  publish(): Promise<number>;
+  close(): void;
+}
+
+function openSession(presses: Presses, options: BridgeOptions, signal: AbortSignal): Promise<Session> {
+  const { broker, offlineAfterMs, operator, topics } = options;
+  const will = { clientId: `lightsout-${operator.site}`, topic: topics.status, text: "offline", afterS: Math.ceil(offlineAfterMs / 1000) };
+  return new Promise((resolve, reject) => {
+    const serve = async (connection: Connection): Promise<void> => {
+      const { ended } = connection;
+      const publish = await openPublisher(connection, presses, options);
+      await listen(connection, presses, options);
+      await raceAbort(new Promise<void>((close) => resolve({ ended, publish, close })), ended);
+    };
+    withBroker(broker, { signal, will }, serve).catch(reject);
+  });
 }
 
 const listen = (connection: Connection, presses: Presses, { machines, topics }: BridgeOptions) =>
@@ -131,28 +171,26 @@ async function readStates(presses: Presses, { machines, operator, topics }: Brid
   return states;
 }
 
-/** Logs each new failure, and tells a person of one that lasts. */
+/** Lists a failure that lasts. */
 function createReport({ attention, broker, clock, log }: BridgeOptions) {
   let workedAt = clock.mono();
-  /** Not `undefined` at first, because an earlier worker may have left an entry. */
-  let trouble: string | undefined = "";
+  /** True at first, because an earlier worker may have left an entry. */
+  let mayBeListed = true;
   return {
     async works() {
       workedAt = clock.mono();
-      if (trouble === undefined) return;
+      if (!mayBeListed) return;
       await attention.sync("mqtt", []);
       log.note("info", `publishing to ${broker.url}`);
-      trouble = undefined;
+      mayBeListed = false;
     },
     async fails(error: unknown) {
       const why = explain(error);
-      if (why !== trouble) log.note("warn", `cannot publish to Home Assistant: ${why}`);
-      trouble = why;
+      mayBeListed = true;
       if (clock.mono() - workedAt < reportAfterMs) return;
       const what = "Home Assistant gets no states from Lightsout, and its buttons may not work";
       const entry = { id: "mqtt", severity: "normal", what, why, machines: [], commands: ["lightsout doctor"] } as const;
-      // The next failure tries again what the store did not accept.
-      await attention.sync("mqtt", [entry]).catch(() => undefined);
+      await attention.sync("mqtt", [entry]);
     },
   };
 }

@@ -1,4 +1,4 @@
-import { explain } from "../../errors.ts";
+import type { Controller, Round } from "../../controller.ts";
 import type { Entry } from "../../journal.ts";
 import type { RunSummary, Runs } from "../../runs.ts";
 import type { RuntimeContext } from "../context.ts";
@@ -23,21 +23,17 @@ export interface Retention {
 
 export const defaultRetention: Retention = { finishedMs: 90 * dayMs, lastEntryMs: 365 * dayMs, lettersMs: 90 * dayMs, letters: 10_000 };
 
-/** Removes old runs and dead letters once an hour, until `halted` aborts. */
-export async function tidyEveryHour(
-  runtime: Pick<RuntimeContext, "clock" | "log" | "settings" | "store">,
-  runs: Runs,
-  keep: Retention,
-  halted: AbortSignal,
-): Promise<void> {
-  while (!halted.aborted) {
-    await runtime.clock.sleep(hourMs, halted).catch(() => undefined);
-    if (halted.aborted) return;
-    for (const tidy of [tidyRuns, tidyUnstarted, tidyLastEntries, tidyDeadLetters, tidyReleases])
-      await tidy(runtime, keep, runs).catch((error) =>
-        runtime.log.note("warn", `the cleanup failed, next attempt in an hour: ${explain(error)}`),
-      );
-  }
+/** Removes old runs and dead letters once an hour. */
+export function cleanupController(runtime: Pick<RuntimeContext, "clock" | "settings" | "store">, runs: Runs, keep: Retention): Controller {
+  const chores = [tidyRuns, tidyUnstarted, tidyLastEntries, tidyDeadLetters, tidyReleases];
+  return {
+    name: "cleanup",
+    task: "remove old runs from the store",
+    runsOn: "all",
+    everyMs: hourMs,
+    firstAfterMs: hourMs,
+    reconcile: ({ each, progress }) => each(chores, 1, (tidy) => tidy({ ...runtime, progress }, keep, runs)),
+  };
 }
 
 const tidyReleases = ({ clock, settings }: Pick<RuntimeContext, "clock" | "settings">): Promise<void> =>
@@ -45,13 +41,16 @@ const tidyReleases = ({ clock, settings }: Pick<RuntimeContext, "clock" | "setti
 
 const atOnce = 50;
 
+type LongChore = Pick<RuntimeContext, "clock" | "store"> & Pick<Round, "progress">;
+
 /**
  * Removes runs that finished long ago. The last journal entry of each run stays, so that sending its event again still starts nothing.
  * Journals of unfinished runs are never touched, however old. The index has finished runs in the order in which they finished.
  */
-async function tidyRuns({ store: { log }, clock }: Pick<RuntimeContext, "clock" | "store">, { finishedMs }: Retention): Promise<void> {
+async function tidyRuns({ store: { log }, clock, progress }: LongChore, { finishedMs }: Retention): Promise<void> {
   const before = clock.now() - finishedMs;
   for (;;) {
+    progress();
     const records = await log.read("runs", ">", { limit: atOnce });
     const old = records.filter(({ time }) => time <= before);
     for (const { data } of old) await log.purge("journal", (data as unknown as RunSummary).subject, { keep: 1 });
@@ -73,12 +72,10 @@ async function tidyUnstarted({ store, clock }: Pick<RuntimeContext, "clock" | "s
  * Removes the last journal entries of runs that `tidyRuns` has removed. They are at the beginning of the stream, so the only other entries
  * read are those of old unfinished runs.
  */
-async function tidyLastEntries(
-  { store: { log }, clock }: Pick<RuntimeContext, "clock" | "store">,
-  { finishedMs, lastEntryMs }: Retention,
-): Promise<void> {
+async function tidyLastEntries({ store: { log }, clock, progress }: LongChore, { finishedMs, lastEntryMs }: Retention): Promise<void> {
   const before = clock.now() - Math.max(finishedMs, lastEntryMs);
   for (let after = 0; ; ) {
+    progress();
     const records = await log.read("journal", ">", { after, limit: atOnce });
     for (const { data, subject, time } of records) {
       if (time >= before) return;

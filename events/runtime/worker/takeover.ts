@@ -1,5 +1,6 @@
 import type { StoredEvent } from "../../bus.ts";
 import { runReleased } from "../../catalogue/run.ts";
+import type { Controller } from "../../controller.ts";
 import { explain } from "../../errors.ts";
 import { isFinished, journalFormat, journalSubject, RunLostError, readJournal } from "../../journal.ts";
 import { isReleased, ownerOf } from "../../journal-queries.ts";
@@ -29,22 +30,29 @@ export interface WorkerParts {
 }
 
 /**
- * Takes over the runs of dead workers, and runs that this worker has given up, until it is halted. Checks the leases as often as they are
+ * Takes over the runs of dead workers, and runs that this worker has given up. Checks the leases as often as they are
  * renewed, and the runs only when the scan says that some may have no worker.
  */
-export async function adoptOrphans(parts: WorkerParts, times: LeaseTimes): Promise<void> {
-  const { halted, orphans, runtime } = parts;
+export function takeoverController(parts: WorkerParts, times: LeaseTimes): Controller {
+  const { orphans, runtime } = parts;
   const { expired } = createLeaseWatch(runtime.store, runtime.clock, times);
-  while (!halted.aborted) {
-    await scanOnce(parts, expired).catch((error) => {
-      orphans.request();
-      runtime.log.note("warn", `looking for orphaned runs failed: ${explain(error)}`);
-    });
-    await runtime.clock.sleep(times.heartbeatMs, halted).catch(() => undefined);
-  }
+  return {
+    name: "takeover",
+    task: "take over the runs of stopped instances",
+    runsOn: "all",
+    isCritical: true,
+    everyMs: times.heartbeatMs,
+    // A lease expires only if it is checked without a gap.
+    retryMs: times.heartbeatMs,
+    reconcile: ({ progress }) =>
+      scanOnce(parts, expired, progress).catch((error: unknown) => {
+        orphans.request();
+        throw error;
+      }),
+  };
 }
 
-async function scanOnce(parts: WorkerParts, expired: Expired): Promise<void> {
+async function scanOnce(parts: WorkerParts, expired: Expired, progress: () => void): Promise<void> {
   const { active, halted, leased, orphans, runs, runtime } = parts;
   await leased();
   const living = new Set<string>();
@@ -60,6 +68,7 @@ async function scanOnce(parts: WorkerParts, expired: Expired): Promise<void> {
   if (!orphans.isDue(living)) return;
   for (const { run, subject } of await runs.open()) {
     if (!active.has(run) && !halted.aborted) await takeOver(parts, run, subject, orphaned);
+    progress();
   }
 }
 

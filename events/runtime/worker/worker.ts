@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 import { createBus, type StoredEvent } from "../../bus.ts";
 import type { Clock } from "../../clock.ts";
 import { createSharedTimer } from "../../clock.ts";
+import { runController } from "../../controller.ts";
 import type { EventDefinition, Incoming } from "../../define-event.ts";
 import { createFleetPicture, recordsIn } from "../../fleet-picture.ts";
 import { type KnownMachines, type LeaseTimes, leaseTimes } from "../../leases.ts";
@@ -16,14 +17,14 @@ import type { Approvals, FunctionSpec, Guard, Precedence } from "../function.ts"
 import { leaveToPeople, type MakeSafe } from "../interruption.ts";
 import { type Accepted, accept, type Prepare } from "./accept.ts";
 import { createActiveRuns } from "./active-runs.ts";
-import { defaultRetention, type Retention, tidyEveryHour } from "./housekeeping.ts";
+import { cleanupController, defaultRetention, type Retention } from "./housekeeping.ts";
 import { startIntake } from "./intake.ts";
 import { createWorkerLease } from "./lease.ts";
 import { type Office, officeOf, type PrecedenceTable, precedenceOf } from "./office.ts";
 import { createOrphanScan } from "./orphan-scan.ts";
 import { rebuildIndex } from "./run-index.ts";
 import { createRunSignals } from "./signals.ts";
-import { adoptOrphans, takeReleased, type WorkerParts } from "./takeover.ts";
+import { takeoverController, takeReleased, type WorkerParts } from "./takeover.ts";
 
 export interface BaseOptions {
   readonly site: string;
@@ -180,8 +181,10 @@ export function createWorkerOn(base: WorkerBase, options: WorkerOptions): Worker
       // Also notices workers that start and die between two scans, because they leave runs too.
       stops.push(await store.kv.watch("leases", orphans.saw));
       await rebuildIndex(runtime, runs);
-      void adoptOrphans(parts, leases);
-      void tidyEveryHour(runtime, runs, { ...defaultRetention, ...options.keep }, halted.signal);
+      const keep = { ...defaultRetention, ...options.keep };
+      // A stop does not wait for these, because they may be waiting for the store.
+      for (const controller of [takeoverController(parts, leases), cleanupController(runtime, runs, keep)])
+        if (!halted.signal.aborted) halted.signal.addEventListener("abort", runController(runtime, controller));
       stops.push(await startIntake(parts));
     },
     async stop() {

@@ -1,14 +1,5 @@
 import type { MachineHistory, Series, SiteHistory } from "#adapters/operator/port.ts";
-import {
-  createRecords,
-  encodeToken,
-  explain,
-  forEachConcurrently,
-  isSameJson,
-  type RuntimeContext,
-  type Stop,
-  startPolling,
-} from "#events";
+import { type Controller, createRecords, encodeToken, forEachConcurrently, isSameJson, type RuntimeContext } from "#events";
 import type { Ports } from "../../define.ts";
 import { dayMs } from "../../fleet/records.ts";
 import { drawOf, viewCapacity } from "../capacity.ts";
@@ -36,12 +27,12 @@ export function withSample(series: Series | undefined, value: number | undefined
 }
 
 /** Notes watts and savings every five minutes, from memory. Of several workers, the first one does. */
-export function keepHistory(
+export function historyController(
   runtime: Pick<RuntimeContext, "clock" | "log" | "picture" | "store" | "worker">,
   ports: Pick<Ports, "capacity" | "cluster" | "inventory" | "policy" | "scheduling" | "supplies">,
   timeZone: string,
-): Stop {
-  const { clock, log, store } = runtime;
+): Controller {
+  const { clock, store } = runtime;
   const began = clock.now();
   const sample = async () => {
     const now = Math.round(clock.now());
@@ -59,12 +50,7 @@ export function keepHistory(
     };
     if ((await store.kv.put("capacity", siteKey, next, revision)) !== undefined) await sampleMachines(runtime, ports, now, kept?.at);
   };
-  const note = (error: unknown) => log.note("warn", `the watts of the fleet could not be noted: ${explain(error)}`);
-  return startPolling(
-    clock,
-    () => sample().catch(note),
-    () => everyMs / 5,
-  );
+  return { name: "history", task: "record the power draw of the fleet", runsOn: "all", everyMs: everyMs / 5, reconcile: sample };
 }
 
 function withSaving({ kWh: before, saved }: Kept, total: number, day: string): Kept["saved"] {

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
-import { watchKubeletCertificates } from "#adapters/cluster/kubelet-certificate-watcher.ts";
-import { createMemoryStore, createWorker } from "#events";
+import { kubeletCertificatesController } from "#adapters/cluster/kubelet-certificate-watcher.ts";
+import { createMemoryStore, createWorker, runController } from "#events";
 import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
 
 function watching() {
@@ -11,7 +11,10 @@ function watching() {
   const log = { fact: () => undefined, note: (_: string, message: string) => void notes.push(message) };
   const { runtime } = createWorker({ site: "test", store, clock, functions: [], ports: {}, guards: () => [], log });
   const start = () => {
-    const stop = watchKubeletCertificates({ cluster: world.ports.cluster, inventory: world.ports.inventory, runtime });
+    const stop = runController(
+      runtime,
+      kubeletCertificatesController({ cluster: world.ports.cluster, inventory: world.ports.inventory, runtime }),
+    );
     onTestFinished(stop);
     return stop;
   };

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
-import { createArms, watchArms } from "#adapters/netboot/mod.ts";
+import { armsController, createArms } from "#adapters/netboot/mod.ts";
 import type { Arms } from "#adapters/netboot/port.ts";
-import { createMemoryStore, createWorker, type RunSummary, runFinished } from "#events";
+import { createMemoryStore, createWorker, type RunSummary, runController, runFinished } from "#events";
 import { createFakeTime } from "#events/testing/mod.ts";
 import { profile } from "./rig.ts";
 
@@ -29,11 +29,15 @@ async function watching(runs: Record<string, Status | undefined>, options: { arm
       { run, function: "rebuild", status: "failed", ...(machine !== undefined && { machine }) },
       { id: run, source: "test" },
     );
-  const stop = await watchArms({
-    arms: options.arms?.(arms) ?? arms,
+  const stop = runController(
     runtime,
-    runs: { get: async (run) => (runs[run] === undefined ? undefined : ({ run, status: runs[run] } as RunSummary)) },
-  });
+    armsController({
+      arms: options.arms?.(arms) ?? arms,
+      runtime,
+      runs: { get: async (run) => (runs[run] === undefined ? undefined : ({ run, status: runs[run] } as RunSummary)) },
+    }),
+  );
+  await stop.started;
   onTestFinished(async () => {
     await stop();
     clock.kill();
@@ -100,7 +104,7 @@ test("logs that the store does not answer, and tries again", async () => {
     },
   );
   await clock.sleep(1000);
-  expect(notes).toEqual(["on-over: could not be disarmed after run over ended: no answer"]);
+  expect(notes).toEqual(["cannot disarm network boots whose runs have ended: no answer"]);
   broken = false;
   await clock.sleep(600_000);
   expect(await states()).toEqual({ "on-over": "disarmed" });

@@ -1,6 +1,14 @@
 import { describe, expect, onTestFinished, test } from "vitest";
-import { watchTalos } from "#adapters/os/watcher.ts";
-import { type CloudEvent, createMemoryStore, createWorker, DeviceError, type EventStore, type RuntimeContext } from "#events";
+import { talosController } from "#adapters/os/watcher.ts";
+import {
+  type CloudEvent,
+  createMemoryStore,
+  createWorker,
+  DeviceError,
+  type EventStore,
+  type RuntimeContext,
+  runController,
+} from "#events";
 import { watcherOf } from "#events/leases.ts";
 import { createFakeTime, createFakeWorld, type FakeClock } from "#functions/testing/mod.ts";
 import { installBeside } from "#functions/testing/system.ts";
@@ -28,12 +36,15 @@ function watching(options: { configs?: boolean } = {}) {
   const { runtime } = createWorker({ site: "test", store, clock, functions: [], ports: {}, guards: () => [], log });
   const start = () => {
     const { configs, talos } = world.ports;
-    const stop = watchTalos({
-      talos,
-      machines: () => ["gpu-01", "gpu-02"],
-      runtime: leased(runtime),
-      ...(options.configs ? { configs } : {}),
-    });
+    const stop = runController(
+      runtime,
+      talosController({
+        talos,
+        machines: () => ["gpu-01", "gpu-02"],
+        runtime: leased(runtime),
+        ...(options.configs ? { configs } : {}),
+      }),
+    );
     onTestFinished(stop);
     return stop;
   };
@@ -84,7 +95,7 @@ test("a machine is asked by one worker, and one that gets it back does not publi
   const its = leased(runtime, other);
   await restarted();
   expect(await told()).toEqual([]);
-  const stop = watchTalos({ talos: world.ports.talos, machines: () => ["gpu-02"], runtime: its });
+  const stop = runController(runtime, talosController({ talos: world.ports.talos, machines: () => ["gpu-02"], runtime: its }));
   await clock.sleep(600_000);
   await stop();
   await store.kv.delete("leases", other, (await store.kv.get("leases", other))?.revision ?? 0);
@@ -236,7 +247,10 @@ describe("with a real connection", () => {
     const rig = await createRig({ version });
     const store = createMemoryStore({ clock: rig.clock });
     const { runtime } = createWorker({ site: "test", store, clock: rig.clock, functions: [], ports: {}, guards: () => [] });
-    const stop = watchTalos({ talos: rig.talos, machines: () => ["m1"], runtime: leased(runtime), everyMs: 2000 });
+    const stop = runController(
+      runtime,
+      talosController({ talos: rig.talos, machines: () => ["m1"], runtime: leased(runtime), everyMs: 2000 }),
+    );
     onTestFinished(stop);
     await until(async () => expect(await store.kv.list("seen")).toHaveLength(1));
     return { ...rig, runtime, told: () => toldBy(store), seen: async () => (await store.kv.list("seen"))[0]?.value };

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { unknownHardware } from "#adapters/power/hardware.ts";
-import { watchHardware } from "#adapters/power/hardware-watcher.ts";
-import { createMemoryStore, createWorker, encodeToken, hardwareKey, powerKey } from "#events";
+import { hardwareController } from "#adapters/power/hardware-watcher.ts";
+import { createMemoryStore, createWorker, encodeToken, hardwareKey, LightsoutError, powerKey, runController } from "#events";
 import { createFakeTime } from "#functions/testing/mod.ts";
 
 const [minute, hour] = [60_000, 3_600_000];
@@ -25,7 +25,7 @@ async function watching(count = 2) {
       return bmcs.answer(machine, signal);
     };
     const power = { of: (machine) => ({ hardware: hardware(machine) }) };
-    const stop = watchHardware({ power, machines, runtime: { ...runtime, worker: () => worker } });
+    const stop = runController(runtime, hardwareController({ power, machines, runtime: { ...runtime, worker: () => worker } }));
     onTestFinished(stop);
     return stop;
   };
@@ -82,7 +82,7 @@ test("a reading that fails keeps the last one, is logged once, and one that hang
   await clock.sleep(minute);
   const first = await stored("m0");
   bmcs.answer = async (machine, signal) => {
-    if (machine === "m0") throw new Error("broke off");
+    if (machine === "m0") throw new LightsoutError("LO_BMC_PROTOCOL", "broke off");
     if (machine === "m1") await clock.sleep(100 * hour, signal);
     return unknownHardware;
   };

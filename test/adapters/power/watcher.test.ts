@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
-import { watchPower } from "#adapters/power/watcher.ts";
-import { createMemoryStore, createWorker, type EventStore, type PowerSeen, powerKey, powerReadSince } from "#events";
+import { powerController } from "#adapters/power/watcher.ts";
+import { createMemoryStore, createWorker, type EventStore, type PowerSeen, powerKey, powerReadSince, runController } from "#events";
 import { watcherOf } from "#events/leases.ts";
 import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
 
@@ -28,7 +28,10 @@ async function watching(
   /** Watches as the worker with this name, which has a lease from then on. */
   const watch = (name = "worker-1", { power } = world.ports, bmc = "first") => {
     void memory.kv.put("leases", name, {}, 0);
-    return watchPower({ power, machines: () => machines, bmcOf: () => bmc, runtime: { ...runtime, worker: () => name } });
+    return runController(
+      runtime,
+      powerController({ power, machines: () => machines, bmcOf: () => bmc, runtime: { ...runtime, worker: () => name } }),
+    );
   };
   const stop = watch();
   onTestFinished(async () => {

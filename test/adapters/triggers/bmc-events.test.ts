@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
-import { watchPower } from "#adapters/power/watcher.ts";
+import { powerController } from "#adapters/power/watcher.ts";
 import { createAlertPublisher } from "#adapters/triggers/bmc/alerts.ts";
 import { findInBmcEvents, subscribedKey } from "#adapters/triggers/bmc/records.ts";
 import { createRereads } from "#adapters/triggers/bmc/rereads.ts";
@@ -129,7 +129,7 @@ test("an event changes no power state by itself, and one that comes before the c
   const runtime = inFakeTime();
   const { bus, clock } = runtime;
   const world = createFakeWorld(clock, { machines: ["w1"] });
-  const { readNow } = watchPower({ power: world.ports.power, machines: () => [], runtime: { ...runtime, worker: () => "me" } });
+  const { readNow } = powerController({ power: world.ports.power, machines: () => [], runtime: { ...runtime, worker: () => "me" } });
   createRereads(clock, readNow).hint("w1");
   await clock.sleep(1000);
   expect(await bus.since(machineFoundOff, "w1", 0)).toEqual([]);

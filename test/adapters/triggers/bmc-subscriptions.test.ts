@@ -1,9 +1,18 @@
 import { expect, onTestFinished, test } from "vitest";
 import { createDestinations } from "#adapters/triggers/bmc/destinations.ts";
 import { allSubscribed } from "#adapters/triggers/bmc/records.ts";
-import { keepSubscriptions } from "#adapters/triggers/bmc/subscriptions.ts";
+import { subscriptionsController } from "#adapters/triggers/bmc/subscriptions.ts";
 import { Secret } from "#adapters/values.ts";
-import { type Clock, createMemoryStore, createRecords, createWorker, type PowerSeen, powerKey, systemClock } from "#events";
+import {
+  type Clock,
+  createMemoryStore,
+  createRecords,
+  createWorker,
+  forEachConcurrently,
+  type PowerSeen,
+  powerKey,
+  systemClock,
+} from "#events";
 import { createRig } from "#test/adapters/power/redfish/rig.ts";
 import type { Interception } from "#test/lab/redfish-bmc.ts";
 import { type PersonalityName, personalities } from "#test/lab/redfish-personalities.ts";
@@ -25,26 +34,20 @@ async function prepare(personality: PersonalityName = "dell") {
 
   /** Starts a keeper and waits for its first round. `next` lets time pass and waits for one more. */
   const start = async ({ frozen = false, key = "key", wanted = true, worker = "me" } = {}) => {
-    let [passed, ended, waking] = [0, Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-    const sleep = () => {
-      waking = Promise.withResolvers();
-      ended.resolve();
-      return waking.promise;
-    };
-    const clock: Clock = { now: Date.now, mono: () => passed, sleep };
+    let passed = 0;
+    const clock: Clock = { ...systemClock, mono: () => passed };
     const receiver = wanted ? { url: "https://receiver", key: new Secret(key), machines: new Set(["w1"]) } : undefined;
     const destinations = createDestinations("home", new Map(Object.entries({ w1: "a", sibling: "a", far: "b" })), receiver);
-    // It needs no stop: it sleeps until `next` is called.
-    keepSubscriptions({
+    const { reconcile } = subscriptionsController({
       ...{ destinations, power: { of: () => power }, selfSigned: true, isLeftAlone: async () => frozen },
       runtime: { ...runtime, clock, worker: () => worker },
     });
-    await ended.promise;
-    return function next(minutes: number) {
-      [passed, ended] = [passed + minutes * 60_000, Promise.withResolvers()];
-      waking.resolve();
-      return ended.promise;
+    const next = (minutes: number) => {
+      passed += minutes * 60_000;
+      return reconcile({ signal: new AbortController().signal, each: forEachConcurrently });
     };
+    await next(0);
+    return next;
   };
   const { bmc } = rig;
   return {

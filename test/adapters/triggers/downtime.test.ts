@@ -1,8 +1,9 @@
 import { expect, onTestFinished, test } from "vitest";
-import { watchPower } from "#adapters/power/watcher.ts";
+import { powerController } from "#adapters/power/watcher.ts";
 import { createDowntimeFinder } from "#adapters/triggers/downtime.ts";
 import { createMachineLabels } from "#adapters/triggers/labels.ts";
-import { keepSilences } from "#adapters/triggers/silences.ts";
+import { silencesController } from "#adapters/triggers/silences.ts";
+import { controllerProblem, runController } from "#events";
 import { lost, type Rig, rack, startRig } from "#test/functions/rig.ts";
 import { alike, minutes, startAsleep } from "#test/functions/scaling/site.ts";
 import { siteOf } from "./rig.ts";
@@ -77,7 +78,7 @@ test("a machine that a person has switched off is silenced until it runs again",
 
 test.each(["by hand", "on an order"])("an old power-off silences no outage of a machine that was started again %s", async (how) => {
   const rig = await startRig({ machines: rack });
-  onTestFinished(watchPower({ power: rig.ports.power, machines: () => [machine], runtime: rig.runtime }));
+  onTestFinished(runController(rig.runtime, powerController({ power: rig.ports.power, machines: () => [machine], runtime: rig.runtime })));
   const { away } = await watch(rig);
   const box = rig.world.machine(machine);
   const silencedLater = () => rig.clock.sleep(15 * minutes).then(async () => (await away()).has(machine));
@@ -110,13 +111,14 @@ test("an act goes on while Alertmanager hangs, and a person is told until it ans
   let answer = hanging.promise;
   const silences = { list: () => answer, put: async () => undefined, expire: async () => undefined };
   const machines = createMachineLabels(rig.ports.inventory, { machineLabels: ["node"], match: {} });
-  const keeper = keepSilences(rig.runtime, { silences, machines, away: (await watch(rig)).away });
-  onTestFinished(keeper.stop);
+  const keeper = runController(rig.runtime, silencesController(rig.runtime, { silences, machines, away: (await watch(rig)).away }));
+  onTestFinished(keeper);
   expect(await rig.ended(await rig.say("power-cycle", { machine }))).toBe("ok");
   hanging.reject(new Error("no answer"));
-  await rig.clock.sleep(2 * minutes);
-  expect(await keeper.find()).toMatchObject([{ id: "alertmanager", why: expect.stringContaining("no answer") }]);
+  await rig.clock.sleep(7 * minutes);
+  expect(keeper.health().state).toBe("failing");
+  expect(controllerProblem(keeper.health())).toMatchObject({ kind: "alertmanager", why: "no answer" });
   answer = Promise.resolve([]);
   await rig.clock.sleep(2 * minutes);
-  expect(await keeper.find()).toEqual([]);
+  expect(keeper.health().state).toBe("ok");
 });

@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from "vitest";
 import { machineLines } from "#adapters/cli/machine-table.ts";
 import { exposition } from "#adapters/http/metrics.ts";
-import { watchPower } from "#adapters/power/watcher.ts";
-import { holdRequested } from "#events";
+import { powerController } from "#adapters/power/watcher.ts";
+import { holdRequested, runController } from "#events";
 import { findSick } from "#functions/diagnosis/attention.ts";
 import powerOff from "#functions/power-off.ts";
 import { operatorOf, screenOf } from "../scaling/operator.ts";
@@ -16,7 +16,8 @@ test("machines that share a cause are one entry, and are counted in the metrics"
   site.box("d").sickness.begin("full-disk");
   await site.pass(8);
   expect(await site.entries()).toMatchObject([
-    { severity: "urgent", what: "3 machines are sick: the container runtime is down", machines: ["a", "b", "c"] },
+    // Not urgent, because their pods fit on the other machines.
+    { severity: "normal", what: "3 machines are sick: the container runtime is down", machines: ["a", "b", "c"] },
     { severity: "normal", what: "d is sick: the disk is full", commands: ["lightsout why d"] },
   ]);
   const metrics = Buffer.concat(
@@ -144,7 +145,7 @@ test.for([true, false])(
 test("a lost control plane that is off is said to be off", async () => {
   const site = await startSite({ machines });
   site.box("a").press("off");
-  onTestFinished(watchPower({ power: site.ports.power, machines: () => ["a"], runtime: site.runtime }));
+  onTestFinished(runController(site.runtime, powerController({ power: site.ports.power, machines: () => ["a"], runtime: site.runtime })));
   await site.pass(13);
   const due = [{ id: "control-plane/a", severity: "urgent", what: "The control plane a is lost", machines: ["a"], commands: [] }];
   const { amended, found } = await findSick(site)({ due, pending: [], raised: [] });

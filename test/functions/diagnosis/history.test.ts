@@ -1,13 +1,13 @@
 import { expect, test, vi } from "vitest";
-import { gpuFaultsDismissed, isHealthKey } from "#events";
-import { watchHealth } from "#functions/diagnosis/watcher.ts";
+import { gpuFaultsDismissed, isHealthKey, runController } from "#events";
+import { diagnosisController } from "#functions/diagnosis/watcher.ts";
 import gpuDismiss from "#functions/gpu-dismiss.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import { startSite } from "./site.ts";
 
 test("a Node that flaps has one cause and one entry, across restarts and with two watchers, until it is steady", async () => {
   const site = await startSite({ machines: ["w"] });
-  const second = watchHealth(site.runtime, site.ports);
+  const second = runController(site.runtime, diagnosisController(site.runtime, site.ports));
   const [causes, ids] = [new Set(), new Set()];
   for (let times = 0; times < 6; times += 1) {
     for (const [sick, length] of [
@@ -152,6 +152,8 @@ test("a few quick restarts do not hide the cause of an outage that goes on after
 
 test("restarts that people order count for nothing, and leave no record", async () => {
   const site = await startSite({ machines: ["w"] });
+  // The watch must show a Ready Node as soon as a run can read it, as a real one does.
+  site.world.api.watchMs = 1000;
   for (let times = 0; times < 5; times += 1) {
     expect(await site.ended(await site.say(powerCycle.on.type, { machine: "w" }))).toBe("ok");
     await site.pass(3);

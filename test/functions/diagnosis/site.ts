@@ -1,9 +1,5 @@
 import { onTestFinished } from "vitest";
-import { finderOf } from "#adapters/inventory/mod.ts";
-import { keepAttention } from "#events";
-import { findSick } from "#functions/diagnosis/attention.ts";
-import { watchHealth } from "#functions/diagnosis/watcher.ts";
-import { watchCluster } from "#functions/recovery/watcher.ts";
+import { only, startControllers } from "../controllers.ts";
 import { startRig } from "../rig.ts";
 
 const minutes = 60_000;
@@ -13,26 +9,12 @@ export async function startSite({ recovers = false, ...options }: Parameters<typ
   const rig = await startRig(options);
   const { clock, ports, runtime, worker, world } = rig;
   world.api.watchMs = 10_000;
-  const watch = async () => {
-    const health = watchHealth(runtime, ports);
-    const nodes = () => ports.cluster.seen()?.nodes;
-    const stops = [
-      await ports.cluster.watch(health.saw),
-      health,
-      keepAttention({
-        runtime,
-        placeOf: finderOf(ports.inventory),
-        sources: {},
-        diagnose: findSick({ runtime, ports }),
-        nodes,
-        own: () => [],
-      }),
-      ...(recovers ? [await watchCluster({ cluster: ports.cluster, runtime, runs: worker.runs, graceMs: 40_000 })] : []),
-    ];
-    return async () => {
-      for (const stop of stops.splice(0)) await stop();
-    };
-  };
+  /** Without `recovers`, that controller only watches the cluster for the others. */
+  const adapt = (controller) =>
+    controller.name === "recovery"
+      ? { ...controller, problems: undefined, ...(!recovers && { everyMs: 60 * minutes, reconcile: async () => undefined }) }
+      : only(["diagnosis", "attention"])(controller);
+  const watch = () => startControllers({ worker, ports }, { adapt });
   let stop = await watch();
   onTestFinished(() => stop());
   await clock.sleep(minutes);

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import type { Series } from "#adapters/operator/port.ts";
-import type { RunSummary } from "#events";
-import { keepHistory, withSample } from "#functions/operator/screen/history.ts";
+import { type RunSummary, runController } from "#events";
+import { historyController, withSample } from "#functions/operator/screen/history.ts";
 import { createStories } from "#functions/operator/story.ts";
 import { screenOf } from "../scaling/operator.ts";
 import { alike, minutes, startSite } from "../scaling/site.ts";
@@ -10,7 +10,7 @@ test("the screen announces a sleep, shows it with its undo, and remembers who wa
   const site = await startSite({ machines: alike(2), scale: { min: 1 } });
   const { clock, ports, runtime, worker } = site;
   const screen = screenOf(site);
-  for (const _worker of [1, 2]) onTestFinished(keepHistory(runtime, ports, "UTC"));
+  for (const _worker of [1, 2]) onTestFinished(runController(runtime, historyController(runtime, ports, "UTC")));
   await clock.sleep(5 * minutes);
   expect((await screen.board()).next).toContainEqual(expect.objectContaining({ delay: "keep" }));
 

@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import type { Series } from "#adapters/operator/port.ts";
-import { keepHistory } from "#functions/operator/screen/history.ts";
+import { runController } from "#events";
+import { historyController } from "#functions/operator/screen/history.ts";
 import { sawReady } from "#functions/rules/journals.ts";
 import { screenOf } from "../scaling/operator.ts";
 import { alike, minutes, startSite } from "../scaling/site.ts";
@@ -12,7 +13,7 @@ const valueAt = (series: Series, at: number) => series.findLast(([time]) => time
 async function start(bootMs: number) {
   const site = await startSite({ machines: alike(3), scale: { idle: "100h" } });
   const { clock, ports, runtime, world } = site;
-  onTestFinished(keepHistory(runtime, ports, "UTC"));
+  onTestFinished(runController(runtime, historyController(runtime, ports, "UTC")));
   const box = world.machine(machine);
   box.host.bootMs = bootMs;
   const truth: [at: number, isReady: boolean][] = [];

@@ -1,7 +1,16 @@
 import { expect, onTestFinished, test } from "vitest";
-import { createMemoryStore, createWorker, type EventStore, type Fact, type FunctionSpec, nodeLost, type RuntimeLog } from "#events";
+import {
+  createMemoryStore,
+  createWorker,
+  type EventStore,
+  type Fact,
+  type FunctionSpec,
+  nodeLost,
+  type RuntimeLog,
+  runController,
+} from "#events";
 import { createJournal } from "#events/journal.ts";
-import { watchCluster } from "#functions/recovery/watcher.ts";
+import { recoveryController } from "#functions/recovery/watcher.ts";
 import { createFakeTime, createFakeWorld, type FakeTime, type FakeWorld } from "#functions/testing/mod.ts";
 import { toyFunction } from "#test/events/runtime/toy.ts";
 
@@ -30,12 +39,16 @@ async function watching(
   const log: RuntimeLog = { fact: () => undefined, note: (_, message) => notes.push(message) };
   const worker = createWorker({ site: "test", store, clock, functions, ports: { box: undefined }, guards: () => [], log });
   await worker.start();
-  const stop = await watchCluster({
-    cluster: world.ports.cluster,
-    runtime: worker.runtime,
-    runs: worker.runs,
-    graceMs: options.graceMs ?? graceMs,
-  });
+  const stop = runController(
+    worker.runtime,
+    recoveryController({
+      cluster: world.ports.cluster,
+      runtime: worker.runtime,
+      runs: worker.runs,
+      graceMs: options.graceMs ?? graceMs,
+    }),
+  );
+  await stop.started;
   onTestFinished(async () => {
     await stop();
     await worker.stop();

@@ -1,7 +1,4 @@
-import { onTestFinished } from "vitest";
-import { parseConfig } from "#config/load.ts";
 import { loadFunctions } from "#config/wire/functions.ts";
-import { startWatchers } from "#config/wire/watchers.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
 import { startRig } from "../rig.ts";
 
@@ -16,24 +13,13 @@ export async function startSite(
   policy = {},
 ) {
   const machines = [machine, ...others].map((one) => (typeof one === "string" ? { ...all, name: one } : one));
-  const rig = await startRig({ machines, functions, policy, etcd: machines.some(({ role }) => role === "control-plane"), patience: "2m" });
-  const entries = machines.map(({ name }, at) => ({
-    name,
-    serial: `S${at}X`,
-    // biome-ignore lint/suspicious/noTemplateCurlyInString: the syntax of lightsout.yaml
-    bmc: { kind: "redfish", address: `10.0.1.${at + 1}`, user: "u", password: "${env:P}" },
-  }));
-  const config = parseConfig(JSON.stringify({ site: "test", machines: entries }), {
-    file: "lightsout.yaml",
-    folder: "/nonexistent",
-    env: { P: "p" },
-  });
-  const stops: (() => unknown)[] = [];
-  const keep = (stop: () => unknown) => void stops.push(stop);
-  const watching = { watchesCluster: true, watchesTalos: true, arms: undefined, refused: () => undefined };
-  await startWatchers(config, { ...watching, worker: rig.worker, ports: rig.ports, started: keep, stopAfterWorker: keep });
-  onTestFinished(async () => {
-    for (const stop of stops) await stop();
+  const rig = await startRig({
+    machines,
+    functions,
+    policy,
+    etcd: machines.some(({ role }) => role === "control-plane"),
+    patience: "2m",
+    watch: true,
   });
   const box = Object.assign(rig.world.machine(machine), { pods: [{ name: "db-0", owner: "StatefulSet/db" }], volumes: ["pvc-1"] });
   await rig.clock.sleep(2 * minutes);

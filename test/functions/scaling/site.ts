@@ -1,5 +1,3 @@
-import { onTestFinished } from "vitest";
-import { watchPower } from "#adapters/power/watcher.ts";
 import { loadFunctions } from "#config/wire/functions.ts";
 import type { Policy, Scale } from "#functions/rules/policy.ts";
 import { type Rig, startRig } from "../rig.ts";
@@ -37,8 +35,6 @@ export async function startSite({ scale, policy, ...options }: Options): Promise
     functions: await loadFunctions(undefined),
     policy: { ...policy, scale: scaleOf(scale) },
   });
-  const { ports, runtime, world } = rig;
-  onTestFinished(watchPower({ power: ports.power, machines: () => world.machines().map(({ name }) => name), runtime }));
   return Object.assign(rig, {
     on: () => rig.world.machines().flatMap((machine) => (machine.power() === "on" ? machine.name : [])),
     wakes: () => rig.world.machines().reduce((sum, { did }) => sum + did.on, 0),

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { createScaleRecords } from "#functions/fleet/records.ts";
 import { createPlanner } from "#functions/scaling/planner.ts";
-import { startScaler } from "#functions/scaling/scaler.ts";
+import { scalingController } from "#functions/scaling/scaler.ts";
 import { planWakes } from "#functions/scaling/up.ts";
 import { podsOf, shapeOf } from "../shapes.ts";
 import { alike, minutes, startAsleep, startSite } from "./site.ts";
@@ -125,9 +125,7 @@ test("without scale:, the scaler starts for a Node that is still to be restored,
   const starts = async (isKnown: boolean) => {
     const { inventory, policy } = site.ports;
     const ports = { ...site.ports, policy: { ...policy, scale: new Map() }, inventory: { ...inventory, has: () => isKnown } };
-    const stop = await startScaler(site.runtime, ports);
-    await stop?.();
-    return stop !== undefined;
+    return (await scalingController(site.runtime, ports)) !== undefined;
   };
   const ifRemoved = await starts(false);
   await site.ended(await site.say("power-off-requested", { machine }));

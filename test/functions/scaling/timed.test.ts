@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test } from "vitest";
-import { createMemoryStore } from "#events";
+import { createMemoryStore, runController } from "#events";
 import { sentenceOf } from "#functions/operator/story.ts";
 import scaleUp from "#functions/scale-up.ts";
 import { findInCapacity } from "#functions/scaling/attention.ts";
-import { startScaler } from "#functions/scaling/scaler.ts";
+import { scalingController } from "#functions/scaling/scaler.ts";
 import sleep from "#functions/sleep.ts";
 import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
 import wake from "#functions/wake.ts";
@@ -116,7 +116,7 @@ test.each([
   const start = async () => {
     const { ports, worker } = assemble({ functions: [scaleUp, sleep, wake], store, clock, world, stopFile: () => undefined });
     await worker.start();
-    const stopScaler = await startScaler(worker.runtime, ports);
+    const stopScaler = runController(worker.runtime, await scalingController(worker.runtime, ports));
     return { worker, ports, stop: () => Promise.all([stopScaler?.(), worker.stop()]) };
   };
   const first = await start();

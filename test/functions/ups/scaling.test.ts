@@ -1,6 +1,5 @@
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { createFakeUps } from "#functions/testing/mod.ts";
-import { watchUps } from "#functions/ups/watcher.ts";
 import { shows } from "../rig.ts";
 import { alike, minutes, startSite } from "../scaling/site.ts";
 import { policy } from "./closet.ts";
@@ -10,7 +9,6 @@ async function start(count: number, busy: number, more: Parameters<typeof startS
   const machines = alike(count).map((one) => ({ ...one, watts: 500 }));
   const [device, feeds] = [createFakeUps(), new Set(machines.map(({ name }) => name))];
   const site = await startSite({ machines, policy: more, supplies: [{ name: "eaton", device, feeds, ...policy }] });
-  onTestFinished(watchUps(site.worker, site.ports));
   const want = (replicas: number) => site.world.workloads.set("train", { replicas, gpus: 1 });
   want(busy);
   await site.clock.sleep(13 * minutes);
