@@ -9,6 +9,7 @@ import { noteSleep, sleepNow, systemBeforeSleep } from "./sleeper.ts";
 import { requireConsent } from "./small-cluster.ts";
 import { agreeToChanges, planText, planUpgrade, toAgreeTo } from "./system-question.ts";
 import { type Running, runningNow } from "./talos.ts";
+import { requireTalosRole } from "./talos-role.ts";
 import { isNeedless, requireFit, requireUpgradable } from "./upgrade.ts";
 import { wakeFirst } from "./wake-first.ts";
 import type { Waking } from "./waking.ts";
@@ -37,9 +38,10 @@ export async function wakeAndPlan(
   ports: Waking & Pick<Ports, "storage" | "childRuns" | "snapshots">,
 ): Promise<Due | { readonly is: "needless"; readonly version: string }> {
   const { machine, confirm, schematic } = event.data;
-  const { version } = await first.read("what it should run", () => ({
-    version: event.data.version ?? ports.configs.declared(machine).version,
-  }));
+  const { version } = await first.read("what it should run", () => {
+    requireTalosRole("os:admin", "An upgrade", ports);
+    return { version: event.data.version ?? ports.configs.declared(machine).version };
+  });
   const request = { again: confirm === machine, schematic };
   const sleep = await noteSleep(machine, first, ports);
   const saved = sleep && systemBeforeSleep(sleep);
@@ -98,6 +100,7 @@ const upgradeCommand = (machine: string, version: string | undefined): string =>
   `lightsout upgrade ${machine}${version === undefined ? "" : ` --to ${version}`}`;
 
 async function examine(machine: string, version: string | undefined, ports: RolloutPorts, signal: AbortSignal): Promise<Finding> {
+  requireTalosRole("os:admin", "An upgrade", ports);
   const sleep = await sleepNow(machine, ports);
   const now = sleep ? systemBeforeSleep(sleep) : await runningNow(machine, ports, signal);
   if (!now) return { is: "left", why: `it is asleep, and its Talos could not be asked before: ${upgradeCommand(machine, version)}` };

@@ -35,9 +35,7 @@ interface UpgradeRequest {
 const notUpgraded = (machine: string, { version }: Target, why: string, hint: string): RefusedError =>
   new RefusedError(`${machine} is not upgraded to ${version}: ${why}`, { hint });
 
-/**
- * Refuses the upgrade if Talos would refuse it to our login, if the machine is not fit for it (`requireFit`), or if storage is not healthy.
- */
+/** Refuses the upgrade if the machine is not fit for it (`requireFit`), or if storage is not healthy. */
 export async function requireUpgradable(
   machine: string,
   now: Running,
@@ -45,11 +43,6 @@ export async function requireUpgradable(
   ports: Upgrading,
   signal: AbortSignal,
 ): Promise<string> {
-  const { roles } = ports.talos.credential();
-  if (!roles.includes("os:admin")) {
-    const why = `Talos allows upgrades only to os:admin, and the talosconfig has ${roles.join(", ") || "no role"}`;
-    throw notUpgraded(machine, request.target, why, "Create a talosconfig with that role: talosctl config new --roles os:admin");
-  }
   await requireFit(machine, now, request, ports, signal);
   const { healthy, why } = await ports.storage.health(signal);
   if (!healthy) throw notUpgraded(machine, request.target, `storage is not healthy: ${why}`, "Try again when it is");

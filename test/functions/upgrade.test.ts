@@ -172,6 +172,6 @@ test("with a talosconfig that may not upgrade, the machine is not taken out of s
   Object.assign(talos, { credential: () => ({ ...rig.world.ports.talos.credential, roles: ["os:operator"] }) });
   const run = await ask(rig, "gpu-02");
   expect(await rig.ended(run)).toBe("refused");
-  expect(await lastOf(rig, run)).toContain("Talos allows upgrades only to os:admin, and the talosconfig has os:operator");
+  expect(await lastOf(rig, run)).toContain("An upgrade needs the Talos role os:admin, and the talosconfig has os:operator");
   expect(rig.world.machine("gpu-02").did).toEqual(untouched);
 });
