@@ -1,4 +1,5 @@
 import type { KubeCredential } from "#adapters/cluster/kubernetes/mod.ts";
+import { type Command, lightsout } from "#events";
 
 /** How long before the end of a login or a certificate a person is told. */
 export const expiresSoonMs = 30 * 86_400_000;
@@ -6,9 +7,9 @@ export const expiresSoonMs = 30 * 86_400_000;
 /** What a person does about a kubeconfig whose login ends. `command` needs an administrator's kubeconfig as the current one. */
 export const renewKubeconfig = ({
   isOfAccount,
-}: Pick<KubeCredential, "isOfAccount">): { readonly hands: string; readonly command: string } => ({
+}: Pick<KubeCredential, "isOfAccount">): { readonly hands: string; readonly command: Command } => ({
   hands: isOfAccount
     ? "Renew it in the folder of lightsout.yaml, with an administrator's kubeconfig as your current one"
     : "Replace the file. Or give Lightsout an account of its own, in the folder of lightsout.yaml, and name its file in cluster.kubeconfig",
-  command: "lightsout init --cluster",
+  command: lightsout("init", undefined, "--cluster"),
 });

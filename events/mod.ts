@@ -1,10 +1,12 @@
-export { type Advice, byHand } from "./attention/advice.ts";
-export { type Command, commandText, lightsout, program } from "./attention/command.ts";
+export { byHand } from "./attention/advice.ts";
+export { type Action, type Command, commandText, lightsout, program, type Verb } from "./attention/command.ts";
+export type { DiagnosedMachine } from "./attention/diagnosed.ts";
+export { kindOfEntry, offersCommand } from "./attention/entry.ts";
 export { attentionController, keepAttention } from "./attention/keeper.ts";
 export { type ProblemKind, traitsOf } from "./attention/kinds.ts";
 export type { Attention, AttentionEntry, NewEntry, StoredEntry } from "./attention/list.ts";
 export { createAttention } from "./attention/list.ts";
-export { type Problem, type ProblemSource, problemId } from "./attention/problem.ts";
+export { type Advice, type Problem, type ProblemSource, problemId } from "./attention/problem.ts";
 export { afterRefusal, followRefusals } from "./attention/refusals.ts";
 export { renderProblem } from "./attention/render.ts";
 export { byPlace, type Found, groupByPlace, type Place, patienceMs } from "./attention/site.ts";

@@ -2,7 +2,6 @@ import type { Clock } from "./clock.ts";
 import { permissionEnd, restrictionEnd, startTimer, type Timed } from "./expiry.ts";
 import { isSameJson } from "./json.ts";
 import { createRecords } from "./records.ts";
-import { shellWord } from "./shell-word.ts";
 import { decodeToken, type EventStore, encodeToken } from "./store.ts";
 
 export type HoldScope = "machine" | "pool" | "rack" | "all";
@@ -283,7 +282,3 @@ export function activeSettings(records: ReadonlyMap<string, { readonly value: un
   }
   return { freeze: records.get("freeze")?.value as ActiveSettings["freeze"], holds: holdsInForce(holds, now, clock), attested };
 }
-
-/** The command that ends a hold. */
-export const releaseCommand = ({ name, scope }: Pick<Hold, "name" | "scope">): string =>
-  `lightsout release ${scope === "machine" ? "" : `${scope} `}${shellWord(name, "last")}`;

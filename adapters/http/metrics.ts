@@ -1,5 +1,5 @@
 import { Counter, Gauge, Registry } from "prom-client";
-import { createPause, isBroken, type PartHealth } from "#events";
+import { createPause, isBroken, type PartHealth, kindOfEntry } from "#events";
 import { type Figures, type FleetFigures, type MachineFigures, machineStates } from "../operator/figures.ts";
 import { gpuStates } from "../operator/gpus.ts";
 import type { HardwareRow, OperatorApi, UpsRow } from "../operator/port.ts";
@@ -56,7 +56,7 @@ function* ofSite({ attention, frozen, holds, machines, readAt, runs }: FleetFigu
   const isBlind = machines.some(({ state }) => state === "unknown");
   const states = machineStates.filter((state) => !isBlind || (state !== "ready" && state !== "not-ready"));
   const pools = [...Map.groupBy(machines, ({ pool }) => pool)].flatMap(([pool, all]) => countBy(all, "state", states, { pool }));
-  const causes = attention.map(({ id }) => ({ cause: id.split("/")[0] ?? id }));
+  const causes = attention.map((entry) => ({ cause: kindOfEntry(entry) }));
   yield ["lightsout_machines", "Machines in each state.", pools];
   yield ["lightsout_runs", "Runs that have not finished.", countBy(runs, "status", ["queued", "running", "waiting", "asking", "parked"])];
   yield ["lightsout_attention", "What needs a person, by severity.", countBy(attention, "severity", ["urgent", "normal", "news"])];

@@ -1,3 +1,4 @@
+import { traitsOf } from "#events";
 import { groupingMs, type Item, maxMachines } from "./grouping.ts";
 import { isWithin, type Matter } from "./matter.ts";
 
@@ -9,8 +10,6 @@ interface Problem {
   readonly follows: readonly string[];
 }
 
-/** Kinds of entries that follow when a person says to leave a machine alone. They tell that person nothing new. */
-const consequences = ["off", "cut", "lost", "down", "hold", "freeze", "behind", "control-plane"];
 /** A problem that returns after so long is a new one. */
 const forgetAfterMs = 15 * 60_000;
 const maxKnown = 4000;
@@ -52,7 +51,7 @@ function problemsOf({ hands, id, kind, machines, question, severity }: Item): Pr
     if (machines.length > maxMachines) return [{ name: many, isUrgent, follows: [] }];
     return machines.map((machine) => {
       const follows = [many];
-      if (consequences.includes(kind)) follows.push(leftAlone(machine));
+      if (traitsOf(kind).followsDecline) follows.push(leftAlone(machine));
       const name = `${prefix}${kind} ${machine}`;
       // This entry lasts as long as a recovery does, so it also stands for a repair that has failed meanwhile.
       if (kind === "control-plane" && hands !== undefined) return { name: `${name} needs hands`, isUrgent, follows };

@@ -1,11 +1,10 @@
-import { type AttentionEntry, problemId, type RunSummary, runOfSource, stableId } from "#events";
+import { type AttentionEntry, kindOfEntry, problemId, type RunSummary, runOfSource, stableId } from "#events";
 import type { Question } from "../operator/port.ts";
 import type { NotifierContext } from "./context.ts";
 import { isWithin, type Matter, newMatter } from "./matter.ts";
 
 /** An entry of the attention list, with what it shares with others. */
 export interface Item extends AttentionEntry {
-  /** The first part of its id, such as `storm`. */
   readonly kind: string;
   readonly question?: Question | undefined;
   /** Its id, its machines and its rollout. */
@@ -35,11 +34,12 @@ export async function readItems({ operator, placeOf, runtime }: NotifierContext,
     .all()
     .filter(({ blocking }) => blocking)
     .map(problemId);
-  const entries = listed.filter(({ id, severity }) => severity !== "news" && !direct.includes(id) && id !== `notify/${updateTask}`);
+  direct.push(problemId({ kind: "notify", subject: updateTask }));
+  const entries = listed.filter(({ id, severity }) => severity !== "news" && !direct.includes(id));
   const questions = new Map(entries.some(({ run }) => run) ? (await operator.questions()).map((one) => [one.run, one]) : []);
   return entries.flatMap((entry) => {
     const { id, machines, run = "", since } = entry;
-    const [kind = id] = id.split("/", 1);
+    const kind = kindOfEntry(entry);
     const question = kind === "question" ? questions.get(run) : undefined;
     // The list lags some seconds behind an answer.
     if (kind === "question" && !question) return [];

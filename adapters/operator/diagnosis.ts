@@ -1,3 +1,5 @@
+import type { Action } from "#events";
+
 /** Why a machine that should serve does not. docs/sick-machines.md describes each. */
 export const diagnosisCodes = [
   "node-renamed",
@@ -46,10 +48,12 @@ export interface Clue {
 /** The gentlest means that can mend a cause. `hands`: no restart does. */
 export type Remedy = { readonly level: "restart"; readonly service: string } | { readonly level: "reboot" | "power-cycle" | "hands" };
 
-/** The next thing to do. At least one of the two is set. */
+/** The next thing to do. It has a command, manual work, or both. */
 export interface NextStep {
   /** A command that is accepted now. */
   readonly command?: string;
+  /** The same command, as data. */
+  readonly action?: Action;
   /** What a person must do, as a sentence. */
   readonly hands?: string;
 }

@@ -8,6 +8,7 @@ import {
   inventoryAccepted,
   LightsoutError,
   offAttested,
+  offersCommand,
   peakCorrected,
   type RunSummary,
   runCancelRequested,
@@ -169,8 +170,7 @@ async function findQuestion(
 async function checkUnaccepted(operator: OperatorApi, id: string): Promise<void> {
   const waiting = operator.configs.unaccepted();
   if (waiting === id) return;
-  const commands = (await operator.attention()).flatMap((entry) => entry.commands);
-  if (commands.some((command) => command.endsWith(` config accept ${id}`))) return;
+  if ((await operator.attention()).some((entry) => offersCommand(entry, "config accept", id))) return;
   throw new LightsoutError("LO_INVENTORY_UNKNOWN", `No file with the id "${id}" waits to be accepted`, {
     hint:
       waiting === undefined

@@ -1,4 +1,4 @@
-import { createRecords, type Found, harmless, isSameJson, type RuntimeContext } from "#events";
+import { createRecords, harmless, isSameJson, lightsout, type Problem, type RuntimeContext } from "#events";
 
 /** The alerts that a rule matches and that made no event. `at` is when each arrived last. */
 type Unusable = readonly { readonly id: string; readonly problem: string; readonly at: number }[];
@@ -24,12 +24,12 @@ export async function noteUnusable(
 }
 
 /** One entry for the attention list while there are alerts that Lightsout should look into and cannot. */
-export async function findUnusable({ clock, picture }: Pick<RuntimeContext, "clock" | "picture">): Promise<Found[]> {
+export async function findUnusable({ clock, picture }: Pick<RuntimeContext, "clock" | "picture">): Promise<Problem[]> {
   const kept = (await picture.records<Unusable>("seen")).get(key)?.value ?? [];
   const problems = kept.flatMap(({ at, problem }) => (clock.now() - at < keptMs ? problem : [])).toSorted();
   if (problems.length === 0) return [];
   const count = problems.length === 1 ? "an alert" : `${problems.length}${problems.length === maxKept ? " or more" : ""} alerts`;
   const what = `Lightsout cannot use ${count}: compare the labels with the machines and with alertmanager in lightsout.yaml`;
   const why = problems.slice(0, maxShown).join("; ");
-  return [{ id: "alerts", severity: "normal", what, why, machines: [], commands: ["lightsout machines", "lightsout doctor"] }];
+  return [{ kind: "alerts", severity: "normal", what, why, machines: [], commands: [lightsout("machines"), lightsout("doctor")] }];
 }

@@ -9,7 +9,7 @@ import {
 } from "#adapters/cluster/kubernetes/mod.ts";
 import { describePermission } from "#adapters/cluster/kubernetes/permissions.ts";
 import type { NodeView } from "#adapters/cluster/port.ts";
-import { systemClock } from "#events";
+import { commandText, systemClock } from "#events";
 import { renewKubeconfig } from "../login-expiry.ts";
 import type { Config } from "../schema/schema.ts";
 import { broken, type Finding, failure, judgeClock, judgeExpiry, ok, tryWithin, warning } from "./check.ts";
@@ -54,7 +54,7 @@ export async function checkCluster(config: Config, options: { withinMs: number; 
     const login =
       expiresAt === undefined
         ? ok("kubeconfig", `${file}: logs in with ${loginKinds[kind]}`)
-        : judgeExpiry("kubeconfig", `${file}: its ${kind}`, expiresAt, now, `${hands}: ${command}`);
+        : judgeExpiry("kubeconfig", `${file}: its ${kind}`, expiresAt, now, `${hands}: ${commandText(command)}`);
     return await inspect(config, cluster, login, options);
   } catch (error) {
     return { findings: [broken("kubeconfig", error)], now };

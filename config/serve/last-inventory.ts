@@ -65,7 +65,7 @@ export async function judgeMissing(
 }
 
 /** The command with which a person accepts a file. */
-export const acceptCommand = (id: string): string => `lightsout config accept ${id}`;
+const acceptCommand = (id: string): string => `lightsout config accept ${id}`;
 
 /**
  * Whether a person has accepted the file with this id, or another worker uses it already. An acceptance ends when other machines are in

@@ -3,19 +3,28 @@ import { credentialOf } from "#adapters/cluster/kubernetes/mod.ts";
 import type { TalosMachines } from "#adapters/os/port.ts";
 import { isOfSite } from "#adapters/snapshots/mod.ts";
 import type { Snapshots } from "#adapters/snapshots/port.ts";
-import { type Clock, type EventStore, explain, listed, machinesOfWorkers, type NewEntry, type Source } from "#events";
+import {
+  type Clock,
+  type Command,
+  type EventStore,
+  explain,
+  lightsout,
+  listed,
+  machinesOfWorkers,
+  type Problem,
+  type ProblemSource,
+} from "#events";
 import { expiresSoonMs, renewKubeconfig } from "../login-expiry.ts";
 import { readCron } from "../schema/cron.ts";
 import type { Config } from "../schema/schema.ts";
-import { acceptCommand } from "../serve/last-inventory.ts";
 
 const hourMs = 3_600_000;
 const askMs = 10_000;
 
 /** Calls `find` at most once an hour, and returns its last result in between. */
-function hourly(clock: Clock, find: () => Promise<readonly NewEntry[]>): Source {
+function hourly(clock: Clock, find: () => Promise<readonly Problem[]>): () => Promise<readonly Problem[]> {
   let calledAt = Number.NEGATIVE_INFINITY;
-  let found: readonly NewEntry[] = [];
+  let found: readonly Problem[] = [];
   return async () => {
     if (clock.mono() - calledAt < hourMs) return found;
     calledAt = clock.mono();
@@ -29,7 +38,7 @@ export function missingSnapshots(
   { site, snapshots, timezone }: Pick<Config, "site" | "snapshots" | "timezone">,
   kept: Snapshots,
   clock: Clock,
-): Source {
+): ProblemSource {
   const times = snapshots?.schedule === undefined ? undefined : readCron(snapshots.schedule, timezone);
   const began = clock.now();
   return hourly(clock, async () => {
@@ -45,22 +54,22 @@ export function missingSnapshots(
   });
 }
 
-const unreadable = (error: unknown): NewEntry => ({
-  id: "snapshots",
+const unreadable = (error: unknown): Problem => ({
+  kind: "snapshots",
   severity: "normal",
   what: "Lightsout cannot check the snapshots of etcd: their storage does not answer",
   why: explain(error),
   machines: [],
-  commands: ["lightsout doctor", "lightsout snapshot"],
+  commands: [lightsout("doctor"), lightsout("snapshot")],
 });
 
-const tooOld = (newest: number | undefined, due: number): NewEntry => ({
-  id: "snapshots",
+const tooOld = (newest: number | undefined, due: number): Problem => ({
+  kind: "snapshots",
   severity: "normal",
   what: `No snapshot of etcd has been taken since ${newest === undefined ? "the start" : new Date(newest).toISOString()}`,
   why: `One was due at ${new Date(due).toISOString()}`,
   machines: [],
-  commands: ["lightsout runs --function etcd-snapshot", "lightsout snapshot"],
+  commands: [lightsout("runs", undefined, "--function", "etcd-snapshot"), lightsout("snapshot")],
 });
 
 const dayMs = 24 * hourMs;
@@ -70,11 +79,15 @@ interface Login {
   readonly name: string;
   readonly end: number;
   readonly hands: string;
-  readonly command?: string;
+  readonly command?: Command;
 }
 
 /** Reports the logins in the talosconfig and the kubeconfig that expire within 30 days. */
-export function expiringLogins({ cluster, talos }: Pick<Config, "cluster" | "talos">, machines: TalosMachines, clock: Clock): Source {
+export function expiringLogins(
+  { cluster, talos }: Pick<Config, "cluster" | "talos">,
+  machines: TalosMachines,
+  clock: Clock,
+): ProblemSource {
   const ofTalos = (): Login[] => {
     if (talos?.talosconfig === undefined) return [];
     const end = machines.credential().expiresAt;
@@ -86,7 +99,7 @@ export function expiringLogins({ cluster, talos }: Pick<Config, "cluster" | "tal
     const credential = credentialOf({ file, ...(context !== undefined && { context }) });
     return credential.expiresAt === undefined ? [] : [{ name: "kubeconfig", end: credential.expiresAt, ...renewKubeconfig(credential) }];
   };
-  const find = async (): Promise<NewEntry[]> =>
+  const find = async (): Promise<Problem[]> =>
     [...ofTalos(), ...ofCluster()]
       .filter(({ end }) => end - clock.now() <= expiresSoonMs)
       .map((login) => expiringLogin(login, clock.now()));
@@ -95,13 +108,14 @@ export function expiringLogins({ cluster, talos }: Pick<Config, "cluster" | "tal
   return async () => ((await seldom()).length > 0 ? find() : []);
 }
 
-const expiringLogin = ({ command, end, hands, name }: Login, now: number): NewEntry => ({
-  id: `certificate/${name}`,
+const expiringLogin = ({ command, end, hands, name }: Login, now: number): Problem => ({
+  kind: "certificate",
+  subject: name,
   severity: end - now > 3 * dayMs ? "normal" : "urgent",
   what: `The login in the ${name} ${end > now ? "expires" : "expired"} on ${new Date(end).toISOString().slice(0, 10)}: without a new one Lightsout has no access`,
   machines: [],
   hands,
-  commands: [...(command === undefined ? [] : [command]), "lightsout doctor"],
+  commands: [...(command === undefined ? [] : [command]), lightsout("doctor")],
 });
 
 const renewTalosconfig = "Make a new one while this one works: talosctl -n <control plane> config new <file> --roles os:admin";
@@ -109,19 +123,19 @@ const replaceTalosconfig =
   "Make a new one from the cluster's secrets: talosctl gen config <cluster> <endpoint> --with-secrets secrets.yaml --output-types talosconfig";
 
 /** Reports workers that know different machines. That is normal while a new file is copied from host to host. */
-export async function differentMachines(store: Pick<EventStore, "kv">): ReturnType<Source> {
+export async function differentMachines(store: Pick<EventStore, "kv">): Promise<Problem[]> {
   const known = [...(await machinesOfWorkers(store)).values()].filter((machines) => machines !== undefined);
   const groups = [...Map.groupBy(known, ({ digest }) => digest).values()];
   if (groups.length < 2) return [];
   const lines = groups.map((group) => `${group[0]?.count} machines on ${listed([...new Set(group.map(({ host }) => host))])}`);
   return [
     {
-      id: "workers",
+      kind: "workers",
       severity: "normal",
       what: "The workers do not know the same machines, so a recovery or an order can fail: give every host the same configuration",
       why: `Their names, BMCs, GPUs or access to Talos differ: ${lines.toSorted().join("; ")}`,
       machines: [],
-      commands: ["lightsout config check"],
+      commands: [lightsout("config check")],
       afterMs: 15 * 60_000,
     },
   ];
@@ -135,16 +149,17 @@ export interface RefusedConfig {
 }
 
 /** Reports a changed configuration that this process cannot use. */
-export const refusedConfiguration = (refused: RefusedConfig | undefined): readonly NewEntry[] =>
+export const refusedConfiguration = (refused: RefusedConfig | undefined): readonly Problem[] =>
   refused === undefined
     ? []
     : [
         {
-          id: `configuration/${hostname()}`,
+          kind: "configuration",
+          subject: hostname(),
           severity: "normal",
           what: `Lightsout on ${hostname()} cannot use its changed configuration, and continues with the previous one`,
           why: refused.why,
           machines: [],
-          commands: ["lightsout config check", ...(refused.accept === undefined ? [] : [acceptCommand(refused.accept)])],
+          commands: [lightsout("config check"), ...(refused.accept === undefined ? [] : [lightsout("config accept", refused.accept)])],
         },
       ];

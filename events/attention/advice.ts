@@ -11,18 +11,21 @@ import type { Obligation } from "../journal.ts";
 import type { LedgerEntry } from "../ledger.ts";
 import { personText } from "../person-text.ts";
 import type { RunSummary } from "../runs.ts";
-import { holdsCovering, releaseCommand } from "../settings.ts";
+import { type Hold, holdsCovering } from "../settings.ts";
 import { builtinTypeOf } from "../shadowing.ts";
-import type { AttentionEntry, NewEntry } from "./list.ts";
+import { type Command, isAction, lightsout, program, type Verb } from "./command.ts";
+import type { Advice, Problem } from "./problem.ts";
 import { afterRefusal } from "./refusals.ts";
 import type { Place, SiteRecords } from "./site.ts";
 
-export type Advice = Pick<AttentionEntry, "commands" | "hands">;
+/** The command that ends a hold. */
+export const releaseHold = ({ name, scope }: Pick<Hold, "name" | "scope">): Command =>
+  lightsout(scope === "machine" ? "release" : `release ${scope}`, name);
 
-/** Advice for what no command mends. Its first command only shows the machine, so it does no harm before the work is done. */
-export const byHand = (hands: string, machine: string, ...afterwards: readonly string[]): Advice => ({
+/** Advice for what no command fixes. Its first command only shows the machine, so it does no harm before the work is done. */
+export const byHand = (hands: string, machine: string, ...afterwards: readonly Command[]): Advice => ({
   hands,
-  commands: [`lightsout why ${machine}`, ...afterwards],
+  commands: [lightsout("why", machine), ...afterwards],
 });
 
 const canBeCut = ({ bmc, mains }: Partial<Place> = {}): boolean =>
@@ -33,19 +36,19 @@ const lookAt = (machine: string): string =>
 
 /** A release is enough for a machine that has come back. After a restart through its operating system, a power cycle is still untried. */
 export function adviceForQuarantine({ machine, quarantine, want }: LedgerEntry, site: SiteRecords): Advice {
-  const [release, why] = [`lightsout release ${machine}`, `lightsout why ${machine}`];
+  const [release, why] = [lightsout("release", machine), lightsout("why", machine)];
   if (quarantine?.after === "guard")
     return byHand(`Compare ${machine}, its BMC and its Node with lightsout.yaml, and correct what differs`, machine, release);
   if (quarantine?.failedCheck && want !== "off" && site.isReady(machine))
-    return byHand(`Mend what ${machine} has failed`, machine, `lightsout check ${machine}`, release);
+    return byHand(`Mend what ${machine} has failed`, machine, lightsout("check", machine), release);
   if (quarantine?.after === "os-restart" && (want === "off" || !site.isReady(machine)) && canBeCut(site.placeOf(machine)))
-    return { commands: [release, `lightsout power ${want === "off" ? "off" : "cycle"} ${machine} --hard`, why] };
+    return { commands: [release, lightsout(want === "off" ? "power off" : "power cycle", machine, "--hard"), why] };
   return site.isReady(machine) ? { commands: [release, why] } : byHand(lookAt(machine), machine, release);
 }
 
 /** Only a new installation helps, and that wipes the disk. */
 export const adviceForHalfInstalled = ({ machine, undo }: Obligation): Advice =>
-  byHand(`Check that nothing on the system disk of ${machine} is needed: only a rebuild brings it back`, machine, undo);
+  byHand(`Check that nothing on the system disk of ${machine} is needed: only a rebuild brings it back`, machine, { text: undo });
 
 /** How to remove what runs have left on a machine that is meant to serve. */
 export function adviceForMarks(machine: string, obligations: readonly Obligation[], site: SiteRecords): Advice {
@@ -53,25 +56,25 @@ export function adviceForMarks(machine: string, obligations: readonly Obligation
   const half = find("half-installed");
   if (half) return adviceForHalfInstalled(half);
   const place = site.placeOf(machine);
-  const undos = obligations.map(({ undo }) => undo);
-  const first = (...commands: string[]): Advice => ({ commands: [...new Set([...commands, ...undos])] });
-  const powerOn = `lightsout power on ${machine}`;
+  const undos = obligations.map(({ undo }) => ({ text: undo }));
+  const first = (...commands: Command[]): Advice => ({ commands: [...commands, ...undos] });
+  const powerOn = lightsout("power on", machine);
   if (find("no-mains") || site.power.get(machine)?.state === "off") return first(powerOn);
   const isReady = site.isReady(machine) ?? !site.incidents.has(machine);
   if (find("pending-upgrade")) {
     // Only a restart shows which version the machine starts. One that is not Ready can be neither drained nor asked to shut down.
-    if (isReady) return first(place?.bmc ? `lightsout power cycle ${machine}` : `talosctl -n ${machine} reboot`);
-    if (canBeCut(place)) return first(`lightsout power cycle ${machine} --hard`);
+    if (isReady) return first(place?.bmc ? lightsout("power cycle", machine) : program("talosctl", "-n", machine, "reboot"));
+    if (canBeCut(place)) return first(lightsout("power cycle", machine, "--hard"));
     return byHand(`Switch ${machine} off and on`, machine, powerOn);
   }
-  const remedy = find("no-gpu-pods") ? `lightsout gpus repair ${machine}` : powerOn;
+  const remedy = find("no-gpu-pods") ? lightsout("gpus repair", machine) : powerOn;
   // Both wait for a Ready Node. Why it is not Ready has an entry of its own.
-  return isReady ? first(remedy) : first(`lightsout why ${machine}`, remedy);
+  return isReady ? first(remedy) : first(lightsout("why", machine), remedy);
 }
 
 /** A recovery is offered only if another one would not end as the last did. */
 export function adviceForLoss({ last, machine }: Incident, site: SiteRecords): Advice {
-  const [recover, why] = [`lightsout recover ${machine}`, `lightsout why ${machine}`];
+  const [recover, why] = [lightsout("recover", machine), lightsout("why", machine)];
   const { bmc, mains } = site.placeOf(machine) ?? {};
   const held = adviceForHold(machine, site);
   if (held) return held;
@@ -79,11 +82,11 @@ export function adviceForLoss({ last, machine }: Incident, site: SiteRecords): A
     return byHand(
       `Pull the cord of ${machine}: nothing else can switch it off`,
       machine,
-      `lightsout attest ${machine} off --reason "its cord is pulled"`,
+      lightsout("attest", machine, "off", "--reason", "its cord is pulled"),
     );
   if (!last || last.status === "denied") return { commands: [recover, why] };
   if (last.status === "observed")
-    return byHand(`Switch ${machine} off and on: its trust is observe`, machine, `lightsout trust ${machine} ask`);
+    return byHand(`Switch ${machine} off and on: its trust is observe`, machine, lightsout("trust", machine, "ask"));
   return byHand(last.status === "refused" ? `Settle what the guard has found on ${machine}` : lookAt(machine), machine, recover);
 }
 
@@ -93,23 +96,21 @@ function adviceForHold(machine: string, { holds, placeOf }: SiteRecords): Advice
   const [hold] = place ? holdsCovering(holds, { name: machine, ...place }) : [];
   if (!hold) return undefined;
   const whom = hold.scope === "machine" ? hold.name : `${hold.scope} ${hold.name}`;
-  return byHand(`Ask ${personText(hold.by)}, who holds ${whom}, whether the work on it is done`, machine, releaseCommand(hold));
+  return byHand(`Ask ${personText(hold.by)}, who holds ${whom}, whether the work on it is done`, machine, releaseHold(hold));
 }
 
-/** The orders about one machine that entries offer. Only `power` and `wake` are for a machine that is meant to be off. */
-const order = /^lightsout (?<verb>power \S+|wake|recover|repair|gpus repair|revive) (?<machine>\S+)/;
-
 /** The advice that comes before an order that would be refused now, or could not reach the machine. */
-function adviceBefore(verb: string, machine: string, site: SiteRecords): Advice | undefined {
+function adviceBefore(verb: Verb, machine: string, site: SiteRecords): Advice | undefined {
   const entry = site.ledger.get(machine);
   const held = adviceForHold(machine, site);
   if (held) return held;
   if (entry?.quarantine) return adviceForQuarantine(entry, site);
-  // Nothing is mended on a machine that is meant to be off, and the GPUs of a lost one cannot be read.
-  if (entry?.want === "off" ? /recover|repair/.test(verb) : verb === "gpus repair" && site.incidents.has(machine))
-    return { commands: [`lightsout why ${machine}`] };
+  const repairs = verb === "repair" || verb === "gpus repair";
+  // Nothing is repaired on a machine that is meant to be off, and the GPUs of a lost one cannot be read.
+  if (entry?.want === "off" ? repairs || verb === "recover" : verb === "gpus repair" && site.incidents.has(machine))
+    return { commands: [lightsout("why", machine)] };
   const isControlPlane = (name: string) => site.placeOf(name)?.role === "control-plane";
-  if (/repair|cycle/.test(verb) && isControlPlane(machine)) {
+  if ((repairs || verb === "power cycle") && isControlPlane(machine)) {
     const away = [...site.incidents.keys(), ...site.offOrSilent.flatMap(({ machine: name, state }) => (state === "off" ? name : []))];
     // etcd runs on a machine whose kubelet is dead.
     const hasEtcd = (name: string) => !site.incidents.has(name) || site.isAlive?.(name) === true;
@@ -118,10 +119,11 @@ function adviceBefore(verb: string, machine: string, site: SiteRecords): Advice 
     if (other !== undefined && hasEtcd(machine)) return byHand(`Bring ${other} back first: etcd could lose its majority`, machine);
   }
   const lacksBmc = site.power.get(machine)?.silent !== undefined && !site.placeOf(machine)?.mains;
-  return lacksBmc && !verb.endsWith("repair") ? byHand(`Check the network and the power of the BMC of ${machine}`, machine) : undefined;
+  return lacksBmc && !repairs ? byHand(`Check the network and the power of the BMC of ${machine}`, machine) : undefined;
 }
 
-const eventOf: Readonly<Record<string, string>> = {
+/** The commands that act on one machine, and the event that each sends. */
+const eventOf: Readonly<Partial<Record<Verb, string>>> = {
   "power on": powerOnRequested.type,
   "power off": powerOffRequested.type,
   "power cycle": powerCycle.type,
@@ -133,17 +135,18 @@ const eventOf: Readonly<Record<string, string>> = {
 };
 
 /**
- * The same entry, whose advice begins with what stands in the way of its first order. Its source need not know of that.
+ * The same problem, whose advice begins with what blocks its first command. Its source need not know of that.
  *
  * @param refused the runs that were refused lately, by machine
  */
-export function withObstacles(entry: NewEntry, site: SiteRecords, refused?: ReadonlyMap<string, readonly RunSummary[]>): NewEntry {
-  const { machine, verb } = order.exec(entry.commands[0] ?? "")?.groups ?? {};
-  if (!machine || !verb) return entry;
+export function withObstacles(problem: Problem, site: SiteRecords, refused?: ReadonlyMap<string, readonly RunSummary[]>): Problem {
+  const [command] = problem.commands;
+  if (!isAction(command) || command.target === undefined || !eventOf[command.verb]) return problem;
+  const { target: machine, verb } = command;
   const first = adviceBefore(verb, machine, site);
-  if (first) return { ...entry, ...first, commands: [...new Set([...first.commands, ...entry.commands])] };
+  if (first) return { ...problem, ...first, commands: [...first.commands, ...problem.commands] };
   const last = refused?.get(machine)?.find(({ event }) => builtinTypeOf(event) === eventOf[verb]);
-  return afterRefusal(entry, last);
+  return afterRefusal(problem, last);
 }
 
 /** What a person must do before these guards let a run go on. The others end by themselves, or wait for something with its own entry. */

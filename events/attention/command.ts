@@ -35,6 +35,10 @@ export const program = (...words: readonly string[]): Command => ({ words });
 /** Whether the command is one of Lightsout's own. */
 export const isAction = (command: Command | undefined): command is Action => command !== undefined && "verb" in command;
 
+/** Whether the command is `lightsout <verb> <target>`, with any flags. */
+export const isCommand = (command: Command | undefined, verb: Verb, target: string): boolean =>
+  isAction(command) && command.verb === verb && command.target === target;
+
 /** A phrase, such as a reason, gets double quotes, as in the manual. */
 const argumentText = (word: string): string => (/^\w+( \w+)+$/.test(word) ? `"${word}"` : shellWord(word));
 

@@ -12,6 +12,12 @@ export interface KindTraits<Kind extends string = ProblemKind> {
    * A problem without machines is about the whole site.
    */
   readonly explains?: readonly Kind[];
+  /** Its own text does not say that the machine is down, or off, so even that diagnosis is added. */
+  readonly omits?: "down" | "off";
+  /** It takes the place of a sick machine's own problem, and is no less urgent. */
+  readonly inheritsUrgency?: true;
+  /** The work that `power on` finishes once the machine serves. */
+  readonly unfinished?: "cleanup" | "request";
   /** It says what a run waits for, not what is wrong with the machine. Its own advice stays first. */
   readonly isWait?: true;
   /** It is expected after a person has said to leave the machine alone, so it does not alert that person again. */
@@ -26,8 +32,8 @@ const kinds = {
   lost: { ...outage, followsDecline: true },
   off: { ...outage, followsDecline: true },
   cut: { ...outage, followsDecline: true },
-  "control-plane": { ...outage, followsDecline: true },
-  quarantine: outage,
+  "control-plane": { ...outage, omits: "off", followsDecline: true },
+  quarantine: { ...outage, omits: "down" },
   "old-etcd": outage,
   node: outage,
   before: outage,
@@ -36,7 +42,7 @@ const kinds = {
   sick: {},
 
   // Runs that wait
-  question: wait,
+  question: { ...wait, inheritsUrgency: true },
   parked: wait,
   held: wait,
   behind: { ...wait, followsDecline: true },
@@ -45,8 +51,8 @@ const kinds = {
   stranded: {},
 
   // Unfinished work
-  left: {},
-  order: {},
+  left: { unfinished: "cleanup" },
+  order: { unfinished: "request" },
   cordon: {},
   taint: {},
   "on-since-backup": {},

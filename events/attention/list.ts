@@ -2,6 +2,8 @@ import type { Clock } from "../clock.ts";
 import { isSameJson } from "../json.ts";
 import { createRecords } from "../records.ts";
 import { type EventStore, encodeToken } from "../store.ts";
+import type { Action } from "./command.ts";
+import { severities } from "./problem.ts";
 
 /** Something that needs a person. The entry stays on the list until its cause is over. */
 export interface AttentionEntry {
@@ -24,7 +26,7 @@ export interface AttentionEntry {
   /** The commands with which a person can respond. Without `hands`, the first one is accepted now and helps, if any does. */
   readonly commands: readonly string[];
   /** The `lightsout` commands among `commands`, as data. Absent where `kind` is. */
-  readonly actions?: readonly { readonly verb: string; readonly target?: string; readonly args?: readonly string[] }[];
+  readonly actions?: readonly Action[];
   /** ISO 8601. */
   readonly since: string;
 }
@@ -87,6 +89,5 @@ const nextOf = (now: StoredEntry | undefined, entry: NewEntry, clock: Clock): St
   since: entry.since ?? now?.since ?? new Date(clock.now()).toISOString(),
 });
 
-const severities: readonly AttentionEntry["severity"][] = ["urgent", "normal", "news"];
 const byUrgency = (one: AttentionEntry, other: AttentionEntry): number =>
   severities.indexOf(one.severity) - severities.indexOf(other.severity) || Date.parse(one.since) - Date.parse(other.since);

@@ -5,12 +5,14 @@ import { listed } from "../listed.ts";
 import type { RunSummary } from "../runs.ts";
 import { builtinTypeOf } from "../shadowing.ts";
 import { adviceForHalfInstalled, adviceForLoss, adviceForMarks, adviceForQuarantine, byHand } from "./advice.ts";
+import { lightsout } from "./command.ts";
+import type { Problem } from "./problem.ts";
 import { onSinceBackup } from "./restored.ts";
 import { hasBmcAndOutlets, silentBmcs } from "./silent.ts";
-import { byPlace, type Found, isDown, isMissed, isOff, patienceMs, type SiteRecords, severityOfDown } from "./site.ts";
+import { groupByPlace, isDown, isMissed, isOff, patienceMs, type SiteRecords, severityOfDown } from "./site.ts";
 
 /** Machines that are down and that no run handles, machines that wait for a person's decision, and BMCs that do not answer. */
-export function entriesOfMachines(site: SiteRecords): Found[] {
+export function problemsOfMachines(site: SiteRecords): Problem[] {
   const busy = new Set(site.runs.filter((run) => isHandling(run, site)).map(({ key }) => key));
   const unattended = (machine: string) => {
     const entry = site.ledger.get(machine);
@@ -44,13 +46,14 @@ function isHandling({ event, function: name, status }: RunSummary, { specs }: Si
 const isStoppedMidway = ({ function: name, obligations = [], status }: RunSummary, { specs }: SiteRecords): boolean =>
   (status === "parked" || (status === "asking" && obligations.length > 0)) && specs.some(({ aim, id }) => id === name && aim !== undefined);
 
-const quarantined = (site: SiteRecords): Found[] =>
+const quarantined = (site: SiteRecords): Problem[] =>
   [...site.ledger.values()].flatMap((entry) => {
     const { machine, quarantine } = entry;
     if (!quarantine) return [];
     if (!site.placeOf(machine)) return removedDuringRun(machine, quarantine, site);
     return {
-      id: `quarantine/${machine}`,
+      kind: "quarantine",
+      subject: machine,
       severity: isMissed(machine, site) ? "urgent" : "normal",
       what: `${machine} is quarantined until somebody releases it: ${quarantine.reason}`,
       machines: [machine],
@@ -59,12 +62,13 @@ const quarantined = (site: SiteRecords): Found[] =>
     };
   });
 
-const withOldEtcd = (site: SiteRecords): Found[] =>
+const withOldEtcd = (site: SiteRecords): Problem[] =>
   [...site.ledger.values()].flatMap(({ machine, oldEtcd }) => {
     if (!oldEtcd || !site.placeOf(machine)) return [];
     const isOn = site.power.get(machine)?.state === "on" && !site.runs.some(({ key }) => key === machine);
     return {
-      id: `old-etcd/${machine}`,
+      kind: "old-etcd",
+      subject: machine,
       severity: isOn ? "urgent" : "normal",
       what: `${machine} ${isOn ? "is on, but should be off" : "is kept off"}: ${oldEtcdText(oldEtcd)}`,
       why: "If the restore has succeeded, rebuild it. If not, it may have the only good data: confirm that it may start",
@@ -72,8 +76,8 @@ const withOldEtcd = (site: SiteRecords): Found[] =>
       ...byHand(
         "Check whether the restored cluster has its data",
         machine,
-        `lightsout rebuild ${machine}`,
-        `lightsout power on ${machine} --confirm ${machine}`,
+        lightsout("rebuild", machine),
+        lightsout("power on", machine, "--confirm", machine),
       ),
     };
   });
@@ -89,18 +93,19 @@ function removedDuringRun(
   machine: string,
   { reason, run, since }: NonNullable<LedgerEntry["quarantine"]>,
   { ledger, now }: SiteRecords,
-): Found[] {
+): Problem[] {
   if (now - Date.parse(since) > removedDuringRunMs) return [];
   const marks = ledger.get(machine)?.left?.obligations ?? [];
   return [
     {
-      id: `quarantine/${machine}`,
+      kind: "quarantine",
+      subject: machine,
       severity: "urgent",
       what: `${machine} was removed from lightsout.yaml while a run was working on it: check whether it is off`,
       why: reason,
       machines: [machine],
       hands: `Switch ${machine} on if it is off and should serve, or write it in lightsout.yaml again`,
-      commands: [`lightsout show ${run}`, ...marks.map(({ undo }) => undo)],
+      commands: [lightsout("show", run), ...marks.map(({ undo }) => ({ text: undo }))],
       since,
     },
   ];
@@ -110,32 +115,33 @@ function removedDuringRun(
 const removedAsleepMs = 60 * 24 * 3_600_000;
 
 /** Sleepers that are no longer in the inventory. They have no Node either, so nothing else shows them. */
-function removedAsleep({ ledger, now, placeOf }: SiteRecords): Found[] {
+function removedAsleep({ ledger, now, placeOf }: SiteRecords): Problem[] {
   const machines = [...ledger.values()]
     .filter((entry) => isAsleep(entry) && !placeOf(entry.machine) && now - Date.parse(entry.since ?? "") < removedAsleepMs)
     .map(({ machine }) => machine);
   if (machines.length === 0) return [];
   const what = `Nothing wakes sleepers that were removed from lightsout.yaml: ${listed(machines)}`;
   const hands = "Write each in the file again, and wake or retire it before you remove it";
-  const commands = ["lightsout config check", `lightsout wake ${machines[0]}`, `lightsout retire ${machines[0]}`];
-  return [{ id: "removed-asleep", severity: "news", what, hands, machines, commands }];
+  const commands = [lightsout("config check"), lightsout("wake", machines[0]), lightsout("retire", machines[0])];
+  return [{ kind: "removed-asleep", severity: "news", what, hands, machines, commands }];
 }
 
 /**
  * Requests that were carried out only in part. A quarantine, and what a run has left on a machine that is meant to serve, have entries of
  * their own.
  */
-const partlyCarriedOut = (site: SiteRecords): Found[] =>
+const partlyCarriedOut = (site: SiteRecords): Problem[] =>
   [...site.ledger.values()].flatMap(({ left, machine, partly, quarantine, want }) => {
     const isListed = quarantine !== undefined || (left !== undefined && want === "on");
     if (partly === undefined || isListed || site.runs.some(({ key }) => key === machine)) return [];
     return {
-      id: `order/${machine}`,
+      kind: "order",
+      subject: machine,
       severity: "normal",
       what: `${machine} is meant to be ${want}, but the request was carried out only in part`,
       why: partly,
       machines: [machine],
-      commands: [`lightsout power on ${machine}`, `lightsout power off ${machine} --hard`],
+      commands: [lightsout("power on", machine), lightsout("power off", machine, "--hard")],
     };
   });
 
@@ -154,7 +160,7 @@ const markTexts: Readonly<Record<Obligation["kind"], string>> = {
  * What runs have left on machines that are meant to serve, such as a cordon. When a new run works on the machine, it takes these marks
  * over, and the ledger no longer has them.
  */
-const marked = (site: SiteRecords): Found[] =>
+const marked = (site: SiteRecords): Problem[] =>
   [...site.ledger.values()].flatMap(({ left, machine, quarantine, want }) => {
     if (!left || quarantine || !site.placeOf(machine)) return [];
     const { obligations, run } = left;
@@ -164,13 +170,14 @@ const marked = (site: SiteRecords): Found[] =>
     const half = obligations.find(({ kind }) => kind === "half-installed");
     const advice = adviceForMarks(machine, obligations, site);
     return {
-      id: `left/${machine}`,
+      kind: "left",
+      subject: machine,
       severity: half || (bmcLacksMains && want !== "off") ? "urgent" : "normal",
       what: `${machine} is still ${obligations.map(({ kind }) => markTexts[kind]).join(", ")}`,
       why: `Run ${run} left it like this`,
       machines: [machine],
       ...advice,
-      commands: [...advice.commands, `lightsout show ${run}`],
+      commands: [...advice.commands, lightsout("show", run)],
     };
   });
 
@@ -178,12 +185,13 @@ const marked = (site: SiteRecords): Found[] =>
  * Half-installed machines whose marks a waiting run has inherited. Reporting only the wait would mislead people, because a restart does not
  * help these machines.
  */
-const halfInstalled = (site: SiteRecords): Found[] =>
+const halfInstalled = (site: SiteRecords): Problem[] =>
   site.runs.flatMap(({ guard, key: machine, obligations = [], status }) => {
     const half = obligations.find(({ kind }) => kind === "half-installed");
     if (!half || status !== "waiting" || guard === undefined) return [];
     return {
-      id: `left/${machine}`,
+      kind: "left",
+      subject: machine,
       severity: "urgent" as const,
       what: `${machine} is still half installed, and a restart may not bring it back`,
       machines: [machine],
@@ -192,7 +200,7 @@ const halfInstalled = (site: SiteRecords): Found[] =>
     };
   });
 
-function foundOff(site: SiteRecords, unattended: (machine: string) => boolean): Found[] {
+function foundOff(site: SiteRecords, unattended: (machine: string) => boolean): Problem[] {
   const off = site.offOrSilent
     .filter(({ machine }) => isOff(machine, site) && unattended(machine) && !site.attested.has(machine))
     .map((power) => ({
@@ -201,28 +209,28 @@ function foundOff(site: SiteRecords, unattended: (machine: string) => boolean): 
     }));
   const byOurs = off.flatMap(({ machine, run }) => (run ? [{ machine, run }] : []));
   const byOthers = off.filter(({ run }) => !run);
-  const ours = byPlace("cut", "pdu:", byOurs, site.placeOf).map(({ first: { machine, run }, who, ...found }) => ({
+  const ours = groupByPlace("cut", "pdu:", byOurs, site.placeOf).map(({ first: { machine, run }, who, ...found }) => ({
     ...found,
     severity: severityOfDown(found.machines, site),
     what: `${who} off: a Lightsout run switched ${found.machines.length === 1 ? "it" : "them"} off and has ended`,
     why: `${machine}: ${run.function} (run ${run.run})`,
     // With trust `observe`, Lightsout does not even carry out what a person requests.
     ...(run.ended === "observed"
-      ? byHand(`Switch ${machine} on: its trust is observe`, machine, `lightsout trust ${machine} ask`, `lightsout power on ${machine}`)
-      : { commands: [`lightsout power on ${machine}`, `lightsout power off ${machine}`, `lightsout show ${run.run}`] }),
+      ? byHand(`Switch ${machine} on: its trust is observe`, machine, lightsout("trust", machine, "ask"), lightsout("power on", machine))
+      : { commands: [lightsout("power on", machine), lightsout("power off", machine), lightsout("show", run.run)] }),
   }));
-  const theirs = byPlace("off", "pdu:", byOthers, site.placeOf).map(({ first: { machine, unproven }, who, ...found }) => ({
+  const theirs = groupByPlace("off", "pdu:", byOthers, site.placeOf).map(({ first: { machine, unproven }, who, ...found }) => ({
     ...found,
     severity: severityOfDown(found.machines, site),
     what: `${who} ${unproven ? "silent or off" : "off"}, but nobody requested it: somebody may be working there`,
     // A machine that restarts is silent too.
     ...(unproven && { afterMs: patienceMs }),
-    commands: [`lightsout power on ${machine}`, `lightsout power off ${machine}`],
+    commands: [lightsout("power on", machine), lightsout("power off", machine)],
   }));
   return [...ours, ...theirs];
 }
 
-function lost(site: SiteRecords, unattended: (machine: string) => boolean, stopped: ReadonlySet<string>): Found[] {
+function lost(site: SiteRecords, unattended: (machine: string) => boolean, stopped: ReadonlySet<string>): Problem[] {
   const mayBeOff = (machine: string) => site.power.get(machine)?.unproven === true && !site.attested.has(machine);
   const gone = [...site.incidents.values()]
     // If a person ended the recovery, people know about the loss. But a machine that is off stays listed, and so does one that may be.
@@ -230,7 +238,7 @@ function lost(site: SiteRecords, unattended: (machine: string) => boolean, stopp
     // One that has come back sick is no longer lost. Its diagnosis lists it.
     .filter(({ machine }) => !site.isSick?.(machine))
     .map((incident) => ({ ...incident, since: new Date(incident.openedAt).toISOString() }));
-  return byPlace("lost", "switch:", gone, site.placeOf).map(({ first, who, ...found }) => ({
+  return groupByPlace("lost", "switch:", gone, site.placeOf).map(({ first, who, ...found }) => ({
     ...found,
     severity: severityOfDown(found.machines, site),
     what: `${who} lost, and ${found.machines.every((name) => stopped.has(name)) ? "a run waits for a person" : "nothing is being done about it"}`,
@@ -241,20 +249,21 @@ function lost(site: SiteRecords, unattended: (machine: string) => boolean, stopp
 }
 
 /** Lost control planes that no equally urgent entry names. People must know of them, because etcd may not survive another loss. */
-export function lostControlPlanes(site: SiteRecords, others: readonly Found[]): Found[] {
+export function lostControlPlanes(site: SiteRecords, others: readonly Problem[]): Problem[] {
   const recoveries = site.runs.filter(({ event, key }) => isRecovery(builtinTypeOf(event)) && site.placeOf(key)?.role === "control-plane");
-  return recoveries.flatMap(({ key: machine, reason, run, status, switched }): Found | [] => {
+  return recoveries.flatMap(({ key: machine, reason, run, status, switched }): Problem | [] => {
     const severity = severityOfDown([machine], site);
-    const namesIt = (other: Found) => [severity, "urgent"].includes(other.severity) && other.machines.includes(machine);
+    const namesIt = (other: Pick<Problem, "severity" | "machines">) =>
+      [severity, "urgent"].includes(other.severity) && other.machines.includes(machine);
     if (!site.incidents.has(machine) || [...others, ...site.raised].some(namesIt)) return [];
     const about = { severity, machines: [machine], afterMs: 2 * 60_000 };
-    const show = `lightsout show ${run}`;
+    const show = lightsout("show", run);
     // The recovery may wait for the cluster's API, which may need this control plane.
     if (status === "waiting" && !switched && isOff(machine, site)) {
       const what = `The control plane ${machine} is off, and its recovery waits. Check that nobody is working on it`;
-      return { ...about, id: `off/${machine}`, what, why: reason, commands: [`lightsout power on ${machine}`, show] };
+      return { ...about, kind: "off", subject: machine, what, why: reason, commands: [lightsout("power on", machine), show] };
     }
     const what = `The control plane ${machine} is lost, and its recovery has begun`;
-    return { ...about, id: `control-plane/${machine}`, what, commands: [show] };
+    return { ...about, kind: "control-plane", subject: machine, what, commands: [show] };
   });
 }

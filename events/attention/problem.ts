@@ -4,6 +4,9 @@ import type { ProblemKind } from "./kinds.ts";
 /** `urgent` cannot wait for the morning, `normal` can, `news` need only be read. */
 export type Severity = "urgent" | "normal" | "news";
 
+/** The most severe first. */
+export const severities: readonly Severity[] = ["urgent", "normal", "news"];
+
 /** What a person should do next. */
 export interface Advice {
   /** Manual work that must come first, because no command helps before it. One sentence. */

@@ -1,10 +1,9 @@
-// The fleet picture does not show all that refuses an order, such as etcd, storage or a check. So an order that was just refused is not
-// offered first.
 import { shareReadings } from "../memoize.ts";
 import { endingText, outcomeOfRun } from "../outcome.ts";
 import type { RunSummary } from "../runs.ts";
 import type { RuntimeContext } from "../runtime/context.ts";
-import type { NewEntry } from "./list.ts";
+import { lightsout } from "./command.ts";
+import type { Problem } from "./problem.ts";
 
 /** How many finished runs a worker reads when it starts. */
 const lookBack = 1000;
@@ -35,11 +34,11 @@ export function followRefusals(
   });
 }
 
-/** The same entry, whose advice begins with why its order was refused. */
-export function afterRefusal<Entry extends NewEntry>(entry: Entry, refused: RunSummary | undefined): Entry {
+/** The same problem, whose advice begins with why its order was refused. */
+export function afterRefusal(problem: Problem, refused: RunSummary | undefined): Problem {
   const outcome = refused && outcomeOfRun(refused);
-  if (!refused || !outcome || entry.hands !== undefined) return entry;
-  const why = [...(entry.why === undefined ? [] : [entry.why]), `The last try was refused: ${endingText(outcome)}`].join(" · ");
-  const commands = [...new Set([`lightsout show ${refused.run}`, ...entry.commands])];
-  return { ...entry, why, hands: "Mend what has refused it, and try again", commands };
+  if (!refused || !outcome || problem.hands !== undefined) return problem;
+  const why = [...(problem.why === undefined ? [] : [problem.why]), `The last try was refused: ${endingText(outcome)}`].join(" · ");
+  const commands = [lightsout("show", refused.run), ...problem.commands];
+  return { ...problem, why, hands: "Mend what has refused it, and try again", commands };
 }

@@ -1,12 +1,14 @@
 import { isAsleep, type LedgerEntry } from "../ledger.ts";
 import { listed } from "../listed.ts";
-import type { Found, SiteRecords } from "./site.ts";
+import { lightsout } from "./command.ts";
+import type { Problem } from "./problem.ts";
+import type { SiteRecords } from "./site.ts";
 
 /**
  * Machines that are on although a restored backup wants them off. The order that switched them on may be lost, and nothing recovers or
  * reports a machine that is meant to be off. Sleep and battery end without a person, and the other cases left out have entries of their own.
  */
-export function onSinceBackup({ ledger, placeOf, power, restored, runs }: SiteRecords): Found[] {
+export function onSinceBackup({ ledger, placeOf, power, restored, runs }: SiteRecords): Problem[] {
   if (!restored) return [];
   const busy = new Set(runs.map(({ key }) => key));
   const isFromBackup = (entry: LedgerEntry): boolean =>
@@ -24,12 +26,12 @@ export function onSinceBackup({ ledger, placeOf, power, restored, runs }: SiteRe
   if (machines.length === 0) return [];
   return [
     {
-      id: "on-since-backup",
+      kind: "on-since-backup",
       severity: "normal",
       what: `${listed(machines)} ${machines.length === 1 ? "is" : "are"} on, but meant to be off in the backup of ${restored.backupAt}`,
       why: "A machine that is meant to be off is not recovered when it is lost. Say for each which is right",
       machines,
-      commands: [`lightsout power on ${machines[0]}`, `lightsout power off ${machines[0]}`],
+      commands: [lightsout("power on", machines[0]), lightsout("power off", machines[0])],
     },
   ];
 }

@@ -2,7 +2,9 @@ import { reviveRequested } from "../catalogue/mod.ts";
 import { isRecovery } from "../incidents.ts";
 import { failedRevival } from "../ledger.ts";
 import { builtinTypeOf } from "../shadowing.ts";
-import { byPlace, type Found, isDown, patienceMs, type SiteRecords, severityOfDown } from "./site.ts";
+import { lightsout } from "./command.ts";
+import type { Problem } from "./problem.ts";
+import { groupByPlace, isDown, patienceMs, type SiteRecords, severityOfDown } from "./site.ts";
 
 type Silent = { readonly machine: string; readonly since: string; readonly why: string };
 
@@ -13,7 +15,7 @@ export function hasBmcAndOutlets(machine: string, { placeOf }: SiteRecords): boo
 }
 
 /** BMCs that do not answer, and the outlets of machines that have no BMC. */
-export function silentBmcs(site: SiteRecords): Found[] {
+export function silentBmcs(site: SiteRecords): Problem[] {
   const silent = site.offOrSilent.flatMap(({ machine, silent }) => (silent ? [{ machine, ...silent }] : []));
   const kindOf = ({ machine }: Silent) => {
     const { bmc, mains } = site.placeOf(machine) ?? {};
@@ -25,11 +27,16 @@ export function silentBmcs(site: SiteRecords): Found[] {
   return [
     ...unanswered("bmc", bmc, site, ["its BMC", "their BMCs"]),
     ...unanswered("outlets", outlets, site, ["its outlets", "their outlets"]),
-    ...failedRevivals.map((one) => failedRevivalEntry(one, site)),
+    ...failedRevivals.map((one) => failedRevivalProblem(one, site)),
   ];
 }
 
-function unanswered(id: string, silent: readonly Silent[], site: SiteRecords, [its, their]: readonly [string, string]): Found[] {
+function unanswered(
+  kind: "bmc" | "outlets",
+  silent: readonly Silent[],
+  site: SiteRecords,
+  [its, their]: readonly [string, string],
+): Problem[] {
   // Without its BMC, a lost machine stays lost, and one that a recovery has just switched off stays off.
   const stuck = silent.filter(({ machine }) => isDown(machine, site));
   const others = silent.filter(({ machine }) => !isDown(machine, site));
@@ -37,10 +44,10 @@ function unanswered(id: string, silent: readonly Silent[], site: SiteRecords, [i
     site.runs.find(({ event, key }) => isRecovery(builtinTypeOf(event)) && machines.includes(key));
   // Several BMCs that fall silent together have lost their network, and cutting their mains does not help.
   const revive = ([machine, other]: readonly string[]) =>
-    machine !== undefined && other === undefined && hasBmcAndOutlets(machine, site) ? [`lightsout revive ${machine}`] : [];
+    machine !== undefined && other === undefined && hasBmcAndOutlets(machine, site) ? [lightsout("revive", machine)] : [];
   const checkCables = ({ length }: readonly string[]) => `Check the network and the power of ${length === 1 ? its : their}`;
   return [
-    ...byPlace(`${id}-lost`, "switch:", stuck, site.placeOf).map(({ first: { why }, who, ...found }) => {
+    ...groupByPlace(`${kind}-lost` as const, "switch:", stuck, site.placeOf).map(({ first: { why }, who, ...found }) => {
       const run = recoveryOf(found.machines);
       return {
         ...found,
@@ -48,32 +55,33 @@ function unanswered(id: string, silent: readonly Silent[], site: SiteRecords, [i
         what: `${who} down and cannot be brought back: no answer from ${found.machines.length === 1 ? its : their}`,
         why: run ? `${why}. ${run.function} of ${run.key} (run ${run.run}) waits for it` : why,
         ...(revive(found.machines).length === 0 && { hands: checkCables(found.machines) }),
-        commands: [...revive(found.machines), `lightsout why ${found.machines[0]}`, "lightsout doctor"],
+        commands: [...revive(found.machines), lightsout("why", found.machines[0]), lightsout("doctor")],
         afterMs: patienceMs,
       };
     }),
-    ...byPlace(id, "switch:", others, site.placeOf).map(({ first: { why }, who, ...found }) => ({
+    ...groupByPlace(kind, "switch:", others, site.placeOf).map(({ first: { why }, who, ...found }) => ({
       ...found,
       severity: "normal" as const,
       what: `${who} out of reach: no answer from ${found.machines.length === 1 ? its : their}`,
       why,
       hands: checkCables(found.machines),
-      commands: ["lightsout doctor", ...revive(found.machines)],
+      commands: [lightsout("doctor"), ...revive(found.machines)],
       afterMs: patienceMs,
     })),
   ];
 }
 
-function failedRevivalEntry({ machine, since, why }: Silent, site: SiteRecords): Found {
+function failedRevivalProblem({ machine, since, why }: Silent, site: SiteRecords): Problem {
   const run = site.ledger.get(machine)?.revival?.run;
   return {
-    id: `bmc-hands/${machine}`,
+    kind: "bmc-hands",
+    subject: machine,
     severity: isDown(machine, site) ? severityOfDown([machine], site) : "normal",
     what: `The BMC of ${machine} needs a person on site: it does not answer, although run ${run} has cut its mains`,
     why,
     machines: [machine],
     hands: `Check the network cable and the cords of ${machine}, or have its BMC replaced`,
-    commands: [`lightsout show ${run}`, "lightsout doctor"],
+    commands: [lightsout("show", run), lightsout("doctor")],
     since,
     // A BMC needs minutes to start.
     afterMs: 2 * patienceMs,

@@ -1,16 +1,18 @@
-import { type Clock, createAges } from "../clock.ts";
 import { leaderOf, workersOf } from "../leases.ts";
 import { filterAsync } from "../loops.ts";
 import type { RuntimeContext } from "../runtime/context.ts";
-import { withObstacles } from "./advice.ts";
+import { type ByDelay, createDelays, type Delays } from "./delays.ts";
+import type { Diagnoses, MergedProblem } from "./diagnosed.ts";
+import { kindOfEntry } from "./entry.ts";
 import type { NewEntry, StoredEntry } from "./list.ts";
-import { entriesOfMachines, lostControlPlanes } from "./machines.ts";
-import type { Problem, ProblemSource } from "./problem.ts";
+import { lostControlPlanes, problemsOfMachines } from "./machines.ts";
+import { mergeProblems } from "./merge.ts";
+import { type Problem, type ProblemSource, problemId } from "./problem.ts";
 import { type NodeSeen, readSite } from "./read-site.ts";
 import { followRefusals } from "./refusals.ts";
 import { renderProblem } from "./render.ts";
 import type { Found, Place, SiteRecords } from "./site.ts";
-import { entriesOfWaits } from "./waits.ts";
+import { problemsOfWaits } from "./waits.ts";
 
 /** Returns what needs a person now. If a source rejects, its entries on the list stay as they are. */
 export type Source = () => Promise<readonly Found[]>;
@@ -27,7 +29,7 @@ export type AmendEntries = (
 
 /** Prefix of the source name of entries that only one worker knows about. */
 const workerPrefix = "worker ";
-/** The source of the entries that `diagnose` finds. */
+/** The source of the diagnoses that have entries of their own. */
 const diagnosisSource = "diagnosis";
 /** An entry about more machines than this stays urgent, even if others do their work. */
 const maxCovered = 3;
@@ -40,14 +42,18 @@ const maxAsked = 30;
 export interface AttentionOptions {
   readonly runtime: RuntimeContext;
   readonly placeOf: (machine: string) => Place | undefined;
-  readonly sources: Readonly<Record<string, Source>>;
-  /** Adds why machines do not serve. */
+  /** A site's own plain entries, which are listed unchanged. */
+  readonly sources?: Readonly<Record<string, Source>>;
+  /** Why machines do not serve; `undefined` while that cannot be known. */
+  readonly diagnoses?: () => Promise<Diagnoses | undefined>;
+  /** Lets a site's own program change the rendered entries. */
   readonly diagnose?: AmendEntries;
   /** Whether other machines do the work of one that is down. Default: they do not. */
   readonly isCovered?: ((machine: string) => Promise<boolean>) | undefined;
   /** The Nodes as the watch last reported them. */
   readonly nodes?: () => readonly NodeSeen[] | undefined;
-  readonly own: () => readonly NewEntry[];
+  /** Plain entries that only this process knows. */
+  readonly own?: () => readonly NewEntry[];
   /** Typed problems, by the name under which their entries are stored. Only the leader asks. */
   readonly problems?: Readonly<Record<string, ProblemSource>>;
   /** Typed problems that only this process knows. They leave the list when the process ends. */
@@ -63,95 +69,119 @@ export function createAttentionUpdate(
   options: AttentionOptions,
   onSourceError: (source: string, error: unknown) => void,
 ): () => Promise<number> {
-  const { runtime, own, placeOf } = options;
+  const { runtime } = options;
   const { attention, clock, picture, store } = runtime;
-  const listed = async () => [...(await picture.records<StoredEntry>("attention")).values()].map(({ value }) => value);
-  let lastSite: SiteRecords | undefined;
-  const ofStore: Source = async () => {
-    const raised = (await listed()).filter(({ source }) => source === undefined);
-    const site = await readSite(runtime, placeOf, raised, options.nodes?.() ?? []);
-    lastSite = site;
-    const found = entriesOf(site);
-    const down = new Set(
-      found.flatMap(({ machines, severity }) => (severity === "urgent" && machines.length <= maxCovered ? machines : [])),
-    );
-    const covered = options.isCovered ? await filterAsync([...down].slice(0, maxAsked), options.isCovered) : [];
-    return covered.length === 0 ? found : entriesOf({ ...site, covered: new Set(covered) });
-  };
-  /** When the next round is due, on the monotonic clock. An entry that must last for a while is listed as soon as it has. */
-  let dueAt = Number.POSITIVE_INFINITY;
-  const lookAgainIn = (ms: number) => {
-    dueAt = Math.min(dueAt, clock.mono() + ms);
-  };
-  const typed = Object.entries(options.problems ?? {}).map(([name, find]) => [name, async () => (await find())?.map(foundOf)] as const);
-  const delayedOwn = createDelayFilter(clock, lookAgainIn);
-  const sources = [...Object.entries({ store: ofStore, ...options.sources }), ...typed].map(([name, find]) => ({
-    name,
-    find,
-    delayed: createDelayFilter(clock, lookAgainIn),
-  }));
-  const readRefusals = followRefusals(runtime, refusalMs);
-  const delayedDiagnoses = createDelayFilter(clock, lookAgainIn);
-  /** Whether the list may have entries from `own`. Their source is named after this worker. */
+  const delays = createDelays(clock);
+  const collect = createCollector(options, delays, onSourceError);
   let hasOwnEntries = false;
-  const syncOwn = async () => {
-    const current = [...own(), ...delayedOwn((options.ownProblems?.() ?? []).map(foundOf), new Set())];
-    if (current.length > 0 || hasOwnEntries) await attention.sync(`${workerPrefix}${runtime.worker()}`, current);
-    hasOwnEntries = current.length > 0;
+
+  const syncOwn = async (): Promise<void> => {
+    const { due } = delays.split(workerPrefix, options.ownProblems?.() ?? [], problemId);
+    const entries = [...(options.own?.() ?? []), ...due.map(renderProblem)];
+    if (entries.length > 0 || hasOwnEntries) await attention.sync(`${workerPrefix}${runtime.worker()}`, entries);
+    hasOwnEntries = entries.length > 0;
   };
-  const syncAll = async () => {
-    const workers = await workersOf(store);
-    if (leaderOf(workers) !== runtime.worker()) return;
-    const entries = await listed();
-    const ids = new Set(entries.map(({ id }) => id));
-    const listedSources = new Set(entries.flatMap(({ source }) => source ?? []));
-    const cannotFind = (name: string) => (error: unknown) => void onSourceError(name, error);
-    const current = new Map<string, readonly NewEntry[]>();
-    const all: Found[] = [];
-    for (const { find, delayed, name } of sources) {
-      const found = await find().catch(cannotFind(name));
-      if (found) current.set(name, delayed(found, ids));
-      all.push(...(found ?? []));
-    }
-    const due = [...current.values()].flat();
-    const dueIds = new Set(due.map(({ id }) => id));
-    const [pending, raised] = [all.filter(({ id }) => !dueIds.has(id)), entries.filter(({ source }) => source === undefined)];
-    const diagnosed = await options.diagnose?.({ due, pending, raised }).catch(cannotFind(diagnosisSource));
-    if (diagnosed) current.set(diagnosisSource, delayedDiagnoses(diagnosed.found, ids));
-    const refused = Map.groupBy(await readRefusals(), ({ key }) => key);
-    for (const [name, found] of current) {
-      const amended = found.map((entry) => diagnosed?.amended.get(entry.id) ?? entry);
-      const advised = amended.map((entry) => (lastSite ? withObstacles(entry, lastSite, refused) : entry));
-      if (found.length > 0 || listedSources.has(name)) await attention.sync(name, advised);
+  const syncAll = async (listed: readonly StoredEntry[], workers: readonly string[]): Promise<void> => {
+    const listedSources = new Set(listed.flatMap(({ source }) => source ?? []));
+    for (const [name, entries] of await collect(listed)) {
+      if (entries.length > 0 || listedSources.has(name)) await attention.sync(name, entries);
     }
     const gone = [...listedSources].filter((name) => name.startsWith(workerPrefix) && !workers.includes(name.slice(workerPrefix.length)));
     for (const name of gone) await attention.sync(name, []);
   };
 
   return async () => {
-    dueAt = Number.POSITIVE_INFINITY;
+    const listed = [...(await picture.records<StoredEntry>("attention")).values()].map(({ value }) => value);
+    delays.begin(new Set(listed.map(({ id }) => id)));
     await syncOwn();
-    await syncAll();
-    return dueAt - clock.mono();
+    const workers = await workersOf(store);
+    if (leaderOf(workers) === runtime.worker()) await syncAll(listed, workers);
+    return delays.dueInMs();
   };
 }
 
-const foundOf = (problem: Problem): Found => ({ ...renderProblem(problem), afterMs: problem.afterMs ?? 0 });
+/** Returns a function that asks all sources, merges their problems and renders them. Its result lacks the sources that gave no answer. */
+function createCollector(
+  options: AttentionOptions,
+  delays: Delays,
+  onSourceError: (source: string, error: unknown) => void,
+): (listed: readonly StoredEntry[]) => Promise<ReadonlyMap<string, readonly NewEntry[]>> {
+  const { isCovered, placeOf, runtime } = options;
+  const readRefusals = followRefusals(runtime, refusalMs);
+  const failed =
+    (name: string) =>
+    (error: unknown): undefined =>
+      void onSourceError(name, error);
+  const ask = async <Item extends Problem | Found>(
+    sources: Readonly<Record<string, () => Promise<readonly Item[] | undefined>>>,
+    idOf: (item: Item) => string,
+  ): Promise<Map<string, ByDelay<Item>>> => {
+    const answers = new Map<string, ByDelay<Item>>();
+    for (const [name, find] of Object.entries(sources)) {
+      const found = await find().catch(failed(name));
+      if (found) answers.set(name, delays.split(name, found, idOf));
+    }
+    return answers;
+  };
+  const render = (problems: readonly MergedProblem[]): Promise<NewEntry[]> =>
+    Promise.all(problems.map(async (problem) => renderProblem(await withUrgency(problem, isCovered))));
+  let site: SiteRecords | undefined;
 
-function entriesOf(site: SiteRecords): Found[] {
-  const found = [...entriesOfWaits(site), ...entriesOfMachines(site)];
-  return [...found, ...lostControlPlanes(site, found)];
-}
-
-/** Returns a filter that passes what has lasted for its `afterMs`, and what is on the list already. It tells how long the others need. */
-function createDelayFilter(clock: Clock, onPending: (ms: number) => void) {
-  const ages = createAges<string>(clock);
-  return (found: readonly Found[], listed: ReadonlySet<string>): NewEntry[] => {
-    const ageOf = ages(found.map(({ id }) => id));
-    return found.flatMap(({ afterMs = 0, ...entry }) => {
-      const leftMs = listed.has(entry.id) ? 0 : afterMs - ageOf(entry.id);
-      if (leftMs > 0) onPending(leftMs);
-      return leftMs > 0 ? [] : [entry];
+  return async (listed) => {
+    const raised = listed.filter(({ source }) => source === undefined);
+    const store: ProblemSource = async () => {
+      site = await readSite(runtime, placeOf, raised, options.nodes?.() ?? []);
+      return problemsOfStore(site, isCovered);
+    };
+    const typed = await ask<Problem>({ store, ...options.problems }, problemId);
+    const plain = await ask<Found>(options.sources ?? {}, ({ id }) => id);
+    const diagnoses = await options.diagnoses?.().catch(failed(diagnosisSource));
+    // Other workers and sources that gave no answer keep their entries, which may explain a problem too.
+    const kept = listed.filter(({ source = "" }) => !typed.has(source) && !plain.has(source) && source !== diagnosisSource);
+    const { diagnosed, reported } = mergeProblems({
+      due: allOf(typed, "due"),
+      pending: allOf(typed, "pending"),
+      plain: [...kept, ...allOf(plain, "due")].map((entry) => ({ ...entry, kind: kindOfEntry(entry) })),
+      diagnoses: diagnoses ?? new Map(),
+      site,
+      refused: await readRefusals(),
     });
+
+    const entries = new Map<string, readonly NewEntry[]>();
+    for (const [name, { due }] of typed) entries.set(name, await render(due.flatMap((problem) => reported.get(problem) ?? [])));
+    for (const [name, { due }] of plain) entries.set(name, due.map(withoutDelay));
+    if (diagnoses) entries.set(diagnosisSource, await render(delays.split(diagnosisSource, diagnosed, problemId).due));
+    if (!options.diagnose) return entries;
+
+    const pending = [...allOf(typed, "pending").map(renderProblem), ...allOf(plain, "pending")];
+    const changes = await options.diagnose({ due: [...entries.values()].flat(), pending, raised }).catch(failed(diagnosisSource));
+    if (!changes) return entries;
+    const added = delays.split("diagnose", changes.found, ({ id }) => id).due.map(withoutDelay);
+    entries.set(diagnosisSource, [...(entries.get(diagnosisSource) ?? []), ...added]);
+    return new Map([...entries].map(([name, all]) => [name, all.map((entry) => changes.amended.get(entry.id) ?? entry)]));
   };
+}
+
+const allOf = <Item>(answers: ReadonlyMap<string, ByDelay<Item>>, which: "due" | "pending"): Item[] =>
+  [...answers.values()].flatMap((answer) => answer[which]);
+
+const withoutDelay = ({ afterMs: _, ...entry }: Found): NewEntry => entry;
+
+/** The problems that the store's records show. Asks the cluster only about machines that would otherwise be urgent. */
+async function problemsOfStore(site: SiteRecords, isCovered: AttentionOptions["isCovered"]): Promise<Problem[]> {
+  const problemsOf = (records: SiteRecords): Problem[] => {
+    const problems = [...problemsOfWaits(records), ...problemsOfMachines(records)];
+    return [...problems, ...lostControlPlanes(records, problems)];
+  };
+  const found = problemsOf(site);
+  const down = new Set(found.flatMap(({ machines, severity }) => (severity === "urgent" && machines.length <= maxCovered ? machines : [])));
+  const covered = isCovered ? await filterAsync([...down].slice(0, maxAsked), isCovered) : [];
+  return covered.length === 0 ? found : problemsOf({ ...site, covered: new Set(covered) });
+}
+
+/** Makes a problem urgent if pods are without their machine, and no others do their work. */
+async function withUrgency({ urgentFor = [], ...problem }: MergedProblem, isCovered: AttentionOptions["isCovered"]): Promise<Problem> {
+  // A cluster that cannot answer covers nothing.
+  const covered = isCovered && urgentFor.length <= maxCovered ? await filterAsync(urgentFor, isCovered).catch(() => []) : [];
+  return covered.length < urgentFor.length ? { ...problem, severity: "urgent" } : problem;
 }

@@ -5,23 +5,30 @@ import { repairDue } from "../catalogue/repair.ts";
 import { listed } from "../listed.ts";
 import { personText } from "../person-text.ts";
 import type { RunSummary } from "../runs.ts";
-import { covers, frozenByLightsout, type Hold, releaseCommand } from "../settings.ts";
+import { covers, frozenByLightsout, type Hold } from "../settings.ts";
 import { builtinTypeOf } from "../shadowing.ts";
-import { byHand, handsForGuard } from "./advice.ts";
+import { byHand, handsForGuard, releaseHold } from "./advice.ts";
+import { type Command, commandText, lightsout } from "./command.ts";
+import { kindOfEntry } from "./entry.ts";
 import type { AttentionEntry } from "./list.ts";
-import { type Found, isDown, isMissed, patienceMs, type SiteRecords } from "./site.ts";
+import { type Problem, problemId } from "./problem.ts";
+import { isDown, isMissed, patienceMs, type SiteRecords } from "./site.ts";
+
+/** What runs wait for. */
+type Cause = Pick<Problem, "kind" | "subject">;
 
 /** Runs that wait for the same thing. */
 interface Wait {
+  readonly cause: Cause;
   /** A run that does not wait for another run. The others wait for its end, or for the same thing as this run. */
   readonly root: RunSummary;
-  readonly runs: readonly RunSummary[];
+  readonly runs: RunSummary[];
 }
 
 /** Runs that wait for something that does not happen by itself, and freezes and holds that may have been forgotten. */
-export function entriesOfWaits(site: SiteRecords): Found[] {
+export function problemsOfWaits(site: SiteRecords): Problem[] {
   const waits = waitsOf(site);
-  return [...[...waits].flatMap(([id, wait]) => ofWait(id, wait, site)), ...ofFreezeAndHolds(waits, site)];
+  return [...[...waits.values()].flatMap((wait) => ofWait(wait, site)), ...ofFreezeAndHolds(waits, site)];
 }
 
 /** The waits by the id of their entry on the list. A run that waits for another run belongs to the entry of that other run. */
@@ -31,8 +38,11 @@ function waitsOf(site: SiteRecords): ReadonlyMap<string, Wait> {
   for (const run of site.runs) {
     const root = rootOf(run, byId);
     const cause = causeOf(root, site);
-    const id = root === run || (cause !== undefined && concerns(cause, run, site)) ? cause : `behind/${root.run}`;
-    if (id !== undefined) waits.set(id, { root, runs: [...(waits.get(id)?.runs ?? []), run] });
+    const own: Cause | undefined = root === run || (cause && concerns(cause, run, site)) ? cause : { kind: "behind", subject: root.run };
+    if (!own) continue;
+    const runs = waits.get(problemId(own))?.runs ?? [];
+    runs.push(run);
+    waits.set(problemId(own), { cause: own, root, runs });
   }
   return waits;
 }
@@ -50,51 +60,55 @@ function rootOf(run: RunSummary, byId: ReadonlyMap<string, RunSummary>): RunSumm
 /** Guards that hold back many machines for one reason. */
 const fleetGuards = ["freeze", "storm", "gpu-storm", "sick-storm", "budget", "burst", "quorum", "watts"];
 
-/** The id of the entry that a run belongs to. `undefined` for a run that is working, or that waits for something that happens by itself. */
-function causeOf({ guard, key, run, status }: RunSummary, { freeze, holds, placeOf }: SiteRecords): string | undefined {
-  if (status === "asking") return `question/${run}`;
-  if (status === "parked") return `parked/${run}`;
+/** What a run waits for. `undefined` for a run that is working, or that waits for something that happens by itself. */
+function causeOf({ guard, key, run, status }: RunSummary, { freeze, holds, placeOf }: SiteRecords): Cause | undefined {
+  if (status === "asking") return { kind: "question", subject: run };
+  if (status === "parked") return { kind: "parked", subject: run };
   if (status !== "waiting" || guard === undefined || guard === "quiet") return undefined;
   const place = guard === "hold" ? placeOf(key) : undefined;
   const hold = place && holds.find((one) => covers(one, { name: key, ...place }));
-  if (hold) return idOf(hold);
-  if (guard === "freeze" && freeze) return "freeze";
-  return fleetGuards.includes(guard) ? `held/${guard}` : `held/${guard}/${key}`;
+  if (hold) return causeOfHold(hold);
+  if (guard === "freeze" && freeze) return { kind: "freeze" };
+  return { kind: "held", subject: fleetGuards.includes(guard) ? guard : `${guard}/${key}` };
 }
 
 /**
  * Whether a run that waits for the root belongs to the root's entry. A hold's entry lists only the machines that it covers, because the
  * person who set it does not know that it blocks the recovery of others.
  */
-function concerns(cause: string, { key }: RunSummary, { holds, placeOf }: SiteRecords): boolean {
-  const hold = holds.find((one) => idOf(one) === cause);
+function concerns(cause: Cause, { key }: RunSummary, { holds, placeOf }: SiteRecords): boolean {
+  const hold = holds.find((one) => cause.kind === "hold" && causeOfHold(one).subject === cause.subject);
   const place = placeOf(key);
   return !hold || (place !== undefined && covers(hold, { name: key, ...place }));
 }
 
-/** The command with which a person orders what a run for this event is not allowed to do by itself. */
-export function orderInstead(type: string, machine: string): string {
-  if (type === reviveRequested.type) return `lightsout revive ${machine} --confirm ${machine}`;
-  if (type === repairDue.type) return `lightsout repair ${machine}`;
-  return `lightsout ${type === nodeLost.type ? "recover" : type === gpuRepairDue.type ? "gpus repair" : "power cycle"} ${machine}`;
+/** The command with which a person requests what a run for this event is not allowed to do by itself. */
+function commandInstead(type: string, machine: string): Command {
+  if (type === reviveRequested.type) return lightsout("revive", machine, "--confirm", machine);
+  if (type === repairDue.type) return lightsout("repair", machine);
+  if (type === gpuRepairDue.type) return lightsout("gpus repair", machine);
+  return lightsout(type === nodeLost.type ? "recover" : "power cycle", machine);
 }
 
-const idOf = ({ name, scope }: Hold) => `hold/${scope}/${name}`;
+/** The command line with which a person requests what a run for this event is not allowed to do by itself. */
+export const orderInstead = (type: string, machine: string): string => commandText(commandInstead(type, machine));
+
+const causeOfHold = ({ name, scope }: Hold): Cause => ({ kind: "hold", subject: `${scope}/${name}` });
 const nameOf = ({ function: name, key }: RunSummary) => `${name} of ${key}`;
 
-function ofWait(id: string, { root, runs }: Wait, site: SiteRecords): Found[] {
-  const { reason, run } = root;
+function ofWait({ cause, root, runs }: Wait, site: SiteRecords): Problem[] {
+  const { guard = "", reason, run } = root;
   const machines = machinesOf(runs, site);
-  const about = { id, machines, severity: severityOf(machines, site) };
+  const about = { ...cause, machines, severity: severityOf(machines, site) };
   const others = runs.filter((one) => one !== root).map(nameOf);
   const also = others.length === 0 ? {} : { why: `It keeps ${listed(others)} waiting` };
-  const show = `lightsout show ${run}`;
-  const cancel = `lightsout cancel ${run}`;
-  switch (id.split("/", 1)[0]) {
+  const show = lightsout("show", run);
+  const cancel = lightsout("cancel", run);
+  switch (cause.kind) {
     case "question":
-      return [{ ...about, ...also, run, what: reason, commands: [`lightsout approve ${run}`, `lightsout approve ${run} --refuse`, show] }];
+      return [{ ...about, ...also, run, what: reason, commands: [lightsout("approve", run), lightsout("approve", run, "--refuse"), show] }];
     case "parked": {
-      const decisions = ["happened", "did-not-happen", "abandon"].map((word) => `lightsout resume ${run} ${word}`);
+      const decisions = ["happened", "did-not-happen", "abandon"].map((word) => lightsout("resume", run, word));
       const what = `${nameOf(root)} waits for a person to check: ${reason}`;
       const hands = `Find out what has become of the step "${root.step}", and tell the run`;
       return [{ ...about, ...also, run, what, hands, commands: [show, ...decisions] }];
@@ -106,24 +120,24 @@ function ofWait(id: string, { root, runs }: Wait, site: SiteRecords): Found[] {
       return [{ ...about, ...why, severity, what, commands: [show, cancel], afterMs: 2 * patienceMs }];
     }
     case "held": {
-      if (site.raised.some((entry) => isListedBy(entry, id, machines))) return [];
+      if (site.raised.some((entry) => isListedBy(entry, guard, machines))) return [];
       const [first = reason, ...more] = [...new Set(runs.map((one) => one.reason))];
       const what = `${listed(runs.map(nameOf))} ${runs.length === 1 ? "is" : "are"} held back by ${first}`;
       const why = more.length === 0 ? {} : { why: `And by ${listed(more)}` };
       // A used-up budget is listed at once, because a person may request one more recovery.
-      const spent = id.startsWith("held/budget");
-      const isForPerson = spent || id === "held/gpu-storm" || id === "held/sick-storm";
-      const hands = handsForGuard[root.guard ?? ""];
+      const spent = guard === "budget";
+      const isForPerson = spent || guard === "gpu-storm" || guard === "sick-storm";
+      const hands = handsForGuard[guard];
       const advice = isForPerson
         ? byHand(
             spent
               ? "Find out why machines fail so often, before you order one more restart"
               : "Look at what these machines share, before you order a restart",
             root.key,
-            orderInstead(builtinTypeOf(root.event), root.key),
+            commandInstead(builtinTypeOf(root.event), root.key),
             cancel,
           )
-        : { ...(hands !== undefined && { hands }), commands: [...machines.slice(0, 1).map((one) => `lightsout why ${one}`), cancel] };
+        : { ...(hands !== undefined && { hands }), commands: [...machines.slice(0, 1).map((one) => lightsout("why", one)), cancel] };
       return [{ ...about, ...why, what, ...advice, afterMs: isForPerson ? 0 : patienceMs }];
     }
     default:
@@ -133,42 +147,44 @@ function ofWait(id: string, { root, runs }: Wait, site: SiteRecords): Found[] {
 }
 
 /** Whether the component that the guard belongs to has already listed the cause itself. */
-const isListedBy = (entry: AttentionEntry, id: string, machines: readonly string[]) =>
-  entry.id.startsWith(`${id.split("/")[1]}/`) && (entry.machines.length === 0 || new Set(machines).isSubsetOf(new Set(entry.machines)));
+const isListedBy = (entry: AttentionEntry, guard: string, machines: readonly string[]) =>
+  kindOfEntry(entry) === guard && (entry.machines.length === 0 || new Set(machines).isSubsetOf(new Set(entry.machines)));
 
 /** A freeze or a hold without an end may have been forgotten after this long. */
 const freezeMs = 4 * 3_600_000;
 const holdMs = 72 * 3_600_000;
 
 /** Freezes and holds that keep something waiting, or may have been forgotten. */
-function ofFreezeAndHolds(waits: ReadonlyMap<string, Wait>, site: SiteRecords): Found[] {
+function ofFreezeAndHolds(waits: ReadonlyMap<string, Wait>, site: SiteRecords): Problem[] {
   const { freeze, holds, now } = site;
-  const entriesFor = (id: string, setting: Pick<Hold, "since" | "until">, longMs: number): Omit<Found, "what" | "commands">[] => {
-    const runs = waits.get(id)?.runs ?? [];
+  const problemsFor = (cause: Cause, setting: Pick<Hold, "since" | "until">, longMs: number): Omit<Problem, "what" | "commands">[] => {
+    const runs = waits.get(problemId(cause))?.runs ?? [];
     const forgotten = setting.until === undefined && now - Date.parse(setting.since) >= longMs;
     if (runs.length === 0 && !forgotten) return [];
     const machines = machinesOf(runs, site);
     const why = runs.length === 0 ? {} : { why: `It keeps ${listed(runs.map(nameOf))} waiting` };
-    return [{ id, machines, severity: severityOf(machines, site), ...why, since: setting.since, afterMs: forgotten ? 0 : patienceMs }];
+    return [
+      { ...cause, machines, severity: severityOf(machines, site), ...why, since: setting.since, afterMs: forgotten ? 0 : patienceMs },
+    ];
   };
   // Nobody knows of a freeze that Lightsout has set itself, and it stops every recovery.
   const isOwn = freeze?.by === frozenByLightsout;
   return [
-    ...(freeze ? entriesFor("freeze", freeze, isOwn ? Number.NEGATIVE_INFINITY : freezeMs) : []).map((found) => {
+    ...(freeze ? problemsFor({ kind: "freeze" }, freeze, isOwn ? Number.NEGATIVE_INFINITY : freezeMs) : []).map((found) => {
       const severity = isOwn ? "urgent" : found.severity;
       const advice = isOwn
         ? {
             hands: "Check that every BMC and outlet in lightsout.yaml belongs to its machine",
-            commands: ["lightsout doctor", "lightsout unfreeze"],
+            commands: [lightsout("doctor"), lightsout("unfreeze")],
           }
-        : { commands: ["lightsout unfreeze"] };
+        : { commands: [lightsout("unfreeze")] };
       return { ...found, severity, what: `${personText(freeze?.by)} has frozen everything: ${freeze?.reason}`, ...advice };
     }),
     ...holds.flatMap((hold) => {
       const whom = hold.scope === "machine" ? hold.name : `${hold.scope} ${hold.name}`;
-      const texts = { what: `${personText(hold.by)} holds ${whom}: ${hold.reason}`, commands: [releaseCommand(hold)] };
+      const texts = { what: `${personText(hold.by)} holds ${whom}: ${hold.reason}`, commands: [releaseHold(hold)] };
       // Never urgent: whoever set the hold is working on the machines and knows their state.
-      return entriesFor(idOf(hold), hold, holdMs).map((found) => ({ ...found, ...texts, severity: "normal" as const }));
+      return problemsFor(causeOfHold(hold), hold, holdMs).map((found) => ({ ...found, ...texts, severity: "normal" as const }));
     }),
   ];
 }

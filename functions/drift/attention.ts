@@ -2,16 +2,18 @@ import {
   type Advice,
   afterRefusal,
   byHand,
+  type Command,
   endingText,
-  type Found,
   followRefusals,
   isAsleep,
   type LedgerEntry,
+  lightsout,
   listed,
+  type Problem,
+  type ProblemSource,
   type RunOutcome,
   type RunSummary,
   type RuntimeContext,
-  type Source,
   type StoredEntry,
 } from "#events";
 import type { Difference } from "../rules/differences.ts";
@@ -34,27 +36,26 @@ interface Case {
 
 const kindOf: Partial<Record<Aspect, Kind>> = { talos: "talos", image: "talos", kubernetes: "kubernetes", configuration: "configuration" };
 
+const versions: readonly Aspect[] = ["talos", "talos-ahead", "kubernetes", "kubernetes-ahead"];
+
 /** The picture shows the versions at once. All else may lag behind the run that has mended it. */
 const lagMs = 60_000;
 const maxNamed = 20;
 
 /** Lists the drift that no run and no proposal is about: one entry for the machines that lack the same. */
-export function findDrift(survey: () => Promise<Survey | undefined>, runtime: RuntimeContext, ports: Surveying): Source {
+export function findDrift(survey: () => Promise<Survey | undefined>, runtime: RuntimeContext, ports: Surveying): ProblemSource {
   const readRefusals = followRefusals(runtime, refusalMs);
   return async () => {
     const found = await survey();
-    if (!found) {
-      const entries = [...(await runtime.picture.records<StoredEntry>("attention")).values()];
-      return entries.flatMap(({ value: { source, ...entry } }) => (source === driftSource ? entry : []));
-    }
+    if (!found) return undefined;
     if (found.machines.every(({ differences }) => differences.length === 0)) return [];
     const proposals = ports.policy.upgrade.propose ? await readProposals(runtime) : undefined;
     const byCause = Map.groupBy(unattended(found, proposals), ({ difference: { declared, of } }) =>
-      /^(talos|kubernetes|image)/.test(of) ? `drift/${of}/${declared}` : `drift/${of}`,
+      versions.includes(of) || of === "image" ? `${of}/${declared}` : of,
     );
     const [unfit, refusals] = await Promise.all([unfitOf(found, runtime), readRefusals()]);
-    return [...byCause].map(([id, cases]) =>
-      afterRefusal(entryOf(id, cases as [Case, ...Case[]], found, unfit), lastRefusal(cases, refusals)),
+    return [...byCause].map(([subject, cases]) =>
+      afterRefusal(problemOf(subject, cases as [Case, ...Case[]], found, unfit), lastRefusal(cases, refusals)),
     );
   };
 }
@@ -86,7 +87,7 @@ async function unfitOf({ machines }: Survey, { picture }: RuntimeContext): Promi
   return new Set([...troubled, ...away]);
 }
 
-const onceHealthy = (machine: string, command: string): Advice =>
+const onceHealthy = (machine: string, command: Command): Advice =>
   byHand(`See first that ${machine} serves and needs nothing else`, machine, command);
 
 function unattended({ machines, openRuns }: Survey, proposals: readonly Proposal[] | undefined): Case[] {
@@ -116,26 +117,27 @@ function unattended({ machines, openRuns }: Survey, proposals: readonly Proposal
   );
 }
 
-function entryOf(id: string, cases: readonly [Case, ...Case[]], survey: Survey, unfit: ReadonlySet<string>): Found {
+function problemOf(subject: string, cases: readonly [Case, ...Case[]], survey: Survey, unfit: ReadonlySet<string>): Problem {
   const { declared, of: aspect } = cases[0].difference;
   const machines = cases.map(({ of }) => of.machine.name).toSorted();
   const running = listed([...new Set(cases.map(({ difference }) => difference.running))]);
-  const subject = (one: string, many: string) => `${listed(machines)} ${machines.length === 1 ? one : many}`;
-  const runs = subject("runs", "run");
-  const some = machines.slice(0, maxNamed).join(" ");
+  const who = (one: string, many: string) => `${listed(machines)} ${machines.length === 1 ? one : many}`;
+  const runs = who("runs", "run");
+  const some = machines.slice(0, maxNamed);
   const proposal = cases.findLast((one) => one.proposal)?.proposal;
-  const entry = (what: string, commands: readonly string[], more: Partial<Found> = {}): Found => ({
-    id,
+  const problem = (what: string, commands: readonly Command[], more: Partial<Problem> = {}): Problem => ({
+    kind: "drift",
+    subject,
     severity: "normal",
     what,
     machines,
-    commands: proposal ? [...commands, `lightsout show ${proposal.run}`] : commands,
-    afterMs: /^(talos|kubernetes)/.test(aspect) ? 0 : lagMs,
+    commands: proposal ? [...commands, lightsout("show", proposal.run)] : commands,
+    afterMs: versions.includes(aspect) ? 0 : lagMs,
     ...more,
     ...(proposal?.outcome && { why: whyNotRolledOut(proposal.outcome) }),
   });
-  const advised = (what: string, { commands, ...hands }: Advice): Found => entry(what, commands, hands);
-  const whenFit = (command: string): Advice => {
+  const advised = (what: string, { commands, ...hands }: Advice): Problem => problem(what, commands, hands);
+  const whenFit = (command: Command): Advice => {
     const first = machines.find((name) => unfit.has(name));
     return first === undefined ? { commands: [command] } : onceHealthy(first, command);
   };
@@ -149,22 +151,24 @@ function entryOf(id: string, cases: readonly [Case, ...Case[]], survey: Survey, 
     case "kubernetes":
       return advised(
         `${runs} Kubernetes ${running}, but ${declared} is declared`,
-        whenFit(`lightsout kubernetes-upgrade --to ${declared}`),
+        whenFit(lightsout("kubernetes-upgrade", undefined, "--to", declared)),
       );
     case "talos-ahead":
     case "kubernetes-ahead": {
       const [name, key] = aspect === "talos-ahead" ? ["Talos", "talos.version"] : ["Kubernetes", "talos.kubernetes"];
       const hands = `Update ${key} in lightsout.yaml to ${running}: nothing is downgraded, but a rebuild would install ${declared}`;
-      return entry(`${runs} ${name} ${running}, newer than the declared ${declared}`, ["lightsout config check"], { hands });
+      return problem(`${runs} ${name} ${running}, newer than the declared ${declared}`, [lightsout("config check")], { hands });
     }
     case "configuration": {
-      const { commands, ...hands } = whenFit(`lightsout config apply ${machines.length > maxNamed ? "--all" : some}`);
-      return entry(`${runs} another configuration than the declared one`, [...commands, `lightsout config diff ${machines[0]}`], hands);
+      const { commands, ...hands } = whenFit(
+        machines.length > maxNamed ? lightsout("config apply", undefined, "--all") : lightsout("config apply", ...some),
+      );
+      return problem(`${runs} another configuration than the declared one`, [...commands, lightsout("config diff", machines[0])], hands);
     }
     default: {
-      const what = `${subject("differs", "differ")} from the declaration in ${aspect === "boot-order" ? "the boot device" : `the ${aspect}`}`;
+      const what = `${who("differs", "differ")} from the declaration in ${aspect === "boot-order" ? "the boot device" : `the ${aspect}`}`;
       const why = `${cases[0].of.machine.name} has ${cases[0].difference.running}; declared: ${declared}`;
-      return entry(what, [`lightsout drift ${some} --wait`], { why, hands: handsFor(aspect) });
+      return problem(what, [lightsout("drift", ...some, "--wait")], { why, hands: handsFor(aspect) });
     }
   }
 }
@@ -183,7 +187,7 @@ function whyNotRolledOut(outcome: RunOutcome): string {
 /** A rollout leaves out machines that need their name repeated, and does not start with one that is ahead, unfit or has rolled back. */
 function upgradeAdvice(cases: readonly Case[], { machines }: Survey, unfit: ReadonlySet<string>): Advice {
   const all = cases.map(({ of }) => of);
-  const confirmed = ({ machine: { name } }: Surveyed) => `lightsout upgrade ${name} --confirm ${name}`;
+  const confirmed = ({ machine: { name } }: Surveyed) => lightsout("upgrade", name, "--confirm", name);
   for (const one of all) {
     const { declared, hasRolledBack, machine, seen } = one;
     const step = { from: seen.talos ?? declared.version, to: declared.version, kubernetes: seen.kubernetes, gpus: 0 };
@@ -196,7 +200,7 @@ function upgradeAdvice(cases: readonly Case[], { machines }: Survey, unfit: Read
   const fit = all.filter(({ machine }) => !unfit.has(machine.name));
   const [first] = all;
   if (first && fit.length === 0)
-    return onceHealthy(first.machine.name, needsName(first) ? confirmed(first) : `lightsout upgrade ${first.machine.name}`);
+    return onceHealthy(first.machine.name, needsName(first) ? confirmed(first) : lightsout("upgrade", first.machine.name));
   const named = fit.filter(needsName);
   const others = fit.filter((one) => !needsName(one)).map(({ machine }) => machine);
   if (named[0] && others.length === 0)
@@ -206,7 +210,8 @@ function upgradeAdvice(cases: readonly Case[], { machines }: Survey, unfit: Read
   const byName = others.length === 1 || scope.some((one) => differs(one, "talos-ahead") || unfit.has(one.machine.name));
   const names = others.slice(0, maxNamed).map(({ name }) => name);
   // Without --rollout, named machines would go without a canary and a question.
-  const some = names.length > 1 ? `${names.join(" ")} --rollout` : names[0];
-  const whom = byName ? some : morePools.length > 0 ? "--all" : `--pool ${pool}`;
-  return { commands: [`lightsout upgrade ${whom}`, ...named.map(confirmed)] };
+  const some = [...names, ...(names.length > 1 ? ["--rollout"] : [])];
+  const group = pool === undefined || morePools.length > 0 ? ["--all"] : ["--pool", pool];
+  const upgrade = byName ? lightsout("upgrade", ...some) : lightsout("upgrade", undefined, ...group);
+  return { commands: [upgrade, ...named.map(confirmed)] };
 }

@@ -1,11 +1,12 @@
 import {
   encodeToken,
-  type Found,
   type GpuFault,
   type LedgerEntry,
+  lightsout,
   listed,
   type MachineGpus,
   openFaults,
+  type Problem,
   type RuntimeContext,
 } from "#events";
 import type { Ports } from "../define.ts";
@@ -34,7 +35,7 @@ interface Judged extends GpuVerdict {
 }
 
 /** One entry for all faults with the same cause and remedy. */
-function entryOf(id: string, [first, ...more]: readonly Judged[]): Found[] {
+function problemOf(subject: string, [first, ...more]: readonly Judged[]): Problem[] {
   if (!first) return [];
   const { cause, fault, hasLemon, machine, mayRepair, remedy, why } = first;
   const machines = [...new Set([machine, ...more.map((one) => one.machine)])];
@@ -44,36 +45,39 @@ function entryOf(id: string, [first, ...more]: readonly Judged[]): Found[] {
   const only = machines.length === 1;
   return [
     {
-      ...{ id, machines, severity: needsRepair(first) ? "normal" : "news" },
+      kind: "gpu-fault",
+      subject,
+      machines,
+      severity: needsRepair(first) ? "normal" : "news",
       what: `${gpu} of ${listed(machines)}: ${cause}. ${needs[remedy]}${unrepaired}`,
       why: `${why} · ${machine}: ${fault.signs[0]?.text}`,
       ...(remedy === "replace" && { hands: "Have the card checked or replaced" }),
       ...(hasLemon && { hands: `Have the card of ${machine} replaced that is set aside, and this one checked` }),
       commands: [
-        ...(restarts && !hasLemon ? [`lightsout ${mayRepair ? "gpus repair" : "power cycle"} ${machine}`] : []),
-        only ? `lightsout gpus ${machine}` : "lightsout gpus --faults",
-        `lightsout gpus dismiss ${machine}`,
+        ...(restarts && !hasLemon ? [lightsout(mayRepair ? "gpus repair" : "power cycle", machine)] : []),
+        only ? lightsout("gpus", machine) : lightsout("gpus", undefined, "--faults"),
+        lightsout("gpus dismiss", machine),
       ],
       ...(restarts && mayRepair && { afterMs: patienceMs }),
     },
   ];
 }
 
-function ofUnread(records: readonly MachineGpus[], ready: ReadonlySet<string>, now: number): Found[] {
+function ofUnread(records: readonly MachineGpus[], ready: ReadonlySet<string>, now: number): Problem[] {
   // A machine that is down has an entry of its own.
   const blind = records.filter(({ machine, unread }) => unread && now - unread.since >= patienceMs && ready.has(machine));
   const why = blind[0]?.unread?.why;
   if (why === undefined) return [];
   const machines = blind.map(({ machine }) => machine);
   const what = `The kernel log of ${listed(machines)} cannot be read, so faults of GPUs are not seen there`;
-  return [{ id: "gpus-unread", severity: "normal", what, why, machines, commands: ["lightsout doctor"], afterMs: patienceMs / 5 }];
+  return [{ kind: "gpus-unread", severity: "normal", what, why, machines, commands: [lightsout("doctor")], afterMs: patienceMs / 5 }];
 }
 
 /** Finds the faults of GPUs that nothing repairs, and the machines whose faults cannot be seen. */
 export async function findInGpus(
   { clock, picture }: Pick<RuntimeContext, "clock" | "picture">,
   ports: Pick<Ports, "cluster" | "gpus" | "inventory">,
-): Promise<Found[]> {
+): Promise<Problem[]> {
   const [records, claims, ledger] = await Promise.all([
     ports.gpus.all(),
     picture.records("claims"),
@@ -90,11 +94,11 @@ export async function findInGpus(
     const faults = openFaults(record).filter(({ gpu }) => !setAside(record).some(({ address }) => address === gpu));
     return faults.map((fault): Judged => ({ ...judgeFault(fault), machine, fault, mayRepair, hasLemon: setAside(record).length > 0 }));
   });
-  const idOf = ({ fault, mayRepair, remedy }: Judged) =>
-    `gpu-fault/${causeCodeOf(fault)}/${remedy}${mayRepair && remedy !== "report" ? "/waits" : ""}`;
+  const subjectOf = ({ fault, mayRepair, remedy }: Judged) =>
+    `${causeCodeOf(fault)}/${remedy}${mayRepair && remedy !== "report" ? "/waits" : ""}`;
   const groups = Map.groupBy(
     judged.filter(({ remedy }) => remedy !== "none"),
-    idOf,
+    subjectOf,
   );
-  return [...[...groups].flatMap(([id, faults]) => entryOf(id, faults)), ...ofUnread(records, ready, clock.now())];
+  return [...[...groups].flatMap(([subject, faults]) => problemOf(subject, faults)), ...ofUnread(records, ready, clock.now())];
 }

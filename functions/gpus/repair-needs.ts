@@ -1,11 +1,12 @@
 import { keepsAllPodsOff, keepsGpuPodsOff, keepsGpuPodsOffForUs, type NodeView, noGpuPods } from "#adapters/cluster/port.ts";
 import {
   type EventDefinition,
-  type Found,
   gpuRepairDue,
   gpuRepairRequested,
   type LedgerEntry,
+  lightsout,
   type MachineGpus,
+  type Problem,
   rebootLabelled,
 } from "#events";
 import type { Ports } from "../define.ts";
@@ -75,7 +76,7 @@ export function gpuNeedOf(
 }
 
 /** The machines with a GPU that is set aside. */
-export async function findSetAside({ cluster, gpus }: Pick<Ports, "cluster" | "gpus">): Promise<Found[]> {
+export async function findSetAside({ cluster, gpus }: Pick<Ports, "cluster" | "gpus">): Promise<Problem[]> {
   const aside = (await gpus.all()).filter((record) => setAside(record).length > 0);
   const tainted = new Set(aside.length === 0 ? [] : cluster.seen()?.nodes.flatMap((node) => (keepsAllPodsOff(node) ? node.machine : [])));
   return aside.map((record) => {
@@ -84,13 +85,14 @@ export async function findSetAside({ cluster, gpus }: Pick<Ports, "cluster" | "g
     const names = cards.map(({ address, serial }) => (serial ? `${address} (serial ${serial})` : address)).join(", ");
     const rest = tainted.has(machine) ? "no new pods at all, because deploy/kubernetes/gpu-pods.yaml was not applied" : "no new GPU pods";
     return {
-      id: `gpu-aside/${machine}`,
+      kind: "gpu-aside",
+      subject: machine,
       severity: "normal",
       what: `GPU ${names} of ${machine} is set aside: ${cards[0]?.lemon?.why}`,
       why: `${machine} takes ${rest}. That ends when the card is replaced, or when somebody releases it`,
       machines: [machine],
       hands: "Have the card replaced; the report is for its vendor",
-      commands: [`lightsout gpus report ${machine}`, `lightsout gpus release ${machine}`],
+      commands: [lightsout("gpus report", machine), lightsout("gpus release", machine)],
       since: new Date(cards[0]?.lemon?.at ?? 0).toISOString(),
     };
   });

@@ -9,7 +9,17 @@ import {
   type Words,
   wordFor,
 } from "#adapters/operator/port.ts";
-import { type Claim, humanDuration, outcomeOfEnd, outcomeText, personText, type RunSummary, readJournal } from "#events";
+import {
+  type Claim,
+  commandText,
+  humanDuration,
+  lightsout,
+  outcomeOfEnd,
+  outcomeText,
+  personText,
+  type RunSummary,
+  readJournal,
+} from "#events";
 import { readFacts } from "../fleet/read-facts.ts";
 import { demandsIn } from "../fleet/records.ts";
 import { statusOf } from "../fleet/status.ts";
@@ -124,7 +134,7 @@ function answerTo(found: Found, status: MachineStatus): string {
   const [waiting] = found.attention;
   if (waiting) {
     // Leaves out `lightsout why`, which the reader has just typed.
-    const next = waiting.hands ?? waiting.commands.find((command) => command !== `lightsout why ${found.machine}`);
+    const next = waiting.hands ?? waiting.commands.find((command) => command !== commandText(lightsout("why", found.machine)));
     return `${waiting.what}${waiting.why === undefined ? "" : ` (${waiting.why})`}${next === undefined ? "" : `. Next: ${next}`}`;
   }
   const silent = silenceText(found);

@@ -2,16 +2,20 @@ import { cordonedByUs, isForgotten, type NodeView, type Picture } from "#adapter
 import {
   type Advice,
   byHand,
-  byPlace,
   createSeenHealthy,
-  type Found,
   filterAsync,
   forgetMarks,
+  groupByPlace,
   type LedgerEntry,
+  lightsout,
   offSince,
   type Place,
+  type Problem,
+  type ProblemKind,
   patienceMs,
+  program,
   type RuntimeContext,
+  type Verb,
 } from "#events";
 
 /** The picture may be slightly out of date, so a mark counts as removed only after it has been missing for this long. */
@@ -109,7 +113,7 @@ export function findInCluster({
   readonly placeOf: (machine: string) => Place | undefined;
 }): {
   saw(picture: Picture): void;
-  find(): Promise<readonly Found[]>;
+  find(): Promise<readonly Problem[]>;
 } {
   let last: Picture | undefined;
   const forgetMissing = createMarkCleanup(runtime, placeOf);
@@ -127,14 +131,14 @@ export function findInCluster({
       const [holder, entry] = await Promise.all([runtime.claims.holder(machine), runtime.ledger.of(machine)]);
       return isForgotten(entry, holder);
     });
-    return byPlace("cordon", "rack", forgotten, placeOf).map(({ first: { node, run }, who, ...found }): Found => {
+    return groupByPlace("cordon", "rack", forgotten, placeOf).map(({ first: { node, run }, who, ...found }): Problem => {
       const what = `${who} Ready, but cordoned by a run that has ended`;
       return {
         ...found,
         severity: "normal",
         what,
         why: `Run ${run}`,
-        commands: [`kubectl uncordon ${node}`, `lightsout show ${run}`],
+        commands: [program("kubectl", "uncordon", node), lightsout("show", run)],
         afterMs: patienceMs,
       };
     });
@@ -148,28 +152,28 @@ export function findInCluster({
       const [holder, { left }] = await Promise.all([runtime.claims.holder(machine), runtime.ledger.of(machine)]);
       return !holder && !left?.obligations.some(({ kind }) => kind === "out-of-service-taint");
     });
-    return byPlace("taint", "rack", forgotten, placeOf).map(
-      ({ first: { node }, who, ...found }): Found => ({
+    return groupByPlace("taint", "rack", forgotten, placeOf).map(
+      ({ first: { node }, who, ...found }): Problem => ({
         ...found,
         severity: "normal",
         what: `${who} Ready, but cannot run pods: tainted out of service`,
-        commands: [`kubectl taint node ${node} node.kubernetes.io/out-of-service-`],
+        commands: [program("kubectl", "taint", "node", node, "node.kubernetes.io/out-of-service-")],
         afterMs: patienceMs,
       }),
     );
   };
   const overlooked = findOverlooked(runtime, placeOf);
-  const adviceFor = (machine: string, remedy: string): Advice => {
+  const adviceFor = (machine: string, remedy: Verb): Advice => {
     const { bmc, mains } = placeOf(machine) ?? {};
-    const retire = `lightsout retire ${machine}`;
+    const retire = lightsout("retire", machine);
     if (!bmc && !mains) return byHand(`Switch ${machine} off and on`, machine, retire);
-    return { commands: [`lightsout ${remedy} ${machine}`, `lightsout why ${machine}`, retire] };
+    return { commands: [lightsout(remedy, machine), lightsout("why", machine), retire] };
   };
   const findOverlookedNow = async (picture: Picture) => {
     const { deleted, neverServed } = await overlooked(picture);
-    const report = (trouble: string, machines: typeof deleted, what: string, remedy: string) =>
-      byPlace(trouble, "rack", machines, placeOf).map(
-        ({ first: { machine }, who, ...found }): Found => ({
+    const report = (kind: ProblemKind, machines: typeof deleted, what: string, remedy: Verb) =>
+      groupByPlace(kind, "rack", machines, placeOf).map(
+        ({ first: { machine }, who, ...found }): Problem => ({
           ...found,
           severity: "normal",
           what: `${who} ${what}`,
@@ -191,7 +195,7 @@ export function findInCluster({
       if (last.reachable) return [...(await findCordoned()), ...(await findTainted()), ...(await findOverlookedNow(last))];
       const what = "The cluster's API does not answer: Lightsout cannot see whether machines are lost";
       const hands = "Check the control planes, and the network between them and Lightsout";
-      return [{ id: "cluster", severity: "urgent", what, hands, machines: [], commands: ["lightsout doctor"], afterMs: patienceMs }];
+      return [{ kind: "cluster", severity: "urgent", what, hands, machines: [], commands: [lightsout("doctor")], afterMs: patienceMs }];
     },
   };
 }

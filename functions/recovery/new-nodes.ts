@@ -1,12 +1,12 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
-import { type Found, isPlaceholderUuid, listed, patienceMs, uuidByteOrders } from "#events";
+import { isPlaceholderUuid, lightsout, listed, type Problem, patienceMs, uuidByteOrders } from "#events";
 
 /** A Node that is still not listed after this long is left out on purpose. `doctor` goes on naming it. */
 const newForMs = 7 * 86_400_000;
 
 /** One entry for the Nodes that have lately joined the cluster and are no machine of the inventory. */
-export function findNewNodes(nodes: readonly NodeView[], inventory: Pick<Inventory, "machines">, now: number): Found[] {
+export function findNewNodes(nodes: readonly NodeView[], inventory: Pick<Inventory, "machines">, now: number): Problem[] {
   const young = nodes.filter(({ createdAt, machine }) => machine === undefined && now - Date.parse(createdAt ?? "") < newForMs);
   if (young.length === 0) return [];
   const renamed = uuidsWithoutReadyNode(nodes, inventory);
@@ -18,12 +18,12 @@ export function findNewNodes(nodes: readonly NodeView[], inventory: Pick<Invento
       : `${names.length} Nodes (${listed(names)}) have joined the cluster and are`;
   return [
     {
-      id: "new-nodes",
+      kind: "new-nodes",
       severity: "news",
       what: `${who} not in lightsout.yaml`,
       why: "Lightsout recovers only the machines that it knows. This ends after a week, or with cluster.newNodes: ignore",
       machines: [],
-      commands: ["lightsout init --cluster"],
+      commands: [lightsout("init", undefined, "--cluster")],
       // The old Node of a renamed machine stays Ready for a while.
       afterMs: patienceMs,
     },

@@ -1,4 +1,5 @@
 import type { Clue, Diagnosis, DiagnosisCode, NextStep } from "#adapters/operator/port.ts";
+import { type Action, commandText, lightsout } from "#events";
 import { causes } from "./diagnosis-causes.ts";
 import { allEvidence, noted } from "./diagnosis-evidence.ts";
 import { causeOf, isDown, type Symptoms } from "./diagnosis-facts.ts";
@@ -86,10 +87,11 @@ function nextStep(finding: Finding, symptoms: Symptoms): NextStep {
   const { barred, isRecovering, machine, run } = symptoms;
   const command = orderFor(finding, symptoms);
   if (command === undefined) return { hands: finding.hands };
-  if (barred) return { hands: `${unbar[barred](machine.name)}, and then order ${command}` };
+  if (barred) return { hands: `${unbar[barred](machine.name)}, and then order ${commandText(command)}` };
   // Only a hard power cycle takes a machine from a run that has taken it down.
   const isUnderWay = run !== undefined && finding.code !== "shutdown-stuck" && !(isRecovering && isBeyondRecovery(finding.code));
-  return { command: isUnderWay ? `lightsout show ${run}` : command };
+  const action = isUnderWay ? lightsout("show", run) : command;
+  return { command: commandText(action), action };
 }
 
 const unbar: Readonly<Record<NonNullable<Symptoms["barred"]>, (machine: string) => string>> = {
@@ -100,12 +102,12 @@ const unbar: Readonly<Record<NonNullable<Symptoms["barred"]>, (machine: string) 
 };
 
 /** The order that can bring the machine back. */
-function orderFor({ code, remedy }: Finding, { isLost, machine: { bmc, mains, name }, record }: Symptoms): string | undefined {
+function orderFor({ code, remedy }: Finding, { isLost, machine: { bmc, mains, name }, record }: Symptoms): Action | undefined {
   const isSwitched = (bmc ?? mains) !== undefined;
   const canBeCut = mains !== undefined || (isSwitched && bmc?.can?.includes("off") !== false);
-  if (code === "off") return isSwitched ? `lightsout power on ${name}` : undefined;
-  if (code === "silent") return isLost && canBeCut ? `lightsout recover ${name}` : undefined;
-  if (code === "shutdown-stuck") return canBeCut ? `lightsout power cycle ${name} --hard` : undefined;
+  if (code === "off") return isSwitched ? lightsout("power on", name) : undefined;
+  if (code === "silent") return isLost && canBeCut ? lightsout("recover", name) : undefined;
+  if (code === "shutdown-stuck") return canBeCut ? lightsout("power cycle", name, "--hard") : undefined;
   const isReached = canBeCut || record?.os?.talos === "ours";
-  return remedy && remedy.level !== "hands" && isReached ? `lightsout repair ${name}` : undefined;
+  return remedy && remedy.level !== "hands" && isReached ? lightsout("repair", name) : undefined;
 }

@@ -1,4 +1,4 @@
-import { byHand, byPlace, type Found, patienceMs, shellWord } from "#events";
+import { byHand, groupByPlace, lightsout, type Problem, patienceMs } from "#events";
 import type { Ports } from "../define.ts";
 import { type Fleet, isAwake, whyNotWoken } from "../fleet/fleet.ts";
 import { isRecent, wornBy } from "../fleet/records.ts";
@@ -9,45 +9,56 @@ import { heldCauses, wattsBudgetOf } from "./up.ts";
 type Judging = Pick<Ports, "policy" | "scheduling">;
 
 /** What scaling needs a person for. */
-export function findInCapacity(fleet: Fleet, ports: Judging): Found[] {
+export function findInCapacity(fleet: Fleet, ports: Judging): Problem[] {
   const { demands, load, members, now, pools } = fleet;
   if (!load) {
     const what = "Lightsout cannot read the cluster's pods, so no machine wakes or sleeps";
-    return [{ id: "capacity", severity: "normal", what, machines: [], commands: ["lightsout doctor"], afterMs: patienceMs }];
+    return [{ kind: "capacity", severity: "normal", what, machines: [], commands: [lightsout("doctor")], afterMs: patienceMs }];
   }
   const podOf = new Map(load.pending.map(({ name, workload }) => [workload, name]));
-  const stopped = [...demands.values()].flatMap(({ cause, failed = [], stopped }): Found[] => {
+  const stopped = [...demands.values()].flatMap(({ cause, failed = [], stopped }): Problem[] => {
     const pod = podOf.get(cause);
     if (!stopped || (stopped.shapes && pod === undefined)) return [];
     const machines = failed.map(({ machine }) => machine);
-    const subjects = stopped.shapes ? [`pod ${pod}`] : machines;
-    const commands = [...subjects.map((subject) => `lightsout why ${subject}`), `lightsout scale retry ${shellWord(cause, "last")}`];
+    const explain = stopped.shapes ? [lightsout("why pod", pod)] : machines.map((machine) => lightsout("why", machine));
+    const commands = [...explain, lightsout("scale retry", cause)];
     const severity = !stopped.shapes && pod !== undefined ? "urgent" : "normal";
     const hands = stopped.shapes ? "Find out what the scheduler has against the woken machines" : "Mend what has made the wakes fail";
     return [
-      { id: `demand/${cause}`, severity, what: `No more machines are woken for ${cause}`, why: stopped.why, hands, machines, commands },
+      {
+        kind: "demand",
+        subject: cause,
+        severity,
+        what: `No more machines are woken for ${cause}`,
+        why: stopped.why,
+        hands,
+        machines,
+        commands,
+      },
     ];
   });
-  const short = [...pools.values()].flatMap(({ members, name, scale }): Found[] => {
+  const short = [...pools.values()].flatMap(({ members, name, scale }): Problem[] => {
     const [awake, minimum] = [members.filter(isAwake).length, scale.minAt(now)];
     if (awake >= minimum || !members.some(({ state }) => state === "asleep")) return [];
     const what = `Pool ${name} has ${awake} of ${minimum} machines awake, and its sleepers are not woken`;
-    return [{ id: `minimum/${name}`, severity: "normal", what, machines: [], commands: ["lightsout capacity"], afterMs: patienceMs }];
+    return [
+      { kind: "minimum", subject: name, severity: "normal", what, machines: [], commands: [lightsout("capacity")], afterMs: patienceMs },
+    ];
   });
   const all = [...members.values()];
   const placeOf = (name: string) => members.get(name)?.machine;
   const on = all.filter((one) => one.state === "asleep" && !one.run && !one.entry.quarantine && one.power?.state === "on");
-  const switchedOn = byPlace(
+  const switchedOn = groupByPlace(
     "sleeper-on",
     "pdu:",
     on.map(({ bootMs, name }) => ({ machine: name, bootMs })),
     placeOf,
   ).map(
-    ({ first: { bootMs, machine }, who, ...found }): Found => ({
+    ({ first: { bootMs, machine }, who, ...found }): Problem => ({
       ...found,
       severity: "normal",
       what: `${who} meant to sleep, but on and not in service: somebody may be working there`,
-      ...byHand(`Find out whether somebody works on ${machine}`, machine, `lightsout power cycle ${machine}`),
+      ...byHand(`Find out whether somebody works on ${machine}`, machine, lightsout("power cycle", machine)),
       afterMs: bootMs + patienceMs,
     }),
   );
@@ -55,13 +66,13 @@ export function findInCapacity(fleet: Fleet, ports: Judging): Found[] {
     const why = state === "serving" ? wornBy(learned, scale, now) : undefined;
     return why === undefined ? [] : { machine: name, why };
   });
-  const keptAwake = byPlace("worn", "rack", worn, placeOf).map(
-    ({ first: { machine, why }, who, ...found }): Found => ({
+  const keptAwake = groupByPlace("worn", "rack", worn, placeOf).map(
+    ({ first: { machine, why }, who, ...found }): Problem => ({
       ...found,
       severity: "news",
       what: `${who} kept awake for a day, because so many starts wear the hardware`,
       why: `${machine}: ${why}. A longer scale.idle avoids this, and a higher scale.wakesPerDay allows it`,
-      commands: ["lightsout capacity"],
+      commands: [lightsout("capacity")],
     }),
   );
   return [
@@ -77,38 +88,40 @@ export function findInCapacity(fleet: Fleet, ports: Judging): Found[] {
   ];
 }
 
-function stoppedPools({ pools }: Fleet): Found[] {
-  return [...pools.values()].flatMap(({ members, name }): Found[] => {
+function stoppedPools({ pools }: Fleet): Problem[] {
+  return [...pools.values()].flatMap(({ members, name }): Problem[] => {
     const next = members.find(({ entry, poolStopped, state }) => poolStopped && state === "asleep" && !entry.quarantine);
     if (!next) return [];
     const [what, why] = [`No more machines of pool ${name} are woken`, `${next.poolStopped}. It goes on when a wake succeeds`];
-    return [{ id: `wakes/${name}`, severity: "urgent", what, why, machines: [], commands: [`lightsout wake ${next.name}`] }];
+    return [{ kind: "wakes", subject: name, severity: "urgent", what, why, machines: [], commands: [lightsout("wake", next.name)] }];
   });
 }
 
 /** A person is told after this many sleeps in a row that did not succeed. */
 const maxTries = 3;
 
-function sleepless({ members, now }: Fleet): Found[] {
+function sleepless({ members, now }: Fleet): Problem[] {
   const found = [...members.values()].flatMap(({ learned: { backoff, sleep }, name }) =>
     backoff?.of === "sleep" && (backoff.times ?? 1) >= maxTries && isRecent(backoff, now) && !sleep?.off
       ? { machine: name, why: backoff.why }
       : [],
   );
-  return byPlace("sleepless", "rack", found, (name) => members.get(name)?.machine).map(({ first: { machine, why }, who, ...rest }) => ({
-    ...rest,
-    severity: "normal",
-    what: `${who} idle, but cannot fall asleep`,
-    why: `${machine}: ${why}`,
-    commands: [`lightsout why ${machine}`, `lightsout sleep ${machine}`],
-  }));
+  return groupByPlace("sleepless", "rack", found, (name) => members.get(name)?.machine).map(
+    ({ first: { machine, why }, who, ...rest }) => ({
+      ...rest,
+      severity: "normal",
+      what: `${who} idle, but cannot fall asleep`,
+      why: `${machine}: ${why}`,
+      commands: [lightsout("why", machine), lightsout("sleep", machine)],
+    }),
+  );
 }
 
 /** Each shape is compared with each sleeper, so only this many are. */
 const maxShapes = 50;
 
 /** Finds a pod for which nothing wakes although a sleeper fits. Leaves out causes and sleepers that have an entry of their own. */
-function blockedPods(fleet: Fleet, { policy, scheduling }: Judging): Found[] {
+function blockedPods(fleet: Fleet, { policy, scheduling }: Judging): Problem[] {
   const { demands, load, members, now, wakes } = fleet;
   const handled = new Set([...heldCauses(fleet).keys(), ...Object.values(wakes).flatMap(({ causes }) => causes)]);
   const waiting = load?.pending.filter(({ workload }) => demands.has(workload) && !handled.has(workload)) ?? [];
@@ -124,8 +137,8 @@ function blockedPods(fleet: Fleet, { policy, scheduling }: Judging): Found[] {
     const block = pod && (whyNotWoken(member, now) ?? budget(name));
     if (!pod || !block) continue;
     const [what, why] = ["Pods wait for a sleeping machine that may not be woken", `${pod.name} fits on ${name}, but ${block}`];
-    const commands = [`lightsout why pod ${pod.name}`];
-    return [{ id: "blocked-pods", severity: "normal", what, why, machines: [name], commands, afterMs: patienceMs }];
+    const commands = [lightsout("why pod", pod.name)];
+    return [{ kind: "blocked-pods", severity: "normal", what, why, machines: [name], commands, afterMs: patienceMs }];
   }
   return [];
 }

@@ -1,4 +1,4 @@
-import { byPlace, type Found, humanDuration, patienceMs } from "#events";
+import { groupByPlace, humanDuration, lightsout, type Problem, patienceMs } from "#events";
 import { type Fleet, isAwake, type Member, waitsForPerson, whyNotWoken } from "../fleet/fleet.ts";
 import { type Demand, dayMs, openRequests, type Times } from "../fleet/records.ts";
 import { isBootMeasured } from "./arrival.ts";
@@ -51,20 +51,20 @@ export function orderedText(member: Member, times: Times, now: number): string {
 }
 
 /** The timed wakes that are due and do not happen. A quarantine and a question have entries of their own. */
-export function findMissedWakes({ demands, members, now }: Fleet): Found[] {
+export function findMissedWakes({ demands, members, now }: Fleet): Problem[] {
   const due = new Map(timedWakes(demands, now).flatMap(({ at, from, machine }) => (from <= now ? [[machine, at]] : [])));
   const missed = [...due].flatMap(([machine, at]) => {
     const member = members.get(machine);
     if (!member || isAwake(member) || member.entry.quarantine || waitsForPerson(member.run)) return [];
     return { machine, at, why: whyNotWoken(member, now) };
   });
-  return byPlace("timed-wake", "rack", missed, (name) => members.get(name)?.machine).map(
+  return groupByPlace("timed-wake", "rack", missed, (name) => members.get(name)?.machine).map(
     ({ first: { at, machine, why }, who, ...rest }) => ({
       ...rest,
       severity: "normal",
       what: `${who} not in service, although a timed wake is due`,
       why: `${machine} is wanted from ${iso(at)}${why === undefined ? "" : `, but ${why}`}`,
-      commands: ["lightsout capacity", `lightsout wake ${machine} --cancel`],
+      commands: [lightsout("capacity"), lightsout("wake", machine, "--cancel")],
       afterMs: patienceMs,
     }),
   );
@@ -81,18 +81,18 @@ export function afterPeriod(demand: Demand, { members, now }: Fleet): Demand | u
 }
 
 /** The timed wakes whose whole period has passed while their machine slept. */
-export function findSleptThrough({ demands, members }: Fleet): Found[] {
+export function findSleptThrough({ demands, members }: Fleet): Problem[] {
   const missed = [...demands.values()].flatMap(({ request }) =>
     request?.missedAt && request.at && request.machine ? { machine: request.machine, at: request.at, until: request.until } : [],
   );
   const latest = new Map(missed.toSorted((a, b) => a.at - b.at).map((one) => [one.machine, one]));
-  return byPlace("slept-through", "rack", [...latest.values()], (name) => members.get(name)?.machine).map(
+  return groupByPlace("slept-through", "rack", [...latest.values()], (name) => members.get(name)?.machine).map(
     ({ first: { at, machine, until }, who, ...rest }) => ({
       ...rest,
       severity: "news",
       what: `${who} still asleep after a timed wake`,
       why: `${machine} was wanted from ${iso(at)} until ${iso(until)}, but Lightsout was down or could not wake it`,
-      commands: [`lightsout why ${machine}`],
+      commands: [lightsout("why", machine)],
     }),
   );
 }

@@ -1,4 +1,4 @@
-import { listed, type NewEntry } from "#events";
+import { lightsout, listed, type Problem } from "#events";
 import { outageText, readingText, type UpsSeen } from "../rules/battery.ts";
 import { announcesShutdown, dischargeRemedy, doubtOf } from "../rules/ups-status.ts";
 import type { Stuck } from "./orders.ts";
@@ -7,16 +7,17 @@ const unreadMs = 120_000;
 const flickerMs = 30_000;
 
 /** What people must know about a UPS. A flicker and a single missed reading are left out. */
-export function entriesOfUps(seen: UpsSeen, now: number): NewEntry[] {
+export function problemsOfUps(seen: UpsSeen, now: number): Problem[] {
   const { at = 0, discharge, name, on, outage, reading } = seen;
   const evidence = reading ? readingText(reading) : (seen.why ?? "");
   const doubt = reading && doubtOf(reading);
   const about = {
-    id: `ups/${name}`,
+    kind: "ups",
+    subject: name,
     machines: [],
-    commands: ["lightsout doctor"],
+    commands: [lightsout("doctor")],
     why: doubt ? `${evidence}: ${doubt.why}. ${doubt.remedy}` : evidence,
-  };
+  } as const;
   if (discharge?.isDraining) {
     const what = `The battery of UPS ${name} is running down although it reports mains: no stage begins`;
     return [{ ...about, severity: "urgent", what, why: `${evidence}. If mains has failed, ${dischargeRemedy}` }];
@@ -33,7 +34,7 @@ export function entriesOfUps(seen: UpsSeen, now: number): NewEntry[] {
 }
 
 /** One entry for all machines that are not shut down, or not brought back. */
-export function entriesOfStuck(way: "off" | "back", stuck: readonly Stuck[]): NewEntry[] {
+export function problemsOfStuck(way: "off" | "back", stuck: readonly Stuck[]): Problem[] {
   const [first] = stuck;
   if (!first) return [];
   const machines = stuck.map(({ machine }) => machine);
@@ -41,13 +42,13 @@ export function entriesOfStuck(way: "off" | "back", stuck: readonly Stuck[]): Ne
     way === "off" ? "The battery is running down, and these machines are not off" : "Mains is back, but these machines have not come back";
   return [
     {
-      id: `battery-${way}`,
+      kind: `battery-${way}`,
       severity: "urgent",
       what: `${what}: ${listed(machines)}`,
       why: `${first.machine}: ${first.why}`,
       machines,
       hands: way === "off" ? "Shut them down, or restore mains" : "Look at their consoles, and switch them on",
-      commands: [`lightsout why ${first.machine}`],
+      commands: [lightsout("why", first.machine)],
     },
   ];
 }

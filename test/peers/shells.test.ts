@@ -8,7 +8,8 @@ import fc from "fast-check";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { readWords } from "#adapters/cli/typed-line.ts";
 import { shellWord } from "#events";
-import { releaseCommand } from "#events/settings.ts";
+import { releaseHold } from "#events/attention/advice.ts";
+import { commandText } from "#events/attention/command.ts";
 import { createRig } from "#test/adapters/cli/rig.ts";
 import { peer } from "./peer.ts";
 
@@ -76,7 +77,7 @@ describe.for([
     const { env, folder } = createFolder();
     const values = [...sample(1000), "", "a\nb", "a\tb"];
     const lines = values.flatMap((value) => [
-      releaseCommand({ scope: "rack", name: value }),
+      commandText(releaseHold({ scope: "rack", name: value })),
       `lightsout ${shellWord(value)} ${shellWord(value, "path")}`,
     ]);
     const words = values.flatMap((value) =>

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { type Diagnosis, diagnosisCodes, evidenceSources } from "#adapters/operator/diagnosis.ts";
+import { action } from "./action.ts";
 import { component, rows } from "./component.ts";
 import { timestamp } from "./run.ts";
 
@@ -18,7 +19,11 @@ export const diagnosis = component<Diagnosis>()(
       since: timestamp,
       lasting: z.boolean().describe("false while the trouble is short and may pass"),
       evidence: rows({ source: z.enum(evidenceSources), at: timestamp, text: z.string() }),
-      next: z.strictObject({ command: text.describe("a command that is accepted now"), hands: text.describe("what a person must do") }),
+      next: z.strictObject({
+        command: text.describe("a command that is accepted now"),
+        action: action.exactOptional().describe("the same command, as data"),
+        hands: text.describe("what a person must do"),
+      }),
       remedy: z
         .union([
           z.strictObject({ level: z.literal("restart"), service: z.string() }),

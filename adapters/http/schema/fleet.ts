@@ -1,6 +1,7 @@
 import { z } from "zod";
 import type { Accepted, AttentionEntry } from "#events";
 import type { ArmRow, DeadLetter, Health, Hold, MachineProblems, Outage, Question, Scorecard, Snapshot } from "../../operator/port.ts";
+import { action } from "./action.ts";
 import { sleepShadow } from "./capacity.ts";
 import { component } from "./component.ts";
 import { timestamp, verdict } from "./run.ts";
@@ -51,10 +52,7 @@ export const attentionEntry = component<AttentionEntry>()(
       run: z.string().exactOptional().describe("the run that waits for an answer"),
       hands: z.string().exactOptional().describe("what a person must do outside Lightsout, because no command helps before that"),
       commands: z.array(z.string()).describe("what to type, the likeliest first"),
-      actions: z
-        .array(z.strictObject({ verb: z.string(), target: z.string().exactOptional(), args: z.array(z.string()).exactOptional() }))
-        .exactOptional()
-        .describe("the lightsout commands among them, as data"),
+      actions: z.array(action).exactOptional().describe("the lightsout commands among them, as data"),
       since: timestamp,
     })
     .describe("something that needs a person; it ends with its cause"),

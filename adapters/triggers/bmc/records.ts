@@ -1,4 +1,14 @@
-import { alertsKey, byPlace, encodeToken, type Found, listed, type Place, type RuntimeContext, type Source } from "#events";
+import {
+  alertsKey,
+  encodeToken,
+  groupByPlace,
+  lightsout,
+  listed,
+  type Place,
+  type Problem,
+  type ProblemSource,
+  type RuntimeContext,
+} from "#events";
 
 /** A machine whose BMC may hold a subscription of ours. Written to the bucket `seen` before one is created, and deleted after it is gone. */
 export interface Subscribed {
@@ -38,33 +48,36 @@ const listedMs = 24 * 3_600_000;
 
 /** Finds the alerts of the last day, and the subscriptions that cannot be kept. */
 export const findInBmcEvents =
-  (runtime: Pick<RuntimeContext, "clock" | "picture">, placeOf: (machine: string) => Place | undefined): Source =>
+  (runtime: Pick<RuntimeContext, "clock" | "picture">, placeOf: (machine: string) => Place | undefined): ProblemSource =>
   async () => {
     const subscribed = (await allSubscribed(runtime)).filter(({ machine }) => placeOf(machine));
     const seen = await runtime.picture.records<BmcAlerts>("seen");
-    const ofSeverity = (severity: BmcAlert["severity"]): Found[] => {
+    const ofSeverity = (severity: BmcAlert["severity"]): Problem[] => {
       const counts = (alert: BmcAlert) => alert.severity === severity && runtime.clock.now() - alert.at < listedMs;
       const found = subscribed.flatMap(({ machine }) => {
         const alerts = seen.get(alertsKey(machine))?.value.alerts.filter(counts) ?? [];
         return alerts.length === 0 ? [] : { machine, messages: [...new Set(alerts.map(({ message }) => message).toReversed())] };
       });
-      return byPlace(`bmc-${severity}`, "pdu:", found, placeOf).map(({ first, id, machines }) => ({
-        ...{ id, machines, severity: severity === "critical" ? "normal" : "news" },
+      return groupByPlace(`bmc-${severity}` as const, "pdu:", found, placeOf).map(({ first, kind, subject, machines }) => ({
+        kind,
+        subject,
+        machines,
+        severity: severity === "critical" ? "normal" : "news",
         what:
           machines.length === 1
             ? `The BMC of ${first.machine} reports (${severity}): ${first.messages[0]}`
             : `The BMCs of ${listed(machines)} report ${severity === "critical" ? "critical events" : "warnings"}`,
         ...(machines.length + first.messages.length > 2 && { why: `${first.machine}, newest first: ${first.messages.join(" · ")}` }),
-        commands: [`lightsout why ${first.machine}`, `lightsout identify ${first.machine}`],
+        commands: [lightsout("why", first.machine), lightsout("identify", first.machine)],
       }));
     };
     return [...ofSeverity("critical"), ...ofSeverity("warning"), ...ofTroubles(subscribed.filter(({ trouble }) => trouble))];
   };
 
-function ofTroubles(troubled: readonly Subscribed[]): Found[] {
+function ofTroubles(troubled: readonly Subscribed[]): Problem[] {
   const why = troubled[0]?.trouble;
   if (why === undefined) return [];
   const machines = troubled.map(({ machine }) => machine);
   const what = `The event subscription of ${listed(machines)} is not as configured, so warnings of the BMC may be missed`;
-  return [{ id: "bmc-subscriptions", severity: "normal", what, why, machines, commands: ["lightsout doctor"], afterMs: 5 * 60_000 }];
+  return [{ kind: "bmc-subscriptions", severity: "normal", what, why, machines, commands: [lightsout("doctor")], afterMs: 5 * 60_000 }];
 }

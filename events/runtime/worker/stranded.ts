@@ -1,3 +1,6 @@
+import { commandText, lightsout } from "../../attention/command.ts";
+import { problemId } from "../../attention/problem.ts";
+import { renderProblem } from "../../attention/render.ts";
 import { runCancelRequested, runResumeRequested } from "../../catalogue/operator.ts";
 import { runSuperseded } from "../../catalogue/run.ts";
 import { createJournal, type Fact, isFinished } from "../../journal.ts";
@@ -10,7 +13,7 @@ import type { StoredRun } from "./active-runs.ts";
 import { searchEveryMs } from "./orphan-scan.ts";
 import { summaryFromJournal } from "./run-index.ts";
 
-const attentionId = (run: string) => `stranded/${run}`;
+const attentionId = (run: string) => problemId({ kind: "stranded", subject: run });
 
 /**
  * Handles a run that has no worker and that this worker cannot execute, because the run's function was removed or belongs to another
@@ -33,21 +36,24 @@ export async function handleStranded(
   const end = isFinished(entries) ? undefined : await requestedFinish(runtime, name, position);
   if (!isFinished(entries) && !end) {
     const { clock } = runtime;
-    const command = `lightsout cancel ${run}`;
+    const command = lightsout("cancel", run);
     const nextWake = new Date(clock.now() + searchEveryMs).toISOString();
-    const shown = `no worker can take it: ${why}. To end it: ${command}`;
+    const shown = `no worker can take it: ${why}. To end it: ${commandText(command)}`;
     await runs.set(run, (before) => {
       const { behind: _, guard: __, ...rest } = before;
       return { ...rest, status: "waiting", reason: shown, nextWake };
     });
-    await runtime.attention.raise({
-      id: attentionId(run),
-      severity: "normal",
-      what: `${id} of ${key} cannot go on: ${why}`,
-      machines: [key],
-      run,
-      commands: [command],
-    });
+    await runtime.attention.raise(
+      renderProblem({
+        kind: "stranded",
+        subject: run,
+        severity: "normal",
+        what: `${id} of ${key} cannot go on: ${why}`,
+        machines: [key],
+        run,
+        commands: [command],
+      }),
+    );
     return;
   }
   const { clock, store } = runtime;

@@ -64,10 +64,10 @@ export const markOfEntry = ({ run, severity }: AttentionEntry): Mark => (run ? "
 
 /** Something that needs a person, with its commands. */
 export function attentionLine(entry: AttentionEntry): Line {
-  const { commands, hands, id, machines, run, since, what, why } = entry;
+  const { actions, commands, hands, id, machines, run, since, what, why } = entry;
   const toMachines = machines.length > 1 ? `#/machines?${new URLSearchParams({ about: id })}` : machines[0] && toMachine(machines[0]);
   const to = run ? toRun(run) : toMachines;
-  const revives = commands.includes(`lightsout revive ${machines[0]}`);
+  const revives = actions?.some(({ args, target, verb }) => verb === "revive" && target === machines[0] && !args);
   const below = html`${why}${hands && html`<p>By hand: ${hands}</p>`}${commands.map((command) => html`<code>${command}</code>`)}`;
   return {
     key: id,

@@ -1,0 +1,61 @@
+import type { RunSummary } from "../runs.ts";
+import { withObstacles } from "./advice.ts";
+import { type Coverage, type Diagnoses, type MergedProblem, uncoveredProblems, withDiagnoses } from "./diagnosed.ts";
+import { traitsOf } from "./kinds.ts";
+import { type Problem, severities } from "./problem.ts";
+import type { SiteRecords } from "./site.ts";
+
+/** Everything that is known at one moment. */
+export interface MergeInput {
+  /** The problems that have lasted long enough to be listed. */
+  readonly due: readonly Problem[];
+  /** The problems that have not. */
+  readonly pending: readonly Problem[];
+  /** Entries that are listed unchanged, such as a site's own. */
+  readonly plain: readonly Coverage[];
+  readonly diagnoses: Diagnoses;
+  /** Absent until the store was read once. */
+  readonly site?: SiteRecords | undefined;
+  /** The runs that were refused lately. */
+  readonly refused: readonly RunSummary[];
+}
+
+/** The problems as people should see them. */
+export interface Merged {
+  /** What becomes of each due problem. A symptom of another problem is missing. */
+  readonly reported: ReadonlyMap<Problem, MergedProblem>;
+  /** The diagnoses that no other problem covers. */
+  readonly diagnosed: readonly MergedProblem[];
+}
+
+/** Drops symptoms, adds each machine's diagnosis once, and puts the advice first that works now. Reads nothing. */
+export function mergeProblems({ diagnoses, pending, plain, site, ...input }: MergeInput): Merged {
+  const isSymptom = symptomsOf([...input.due, ...plain]);
+  const due = input.due.filter((problem) => !isSymptom(problem));
+  const refused = Map.groupBy(input.refused, ({ key }) => key);
+  const advise = (problem: MergedProblem): MergedProblem => (site ? withObstacles(problem, site, refused) : problem);
+  const uncovered = uncoveredProblems(diagnoses, { due, pending, plain });
+  return {
+    reported: new Map(due.map((problem) => [problem, advise(withDiagnoses(problem, diagnoses))])),
+    diagnosed: uncovered.filter((problem) => !isSymptom(problem)).map(advise),
+  };
+}
+
+/** Returns a test for whether the given problems explain another, according to `explains` in the table of kinds. */
+function symptomsOf(problems: readonly Coverage[]): (problem: MergedProblem) => boolean {
+  const keyOf = (kind: string, severity: string, machine = ""): string => `${kind} ${severity} ${machine}`;
+  const explained = new Set<string>();
+  for (const { kind, machines, severity } of problems) {
+    for (const symptom of traitsOf(kind).explains ?? []) {
+      for (const level of severities.slice(severities.indexOf(severity))) {
+        if (machines.length === 0) explained.add(keyOf(symptom, level));
+        for (const machine of machines) explained.add(keyOf(symptom, level, machine));
+      }
+    }
+  }
+  return ({ kind, machines, severity, urgentFor = [] }) => {
+    const level = urgentFor.length > 0 ? "urgent" : severity;
+    if (explained.has(keyOf(kind, level))) return true;
+    return machines.length > 0 && machines.every((machine) => explained.has(keyOf(kind, level, machine)));
+  };
+}
