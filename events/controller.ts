@@ -1,4 +1,4 @@
-import type { Found } from "./attention/site.ts";
+import type { ProblemSource } from "./attention/problem.ts";
 import { type Attempt, type ControllerHealth, createMonitor, registerController } from "./controller-health.ts";
 import { explain } from "./errors.ts";
 import { isLeader } from "./leader.ts";
@@ -6,8 +6,6 @@ import { forEachConcurrently, jittered } from "./loops.ts";
 import type { RuntimeContext } from "./runtime/context.ts";
 import { createControl } from "./runtime/control.ts";
 import type { Stop } from "./store.ts";
-
-type Source = () => Promise<readonly Found[]>;
 
 /** Ends what `watch` or `lead` has started. */
 type Release = () => unknown;
@@ -49,7 +47,7 @@ export interface Controller {
   /** Whether an error is another system's outage that has its own problem. It is logged and retried, but not listed again. */
   isOutage?(error: unknown): boolean;
   /** What needs a person now. Only the leader's is called. */
-  readonly problems?: Source;
+  readonly problems?: ProblemSource;
 }
 
 /** What the runner offers to a controller. */
@@ -80,7 +78,7 @@ export interface RunningController extends Stop {
   /** Resolves after the first attempt at `watch`. */
   readonly started: Promise<unknown>;
   /** The controller's `problems`, monitored like its rounds. */
-  readonly problems: Source | undefined;
+  readonly problems: ProblemSource | undefined;
   health(): ControllerHealth;
 }
 
@@ -175,7 +173,8 @@ export function runController(runtime: ControllerRuntime, controller: Controller
   const { problems } = controller;
   return Object.assign(stop, {
     started: Promise.resolve(started),
-    problems: problems && ((): ReturnType<Source> => monitor.run("problems", () => problems(), problemsLimitMinutes).catch(throwRecorded)),
+    problems:
+      problems && ((): ReturnType<ProblemSource> => monitor.run("problems", () => problems(), problemsLimitMinutes).catch(throwRecorded)),
     health,
   });
 }

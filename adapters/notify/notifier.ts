@@ -1,4 +1,4 @@
-import { type Controller, controllerHealth, type Found, patienceMs, type Round, type Stop } from "#events";
+import { type Controller, controllerHealth, lightsout, type Problem, patienceMs, type Round, type Stop } from "#events";
 import { type Audience, recipientsOf } from "./audience.ts";
 import type { NotifierContext } from "./context.ts";
 import { createDelivery, type Delivery } from "./delivery.ts";
@@ -46,7 +46,7 @@ export function notifierController(context: NotifierContext, everyMs = 5000): Co
 interface Leading {
   readonly stop: Stop;
   reconcile(round: Round): Promise<number | undefined>;
-  troubles(): readonly Found[];
+  troubles(): readonly Problem[];
 }
 
 /** The work of the leader: it updates the matters, delivers them, and listens for answers. */
@@ -112,8 +112,19 @@ function createDeliveries(context: NotifierContext, matters: Matters, stop: Abor
   return { audience, deliveries };
 }
 
-function entriesOf([what, why]: readonly [string, string | undefined]): Found[] {
+function entriesOf([what, why]: readonly [string, string | undefined]): Problem[] {
   if (why === undefined) return [];
-  const commands = ["lightsout notify test"];
-  return [{ id: `notify/${what}`, severity: "normal", what: `Lightsout cannot ${what}`, why, machines: [], commands, afterMs: patienceMs }];
+  const commands = [lightsout("notify test")];
+  return [
+    {
+      kind: "notify",
+      subject: what,
+      severity: "normal",
+      what: `Lightsout cannot ${what}`,
+      why,
+      machines: [],
+      commands,
+      afterMs: patienceMs,
+    },
+  ];
 }

@@ -11,7 +11,16 @@ import { silencesController } from "#adapters/triggers/silences.ts";
 import { findUnusable } from "#adapters/triggers/unusable.ts";
 import { createWebhookReceiver } from "#adapters/triggers/webhook.ts";
 import { webhookKey } from "#adapters/webhook-signature.ts";
-import { type Clock, type EventDefinition, LightsoutError, runController, type Source, type Stop, systemClock, type Worker } from "#events";
+import {
+  type Clock,
+  type EventDefinition,
+  LightsoutError,
+  type ProblemSource,
+  runController,
+  type Stop,
+  systemClock,
+  type Worker,
+} from "#events";
 import type { Finding } from "../schema/problem.ts";
 import { eventProblems, type TriggersConfig } from "../schema/triggers.ts";
 import { ingressName } from "./ingress.ts";
@@ -64,7 +73,7 @@ export function watchAlerts(
   config: TriggersConfig,
   { inventory, readinessOf, worker: { runtime } }: Site,
   started: (stop: Stop) => void,
-): Source {
+): ProblemSource {
   if (!config.alertmanager) return async () => [];
   const silences = openSilences(config, runtime.site);
   if (!silences) return () => findUnusable(runtime);

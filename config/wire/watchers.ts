@@ -15,10 +15,10 @@ import {
   type Incident,
   isDeviceFailure,
   milliseconds,
+  type ProblemSource,
   type RuntimeContext,
   roundsController,
   runController,
-  type Source,
   type Stop,
   shareOf,
   type Worker,
@@ -55,7 +55,7 @@ interface WatcherOptions {
   /** Why a newer configuration is not in use. */
   readonly refused: () => RefusedConfig | undefined;
   /** Other causes that need a person. */
-  readonly sources?: Readonly<Record<string, Source>>;
+  readonly sources?: Readonly<Record<string, ProblemSource>>;
   /** Absent if nobody is notified. */
   readonly notifier?: Controller | undefined;
   /** Lets a test change a controller, or leave it out. */
@@ -144,18 +144,18 @@ export async function startWatchers(config: Config, options: WatcherOptions): Pr
   const attention = attentionController({
     runtime,
     placeOf: finderOf(ports.inventory),
-    sources,
-    diagnose: findSick({ runtime, ports }, isCovered),
+    problems: sources,
+    diagnoses: findSick({ runtime, ports }),
     isCovered,
     nodes: () => ports.cluster.seen()?.nodes,
-    own: () => refusedConfiguration(refused()),
+    ownProblems: () => refusedConfiguration(refused()),
   });
   await start({ controller: attention, outlivesWorker: true });
   return { readNow: power.readNow };
 }
 
 /** The sources of problems that need no loop of their own. */
-function otherSources(config: Config, options: WatcherOptions): Record<string, Source> {
+function otherSources(config: Config, options: WatcherOptions): Record<string, ProblemSource> {
   const { ports } = options;
   const { runtime } = options.worker;
   const placeOf = finderOf(ports.inventory);

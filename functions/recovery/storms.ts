@@ -1,6 +1,6 @@
 import type { Cluster, Picture } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
-import { type Controller, createStorms, type RuntimeContext, type Storm } from "#events";
+import { type Controller, createStorms, lightsout, type Problem, problemId, type RuntimeContext, renderProblem, type Storm } from "#events";
 import { fleet, inCommon, nextStorms, type Outage, type StormLimits, stormsIn } from "../rules/storms.ts";
 import { areSeveralUnknown, fromPicture, readCutOff, readStorms } from "./outage.ts";
 
@@ -38,7 +38,7 @@ export function stormsController(options: {
     // Report to people before writing the storms: if this worker dies in between, another one reports them again.
     const reported = reportedOf(after);
     for (const { group } of [...before, ...after]) if (!reported.some((storm) => storm.group === group)) await attention.end(idOf(group));
-    for (const storm of reported) await attention.raise(entryOf(storm, outage, limits));
+    for (const storm of reported) await attention.raise(renderProblem(problemOf(storm, outage, limits)));
     mayHoldStorms = (await storms.change(next)).length > 0;
   };
 
@@ -61,7 +61,7 @@ export function stormsController(options: {
   };
 }
 
-const idOf = (group: string) => `storm/${group}`;
+const idOf = (group: string) => problemId({ kind: "storm", subject: group });
 
 /** One entry for one outage: a storm of the whole fleet is not reported again for each switch. */
 const reportedOf = (storms: readonly Storm[]): readonly Storm[] => {
@@ -69,7 +69,7 @@ const reportedOf = (storms: readonly Storm[]): readonly Storm[] => {
   return ofFleet.length > 0 ? ofFleet : storms;
 };
 
-function entryOf({ calm, group }: Storm, outage: Outage, { cooldownMs }: StormLimits) {
+function problemOf({ calm, group }: Storm, outage: Outage, { cooldownMs }: StormLimits): Problem {
   const within = ({ domains }: Outage["lost"][number]) => group === fleet || domains.includes(group);
   const lost = outage.lost.filter(within);
   const of = outage.meant.filter(within).length;
@@ -78,8 +78,9 @@ function entryOf({ calm, group }: Storm, outage: Outage, { cooldownMs }: StormLi
   );
   const until = calm === undefined ? undefined : new Date(Date.parse(calm) + cooldownMs).toISOString();
   return {
-    id: idOf(group),
-    severity: until === undefined ? ("urgent" as const) : ("normal" as const),
+    kind: "storm",
+    subject: group,
+    severity: until === undefined ? "urgent" : "normal",
     what:
       until === undefined
         ? `${lost.length} of ${of} machines of ${group} are lost at once: suspect the network, not the machines. No recovery begins`
@@ -88,8 +89,8 @@ function entryOf({ calm, group }: Storm, outage: Outage, { cooldownMs }: StormLi
     machines: lost.map(({ name }) => name),
     ...(until === undefined && { hands: "Check the switches and the power that these machines share" }),
     commands: [
-      "lightsout recover",
-      ...lost.slice(0, 1).flatMap(({ name }) => [`lightsout recover ${name}`, `lightsout hold ${name} --reason "out of service"`]),
+      lightsout("recover"),
+      ...lost.slice(0, 1).flatMap(({ name }) => [lightsout("recover", name), lightsout("hold", name, "--reason", "out of service")]),
     ],
   };
 }

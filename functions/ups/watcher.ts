@@ -4,16 +4,17 @@ import {
   explain,
   isSameJson,
   type LedgerEntry,
-  type NewEntry,
+  type Problem,
   type Round,
   type RuntimeContext,
+  renderProblem,
   type Worker,
 } from "#events";
 import type { Ports } from "../define.ts";
 import { feedsOf, type Supply, upsKey } from "../fleet/supplies.ts";
 import { nextSeen, type UpsSeen } from "../rules/battery.ts";
 import { supplyOf } from "../rules/ups-status.ts";
-import { entriesOfStuck, entriesOfUps } from "./attention.ts";
+import { problemsOfStuck, problemsOfUps } from "./attention.ts";
 import { createReturn, createShutdown } from "./sequences.ts";
 
 /** After a longer pause between two readings, nobody knows what happened in between. */
@@ -38,7 +39,7 @@ export function upsController(
   const { supplies } = ports;
   const readers = supplies.map((supply) => createReader(supply, runtime));
   const [shutDown, bringBack] = [createShutdown(worker, ports), createReturn(worker, ports)];
-  let told: readonly NewEntry[] | undefined;
+  let told: readonly Problem[] | undefined;
 
   const reconcile = async ({ signal }: Round): Promise<void> => {
     const seen = await Promise.all(readers.map((read) => read(signal)));
@@ -46,11 +47,11 @@ export function upsController(
     const storage = new Set(capacity.get(storageKey)?.value);
     const round = { seen, ledger, storage, feedsOf: (machine: string) => feedsOf(machine, supplies, seen) };
     const entries = [
-      ...seen.flatMap((one) => entriesOfUps(one, clock.now())),
-      ...entriesOfStuck("off", await shutDown(round)),
-      ...entriesOfStuck("back", await bringBack(round)),
+      ...seen.flatMap((one) => problemsOfUps(one, clock.now())),
+      ...problemsOfStuck("off", await shutDown(round)),
+      ...problemsOfStuck("back", await bringBack(round)),
     ];
-    if (!told || !isSameJson(told, entries)) await attention.sync("ups", entries);
+    if (!told || !isSameJson(told, entries)) await attention.sync("ups", entries.map(renderProblem));
     told = entries;
   };
   return {

@@ -23,7 +23,7 @@ async function watched(
   const stops = [
     await world.ports.cluster.watch(saw),
     runController(runtime, powerController({ power: world.ports.power, machines: () => rack, runtime })),
-    keepAttention({ runtime, placeOf, sources: { cluster: find }, own: () => [] }),
+    keepAttention({ runtime, placeOf, problems: { cluster: find }, own: () => [] }),
   ];
   onTestFinished(async () => {
     for (const stop of stops) await stop();

@@ -37,7 +37,7 @@ async function start({ machines = workers, propose = true, ...options } = {}) {
       other,
       await ports.cluster.watch(() => undefined),
       runController(runtime, talosController({ talos: ports.talos, machines: () => names, runtime, configs: ports.configs })),
-      keepAttention({ runtime, placeOf: finderOf(ports.inventory), sources: { drift: one.problems }, own: () => [] }),
+      keepAttention({ runtime, placeOf: finderOf(ports.inventory), problems: { drift: one.problems }, own: () => [] }),
     );
   };
   await restart();

@@ -1,4 +1,14 @@
-import { type Clock, type Controller, createPause, explain, forEachConcurrently, type Round, type RuntimeContext } from "#events";
+import {
+  type Clock,
+  type Controller,
+  createPause,
+  explain,
+  forEachConcurrently,
+  lightsout,
+  type Round,
+  type RuntimeContext,
+  renderProblem,
+} from "#events";
 import type { OperatorApi } from "../../operator/port.ts";
 import { raceAbort } from "../../race-abort.ts";
 import { type Broker, type Connection, withBroker } from "./broker.ts";
@@ -189,8 +199,8 @@ function createReport({ attention, broker, clock, log }: BridgeOptions) {
       mayBeListed = true;
       if (clock.mono() - workedAt < reportAfterMs) return;
       const what = "Home Assistant gets no states from Lightsout, and its buttons may not work";
-      const entry = { id: "mqtt", severity: "normal", what, why, machines: [], commands: ["lightsout doctor"] } as const;
-      await attention.sync("mqtt", [entry]);
+      const problem = { kind: "mqtt", severity: "normal", what, why, machines: [], commands: [lightsout("doctor")] } as const;
+      await attention.sync("mqtt", [renderProblem(problem)]);
     },
   };
 }
