@@ -5,6 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import type { TalosMachines } from "#adapters/os/port.ts";
 import type { Snapshots } from "#adapters/snapshots/port.ts";
 import { expiringLogins, missingSnapshots, refusedConfiguration } from "#config/wire/attention.ts";
+import { lightsout } from "#events";
 import { createFakeTime } from "#events/testing/mod.ts";
 import { kubeconfig } from "#test/lab/kube-api.ts";
 import { createLabCertificate } from "#test/lab/kube-cert.ts";
@@ -21,10 +22,10 @@ test("a missing snapshot needs a person until this site has one", async () => {
   // Nothing was due since it began.
   expect(await find()).toEqual([]);
   await clock.sleep(30 * hourMs);
-  expect(await find()).toMatchObject([{ id: "snapshots", what: "No snapshot of etcd has been taken since the start" }]);
+  expect(await find()).toMatchObject([{ kind: "snapshots", what: "No snapshot of etcd has been taken since the start" }]);
   kept.unshift({ name: "hall-2026-11-28T03-00-00Z-cp-01.db", at: clock.now() });
   await clock.sleep(2 * hourMs);
-  expect(await find()).toMatchObject([{ id: "snapshots" }]);
+  expect(await find()).toMatchObject([{ kind: "snapshots" }]);
   kept.unshift({ name: "lab-2026-11-28T05-00-00Z-cp-01.db", at: clock.now() });
   await clock.sleep(2 * hourMs);
   expect(await find()).toEqual([]);
@@ -33,10 +34,10 @@ test("a missing snapshot needs a person until this site has one", async () => {
 test("a changed configuration that cannot be used needs a person, with the reason", () => {
   expect(refusedConfiguration(undefined)).toEqual([]);
   expect(refusedConfiguration({ why: "line 3: no such key" })).toMatchObject([
-    { why: "line 3: no such key", commands: ["lightsout config check"] },
+    { why: "line 3: no such key", commands: [lightsout("config check")] },
   ]);
   expect(refusedConfiguration({ why: "it lacks 300 machines", accept: "3f9c2a77b1d0" })).toMatchObject([
-    { commands: ["lightsout config check", "lightsout config accept 3f9c2a77b1d0"] },
+    { commands: [lightsout("config check"), lightsout("config accept", "3f9c2a77b1d0")] },
   ]);
 });
 
@@ -48,11 +49,11 @@ test("a login that expires is reported a month before, and is urgent in the last
   const find = expiringLogins({ talos: { talosconfig: "talosconfig" } } as Parameters<typeof expiringLogins>[0], machines, clock);
   expect(await find()).toEqual([]);
   await clock.sleep(2 * 24 * hourMs);
-  expect(await find()).toMatchObject([{ id: "certificate/talosconfig", severity: "normal" }]);
+  expect(await find()).toMatchObject([{ kind: "certificate", subject: "talosconfig", severity: "normal" }]);
   await clock.sleep(27 * 24 * hourMs);
   expect(await find()).toMatchObject([{ severity: "urgent", hands: expect.stringContaining("config new") }]);
   await clock.sleep(3 * 24 * hourMs);
-  // `talosctl config new` needs a login that works.
+  // program("talosctl", "config", "new") needs a login that works.
   expect(await find()).toMatchObject([{ hands: expect.stringContaining("--with-secrets") }]);
   expiresAt += 365 * 24 * hourMs;
   await clock.sleep(2 * hourMs);
@@ -79,8 +80,10 @@ test.each([
   const find = expiringLogins({ cluster: { kubeconfig: file } }, {} as TalosMachines, clock);
   expect(await find()).toEqual([]);
   await clock.sleep(25 * hourMs);
-  const commands = ["lightsout init --cluster", "lightsout doctor"];
-  expect(await find()).toMatchObject([{ id: "certificate/kubeconfig", severity: "normal", hands: expect.stringMatching(hands), commands }]);
+  const commands = [lightsout("init", undefined, "--cluster"), lightsout("doctor")];
+  expect(await find()).toMatchObject([
+    { kind: "certificate", subject: "kubeconfig", severity: "normal", hands: expect.stringMatching(hands), commands },
+  ]);
   write(365);
   expect(await find()).toEqual([]);
 });

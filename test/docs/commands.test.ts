@@ -44,16 +44,10 @@ const checked: Record<string, string[]> = {
   "config/init/trust.ts": ["fingerprint"],
   "config/schema/file-access.ts": ["writers.take", "word"],
   "config/serve/heap.ts": ["factor"],
-  "events/attention/waits.ts": ["word", "one"],
   "events/runtime/run/interrupt.ts": ["name.key"],
-  "events/settings.ts": ["scope"],
-  "functions/diagnosis/attention.ts": ["nameOf(only)"],
-  "functions/drift/attention.ts": ["declared", "some", "whom"],
   "functions/etcd-bootstrap.ts": ["other"],
   "functions/fragments/component.ts": ["component"],
   "functions/guards/quorum.ts": ["holder", "command"],
-  "functions/recovery/attention.ts": ["remedy"],
-  "functions/scaling/attention.ts": ["subject"],
 };
 
 /** The values in the commands of a source file that do not pass `shellWord`. */

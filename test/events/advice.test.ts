@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { commandText, lightsout } from "#events";
 import { adviceForLoss, adviceForQuarantine, withObstacles } from "#events/attention/advice.ts";
 
 const siteWith = ({ entry = {}, isLost = false, power = {}, place = {}, isReady = false, holds = [] } = {}) => ({
@@ -10,7 +11,8 @@ const siteWith = ({ entry = {}, isLost = false, power = {}, place = {}, isReady 
   holds,
 });
 const why = "lightsout why w";
-const firstOf = ({ commands, hands }) => [commands[0], hands !== undefined];
+const textsOf = ({ commands }) => commands.map(commandText);
+const firstOf = ({ commands, hands }) => [commandText(commands[0]), hands !== undefined];
 
 test.for([
   ["nothing is in its way", "power on", {}, ["lightsout power on w", false]],
@@ -21,9 +23,9 @@ test.for([
   ["its BMC is silent", "recover", { power: { silent: {} } }, [why, true]],
   ["its BMC is silent, and it has outlets", "recover", { power: { silent: {} }, place: { mains: {} } }, ["lightsout recover w", false]],
 ])("the first offer when %s, for the order %s", ([, verb, site, expected]) => {
-  const advice = withObstacles({ commands: [`lightsout ${verb} w`] }, siteWith(site));
+  const advice = withObstacles({ commands: [lightsout(verb, "w")] }, siteWith(site));
   expect(firstOf(advice)).toEqual(expected);
-  expect(advice.commands).toContain(`lightsout ${verb} w`);
+  expect(textsOf(advice)).toContain(`lightsout ${verb} w`);
 });
 
 test.for([
@@ -38,12 +40,12 @@ test.for([
 
 test("the repair of a control plane waits for another that is lost", () => {
   const site = { ...siteWith({ place: { role: "control-plane" } }), incidents: new Map([["cp-2", {}]]), offOrSilent: [] };
-  expect(withObstacles({ commands: ["lightsout repair w"] }, site)).toMatchObject({ hands: expect.stringContaining("cp-2") });
+  expect(withObstacles({ commands: [lightsout("repair", "w")] }, site)).toMatchObject({ hands: expect.stringContaining("cp-2") });
 });
 
 test("a quarantined machine that is down gets a power cycle only if none was tried, and something can cut its power", () => {
   const advise = (after, site) => adviceForQuarantine({ machine: "w", quarantine: { after } }, siteWith(site));
-  expect(advise("os-restart").commands).toEqual(["lightsout release w", "lightsout power cycle w --hard", why]);
+  expect(textsOf(advise("os-restart"))).toEqual(["lightsout release w", "lightsout power cycle w --hard", why]);
   expect(firstOf(advise("os-restart", { place: { bmc: { can: ["on"] } } }))).toEqual([why, true]);
   expect(firstOf(advise(undefined))).toEqual([why, true]);
   expect(firstOf(advise("guard", { isReady: true }))).toEqual([why, true]);
@@ -52,10 +54,10 @@ test("a quarantined machine that is down gets a power cycle only if none was tri
 test("an order that was just refused gives way to the reason", () => {
   const outcome = { status: "refused", detail: "etcd could lose its majority" };
   const refused = new Map([["w", [{ run: "r1", status: "finished", event: { type: "repair-requested" }, outcome }]]]);
-  const adviceFor = (verb) => withObstacles({ commands: [`lightsout ${verb} w`] }, siteWith({}), refused);
+  const adviceFor = (verb) => withObstacles({ commands: [lightsout(verb, "w")] }, siteWith({}), refused);
   expect(adviceFor("repair")).toMatchObject({
     why: expect.stringContaining("majority"),
-    commands: ["lightsout show r1", "lightsout repair w"],
+    commands: [lightsout("show", "r1"), lightsout("repair", "w")],
   });
-  expect(adviceFor("power on").commands).toEqual(["lightsout power on w"]);
+  expect(textsOf(adviceFor("power on"))).toEqual(["lightsout power on w"]);
 });

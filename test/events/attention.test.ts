@@ -1,6 +1,9 @@
 import { expect, test } from "vitest";
-import { entriesOfMachines } from "#events/attention/machines.ts";
+import { renderProblem } from "#events";
+import { problemsOfMachines } from "#events/attention/machines.ts";
 import type { SiteRecords } from "#events/attention/site.ts";
+
+const entriesOfMachines = (site) => problemsOfMachines(site).map(renderProblem);
 
 const since = "2026-01-01T00:00:00.000Z";
 const silent = ["gpu-01", "gpu-02"].map((machine) => ({ machine, silent: { since, why: "no answer in 3 s" } }));

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { createApp } from "#adapters/http/mod.ts";
-import { alertsKey, createGpuRecords, openFaults, type RuntimeContext, runController } from "#events";
+import { alertsKey, commandText, createGpuRecords, openFaults, type RuntimeContext, runController } from "#events";
 import gpuDismiss from "#functions/gpu-dismiss.ts";
 import gpuFault from "#functions/gpu-fault.ts";
 import { findInGpus } from "#functions/gpus/attention.ts";
@@ -47,7 +47,8 @@ test.each(["meant to be off", "not Ready"])("a machine that is %s does not keep 
   const site = await start(["gpu", "second"].map((name) => ({ name, gpus: 4 })));
   for (const name of ["gpu", "second"]) site.world.machine(name).gpus.fail({ gpu: 2 });
   await site.clock.sleep(3 * minutes);
-  const offered = async () => (await findInGpus(site.runtime, site.ports)).map(({ commands, machines }) => [commands[0], machines.length]);
+  const offered = async () =>
+    (await findInGpus(site.runtime, site.ports)).map(({ commands, machines }) => [commandText(commands[0]), machines.length]);
   expect(await offered()).toEqual([["lightsout power cycle gpu", 2]]);
   if (state === "not Ready") site.box.host.sick = "PLEG is not healthy";
   else await site.runtime.ledger.change("gpu", (now) => ({ ...now, want: "off" }));

@@ -109,7 +109,7 @@ test("a flood of warnings makes five events an hour, hides no critical one, and 
   expect(await find()).toMatchObject([{ severity: "normal" }, { severity: "news", why: "w1, newest first: 4 · 3 · 2 · 1 · 0" }]);
   await clock.sleep(24 * 3_600_000);
   await store.kv.put("seen", subscribedKey("w2"), { machine: "w2", trouble: "no room" }, 0);
-  expect(await find()).toMatchObject([{ id: "bmc-subscriptions", machines: ["w2"], why: "no room" }]);
+  expect(await find()).toMatchObject([{ kind: "bmc-subscriptions", machines: ["w2"], why: "no room" }]);
 });
 
 test("a flood reads one BMC every ten seconds, and at most a hundred BMCs in a second", async () => {

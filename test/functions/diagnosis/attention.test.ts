@@ -2,13 +2,20 @@ import { expect, onTestFinished, test } from "vitest";
 import { machineLines } from "#adapters/cli/machine-table.ts";
 import { exposition } from "#adapters/http/metrics.ts";
 import { powerController } from "#adapters/power/watcher.ts";
-import { holdRequested, runController } from "#events";
+import { holdRequested, lightsout, renderProblem, runController } from "#events";
+import { mergeProblems } from "#events/attention/merge.ts";
 import { findSick } from "#functions/diagnosis/attention.ts";
 import powerOff from "#functions/power-off.ts";
 import { operatorOf, screenOf } from "../scaling/operator.ts";
 import { startSite } from "./site.ts";
 
 const machines = ["a", "b", "c", "d", "e", "f"];
+
+/** Merges the site's diagnoses with these problems. */
+async function merged(site, { due = [], pending = [] }) {
+  const { diagnosed, reported } = mergeProblems({ due, pending, plain: [], refused: [], diagnoses: await findSick(site)() });
+  return { found: diagnosed, amended: new Map([...reported.values()].map(renderProblem).map((entry) => [entry.id, entry])) };
+}
 
 test("machines that share a cause are one entry, and are counted in the metrics", async () => {
   const site = await startSite({ machines });
@@ -51,8 +58,10 @@ test("a wait that is only news does not stand for a sick machine", async () => {
   site.box("a").sickness.begin("full-disk");
   await site.pass(8);
   const foundBeside = async (severity) => {
-    const due = [{ id: "behind/1", severity, what: "repair of a waits for the end of upgrade of b", machines: ["a"], commands: [] }];
-    return (await findSick(site)({ due, pending: [], raised: [] })).found.map(({ what }) => what);
+    const due = [
+      { kind: "behind", subject: "1", severity, what: "repair of a waits for the end of upgrade of b", machines: ["a"], commands: [] },
+    ];
+    return (await merged(site, { due })).found.map(({ what }) => what);
   };
   expect([await foundBeside("normal"), await foundBeside("news")]).toEqual([[], ["a is sick: the disk is full"]]);
 });
@@ -61,10 +70,10 @@ test("a cordon that a run left on a sick machine waits for the repair", async ()
   const site = await startSite({ machines });
   site.box("a").sickness.begin("hung-runtime");
   await site.pass(8);
-  const due = ["a", "b"].map((name) => ({ id: `left/${name}`, machines: [name], commands: [`lightsout power on ${name}`] }));
-  const { amended } = await findSick(site)({ due, pending: [], raised: [] });
+  const due = ["a", "b"].map((name) => ({ kind: "left", subject: name, machines: [name], commands: [lightsout("power on", name)] }));
+  const { amended } = await merged(site, { due });
   expect([...amended.values()].map(({ commands }) => commands[0])).toEqual(["lightsout why a", "lightsout power on b"]);
-  expect(amended.get("left/a").why).toMatch(/^power on helps only when this is mended: .*runtime/);
+  expect(amended.get("left/a").why).toMatch(/^power on helps only when this is fixed: .*runtime/);
 });
 
 test("a power-on that failed on a sick machine is not offered first again, unless the machine is off", async () => {
@@ -74,8 +83,8 @@ test("a power-on that failed on a sick machine is not offered first again, unles
   site.box("b").node.exists = false;
   site.box("c").press("off");
   await site.pass(8);
-  const due = ["a", "b", "c"].map((name) => ({ id: `order/${name}`, machines: [name], commands: [`lightsout power on ${name}`] }));
-  const { amended } = await findSick(site)({ due, pending: [], raised: [] });
+  const due = ["a", "b", "c"].map((name) => ({ kind: "order", subject: name, machines: [name], commands: [lightsout("power on", name)] }));
+  const { amended } = await merged(site, { due });
   expect([...amended.values()].map(({ commands }) => commands[0])).toEqual(["lightsout why a", "lightsout why b", "lightsout power on c"]);
 });
 
@@ -83,8 +92,8 @@ test("a Node that flaps is listed, although the wait of its repair never lasts l
   const site = await startSite({ machines });
   site.box("a").sickness.begin("flapping");
   await site.pass(60);
-  const pending = [{ id: "held/storage/a", severity: "normal", machines: ["a"], commands: [] }];
-  expect((await findSick(site)({ due: [], pending, raised: [] })).found).toMatchObject([{ what: "a is sick: the Node flaps" }]);
+  const pending = [{ kind: "held", subject: "storage/a", severity: "normal", machines: ["a"], commands: [] }];
+  expect((await merged(site, { pending })).found).toMatchObject([{ what: "a is sick: the Node flaps" }]);
 });
 
 test("where trust is observe, no command is offered that would do nothing", async () => {
@@ -147,8 +156,10 @@ test("a lost control plane that is off is said to be off", async () => {
   site.box("a").press("off");
   onTestFinished(runController(site.runtime, powerController({ power: site.ports.power, machines: () => ["a"], runtime: site.runtime })));
   await site.pass(13);
-  const due = [{ id: "control-plane/a", severity: "urgent", what: "The control plane a is lost", machines: ["a"], commands: [] }];
-  const { amended, found } = await findSick(site)({ due, pending: [], raised: [] });
+  const due = [
+    { kind: "control-plane", subject: "a", severity: "urgent", what: "The control plane a is lost", machines: ["a"], commands: [] },
+  ];
+  const { amended, found } = await merged(site, { due });
   expect([amended.get("control-plane/a").why, found]).toEqual([expect.stringMatching(/^a: .*\boff\b/), []]);
 });
 
@@ -158,8 +169,8 @@ test("a cause that does not fit into the entry of a wait gets its own, also if i
   site.box("d").hang();
   await site.pass(15);
   const foundBeside = async (...held) => {
-    const due = [{ id: "held/storm", severity: "urgent", what: "They are held back", machines: held, commands: [] }];
-    return (await findSick(site)({ due, pending: [], raised: [] })).found.flatMap((entry) => entry.machines);
+    const due = [{ kind: "held", subject: "storm", severity: "urgent", what: "They are held back", machines: held, commands: [] }];
+    return (await merged(site, { due })).found.flatMap((entry) => entry.machines);
   };
   expect([await foundBeside("a", "b", "c", "d"), await foundBeside("a", "b", "d")]).toEqual([["d"], ["c"]]);
 });

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { nodeView } from "#adapters/cluster/kubernetes/view.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
+import { lightsout } from "#events";
 import { findNewNodes } from "#functions/recovery/new-nodes.ts";
 
 const now = Date.parse("2026-03-01T00:00:00Z");
@@ -21,7 +22,7 @@ test("Nodes that have joined lately and are not listed are one piece of news", (
     {
       severity: "news",
       what: "2 Nodes (a, b) have joined the cluster and are not in lightsout.yaml",
-      commands: ["lightsout init --cluster"],
+      commands: [lightsout("init", undefined, "--cluster")],
     },
   ]);
 });
