@@ -7,7 +7,7 @@ export { type ProblemKind, traitsOf } from "./attention/kinds.ts";
 export type { Attention, AttentionEntry, NewEntry, StoredEntry } from "./attention/list.ts";
 export { createAttention } from "./attention/list.ts";
 export { type Advice, type Problem, type ProblemSource, problemId } from "./attention/problem.ts";
-export { afterRefusal, followRefusals } from "./attention/refusals.ts";
+export { afterRefusal, followEndings, followRefusals } from "./attention/refusals.ts";
 export { renderProblem } from "./attention/render.ts";
 export { byPlace, type Found, groupByPlace, type Place, patienceMs } from "./attention/site.ts";
 export type { AmendEntries, Source } from "./attention/update.ts";

@@ -1,5 +1,5 @@
 import { Counter, Gauge, Registry } from "prom-client";
-import { createPause, isBroken, type PartHealth, kindOfEntry } from "#events";
+import { createPause, isBroken, kindOfEntry, type PartHealth } from "#events";
 import { type Figures, type FleetFigures, type MachineFigures, machineStates } from "../operator/figures.ts";
 import { gpuStates } from "../operator/gpus.ts";
 import type { HardwareRow, OperatorApi, UpsRow } from "../operator/port.ts";

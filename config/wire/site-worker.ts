@@ -33,13 +33,14 @@ import { createMakeSafe } from "#functions/fragments/make-safe.ts";
 import { createGpus } from "#functions/gpus/gpus.ts";
 import { createGpuRepairs } from "#functions/gpus/repairs.ts";
 import { createGuards } from "#functions/guards/mod.ts";
+import { createPlanActs } from "#functions/operator/observed-plan.ts";
 import { withLearnedPatience } from "#functions/recovery/patience.ts";
 import { createRepairs } from "#functions/repair/repairs.ts";
 import { precedence } from "#functions/rules/precedence.ts";
 import { createCapacity } from "#functions/scaling/capacity.ts";
 import type { Config } from "../schema/schema.ts";
 import { withAttestations } from "./attested.ts";
-import { functionIdFor, withoutNamesakes } from "./functions.ts";
+import { functionIdFor, isBuiltin, withoutNamesakes } from "./functions.ts";
 import { policyOf, stopFile, stormLimits } from "./policy.ts";
 import { retentionOf } from "./stores.ts";
 
@@ -124,6 +125,7 @@ export function createSiteWorker(
     ports: { ...ports, ...oldPortsOf(ports, clock) },
     guards: (sources) => guardsOver({ ...sources, ports }),
     makeSafe: createMakeSafe(ports),
+    planActs: createPlanActs({ runtime, ports, isBuiltin }),
     explainOutage: (machine, signal) => explainOutage(ports.diagnoses, machine, signal),
     approvals: config.approvals,
     keep: retentionOf(config.keep),

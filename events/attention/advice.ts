@@ -84,9 +84,9 @@ export function adviceForLoss({ last, machine }: Incident, site: SiteRecords): A
       machine,
       lightsout("attest", machine, "off", "--reason", "its cord is pulled"),
     );
-  if (!last || last.status === "denied") return { commands: [recover, why] };
-  if (last.status === "observed")
+  if (site.isObserved?.(machine) || last?.status === "observed")
     return byHand(`Switch ${machine} off and on: its trust is observe`, machine, lightsout("trust", machine, "ask"));
+  if (!last || last.status === "denied") return { commands: [recover, why] };
   return byHand(last.status === "refused" ? `Settle what the guard has found on ${machine}` : lookAt(machine), machine, recover);
 }
 

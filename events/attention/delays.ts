@@ -1,4 +1,7 @@
-import { type Ages, type Clock, createAges } from "../clock.ts";
+// How long each problem has lasted. A worker measures that on its monotonic clock. The store keeps when each pending problem began, so that
+// a reload, a restart or a new leader continues the delay.
+import { createRecords } from "../records.ts";
+import type { RuntimeContext } from "../runtime/context.ts";
 
 /** Something that is listed only after it has lasted for `afterMs`. */
 interface Delayed {
@@ -11,33 +14,86 @@ export type ByDelay<Item> = Readonly<Record<"due" | "pending", readonly Item[]>>
 /** Knows how long each problem has lasted. */
 export interface Delays {
   /** Begins an update. Entries that are listed already are not delayed again. */
-  begin(listed: ReadonlySet<string>): void;
+  begin(listed: ReadonlySet<string>): Promise<void>;
   /** Takes all that one source reports now. The delay of anything else from this source starts again when it returns. */
   split<Item extends Delayed>(source: string, items: readonly Item[], idOf: (item: Item) => string): ByDelay<Item>;
-  /** The milliseconds until the next pending problem of this update is due, or infinity. */
-  dueInMs(): number;
+  /** Stores the delays that began or ended. Returns the milliseconds until the next pending problem is due, or infinity. */
+  finish(): Promise<number>;
 }
 
-export function createDelays(clock: Clock): Delays {
-  const bySource = new Map<string, Ages<string>>();
+/** A stored delay, in wall clock milliseconds. After `expires`, nobody has watched the problem for too long to say that it has lasted. */
+interface StoredDelay {
+  readonly id: string;
+  readonly since: number;
+  readonly expires: number;
+}
+
+const key = "attention.delays";
+/** How long the next worker may need to notice a problem again. */
+const handoverMs = 5 * 60_000;
+/** Keeps the record small. */
+const maxStored = 2000;
+
+/** Creates the delays of one worker. */
+export function createDelays({ clock, picture, store }: Pick<RuntimeContext, "clock" | "picture" | "store">): Delays {
+  const records = createRecords<readonly StoredDelay[]>(store.kv, "seen");
+  /** When each problem began on the monotonic clock, by source and id. */
+  const began = new Map<string, ReadonlyMap<string, number>>();
+  /** Changes that are not stored yet. `undefined` ends a delay. */
+  const changes = new Map<string, StoredDelay | undefined>();
+  /** Until when an entry that another worker listed needs no new delay. A source that has just started may miss its problem at first. */
+  const inherited = new Map<string, number>();
+  let stored: ReadonlyMap<string, StoredDelay> = new Map();
   let listed: ReadonlySet<string> = new Set();
   let dueAt = Number.POSITIVE_INFINITY;
+
+  const start = (id: string, afterMs: number): number => {
+    if (inherited.has(id)) return Number.NEGATIVE_INFINITY;
+    const now = clock.now();
+    const earlier = changes.has(id) ? undefined : stored.get(id);
+    if (earlier && now < earlier.expires) return clock.mono() - Math.max(0, now - earlier.since);
+    if (afterMs > 0) changes.set(id, { id, since: now, expires: now + afterMs + handoverMs });
+    return clock.mono();
+  };
+  const end = (id: string): void => {
+    inherited.delete(id);
+    if (stored.has(id) || changes.has(id)) changes.set(id, undefined);
+  };
+
   return {
-    begin(ids) {
+    async begin(ids) {
       listed = ids;
       dueAt = Number.POSITIVE_INFINITY;
+      for (const [id, until] of inherited) if (clock.mono() >= until) inherited.delete(id);
+      const record = (await picture.records<readonly StoredDelay[]>("seen")).get(key);
+      stored = new Map(record?.value.map((delay) => [delay.id, delay]));
+      if (began.size === 0) for (const id of ids) inherited.set(id, clock.mono() + handoverMs);
     },
     split(source, items, idOf) {
-      const ages = bySource.get(source) ?? createAges<string>(clock);
-      bySource.set(source, ages);
-      const ageOf = ages(items.map(idOf));
+      const before = began.get(source);
+      const current = new Map<string, number>();
       const { due = [], pending = [] } = Object.groupBy(items, (item) => {
-        const leftMs = listed.has(idOf(item)) ? 0 : (item.afterMs ?? 0) - ageOf(idOf(item));
-        if (leftMs > 0) dueAt = Math.min(dueAt, clock.mono() + leftMs);
-        return leftMs > 0 ? "pending" : "due";
+        const id = idOf(item);
+        const { afterMs = 0 } = item;
+        const since = before?.get(id) ?? start(id, afterMs);
+        current.set(id, since);
+        if (listed.has(id) || since + afterMs <= clock.mono()) return "due";
+        dueAt = Math.min(dueAt, since + afterMs);
+        return "pending";
       });
+      for (const id of before?.keys() ?? []) if (!current.has(id)) end(id);
+      began.set(source, current);
       return { due, pending };
     },
-    dueInMs: () => dueAt - clock.mono(),
+    async finish() {
+      if (changes.size > 0) {
+        await records.change(key, (before = []) => {
+          const kept = before.filter(({ expires, id }) => !changes.has(id) && clock.now() < expires);
+          return [...kept, ...[...changes.values()].filter((delay) => delay !== undefined)].slice(0, maxStored);
+        });
+        changes.clear();
+      }
+      return dueAt - clock.mono();
+    },
   };
 }

@@ -92,6 +92,7 @@ const kinds = {
   cluster: {},
   "new-nodes": {},
   drift: {},
+  rollout: {},
   snapshots: {},
 
   // Lightsout itself

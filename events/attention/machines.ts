@@ -37,8 +37,9 @@ export function problemsOfMachines(site: SiteRecords): Problem[] {
  * Whether the run handles its machine: it is a recovery, or it is working on the machine now. A run that waits for a person has an
  * entry of its own.
  */
-function isHandling({ event, function: name, status }: RunSummary, { specs }: SiteRecords): boolean {
-  if (isRecovery(builtinTypeOf(event))) return true;
+function isHandling({ event, function: name, key, status, switched }: RunSummary, { isObserved, specs }: SiteRecords): boolean {
+  // With trust `observe` a recovery does nothing, unless it began before the trust was lowered.
+  if (isRecovery(builtinTypeOf(event))) return switched !== undefined || !isObserved?.(key);
   return status !== "asking" && status !== "parked" && specs.some(({ aim, id }) => id === name && aim !== undefined);
 }
 
@@ -244,7 +245,7 @@ function lost(site: SiteRecords, unattended: (machine: string) => boolean, stopp
     what: `${who} lost, and ${found.machines.every((name) => stopped.has(name)) ? "a run waits for a person" : "nothing is being done about it"}`,
     why: first.last ? `${first.machine}: ${first.last.why}` : first.reason,
     ...adviceForLoss(first, site),
-    afterMs: patienceMs,
+    afterMs: found.machines.some((machine) => site.isObserved?.(machine)) ? 0 : patienceMs,
   }));
 }
 

@@ -6,7 +6,7 @@ import { latestPower, type PowerEvidence } from "../power-latest.ts";
 import { isPowerKey, type PowerSeen, powerKey, powerReadSince } from "../power-seen.ts";
 import { completeKey, type RunSummary } from "../runs.ts";
 import type { RuntimeContext } from "../runtime/context.ts";
-import { activeSettings } from "../settings.ts";
+import { activeSettings, settingsOf } from "../settings.ts";
 import type { SiteRecords } from "./site.ts";
 
 /** A Node as the watch last reported it. */
@@ -50,12 +50,16 @@ export async function readSite(
     isReady: (machine) => (nodeOf.has(machine) ? nodeOf.get(machine)?.ready === "true" : undefined),
     isSick: (machine) => nodeOf.get(machine)?.ready === "false",
     isAlive: (machine) => (seen.get(healthKey(machine))?.value as { os?: { talos?: string } } | undefined)?.os?.talos === "ours",
+    isObserved(name) {
+      const place = placeOf(name);
+      return place !== undefined && (settingsOf({ name, pool: place.pool }, settings).trust ?? place.trust) === "observe";
+    },
     offOrSilent,
     specs,
     placeOf,
     raised,
     restored: restored(),
-    ...activeSettings(settings, now),
+    ...activeSettings(settings, now, clock),
   };
 }
 

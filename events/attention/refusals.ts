@@ -8,31 +8,42 @@ import type { Problem } from "./problem.ts";
 /** How many finished runs a worker reads when it starts. */
 const lookBack = 1000;
 
+type Following = Pick<RuntimeContext, "clock" | "store">;
+
 /**
- * Returns a function that lists the runs that were refused lately, and not tried again. Each call reads only the runs that have ended
- * since the last one.
+ * Returns a function that lists the last finished run of each function and key, oldest first, if `counts` accepts that run. Each call reads
+ * only the runs that have ended since the last one.
  *
- * @param holdsMs what has refused a run may be over after this time
+ * @param holdsMs how long a run is listed
  */
-export function followRefusals(
-  { clock, store }: Pick<RuntimeContext, "clock" | "store">,
+export function followEndings(
+  { clock, store }: Following,
   holdsMs: number,
+  counts: (run: RunSummary) => boolean,
 ): () => Promise<readonly RunSummary[]> {
-  const refused = new Map<string, RunSummary>();
+  const ended = new Map<string, RunSummary>();
   let after: number | undefined;
   return shareReadings(async () => {
     const until = await store.log.position("runs");
     after ??= Math.max(0, until - lookBack);
     for (const { data } of until > after ? await store.log.read("runs", "*.*", { after }) : []) {
       const run = data as unknown as RunSummary;
-      refused.delete(`${run.function} ${run.key}`);
-      if (outcomeOfRun(run)?.status === "refused") refused.set(`${run.function} ${run.key}`, run);
+      ended.delete(`${run.function} ${run.key}`);
+      if (counts(run)) ended.set(`${run.function} ${run.key}`, run);
     }
     after = until;
-    for (const [key, { updatedAt }] of refused) if (clock.now() - Date.parse(updatedAt) > holdsMs) refused.delete(key);
-    return [...refused.values()];
+    for (const [key, { updatedAt }] of ended) if (clock.now() - Date.parse(updatedAt) > holdsMs) ended.delete(key);
+    return [...ended.values()];
   });
 }
+
+/**
+ * Returns a function that lists the runs that were refused lately, and not tried again.
+ *
+ * @param holdsMs what has refused a run may be over after this time
+ */
+export const followRefusals = (runtime: Following, holdsMs: number): (() => Promise<readonly RunSummary[]>) =>
+  followEndings(runtime, holdsMs, (run) => outcomeOfRun(run)?.status === "refused");
 
 /** The same problem, whose advice begins with why its order was refused. */
 export function afterRefusal(problem: Problem, refused: RunSummary | undefined): Problem {

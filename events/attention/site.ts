@@ -19,6 +19,8 @@ export interface Place {
   readonly pool: string;
   readonly role?: string;
   readonly rack?: string;
+  /** The trust in lightsout.yaml. */
+  readonly trust?: string;
   /** Failure domains, such as `switch:a` and `pdu:3`. */
   readonly domains: readonly string[];
   /** Absent if the machine has no BMC. */
@@ -41,6 +43,8 @@ export interface SiteRecords {
   readonly isSick?: (machine: string) => boolean;
   /** Whether its Talos has answered while it did not serve. */
   readonly isAlive?: (machine: string) => boolean;
+  /** Whether its trust is `observe`, so that no recovery will bring it back. */
+  readonly isObserved?: (machine: string) => boolean;
   /** The machines that were last seen off, or whose BMC does not answer. */
   readonly offOrSilent: readonly PowerSeen[];
   readonly freeze: { readonly reason: string; readonly by: string; readonly since: string } | undefined;

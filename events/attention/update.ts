@@ -70,8 +70,8 @@ export function createAttentionUpdate(
   onSourceError: (source: string, error: unknown) => void,
 ): () => Promise<number> {
   const { runtime } = options;
-  const { attention, clock, picture, store } = runtime;
-  const delays = createDelays(clock);
+  const { attention, picture, store } = runtime;
+  const delays = createDelays(runtime);
   const collect = createCollector(options, delays, onSourceError);
   let hasOwnEntries = false;
 
@@ -92,11 +92,11 @@ export function createAttentionUpdate(
 
   return async () => {
     const listed = [...(await picture.records<StoredEntry>("attention")).values()].map(({ value }) => value);
-    delays.begin(new Set(listed.map(({ id }) => id)));
+    await delays.begin(new Set(listed.map(({ id }) => id)));
     await syncOwn();
     const workers = await workersOf(store);
     if (leaderOf(workers) === runtime.worker()) await syncAll(listed, workers);
-    return delays.dueInMs();
+    return await delays.finish();
   };
 }
 

@@ -2,7 +2,7 @@ import type { Bus } from "../bus.ts";
 import type { Clock, SharedTimer } from "../clock.ts";
 import type { Lane, StoredCloudEvent } from "../define-event.ts";
 import type { FleetPicture, FleetRecords } from "../fleet-picture.ts";
-import type { Fact, Journal } from "../journal.ts";
+import type { Entry, Fact, Journal } from "../journal.ts";
 import type { LocalProblems } from "../local-problems.ts";
 import type { RunOutcome } from "../outcome.ts";
 import type { Restored } from "../restored.ts";
@@ -29,6 +29,8 @@ export interface RuntimeContext extends BaseContext {
   readonly ports: Readonly<Record<string, unknown>>;
   readonly guards: readonly Guard[];
   readonly makeSafe: MakeSafe;
+  /** Lists what a run of the function would do to its machine, for a run that only observes. Default: every act that it declares. */
+  readonly planActs?: ((id: string, machine: string, journal: readonly Entry[]) => Promise<readonly string[]>) | undefined;
   /** Says why a machine does not serve, for the reason of a run that has failed to bring it back. */
   readonly explainOutage?: ((machine: string, signal: AbortSignal) => Promise<string | undefined>) | undefined;
   readonly slots: Slots;

@@ -5,6 +5,7 @@ import {
   type Command,
   endingText,
   followRefusals,
+  healthKey,
   isAsleep,
   type LedgerEntry,
   lightsout,
@@ -16,8 +17,10 @@ import {
   type RuntimeContext,
   type StoredEntry,
 } from "#events";
+import type { HealthRecord } from "../rules/diagnosis-facts.ts";
 import type { Difference } from "../rules/differences.ts";
 import { upgradeObstacle } from "../rules/upgrade-path.ts";
+import { findFailedRollouts } from "./failed-rollouts.ts";
 import { type Proposal, readProposals, standingOf } from "./standing.ts";
 import { changing, differs, type Survey, type Surveyed, type Surveying } from "./survey.ts";
 import { type Kind, kinds, targetsOf } from "./targets.ts";
@@ -42,21 +45,30 @@ const versions: readonly Aspect[] = ["talos", "talos-ahead", "kubernetes", "kube
 const lagMs = 60_000;
 const maxNamed = 20;
 
-/** Lists the drift that no run and no proposal is about: one entry for the machines that lack the same. */
+/** Lists the drift that no run and no proposal is about: one entry for the machines that lack the same. Also lists failed rollouts. */
 export function findDrift(survey: () => Promise<Survey | undefined>, runtime: RuntimeContext, ports: Surveying): ProblemSource {
   const readRefusals = followRefusals(runtime, refusalMs);
+  const readFailed = findFailedRollouts(runtime);
   return async () => {
     const found = await survey();
     if (!found) return undefined;
-    if (found.machines.every(({ differences }) => differences.length === 0)) return [];
+    const failed = await readFailed(found.openRuns);
+    if (found.machines.every(({ differences }) => differences.length === 0)) return failed;
     const proposals = ports.policy.upgrade.propose ? await readProposals(runtime) : undefined;
     const byCause = Map.groupBy(unattended(found, proposals), ({ difference: { declared, of } }) =>
       versions.includes(of) || of === "image" ? `${of}/${declared}` : of,
     );
     const [unfit, refusals] = await Promise.all([unfitOf(found, runtime), readRefusals()]);
-    return [...byCause].map(([subject, cases]) =>
-      afterRefusal(problemOf(subject, cases as [Case, ...Case[]], found, unfit), lastRefusal(cases, refusals)),
+    const seen = await runtime.picture.records<HealthRecord>("seen");
+    // `config apply` also corrects a machine that does not serve, if its Talos answers.
+    const uncorrectable = new Set(unfit.values().filter((machine) => seen.get(healthKey(machine))?.value.os?.talos !== "ours"));
+    const unfitFor = ([first]: readonly Case[]): ReadonlySet<string> => (first?.difference.of === "configuration" ? uncorrectable : unfit);
+    const drift = [...byCause].map(([subject, cases]) =>
+      afterRefusal(problemOf(subject, cases as [Case, ...Case[]], found, unfitFor(cases)), lastRefusal(cases, refusals)),
     );
+    // The drift that a proposed rollout has left names that run already.
+    const named = new Set([...byCause.values()].flat().map(({ proposal }) => proposal?.run));
+    return [...drift, ...failed.filter(({ subject }) => !named.has(subject))];
   };
 }
 

@@ -1,10 +1,36 @@
 import type { Scorecard, ShadowRow } from "#adapters/operator/port.ts";
-import { type Entry, nodeReady, type RunSummary, readJournal, type Worker } from "#events";
+import { builtinTypeOf, type Entry, nodeLost, nodeReady, type RunSummary, readJournal, type Worker } from "#events";
 
 /** A run and its journal. */
 interface Kept {
   readonly summary: RunSummary;
   readonly entries: readonly Entry[];
+}
+
+/** A run that only observed. */
+interface Observed extends Kept {
+  /** When its Node was next Ready. */
+  readonly ready?: { readonly received: number } | undefined;
+  readonly incident?: string | undefined;
+}
+
+const isLoss = ({ summary }: Kept): boolean => builtinTypeOf(summary.event) === nodeLost.type;
+
+/**
+ * Keeps the first run for each loss. A reload or a released hold starts another recovery attempt for the same incident. An alert names no
+ * incident: its run is about the same loss if the Node was not Ready in between.
+ */
+function oncePerLoss(runs: readonly Observed[]): Observed[] {
+  const previous = new Map<string, Observed>();
+  return runs
+    .toSorted((one, other) => Date.parse(one.summary.startedAt) - Date.parse(other.summary.startedAt))
+    .filter((run) => {
+      const key = `${run.summary.function} ${run.summary.key}`;
+      const last = previous.get(key);
+      previous.set(key, run);
+      if (!last || !isLoss(run)) return true;
+      return run.incident && last.incident ? run.incident !== last.incident : run.ready?.received !== last.ready?.received;
+    });
 }
 
 /**
@@ -21,8 +47,9 @@ export async function scorecard({ runs, runtime }: Worker, days: number): Promis
   const kept = await Promise.all(
     recent.map(async (summary): Promise<Kept> => ({ summary, entries: (await readJournal(runtime.store, summary.subject)).entries })),
   );
-  const observed = kept.filter(({ entries }) => statusOf(entries) === "observed");
-  const rows = await Promise.all(observed.map((one) => rowOf(one, kept)));
+  const observed = await Promise.all(kept.filter(({ entries }) => statusOf(entries) === "observed").map(withReturn));
+  const byMachine = Map.groupBy(kept, ({ summary }) => summary.key);
+  const rows = oncePerLoss(observed).map((one) => rowOf(one, byMachine.get(one.summary.key) ?? []));
   rows.sort((a, b) => (a.at < b.at ? -1 : 1));
   const count = (then: ShadowRow["then"]) => rows.filter((row) => row.then === then).length;
   const totals = {
@@ -34,17 +61,20 @@ export async function scorecard({ runs, runtime }: Worker, days: number): Promis
   };
   return { days, totals, rows };
 
-  async function rowOf({ summary, entries }: Kept, all: readonly Kept[]): Promise<ShadowRow> {
+  async function withReturn(run: Kept): Promise<Observed> {
+    const [started] = run.entries;
+    if (started?.is !== "started") return run;
+    const [ready] = await runtime.bus.since(nodeReady, run.summary.key, started.position);
+    return { ...run, ready, incident: isLoss(run) ? (started.event.data as { incident?: string }).incident : undefined };
+  }
+
+  function rowOf({ summary, entries, ready }: Observed, ofMachine: readonly Kept[]): ShadowRow {
     const { run, function: functionId, key: machine } = summary;
-    const started = entries[0];
     const ended = entries.at(-1);
     const judged = entries.findLast((entry) => entry.is === "judged");
     const verdicts = judged?.is === "judged" ? judged.verdicts : [];
     const at = ended?.at ?? 0;
-    const [ready] = started?.is === "started" ? await runtime.bus.since(nodeReady, machine, started.position) : [];
-    const later = all.find(
-      (other) => other.summary.key === machine && other.entries.some((entry) => entry.is === "intent" && entry.at > at),
-    );
+    const later = ofMachine.find((other) => other.entries.some((entry) => entry.is === "intent" && entry.at > at));
     const switched = later?.entries.find((entry) => entry.is === "intent" && entry.at > at)?.at;
     const alone = ready !== undefined && (switched === undefined || ready.received < switched);
     const then = alone ? "came-back-alone" : switched === undefined ? "open" : "switched-later";

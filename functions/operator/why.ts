@@ -155,8 +155,10 @@ function sickness({ diagnosis, states }: MachineStatus): string | undefined {
 const asleep = ({ ledger, machine, timedWakes: [next] = [] }: Found): string =>
   `It sleeps (${personText(ledger.by)}: ${ledger.why}). ${next ? `It ${next}. ` : ""}To wake it now: lightsout wake ${machine}`;
 
-const meantOff = ({ ledger: { by = "somebody", why = "no reason given" }, machine }: Found): string =>
-  `It is meant to be off (${personText(by)}: ${why}). It stays off until somebody runs: lightsout power on ${machine}`;
+const meantOff = ({ ledger: { by = "somebody", why = "no reason given", shed }, machine }: Found): string =>
+  shed
+    ? `It was shut down during a power failure (${why}). Lightsout starts it again when mains is stable and the battery has recharged`
+    : `It is meant to be off (${personText(by)}: ${why}). It stays off until somebody runs: lightsout power on ${machine}`;
 
 /** The states that explain why Lightsout leaves a machine as it is. */
 const answers: Words<(found: Found) => string | undefined> = {

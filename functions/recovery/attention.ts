@@ -12,11 +12,13 @@ import {
   type Place,
   type Problem,
   type ProblemKind,
+  type ProblemSource,
   patienceMs,
   program,
   type RuntimeContext,
   type Verb,
 } from "#events";
+import { clusterDown } from "./cluster-down.ts";
 
 /** The picture may be slightly out of date, so a mark counts as removed only after it has been missing for this long. */
 const missingMs = 60_000;
@@ -113,7 +115,7 @@ export function findInCluster({
   readonly placeOf: (machine: string) => Place | undefined;
 }): {
   saw(picture: Picture): void;
-  find(): Promise<readonly Problem[]>;
+  readonly find: ProblemSource;
 } {
   let last: Picture | undefined;
   const forgetMissing = createMarkCleanup(runtime, placeOf);
@@ -191,11 +193,9 @@ export function findInCluster({
       last = picture;
     },
     async find() {
-      if (!last) return [];
+      if (!last) return undefined;
       if (last.reachable) return [...(await findCordoned()), ...(await findTainted()), ...(await findOverlookedNow(last))];
-      const what = "The cluster's API does not answer: Lightsout cannot see whether machines are lost";
-      const hands = "Check the control planes, and the network between them and Lightsout";
-      return [{ kind: "cluster", severity: "urgent", what, hands, machines: [], commands: [lightsout("doctor")], afterMs: patienceMs }];
+      return [await clusterDown(runtime, placeOf)];
     },
   };
 }

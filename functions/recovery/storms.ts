@@ -1,8 +1,9 @@
 import type { Cluster, Picture } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
-import { type Controller, createStorms, lightsout, type Problem, problemId, type RuntimeContext, renderProblem, type Storm } from "#events";
-import { fleet, inCommon, nextStorms, type Outage, type StormLimits, stormsIn } from "../rules/storms.ts";
+import { type Controller, createStorms, problemId, type RuntimeContext, renderProblem, type Storm } from "#events";
+import { fleet, nextStorms, type StormLimits, stormsIn } from "../rules/storms.ts";
 import { areSeveralUnknown, fromPicture, readCutOff, readStorms } from "./outage.ts";
+import { stormProblem } from "./storm-problem.ts";
 
 /** Minimum time between two checks of the cluster. */
 const apartMs = 10_000;
@@ -38,7 +39,7 @@ export function stormsController(options: {
     // Report to people before writing the storms: if this worker dies in between, another one reports them again.
     const reported = reportedOf(after);
     for (const { group } of [...before, ...after]) if (!reported.some((storm) => storm.group === group)) await attention.end(idOf(group));
-    for (const storm of reported) await attention.raise(renderProblem(problemOf(storm, outage, limits)));
+    for (const storm of reported) await attention.raise(renderProblem(await stormProblem(storm, outage, limits, runtime)));
     mayHoldStorms = (await storms.change(next)).length > 0;
   };
 
@@ -68,29 +69,3 @@ const reportedOf = (storms: readonly Storm[]): readonly Storm[] => {
   const ofFleet = storms.filter(({ group }) => group === fleet);
   return ofFleet.length > 0 ? ofFleet : storms;
 };
-
-function problemOf({ calm, group }: Storm, outage: Outage, { cooldownMs }: StormLimits): Problem {
-  const within = ({ domains }: Outage["lost"][number]) => group === fleet || domains.includes(group);
-  const lost = outage.lost.filter(within);
-  const of = outage.meant.filter(within).length;
-  const shared = inCommon({ lost, meant: outage.meant }).map(
-    (one) => `${one.lost} of them share ${one.what}, which has ${one.of} machines`,
-  );
-  const until = calm === undefined ? undefined : new Date(Date.parse(calm) + cooldownMs).toISOString();
-  return {
-    kind: "storm",
-    subject: group,
-    severity: until === undefined ? "urgent" : "normal",
-    what:
-      until === undefined
-        ? `${lost.length} of ${of} machines of ${group} are lost at once: suspect the network, not the machines. No recovery begins`
-        : `Too many machines of ${group} were lost at once: no recovery begins until ${until}`,
-    ...(shared.length > 0 ? { why: shared.join("; ") } : {}),
-    machines: lost.map(({ name }) => name),
-    ...(until === undefined && { hands: "Check the switches and the power that these machines share" }),
-    commands: [
-      lightsout("recover"),
-      ...lost.slice(0, 1).flatMap(({ name }) => [lightsout("recover", name), lightsout("hold", name, "--reason", "out of service")]),
-    ],
-  };
-}

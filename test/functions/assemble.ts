@@ -1,4 +1,5 @@
 import { withOutlets } from "#adapters/power/mains/powers.ts";
+import { isBuiltin } from "#config/wire/functions.ts";
 import {
   type Approvals,
   type Clock,
@@ -24,6 +25,7 @@ import { createMakeSafe } from "#functions/fragments/make-safe.ts";
 import { createGpus } from "#functions/gpus/gpus.ts";
 import { createGpuRepairs } from "#functions/gpus/repairs.ts";
 import { createGuards } from "#functions/guards/mod.ts";
+import { createPlanActs } from "#functions/operator/observed-plan.ts";
 import { type WrittenTimes, withLearnedPatience } from "#functions/recovery/patience.ts";
 import { createRepairs } from "#functions/repair/repairs.ts";
 import { precedence } from "#functions/rules/precedence.ts";
@@ -94,6 +96,7 @@ export function assemble(options: {
   const worker = createWorkerOn(base, {
     ports: { ...ports },
     makeSafe: createMakeSafe(ports),
+    planActs: createPlanActs({ runtime: base.runtime, ports, isBuiltin }),
     explainOutage: (machine, signal) => explainOutage(ports.diagnoses, machine, signal),
     guards: ({ runtime }) => guardsOf(runtime, { ports }, stopFile, options.drills),
     ...(options.approvals && { approvals: options.approvals }),

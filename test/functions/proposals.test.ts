@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { finderOf } from "#adapters/inventory/mod.ts";
 import { talosController } from "#adapters/os/watcher.ts";
-import { keepAttention, runController } from "#events";
+import { healthKey, keepAttention, runController } from "#events";
 import componentUpgrade from "#functions/component-upgrade.ts";
 import configApply from "#functions/config-apply.ts";
 import configRollout from "#functions/config-rollout.ts";
@@ -267,4 +267,37 @@ test("ten thousand machines are one proposal, whose record stays small", () => {
   expect(waiting.map(({ kind, targets: its }) => [kind, its.length])).toEqual([["talos", 10_000]]);
   const covers = waiting[0].targets.map(({ token }) => token).join("");
   expect([covers.length, standingOf(targets, [{ covers }]).waiting]).toEqual([100_000, []]);
+});
+
+test.for(["is retried", "is a day old"])("a rollout to an undeclared version that fails at once is listed until it %s", async (end) => {
+  const site = await start({ propose: false });
+  const rollOut = async () => {
+    await site.say("rollout-requested", { version: "v1.13.10" });
+    await site.settle();
+  };
+  const failed = async () => (await site.runtime.attention.all()).filter(({ kind }) => kind === "rollout");
+  site.world.machine("w-1").system.faults.badVersions.set("v1.13.10", "crashes");
+  await rollOut();
+  expect(await site.decide(true)).toBe("failed");
+  await site.restart();
+  await site.settle();
+  expect(await failed()).toMatchObject([
+    { severity: "normal", why: expect.stringContaining("w-1 rolled back"), actions: [{ verb: "show" }] },
+  ]);
+  await (end === "is retried" ? rollOut() : site.clock.sleep(24 * 3_600_000));
+  expect(await failed()).toEqual([]);
+});
+
+test.for([
+  ["ours", "lightsout config apply w-1"],
+  ["silent", "lightsout why w-1"],
+])("a broken machine with configuration drift whose Talos is %s is first offered %s", async ([talos, command]) => {
+  const site = await start({ propose: false });
+  site.world.configs.patches.set("w-1", ["sysctl: 1"]);
+  await site.say("drift-check-requested", {});
+  await site.settle();
+  await site.runtime.attention.raise({ id: "sick/w-1", severity: "normal", what: "w-1 is sick", machines: ["w-1"], commands: [] });
+  await site.runtime.store.kv.put("seen", healthKey("w-1"), { machine: "w-1", os: { talos } }, 0);
+  await site.settle();
+  expect((await site.drift()).map(({ commands }) => commands[0])).toEqual([command]);
 });

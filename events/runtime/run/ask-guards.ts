@@ -109,11 +109,12 @@ export async function judge(
   if (held.says !== "wait") await journal.append({ is: "judged", step, verdicts });
   if (held.says === "refuse") throw new GuardRefusal(`${act.verb} on ${act.machine} refused by ${reason}`, held.quarantine ?? false);
   if (held.says === "observe") {
+    const planned = (await runtime.planActs?.(spec.id, act.machine, journal.entries)) ?? [];
     throw new RunEnd({
       kind: "finish",
       status: "observed",
       reason: intent.first
-        ? `would act on ${act.machine} now (${spec.acts.join(", ")}); ${reason}`
+        ? `would act on ${act.machine} now (${(planned.length > 0 ? planned : spec.acts).join(", ")}); ${reason}`
         : `stopped before ${act.verb} on ${act.machine}; ${reason}`,
     });
   }

@@ -50,6 +50,7 @@ export interface WorkerOptions {
   readonly guards: (sources: GuardSources & { readonly runtime: Office }) => readonly Guard[];
   /** Default: an interrupted run that has acted is left to a person. */
   readonly makeSafe?: MakeSafe;
+  readonly planActs?: RuntimeContext["planActs"];
   readonly explainOutage?: RuntimeContext["explainOutage"];
   readonly log?: RuntimeLog;
   /** How many runs may work at the same time; default 32. Operators' runs do not count. */
@@ -134,6 +135,7 @@ export function createWorkerOn(base: WorkerBase, options: WorkerOptions): Worker
     ...base.runtime,
     ports: options.ports,
     makeSafe: options.makeSafe ?? leaveToPeople,
+    planActs: options.planActs,
     explainOutage: options.explainOutage,
     slots: createSlots(options.slots ?? 32),
     workTimer: createSharedTimer(clock, 5000),

@@ -65,7 +65,9 @@ export function createBoard(sources: ScreenSources): () => Promise<Board> {
         fleet,
       ),
       questions: (await readCards(open, fleet)).toSorted((a, b) => urgency(b) - urgency(a) || a.at - b.at),
-      attention: runtime.localProblems.addTo(await createAttention(memory, clock).all()).filter((entry) => kindOfEntry(entry) !== "question"),
+      attention: runtime.localProblems
+        .addTo(await createAttention(memory, clock).all())
+        .filter((entry) => kindOfEntry(entry) !== "question"),
       next: upcoming(fleet.now, holds, capacity, scheduled(fleet.now)),
       pending: pendingWork(fleet.load),
       history: await siteHistory(runtime),

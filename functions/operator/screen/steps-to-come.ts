@@ -64,11 +64,16 @@ export interface PlanSources {
   readonly isBuiltin: (spec: FunctionSpec) => boolean;
 }
 
+type Planned = Pick<Member, "name" | "machine" | "entry" | "power" | "scale">;
+
+/** A step, with the few words for it in a one-line plan. */
+type NamedStep = StepToCome & { readonly short?: string };
+
 interface Run {
   readonly spec: FunctionSpec;
   /** Without the steps of a wake that came first. */
   readonly journal: readonly Entry[];
-  readonly member: Member | undefined;
+  readonly member: Planned | undefined;
   readonly bootsImage: boolean;
   readonly order: {
     readonly hard?: boolean;
@@ -79,7 +84,7 @@ interface Run {
   };
 }
 
-const act = (what: string): StepToCome => ({ is: "act", what });
+const act = (what: string, short?: string): NamedStep => ({ is: "act", what, ...(short && { short }) });
 const look = (what: string): StepToCome => ({ is: "look", what });
 const uncordon = "Put it back into scheduling";
 
@@ -111,12 +116,24 @@ const ofFleet: Readonly<Record<string, readonly StepToCome[]>> = {
 const bringIn = ["wake", "power-on", "battery-back", "install"];
 
 /** The acts that a run of this function can still do, with the checks between them. */
-export function stepsToCome(name: string, journal: readonly Entry[], member: Member | undefined, sources: PlanSources): StepToCome[] {
+export const stepsToCome = (...run: Parameters<typeof stepsOf>): StepToCome[] => stepsOf(...run).map(({ short: _, ...step }) => step);
+
+/** Only the acts among those steps, for a plan in one line. */
+export const actsToCome = (...run: Parameters<typeof stepsOf>): string[] =>
+  stepsOf(...run).flatMap(({ is, short, what }) => (is === "act" ? (short ?? what.replace(/^./, (first) => first.toLowerCase())) : []));
+
+function stepsOf(name: string, journal: readonly Entry[], member: Planned | undefined, sources: PlanSources): NamedStep[] {
   const [started] = journal;
   const spec = sources.runtime.specs.find(({ id }) => id === name);
   if (!spec || started?.is !== "started" || interruptionOf(journal)) return [];
   // A site's own function may do each of its acts at any time, and more than once.
-  if (!sources.isBuiltin(spec)) return spec.acts.map((verb) => act(actWords[verb].replace(/^./, (first) => `May ${first.toLowerCase()}`)));
+  if (!sources.isBuiltin(spec))
+    return spec.acts.map((verb) =>
+      act(
+        actWords[verb].replace(/^./, (first) => `May ${first.toLowerCase()}`),
+        verb,
+      ),
+    );
   const bootsImage = member !== undefined && spec.acts.includes("os-reset") && bootsFromImage(member.name, sources.ports);
   const run = { spec, member, bootsImage, order: started.event.data as Run["order"], journal: journal.filter((entry) => !isOfWake(entry)) };
   const wake = isAsleep(member?.entry) && wakeFirst.includes(name) ? [act("Wake it")] : [];
@@ -169,8 +186,8 @@ function outOfService({ journal, order, spec }: Run): StepToCome[] {
   const drains = spec.id === "sleep" ? order.drain : !order.hard && !spec.acts.includes("taint-out-of-service");
   const hasDrained = lastDisruption(journal) !== undefined || journal.some((entry) => entry.is === "done" && entry.step === "drain");
   return [
-    ...(hasActed(journal, "cordon") ? [] : [act(actWords.cordon)]),
-    ...(drains && !hasDrained ? [act("Evict its pods, if needed")] : []),
+    ...(hasActed(journal, "cordon") ? [] : [act(actWords.cordon, "cordon")]),
+    ...(drains && !hasDrained ? [act("Evict its pods, if needed", "drain")] : []),
   ];
 }
 
@@ -192,7 +209,7 @@ function actsOf(run: Run, isWanted: (verb: ActVerb) => boolean = () => true): St
   ];
   return verbs.flatMap((verb) => {
     const isSure = !unsure.includes(verb) || spec.certain.includes(verb) || (order.hard && verb === "force-off");
-    const step = act(`${actWords[verb]}${isSure ? "" : ", if needed"}`);
+    const step = act(`${actWords[verb]}${isSure ? "" : ", if needed"}`, isSure ? verb : `${verb} if needed`);
     return verb === "taint-out-of-service" ? [look("Read “off” twice"), step] : [step];
   });
 }
@@ -214,7 +231,9 @@ function orCycle({ journal, member, order }: Run, acts: StepToCome[]): StepToCom
 function ofCheck(run: Run): StepToCome[] {
   const checks = run.member?.machine.checks?.filter(({ name }) => name === (run.order.only ?? name)) ?? [];
   const [jobs, conditions] = checksToCome(checks);
-  return jobs.length > 0 ? [...outOfService(run), ...jobs, act(uncordon), ...conditions] : [act(`${uncordon}, if needed`), ...conditions];
+  return jobs.length > 0
+    ? [...outOfService(run), ...jobs, act(uncordon, "uncordon"), ...conditions]
+    : [act(`${uncordon}, if needed`), ...conditions];
 }
 
 const levelWords: Readonly<Record<RestartLevel, string>> = {
@@ -235,7 +254,7 @@ function ofGpuRepair(run: Run, hasTalos: boolean): StepToCome[] {
     act(`${levelWords[level]}${index === 0 && (isRequest || reached >= 0) ? "" : ", if needed"}`),
   );
   const emptying = reached >= 0 ? [] : outOfService(run);
-  const back = act(uncordon);
+  const back = act(uncordon, "uncordon");
   if (isRequest) return [...emptying, ...restarts, look("See it Ready"), act("Remove NVSentinel’s label"), back];
   const [jobs, conditions] = checksToCome(checksDue(member?.machine, "repair"));
   return [
@@ -259,7 +278,7 @@ function lastSteps(run: Run): StepToCome[] {
   const returns = spec.id === "revive" ? member?.entry.want !== "off" : spec.aim !== "off";
   if (!returns) return [];
   const ready = journal.some(sawReady) ? [] : [look(`See it Ready${gpus}`)];
-  const back = journal.some((entry) => entry.is === "done" && entry.step === "uncordon") ? [] : [act(uncordon)];
+  const back = journal.some((entry) => entry.is === "done" && entry.step === "uncordon") ? [] : [act(uncordon, "uncordon")];
   // A kubelet asks for its certificate only when it has joined.
   const certificate = actsOf(run, (verb) => verb === "approve-serving");
   if (spec.id === "wake") return [...ready, ...back, ...certificate];

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { nextRounds } from "#events";
 import { scorecard } from "#functions/operator/shadow.ts";
 import { type Rig, rack, startRig } from "#test/functions/rig.ts";
 
@@ -41,4 +42,28 @@ test("shadow lists what would have been done, with the verdict of every guard, a
 
   await rig.clock.sleep(apart);
   expect(await scorecard(rig.worker, apart / 86_400_000)).toMatchObject({ totals: { decided: 0 } });
+});
+
+test("with trust observe a loss is listed at once, shows the machine's own plan, and counts once", async () => {
+  const rig = await startRig({ machines: rack.map((name) => ({ name, trust: "observe" as const })), watch: true });
+  await rig.clock.sleep(120_000);
+  rig.world.machine("gpu-02").isolate();
+  await rig.until("it is lost", async () => (await rig.runtime.incidents.of("gpu-02"))?.state === "open");
+  await rig.clock.sleep(10_000);
+  expect(await rig.runtime.attention.all()).toMatchObject([{ kind: "lost", hands: expect.stringContaining("trust is observe") }]);
+
+  await rig.clock.sleep(apart);
+  // Every reload does this.
+  await nextRounds(rig.runtime, rig.worker.runs);
+  await rig.clock.sleep(apart);
+  await rig.ended(await rig.say("node-lost", { machine: "gpu-02" }));
+  expect((await rig.runsOf("gpu-02")).filter(({ outcome }) => outcome?.status === "observed")).toHaveLength(3);
+  const plan = "(cordon, force-off, taint-out-of-service, boot-once if needed, power-on, uncordon)";
+  expect((await scorecard(rig.worker, 14)).rows).toMatchObject([{ would: expect.stringContaining(plan) }]);
+
+  rig.world.machine("gpu-02").isolate(false);
+  await rig.clock.sleep(apart);
+  expect(await rig.runtime.attention.all()).toEqual([]);
+  await goes(rig, "gpu-02");
+  expect((await scorecard(rig.worker, 14)).totals).toMatchObject({ decided: 2, cameBackAlone: 1, open: 1 });
 });

@@ -1,0 +1,46 @@
+import {
+  builtinTypeOf,
+  configRolloutRequested,
+  endingText,
+  followEndings,
+  kubernetesUpgradeRequested,
+  lightsout,
+  outcomeOfRun,
+  type Problem,
+  type RunSummary,
+  type RuntimeContext,
+  rolloutRequested,
+} from "#events";
+
+/** What people call the runs that change many machines, by their event. */
+const names: ReadonlyMap<string, string> = new Map([
+  [rolloutRequested.type, "Talos rollout"],
+  [configRolloutRequested.type, "configuration rollout"],
+  [kubernetesUpgradeRequested.type, "Kubernetes upgrade"],
+]);
+
+/** A failed rollout that nobody retries for this long was given up. */
+const listedMs = 24 * 3_600_000;
+
+/** Returns a function that lists the rollouts that failed and were not retried. One to a version that is not declared may leave no drift. */
+export function findFailedRollouts(runtime: Pick<RuntimeContext, "clock" | "store">): (open: readonly RunSummary[]) => Promise<Problem[]> {
+  const readEnded = followEndings(runtime, listedMs, ({ event }) => names.has(builtinTypeOf(event)));
+  return async (open) => {
+    const ended = await readEnded();
+    return ended.flatMap((run, index): Problem | [] => {
+      const outcome = outcomeOfRun(run);
+      const retries = (other: RunSummary): boolean => other.function === run.function && [run.key, "cluster"].includes(other.key);
+      if (outcome?.status !== "failed" || open.some(retries) || ended.slice(index + 1).some(retries)) return [];
+      return {
+        kind: "rollout",
+        subject: run.run,
+        severity: "normal",
+        what: `The ${names.get(run.event.type)} of ${run.key === "cluster" ? "the cluster" : `pool ${run.key}`} failed and has stopped`,
+        why: endingText(outcome),
+        machines: [],
+        commands: [lightsout("show", run.run)],
+        since: run.updatedAt,
+      };
+    });
+  };
+}

@@ -1,0 +1,41 @@
+import { createSeenHealthy, type LedgerEntry, lightsout, listed, type Place, type Problem, patienceMs, type RuntimeContext } from "#events";
+
+/** The problem of a cluster whose API does not answer. If Lightsout has shut down so many control planes that etcd stops, that is the cause. */
+export async function clusterDown(
+  { clock, picture }: Pick<RuntimeContext, "clock" | "picture">,
+  placeOf: (machine: string) => Place | undefined,
+): Promise<Problem> {
+  const unexplained: Problem = {
+    kind: "cluster",
+    severity: "urgent",
+    what: "The cluster's API does not answer: Lightsout cannot see whether machines are lost",
+    hands: "Check the control planes, and the network between them and Lightsout",
+    machines: [],
+    commands: [lightsout("doctor")],
+    afterMs: patienceMs,
+  };
+  const isControlPlane = (machine: string): boolean => placeOf(machine)?.role === "control-plane";
+  const ledger = [...(await picture.records<LedgerEntry>("ledger")).values()].map(({ value }) => value);
+  const off = ledger.filter(({ machine, want }) => want === "off" && isControlPlane(machine));
+  if (off.length === 0) return unexplained;
+  const names = off.map(({ machine }) => machine).toSorted();
+  const served = await createSeenHealthy(await picture.read(), clock).all();
+  const all = new Set([...names, ...served.keys().filter(isControlPlane)]);
+  if (2 * off.length < all.size) return unexplained;
+
+  const { hands: _, ...problem } = unexplained;
+  const shed = off.flatMap(({ machine, shed }) => (shed ? machine : [])).toSorted();
+  if (2 * (off.length - shed.length) >= all.size) {
+    const why = `Too many control planes are meant to be off: ${listed(names)}`;
+    return { ...problem, why, commands: [lightsout("why", names[0]), ...problem.commands] };
+  }
+  return {
+    ...problem,
+    // A subject of its own gives the API a new delay when the machines start again. The UPS has the urgent entry.
+    subject: "shut-down",
+    severity: "normal",
+    what: `The cluster's API is down because Lightsout shut down ${listed(shed)} during a power failure`,
+    why: "Lightsout starts the machines again when mains is stable and the battery has recharged",
+    commands: [lightsout("why", shed[0])],
+  };
+}

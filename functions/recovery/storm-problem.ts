@@ -1,0 +1,54 @@
+import { healthKey, lightsout, type Problem, type RuntimeContext, type Storm } from "#events";
+import type { HealthRecord } from "../rules/diagnosis-facts.ts";
+import { fleet, inCommon, type Outage, type StormLimits } from "../rules/storms.ts";
+
+/** Describes a storm, with what its machines have in common. Machines whose Talos still answers have lost neither power nor network. */
+export async function stormProblem(
+  { calm, group }: Storm,
+  outage: Outage,
+  { cooldownMs }: StormLimits,
+  { picture }: Pick<RuntimeContext, "picture">,
+): Promise<Problem> {
+  const within = ({ domains }: Outage["lost"][number]): boolean => group === fleet || domains.includes(group);
+  const lost = outage.lost.filter(within);
+  const machines = lost.map(({ name }) => name);
+  const shared = inCommon({ lost, meant: outage.meant }).map(
+    (one) => `${one.lost} of them share ${one.what}, which has ${one.of} machines`,
+  );
+  const forFirst = machines
+    .slice(0, 1)
+    .flatMap((name) => [lightsout("recover", name), lightsout("hold", name, "--reason", "out of service")]);
+  const storm = {
+    kind: "storm",
+    subject: group,
+    severity: "urgent",
+    machines,
+    ...(shared.length > 0 && { why: shared.join("; ") }),
+    commands: [lightsout("recover"), ...forFirst],
+  } as const;
+  if (calm !== undefined) {
+    const until = new Date(Date.parse(calm) + cooldownMs).toISOString();
+    return { ...storm, severity: "normal", what: `Too many machines of ${group} were lost at once: no recovery begins until ${until}` };
+  }
+
+  const count = `${lost.length} of ${outage.meant.filter(within).length} machines of ${group}`;
+  const seen = await picture.records<HealthRecord>("seen");
+  const talosOf = (machine: string): string | undefined => seen.get(healthKey(machine))?.value.os?.talos;
+  const examined = machines.filter((machine) => talosOf(machine) !== undefined);
+  const answering = examined.filter((machine) => talosOf(machine) === "ours");
+  if (2 * answering.length <= examined.length) {
+    // The first notification may go out before any machine was examined.
+    const ifAlive = examined.length === 0 ? ". If the machines answer, check their kubelets and the kubelet certificates" : "";
+    return {
+      ...storm,
+      what: `${count} are lost at once: suspect the network, not the machines. No recovery begins`,
+      hands: `Check the switches and the power that these machines share${ifAlive}`,
+    };
+  }
+  return {
+    ...storm,
+    what: `${count} stopped reporting to the cluster at once, but Talos answers on ${answering.length} of them. No recovery begins`,
+    hands: "Check that their kubelets run and reach the cluster's API, that the kubelet certificates have not expired, and the clocks",
+    commands: [lightsout("why", answering[0]), lightsout("doctor")],
+  };
+}
