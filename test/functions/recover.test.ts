@@ -94,7 +94,9 @@ test("a storm is one entry on the list of what needs a person, and ends ten minu
   expect(await entries()).toEqual([
     {
       id: "storm/the fleet",
-      hands: "Check the switches and the power that these machines share",
+      kind: "storm",
+      actions: expect.arrayContaining([{ verb: "recover", target: "gpu-01" }]),
+      hands: expect.stringContaining("Check the switches and the power that these machines share"),
       severity: "urgent",
       what: "4 of 10 machines of the fleet are lost at once: suspect the network, not the machines. No recovery begins",
       why: "4 of them share switch:a, which has 5 machines",
@@ -105,7 +107,15 @@ test("a storm is one entry on the list of what needs a person, and ends ten minu
   ]);
   for (const box of cut) box.isolate(false);
   await rig.clock.sleep(9 * 60_000);
-  expect(await entries()).toMatchObject([{ id: "storm/the fleet", severity: "normal", machines: [] }]);
+  expect(await entries()).toMatchObject([
+    {
+      id: "storm/the fleet",
+      kind: "storm",
+      actions: expect.arrayContaining([{ verb: "recover", target: "gpu-01" }]),
+      severity: "normal",
+      machines: [],
+    },
+  ]);
   await rig.clock.sleep(3 * 60_000);
   expect(await entries()).toEqual([]);
 });
