@@ -2,6 +2,7 @@ import { hostname } from "node:os";
 import { lightsout } from "./attention/command.ts";
 import type { Problem } from "./attention/problem.ts";
 import { type ControllerHealth, controllerHealth, isBroken } from "./controller-health.ts";
+import type { LocalProblem } from "./local-problems.ts";
 import type { RuntimeContext } from "./runtime/context.ts";
 
 /** The problem of a controller that keeps failing, or hangs. */
@@ -16,6 +17,15 @@ export function controllerProblem({ failure, isCritical, listedAs, name, state, 
   };
 }
 
+/** Every other problem reaches people through these controllers. */
+const messengers = ["attention", "notifier"];
+
+/** The problems of the controllers that cannot report their own failure through the stored list. */
+export const blockingControllerProblems = (runtime: Pick<RuntimeContext, "worker">): LocalProblem[] =>
+  controllerHealth(runtime)
+    .filter((health) => messengers.includes(health.name) && isBroken(health))
+    .map((health) => ({ ...controllerProblem(health), severity: "urgent", blocking: true }));
+
 /** A lease that was not renewed for this long shows that the store accepts no writes. */
 const staleLeaseMs = 60_000;
 /** Longer than the time between two calls, in which the store may still have been down. */
@@ -25,13 +35,17 @@ const afterOutageMs = 3 * 60_000;
  * Returns a function that finds the broken controllers of this instance, for the stored list. An outage of the whole store breaks all of
  * them and is reported separately. So that its end brings no flood of alerts, a controller is listed only if it fails again afterwards.
  */
-export function createControllerProblems(runtime: Pick<RuntimeContext, "clock" | "store" | "worker">): () => Promise<Problem[]> {
+export function createControllerProblems(
+  runtime: Pick<RuntimeContext, "clock" | "localProblems" | "store" | "worker">,
+): () => Promise<Problem[]> {
   const { clock, store, worker } = runtime;
   let lease: { readonly revision: number; readonly since: number } | undefined;
   let outageAt = Number.NEGATIVE_INFINITY;
   let listed = new Set<string>();
 
   const checkStore = async (): Promise<void> => {
+    // On a full disk, leases are still renewed.
+    if (runtime.localProblems.all().some(({ kind }) => kind === "store")) outageAt = clock.mono();
     try {
       const found = await store.kv.get("leases", worker());
       if (!lease || found?.revision !== lease.revision) lease = found && { revision: found.revision, since: clock.mono() };

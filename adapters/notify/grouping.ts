@@ -26,6 +26,9 @@ const recoveryBeginsMs = 2 * 60_000;
 /** The notifier's own work, as the attention list names it. While it fails no matter can be written, so the watchdog tells people. */
 export const updateTask = "update the messages";
 
+/** Its stored entry outlasts the problem by one round, and must not notify people again then. */
+const keeperFailure = problemId({ kind: "controller", subject: "attention" });
+
 /** Reads what people must be told. News is left to the digest. */
 export async function readItems({ operator, placeOf, runtime }: NotifierContext, runs: ReadonlyMap<string, RunSummary>): Promise<Item[]> {
   const listed = await operator.attention();
@@ -34,7 +37,7 @@ export async function readItems({ operator, placeOf, runtime }: NotifierContext,
     .all()
     .filter(({ blocking }) => blocking)
     .map(problemId);
-  direct.push(problemId({ kind: "notify", subject: updateTask }));
+  direct.push(problemId({ kind: "notify", subject: updateTask }), keeperFailure);
   const entries = listed.filter(({ id, severity }) => severity !== "news" && !direct.includes(id));
   const questions = new Map(entries.some(({ run }) => run) ? (await operator.questions()).map((one) => [one.run, one]) : []);
   return entries.flatMap((entry) => {

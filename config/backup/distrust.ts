@@ -28,7 +28,8 @@ export async function distrust(store: EventStore, { header, position }: Contents
   for (const { machine, state } of await arms.all()) if (state === "armed") await arms.disarm(machine, { why: restored });
 
   const settings = createSettings(store);
-  const { attested, freeze } = activeSettings(new Map((await store.kv.list("settings")).map((entry) => [entry.key, entry])), clock.now());
+  // Includes attestations that seem expired, because the clock of this host may be wrong.
+  const { attested, freeze } = activeSettings(new Map((await store.kv.list("settings")).map((entry) => [entry.key, entry])), 0);
   for (const machine of attested) await settings.setAttestation(machine, undefined);
 
   // A machine that is lost may have been power-cycled for it after the backup. So a person is asked first.

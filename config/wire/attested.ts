@@ -47,7 +47,7 @@ export function attestationsController({
 }): Controller {
   const { clock, picture } = runtime;
   const reconcile = async ({ each, signal }: Round): Promise<void> => {
-    const { attested } = activeSettings(await picture.records("settings"), clock.now());
+    const { attested } = activeSettings(await picture.records("settings"), clock.now(), clock);
     // A machine that does not answer stays attested.
     await each([...attested], atOnce, (machine) => power.of(machine).state(signal).catch(ignoreDeviceFailure));
   };

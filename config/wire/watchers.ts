@@ -1,4 +1,5 @@
 import { hash } from "node:crypto";
+import { hostname } from "node:os";
 import { kubeletCertificatesController } from "#adapters/cluster/kubelet-certificate-watcher.ts";
 import type { Cluster, Picture } from "#adapters/cluster/port.ts";
 import { finderOf } from "#adapters/inventory/mod.ts";
@@ -31,6 +32,8 @@ import { driftController } from "#functions/drift/watcher.ts";
 import { findInGpus } from "#functions/gpus/attention.ts";
 import { findSetAside } from "#functions/gpus/repair-needs.ts";
 import { gpusController } from "#functions/gpus/watcher.ts";
+import { clockController, expiryController } from "#functions/host/clock.ts";
+import { storeController } from "#functions/host/store.ts";
 import { findInCluster } from "#functions/recovery/attention.ts";
 import { createIsCovered } from "#functions/recovery/covered.ts";
 import { findNewNodes } from "#functions/recovery/new-nodes.ts";
@@ -94,6 +97,9 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
   const ups = ports.supplies.length > 0 ? await import("#functions/ups/watcher.ts") : undefined;
   const schedules = schedulesOf(config);
   return [
+    { controller: storeController(runtime, hostname()), outlivesWorker: true },
+    { controller: ports.cluster.clockOffset && clockController(runtime, ports.cluster, hostname()), outlivesWorker: true },
+    { controller: expiryController(runtime) },
     { controller: notifier, source: "notify", outlivesWorker: true },
     { controller: removedMachinesController(runtime, ports) },
     { controller: roundsController(runtime, runs) },

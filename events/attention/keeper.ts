@@ -1,5 +1,5 @@
 import { type Controller, RecordedError, type Round, runController } from "../controller.ts";
-import { createControllerProblems } from "../controller-problems.ts";
+import { blockingControllerProblems, createControllerProblems } from "../controller-problems.ts";
 import { explain } from "../errors.ts";
 import { isGpusKey } from "../gpus.ts";
 import { isHealthKey } from "../health-key.ts";
@@ -22,10 +22,14 @@ const gatherMs = 3000;
  * entries from the store and `sources`. What only this process knows comes from `own`, and leaves the list when the process ends.
  */
 export function attentionController(options: AttentionOptions): Controller {
+  const { localProblems } = options.runtime;
+  localProblems.report("controllers", () => blockingControllerProblems(options.runtime));
+  // Stored, so that the leader notifies people of what another instance has found.
+  const storable = (): Problem[] => localProblems.all().filter(({ blocking }) => !blocking);
   const findBroken = createControllerProblems(options.runtime);
   let broken: readonly Problem[] = [];
   let current: Round | undefined;
-  const ownProblems = (): Problem[] => [...(options.ownProblems?.() ?? []), ...broken];
+  const ownProblems = (): Problem[] => [...(options.ownProblems?.() ?? []), ...storable(), ...broken];
   const update = createAttentionUpdate({ ...options, ownProblems }, (source, error) => {
     current?.progress();
     if (!(error instanceof RecordedError)) current?.fail(new Error(`${source}: ${explain(error)}`, { cause: error }));

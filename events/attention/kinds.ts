@@ -96,7 +96,7 @@ const kinds = {
   snapshots: {},
 
   // Lightsout itself
-  store: {},
+  store: { explains: ["controller", "store-space"] },
   "store-space": {},
   clock: { explains: ["cluster"] },
   certificate: {},

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { exposition } from "#adapters/http/metrics.ts";
 import { createArms } from "#adapters/netboot/arms.ts";
-import { type Controller, controllerHealth, isBroken, isLeader } from "#events";
+import { type Controller, controllerHealth, createAttention, isBroken, isLeader } from "#events";
 import { createFakeUps } from "#functions/testing/mod.ts";
 import { assemble } from "../functions/assemble.ts";
 import { startControllers } from "../functions/controllers.ts";
@@ -49,11 +49,10 @@ test.for([
   for (const { name } of controllers.filter((controller) => controller[method])) {
     broken.set(`${name} ${method}`, faults[fault].run);
     const inMemory = () => controllerHealth(rig.runtime).filter(isBroken);
-    // The controller that writes the list cannot write its own entry.
-    const isKnown = async () => (name === "attention" ? inMemory() : await listed(rig)).length > 0;
+    const isKnown = async () => (await listed(rig)).length > 0;
     await rig.until(`${name} is listed`, isKnown, 15 * minutes);
     expect(inMemory()).toMatchObject([{ name }]);
-    if (name !== "attention") expect(await listed(rig)).toMatchObject([{ id: `controller/${name}`, why: faults[fault].why }]);
+    expect(await listed(rig)).toMatchObject([{ id: `controller/${name}`, why: faults[fault].why }]);
     broken.clear();
     await rig.until(`${name} is cleared`, () => isClear(rig), 10 * minutes);
   }
@@ -120,12 +119,15 @@ test("a machine or a cluster that does not answer is no failure of a controller"
   expect(controllerHealth(rig.runtime).filter(isBroken)).toEqual([]);
 });
 
-test("the end of a store outage lists no controller", async () => {
+test("the end of a store outage stores no entry of a controller", async () => {
   const rig = await startRig({ machines: [{ name: "a", gpus: 1 }] });
   const fix = failWrites(rig, "");
   onTestFinished(await startControllers(rig));
   await rig.clock.sleep(20 * minutes);
   expect(controllerHealth(rig.runtime).filter(isBroken).length).toBeGreaterThan(1);
   fix();
-  await expect(rig.until("an entry", async () => (await listed(rig)).length > 0, 10 * minutes)).rejects.toThrow("not in");
+  const stored = createAttention(rig.runtime.store, rig.clock);
+  await expect(
+    rig.until("an entry", async () => (await stored.all()).some(({ kind }) => kind === "controller"), 10 * minutes),
+  ).rejects.toThrow("not in");
 });
