@@ -195,6 +195,7 @@ describe("lightsout check", () => {
     const entries = await createAttention(rig.runtime.store, rig.clock).all();
     expect(entries).toMatchObject([
       { what: expect.stringContaining("too hot"), commands: expect.arrayContaining([`lightsout check ${machine}`]) },
+      { kind: "drift" },
     ]);
   });
 

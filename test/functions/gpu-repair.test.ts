@@ -422,7 +422,10 @@ describe("in the middle of a repair", () => {
     await fail();
     expect(await end(nth())).toMatch(/^failed: gpu-02 has not come back/);
     await clock.sleep(20 * minute);
-    expect([restarts(), await listed()]).toMatchObject([cycledOnce, [{ id: "quarantine/gpu-02", severity: "urgent" }]]);
+    expect([restarts(), await listed()]).toMatchObject([
+      cycledOnce,
+      [{ id: "quarantine/gpu-02", severity: "normal" }, { kind: "gpu-fault" }],
+    ]);
     expect((await ports.gpuRepairs.reports(machine))[0]?.text).toContain("tried: a cold cycle");
   });
 

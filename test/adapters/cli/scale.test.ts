@@ -97,7 +97,7 @@ test("plans say what the orders then do, and change nothing", async () => {
   expect(await onAfter("wake gpu-2 --for 2h", 20)).toEqual(["gpu-2"]);
   expect(await cli("capacity")).toContain("stays: local woke it");
   const { causes, saved, watts } = JSON.parse(await cli("capacity --json"));
-  expect([causes, watts, Object.keys(saved)]).toEqual([[], { unmeasured: 1 }, ["kWh"]]);
+  expect([causes, watts, Object.keys(saved)]).toEqual([[], { most: 180, now: 198, unmeasured: 0 }, ["kWh"]]);
 });
 
 test("shadow says what sleep would have saved, and a machine may be called pod", async () => {

@@ -1,16 +1,17 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { createApp } from "#adapters/http/mod.ts";
 import type { AuditEntry, AuditFilter } from "#adapters/operator/port.ts";
 import { submitEvent } from "#adapters/operator/submit.ts";
 import { powerChanged, wattsKey } from "#events";
 import { createRig } from "#test/adapters/cli/rig.ts";
 import { bearer, tokens } from "#test/adapters/http/rig.ts";
+import { only, startControllers } from "../controllers.ts";
 import { inNoTime, operatorOf } from "../scaling/operator.ts";
 import { alike, minutes, startAsleep } from "../scaling/site.ts";
 
 /** Two machines, of which one has fallen asleep. */
-async function start() {
-  const site = await startAsleep({ machines: alike(2), scale: { min: 1 } });
+async function start(options = {}) {
+  const site = await startAsleep({ machines: alike(2), scale: { min: 1 }, ...options });
   const operator = operatorOf(site);
   const app = createApp(operator, { tokens: [...tokens.slice(0, 2), ...tokens.slice(2).map((token) => ({ ...token, expires: 1 }))] });
   const metrics = async () => (await app.request("/metrics", { headers: bearer("viewer") })).text();
@@ -21,7 +22,7 @@ async function start() {
 }
 
 test("metrics and the summary leave out what is unknown, and answer while the store is away", async () => {
-  const { awake, metrics, operator, site } = await start();
+  const { awake, metrics, operator, site } = await start({ watch: ["recovery", "scaling", "attention"] });
   const { store } = site.runtime;
   expect(await operator.summary()).toMatchObject({ status: "All well", machines: 2, ready: 1, asleep: 1, lost: 0, watts: undefined });
   expect(await metrics()).not.toContain("_watts");
@@ -32,13 +33,17 @@ test("metrics and the summary leave out what is unknown, and answer while the st
     `lightsout_machine_watts{machine="${awake}",pool="workers"} 180`,
   ]);
 
+  // Only now, because this controller reads the watts too.
+  onTestFinished(await startControllers(site, { adapt: only(["power"]) }));
   site.world.machine(awake).bmc.silent = true;
   site.world.api.reachable = false;
   await site.clock.sleep(5 * minutes);
   const blind = await metrics();
   expect(blind).toContain(`lightsout_machine_bmc_up{machine="${awake}",pool="workers"} 0`);
   expect(blind).toContain("lightsout_cluster_up 0");
-  expect(blind).not.toMatch(new RegExp(`_watts|state="ready"|power_on.machine="${awake}"`));
+  expect(blind).not.toMatch(new RegExp(`state="ready"|(watts|power_on).machine="${awake}"`));
+  // Only the standby draw of the other machine.
+  expect(blind).toContain("lightsout_power_watts 6\n");
   expect(await operator.summary()).toMatchObject({ ok: false, ready: undefined, asleep: 1 });
 
   store.health = async () => ({ ok: false, detail: "not connected" });

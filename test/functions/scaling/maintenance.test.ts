@@ -21,7 +21,9 @@ async function expectGivenBack(site: Site, run: string) {
   expect(await site.ended(run), await lastOf(site, run)).toBe("ok");
   await site.clock.sleep(20 * minutes);
   const awake = site.world.machines().filter(({ name, node, power }) => name !== "cp" && (node.exists || power() === "on"));
-  expect([awake.map(({ name }) => name), await site.attention(), await site.runtime.incidents.all()]).toEqual([[], [], []]);
+  // These tests upgrade beyond the declared versions, which is listed as drift.
+  const problems = (await site.runtime.attention.all()).filter(({ kind }) => kind !== "drift");
+  expect([awake.map(({ name }) => name), problems, await site.runtime.incidents.all()]).toEqual([[], [], []]);
 }
 
 test.each([

@@ -30,8 +30,8 @@ type Options = Parameters<typeof startRig>[0] & { scale?: Parameters<typeof scal
 /** A rig with all functions and watchers, whose pool `workers` scales. */
 export async function startSite({ scale, policy, ...options }: Options): Promise<Site> {
   const rig = await startRig({
-    ...options,
     watch: true,
+    ...options,
     functions: await loadFunctions(undefined),
     policy: { ...policy, scale: scaleOf(scale) },
   });

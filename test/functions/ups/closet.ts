@@ -1,6 +1,5 @@
 import { onTestFinished } from "vitest";
-import { powerController } from "#adapters/power/watcher.ts";
-import { createMemoryStore, createWorker, runController } from "#events";
+import { createMemoryStore, createWorker } from "#events";
 import { createIncarnation } from "#events/testing/incarnation.ts";
 import batteryBack from "#functions/battery-back.ts";
 import batteryOff from "#functions/battery-off.ts";
@@ -9,11 +8,10 @@ import { createShed } from "#functions/fleet/shed.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import powerOff from "#functions/power-off.ts";
 import powerOn from "#functions/power-on.ts";
-import { recoveryController } from "#functions/recovery/watcher.ts";
 import { fedBy, type UpsPolicy } from "#functions/rules/battery.ts";
 import { precedence } from "#functions/rules/precedence.ts";
 import { createFakeTime, createFakeUps, createFakeWorld, type FakeMachineOptions } from "#functions/testing/mod.ts";
-import { upsController } from "#functions/ups/watcher.ts";
+import { only, startControllers } from "../controllers.ts";
 import { guardsOf } from "../rig.ts";
 
 export const policy: UpsPolicy = {
@@ -60,10 +58,8 @@ export async function startCloset(gpu: Partial<FakeMachineOptions> = {}, cluster
     });
     onTestFinished(life.kill);
     await worker.start();
-    const { runs, runtime } = worker;
-    runController(runtime, recoveryController({ cluster: ports.cluster, runtime, runs, graceMs: 40_000, tickMs: 10_000 }));
-    runController(runtime, powerController({ power: ports.power, machines: () => machines.map(({ name }) => name), runtime }));
-    runController(runtime, upsController(worker, ports));
+    const adapt = only(["recovery", "power", "ups", "ups-storage"]);
+    await startControllers({ worker, ports }, { adapt, intervalsMs: { nodes: 10_000 } });
     return { worker, kill: life.kill };
   };
   const { kill, worker } = await spawn();
