@@ -25,7 +25,8 @@ test("a wake that waits for watts does not keep pods from a sleeper that is with
 });
 
 test("a cold start checks sleepers in turn if the watts suffice for one", async () => {
-  const site = await startAsleep({ machines: alike(2), policy: { watts: { limit: 1000 } } });
+  const machines = alike(2).map((one) => ({ ...one, watts: 900 }));
+  const site = await startAsleep({ machines, policy: { watts: { limit: 1000 } } });
   const run = await site.say("cold-start-requested", {});
   await site.answer(run, true);
   await site.until("both were woken", () => site.wakes() === 2);
