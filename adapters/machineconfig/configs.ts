@@ -8,7 +8,15 @@ import { type ConfigDifference, diffConfig, fingerprint } from "./diff.ts";
 import { createDigests } from "./digests.ts";
 import { type Document, parseDocuments, printDocuments } from "./documents.ts";
 import { effectsOf } from "./effects.ts";
-import { kubernetesComponents, kubernetesImage, kubernetesVersion, namesImage, withImage, withKubernetes } from "./kubernetes.ts";
+import {
+  kubernetesComponents,
+  kubernetesImage,
+  kubernetesPatch,
+  kubernetesVersion,
+  namesImage,
+  withImage,
+  withKubernetes,
+} from "./kubernetes.ts";
 import type { ConfigProblem, Declared, MachineConfigs, Stated, Target } from "./port.ts";
 import { redact } from "./redact.ts";
 import { replacementProblems } from "./rules/replaced-installer.ts";
@@ -147,6 +155,7 @@ export function createMachineConfigs(
     redact,
     fingerprint,
     withKubernetes,
+    kubernetesPatch,
     kubernetesImage,
     kubernetesVersion,
   };

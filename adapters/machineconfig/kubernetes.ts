@@ -33,13 +33,23 @@ export const kubernetesComponents = Object.keys(places) as readonly KubernetesCo
  * run the component, or kube-proxy is turned off.
  */
 export function withImage(documents: readonly Document[], component: KubernetesComponent, version: string): readonly Document[] {
+  const patch = imagePatch(documents, component, version);
+  return patch ? patchDocuments(documents, [patch]) : documents;
+}
+
+/** The change of `withKubernetes` as a patch for talosctl, in one line. */
+export function kubernetesPatch(running: string, component: KubernetesComponent, version: string): string | undefined {
+  const patch = imagePatch(parseDocuments(running, "the running configuration"), component, version);
+  return patch && JSON.stringify(patch);
+}
+
+function imagePatch(documents: readonly Document[], component: KubernetesComponent, version: string): Document | undefined {
   const images = imagesIn(documents, component, version);
-  if (!images || images.after === images.before) return documents;
+  if (!images || images.after === images.before) return undefined;
   const { after: image, own } = images;
   const { kind, path } = places[component];
   const [first, second] = path;
-  const patch: Document = own ? { apiVersion: "v1alpha1", kind, image } : { [first]: { [second]: { image } } };
-  return patchDocuments(documents, [patch]);
+  return own ? { apiVersion: "v1alpha1", kind, image } : { [first]: { [second]: { image } } };
 }
 
 interface Images {

@@ -36,6 +36,8 @@ export interface MachineConfigs {
    * the components in the order of `talosctl upgrade-k8s`. Returns `undefined` if there is nothing to change.
    */
   withKubernetes(running: string, component: KubernetesComponent, version: string): string | undefined;
+  /** The same change as a patch for `talosctl patch machineconfig`. It names only the image. */
+  kubernetesPatch?(running: string, component: KubernetesComponent, version: string): string | undefined;
   /** The version of a component that a running configuration names; `undefined` if it names none. */
   kubernetesVersion(running: string, component: KubernetesComponent): string | undefined;
   /** The image that a running configuration would name for a component in this version; `undefined` if the machine does not run it. */

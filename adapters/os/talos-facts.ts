@@ -237,3 +237,12 @@ export interface EtcdAlarm {
   readonly member: string;
   readonly alarm: "no-space" | "corrupt" | "unknown";
 }
+
+/** A pod that the kubelet runs without the API server. */
+export interface StaticPod {
+  /** `<namespace>/<name>`. */
+  readonly id: string;
+  readonly ready: boolean;
+  /** Why its container does not run, such as `CrashLoopBackOff`. */
+  readonly reason?: string;
+}

@@ -9,6 +9,7 @@ import type {
   MachineStatus,
   PciDevice,
   SequenceEnd,
+  StaticPod,
   SystemInformation,
   TalosDisk,
   TalosEvent,
@@ -77,6 +78,10 @@ export interface Talos {
   /** Check stage and ready together: most stages always report "ready". */
   status(signal?: AbortSignal): Promise<MachineStatus>;
   services?(signal?: AbortSignal): Promise<readonly TalosService[]>;
+  /** Needs no API server. Empty on a worker, and while the kubelet does not run. */
+  staticPods?(signal?: AbortSignal): Promise<readonly StaticPod[]>;
+  /** The end of the log of `<namespace>/<pod>:<container>`, or of `kubelet`. It may quote secrets. */
+  containerLog?(id: string, signal?: AbortSignal): Promise<readonly string[]>;
   /** Empty unless the stage is `booting`. A service that crashes or waits is in `services`. */
   bootErrors?(signal?: AbortSignal): Promise<readonly BootError[]>;
   /** Talos needs a few seconds to apply a new configuration, so read this after the change has settled. */

@@ -13,6 +13,8 @@ export interface TalosFaults {
    * nothing), `needs-kexec` (starts by kexec, never from firmware).
    */
   readonly badVersions: Map<string, "crashes" | "hangs" | "needs-kexec">;
+  /** The static pods that exit at every start, such as `kube-apiserver`, each with the line that it logs. */
+  readonly crashingPods: Map<string, string>;
   /** How the installer ends: an exit code, or without one. */
   installer: number | "no-exit-code" | "refuses-late";
   /** From 1.13 on, the installer of an upgrade keeps running while this is set. */
@@ -35,6 +37,7 @@ export const createTalosFaults = (): TalosFaults => ({
   sequenceFails: undefined,
   drainHangs: false,
   badVersions: new Map(),
+  crashingPods: new Map(),
   installer: 0,
   installerWaits: false,
   notReadyToBootstrap: false,

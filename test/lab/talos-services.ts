@@ -6,6 +6,7 @@ import type { LabScene } from "./talos-api.ts";
 import { lacksConfig, unknownFlag } from "./talos-boot.ts";
 import { moduleErrors } from "./talos-kernel.ts";
 import { refuse } from "./talos-rules.ts";
+import { containerLog } from "./talos-static-pods.ts";
 
 // States and events are those of the recordings sick-1.13 and metal-1.13.
 
@@ -115,8 +116,8 @@ export function serviceCalls(scene: LabScene): Partial<ServiceImpl<typeof Machin
       control("restart", id);
       return { messages: [{ resp: `Service "${id}" restarted` }] };
     },
-    async *logs({ id, tailLines }) {
-      const log = logOf(id);
+    async *logs({ driver, id, namespace, tailLines }) {
+      const log = namespace === "system" || id === "kubelet" ? logOf(id) : containerLog(os, driver, id);
       const lines = tailLines < 0 ? log : log.slice(Math.max(0, log.length - tailLines));
       const bytes = Buffer.from(lines.map((line) => `${line}\n`).join(""));
       // Chunks do not end with lines.

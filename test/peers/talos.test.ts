@@ -10,6 +10,7 @@ import { promisify } from "node:util";
 import { createFileRegistry, fromBinary } from "@bufbuild/protobuf";
 import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 import { expect, onTestFinished, test } from "vitest";
+import { kubernetesComponents, kubernetesPatch, withKubernetes } from "#adapters/machineconfig/kubernetes.ts";
 import { checkMachineConfig, composeMachineConfig, diffConfig } from "#adapters/machineconfig/mod.ts";
 import { authority, createRig, until } from "#test/adapters/os/talos/rig.ts";
 import { ourProtos, recordedFields, recordedRequests, wireFormOf } from "#test/adapters/os/talos/wire.ts";
@@ -41,6 +42,8 @@ test.skipIf(!talosctl || !etcdctl)(
     await ctl("bootstrap");
     expect(await ctl("etcd members")).toMatch(/8e9e05c52164694d +m1/);
     expect(await ctl("kubeconfig -")).toBe(box.kubeconfig());
+    box.os.faults.crashingPods.set("kube-apiserver", "Error: unknown flag: --old");
+    expect(await ctl("logs -k kube-system/kube-apiserver-m1:kube-apiserver")).toContain("unknown flag: --old");
 
     const content = "more than one page ".repeat(500);
     Object.assign(box.etcd?.content ?? {}, { dump: () => content });
@@ -74,6 +77,12 @@ test.skipIf(!talosctl)(
     expect(checkMachineConfig(text, expected)).toEqual([]);
     writeFileSync(join(cwd, "ours.yaml"), text);
     expect(await ctl("validate --mode metal --config ours.yaml")).toContain("is valid");
+
+    // The patch that rolls a component back changes only its image.
+    for (const component of kubernetesComponents) {
+      const patched = await ctl(`machineconfig patch controlplane.yaml --patch ${kubernetesPatch(base, component, "v1.34.8")}`);
+      expect(diffConfig(withKubernetes(base, component, "v1.34.8"), patched)).toEqual([]);
+    }
   },
 );
 

@@ -1,7 +1,7 @@
 import { readAll } from "#events";
 import { type Ask, type Client, checkedMessage } from "./client.ts";
-import type { Data } from "./gen/common_pb.ts";
-import { MachineService } from "./gen/machine_pb.ts";
+import { ContainerDriver, type Data } from "./gen/common_pb.ts";
+import { type LogsRequest, MachineService } from "./gen/machine_pb.ts";
 
 /** Talos keeps 1 MiB of each service's log. */
 const maxLogBytes = 4 * 1024 * 1024;
@@ -14,8 +14,19 @@ export async function* bytesOf(chunks: AsyncIterable<Data>): AsyncGenerator<Uint
 
 /** Reads the log of one of Talos's services, oldest line first. Every role may read it. */
 export const readServiceLog = (ask: Ask, id: string, signal: AbortSignal | undefined, tailLines = -1): Promise<string[]> =>
-  ask(MachineService, { operation: `logs ${id}`, signal }, async (calls, options) => {
-    const bytes = await readAll(maxLogBytes, bytesOf(calls.logs({ namespace: "system", id, tailLines }, options)));
+  readLog(ask, { namespace: "system", driver: ContainerDriver.CONTAINERD, id, tailLines }, signal);
+
+/** Reads the end of a container's log, like `talosctl logs -k`. A program that rejects a flag may print a long usage text after its error. */
+export const readContainerLog = (ask: Ask, id: string, signal: AbortSignal | undefined): Promise<string[]> =>
+  readLog(ask, { namespace: "k8s.io", driver: ContainerDriver.CRI, id, tailLines: 500 }, signal);
+
+const readLog = (
+  ask: Ask,
+  request: Pick<LogsRequest, "namespace" | "driver" | "id" | "tailLines">,
+  signal: AbortSignal | undefined,
+): Promise<string[]> =>
+  ask(MachineService, { operation: `logs ${request.id}`, signal }, async (calls, options) => {
+    const bytes = await readAll(maxLogBytes, bytesOf(calls.logs(request, options)));
     return new TextDecoder()
       .decode(bytes)
       .split("\n")

@@ -26,13 +26,14 @@ import { isNvidiaGpu, readDisks, readGpus, readMacs, readPciDevices, readVolumes
 import { readUnappliedSettings } from "./kernel-settings.ts";
 import { unpackKubeconfig } from "./kubeconfig.ts";
 import { readLastUpgrade } from "./last-upgrade.ts";
-import { bytesOf, readDmesg } from "./logs.ts";
+import { bytesOf, readContainerLog, readDmesg } from "./logs.ts";
 import { createMaintenance } from "./maintenance.ts";
 import { readOrigin } from "./origin.ts";
 import { askPresence, verifyMaintenance, verifyOurs } from "./presence.ts";
 import { followSequence } from "./sequence.ts";
 import { readServices } from "./services.ts";
 import { createSession } from "./session.ts";
+import { readStaticPods } from "./static-pods.ts";
 import type { Talosconfig } from "./talosconfig.ts";
 import { pullImage, upgrade } from "./upgrade.ts";
 import { readVersion } from "./versions.ts";
@@ -115,6 +116,8 @@ export function createMachine(options: MachineOptions): { readonly talos: Talos;
     origin: (signal) => readOrigin(client, signal),
     status: (signal) => readStatus(ask, signal),
     services: (signal) => readServices(ask, clock, signal),
+    staticPods: (signal) => readStaticPods(ask, signal),
+    containerLog: (id, signal) => readContainerLog(ask, id, signal),
     bootErrors: (signal) => readBootErrors(client, signal),
     unappliedSettings: (signal) => readUnappliedSettings(client, signal),
     unfinishedInstall: (signal) => readUnfinishedInstall(ask, machine, signal),
