@@ -12,14 +12,16 @@ import { type MachineFacts, symptomsOf } from "../fleet/status.ts";
 import { readTalosHealth, runsOtherOs } from "../probes/talos-health.ts";
 import { otherAddresses } from "../rules/addresses.ts";
 import { lackOfGpus, type OsReading } from "../rules/diagnosis-facts.ts";
-import { isChronic, withBoot } from "../rules/diagnosis-history.ts";
+import { isChronic, losesLink, withBoot } from "../rules/diagnosis-history.ts";
 import { isStarted, isTalosSick } from "../rules/talos-health.ts";
 import { examineBmc, examineOs, tried } from "./examine.ts";
+import { readLinkLog } from "./link-log.ts";
 import type { Notes } from "./notes.ts";
 
 /** How long a machine must not have served before it is asked, how often it is asked then, and how many are asked at the same time. */
 const osPace = { name: "Talos", afterMs: 30_000, everyMs: 60_000, atOnce: 32, batch: 256 };
 const bmcPace = { name: "BMC", afterMs: 3 * 60_000, everyMs: 10 * 60_000, atOnce: 8, batch: 64 };
+const linkPace = { name: "kernel log", afterMs: 0, everyMs: 10 * 60_000, atOnce: 8, batch: 64 };
 /** Machines that serve are checked in one batch, because each batch needs a pass over the whole fleet. */
 const screeningPace = { name: "screening", afterMs: 0, everyMs: 60_000, atOnce: 16, batch: Number.POSITIVE_INFINITY };
 
@@ -109,6 +111,16 @@ export function createExaminations(options: ExaminationOptions) {
     );
   };
 
+  const askLinks = async ({ machine: { name }, now }: MachineFacts): Promise<void> => {
+    const lines = await tried(() => readLinkLog(ports.talos.of(name), signal));
+    if (!lines || signal.aborted) return;
+    await notes.changeStored(name, (record) =>
+      record.trouble
+        ? { ...record, trouble: { ...record.trouble, linkLog: keepingTime(record.trouble.linkLog, { at: now, lines }) } }
+        : record,
+    );
+  };
+
   /** The last boot in which the Talos of each machine was seen running. */
   const finishedBoots = new Map<string, string | undefined>();
   const screen = async (facts: MachineFacts): Promise<void> => {
@@ -125,6 +137,7 @@ export function createExaminations(options: ExaminationOptions) {
   const queues = [
     queue(osPace, reasonForOs, askOs, onAnswers),
     queue(bmcPace, reasonForBmc, askBmc, onAnswers),
+    queue(linkPace, reasonForLinks, askLinks),
     queue(screeningPace, reasonForWorker, screen),
     // etcd can fail at any time, and its members must not wait behind thousands of workers.
     queue(screeningPace, (facts) => (facts.machine.role === "control-plane" ? reasonToScreen(facts) : undefined), screen),
@@ -163,6 +176,12 @@ function reasonForBmc(facts: MachineFacts): Reason {
   const { health, machine, now, power } = facts;
   if (!health?.trouble || !machine.bmc || power?.silent || (downFor(facts) < bmcPace.afterMs && !isChronic(health, now))) return undefined;
   return { occasion: `${health?.trouble?.since} ${health?.trouble?.bootedAt}`, repeats: true };
+}
+
+/** The kernel log can be read only between two outages. */
+function reasonForLinks({ hasTalos, health, node, now }: MachineFacts): Reason {
+  if (!health?.silences || !hasTalos || node?.ready !== "true" || !losesLink(health, now)) return undefined;
+  return { occasion: `${health.silences.at(-1)}`, repeats: health.trouble?.linkLog === undefined };
 }
 
 /** A Ready Node does not show whether Talos has finished its boot, or whether etcd runs. */

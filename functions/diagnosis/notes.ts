@@ -6,6 +6,7 @@ import {
   isPlaceholderUuid,
   isSameJson,
   lastDisruption,
+  type RunSummary,
   type RuntimeContext,
   readJournal,
   uuidByteOrders,
@@ -53,6 +54,10 @@ export function createNotes({ clock, store }: Pick<RuntimeContext, "clock" | "st
       await records.change(healthKey(machine), (stored) => next(machine, stored, change));
     },
     remove: (machine: string) => records.change(healthKey(machine), () => null),
+    /** Whether the run has changed anything yet. Only then can it explain an outage. */
+    async hasActed({ obligations, subject }: RunSummary): Promise<boolean> {
+      return obligations.length > 0 || (await readJournal(store, subject)).entries.some(({ is }) => is === "intent");
+    },
     /** Whether this is a new boot that no person and no run has caused. */
     async isUnasked(facts: MachineFacts, bootId: string): Promise<boolean> {
       const known = (facts.health ?? blank(facts.machine.name)).boots;

@@ -6,7 +6,7 @@ import { readFacts } from "../fleet/read-facts.ts";
 import { type MachineFacts, shouldServe, symptomsOf } from "../fleet/status.ts";
 import { nodesSeen } from "../operator/fleet-view.ts";
 import { type HealthRecord, isDown } from "../rules/diagnosis-facts.ts";
-import { whileAsleep, withBoot, withGpus, withoutTrouble, withService } from "../rules/diagnosis-history.ts";
+import { whileAsleep, withBoot, withGpus, withoutTrouble, withService, withSilence } from "../rules/diagnosis-history.ts";
 import { createExaminations, type ExaminationOptions } from "./examinations.ts";
 import { createNotes, isAttended, twinFinder } from "./notes.ts";
 
@@ -51,11 +51,13 @@ export function diagnosisController(
     const bootId = node?.bootID;
     const isNewBoot = bootId && !notes.of(facts).boots?.ids.includes(bootId);
     const isUnaskedBoot = isNewBoot ? await notes.isUnasked(facts, bootId) : false;
-    const isAtWork = run !== undefined && run.guard === undefined && !waitsForPerson(run);
+    const isRunning = run !== undefined && run.guard === undefined && !waitsForPerson(run);
+    // Every silence starts a recovery, which at first only waits.
+    const isAtWork = isRunning && hasServed && isDown(symptoms) && (await notes.hasActed(run));
     const isUnasked = hasServed && facts.cluster === "answers" && !isAttended(facts) && !isAtWork;
     await notes.change(facts, (before) => {
       const record = withGpus(isNewBoot ? withBoot(before, bootId, now, isUnaskedBoot) : before, symptoms);
-      return withService(symptoms, record, { isUnasked, twin, watchedMs: watched.until - watched.since });
+      return withSilence(withService(symptoms, record, { isUnasked, twin, watchedMs: watched.until - watched.since }), symptoms);
     });
     if (symptoms.seen.node === "ready" || !isDown(symptoms)) served.add(machine.name);
   };

@@ -42,16 +42,17 @@ function problemOf(subject: string, [first, ...more]: readonly Judged[]): Proble
   const gpu = more.length > 0 ? `${more.length + 1} GPUs` : fault.gpu ? `GPU ${fault.gpu}` : "A GPU";
   const restarts = remedy === "reboot" || remedy === "cold-cycle";
   const unrepaired = restarts ? (mayRepair ? ", and no repair is under way" : ", and gpuFaults allows no repair") : "";
+  const needsService = [first, ...more].some((one) => one.fault.signs.some(({ asks }) => asks === "service"));
   const only = machines.length === 1;
   return [
     {
       kind: "gpu-fault",
       subject,
       machines,
-      severity: needsRepair(first) ? "normal" : "news",
+      severity: needsRepair(first) || needsService ? "normal" : "news",
       what: `${gpu} of ${listed(machines)}: ${cause}. ${needs[remedy]}${unrepaired}`,
       why: `${why} · ${machine}: ${fault.signs[0]?.text}`,
-      ...(remedy === "replace" && { hands: "Have the card checked or replaced" }),
+      ...((remedy === "replace" || (needsService && !restarts)) && { hands: "Have the card checked or replaced" }),
       ...(hasLemon && { hands: `Have the card of ${machine} replaced that is set aside, and this one checked` }),
       commands: [
         ...(restarts && !hasLemon ? [lightsout(mayRepair ? "gpus repair" : "power cycle", machine)] : []),

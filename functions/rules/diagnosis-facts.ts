@@ -63,6 +63,8 @@ export interface Trouble {
   /** A Ready Node of no machine that has this machine's uuid. */
   readonly twin?: string;
   readonly bmc?: BmcReading;
+  /** The kernel's last lines about network links. Read only if the machine keeps falling silent. */
+  readonly linkLog?: { readonly at: number; readonly lines: readonly string[] };
 }
 
 /** What is remembered of a machine. One that has no GPUs and no recent trouble has no record. */
@@ -77,6 +79,8 @@ export interface HealthRecord {
   /** When it stopped serving, and when it restarted, without a run or a hold that explains it. */
   readonly outages?: readonly number[];
   readonly restarts?: readonly number[];
+  /** Those of `outages` in which the kubelet stopped reporting, and was not found to have failed. */
+  readonly silences?: readonly number[];
   /** The most GPUs that its Node has offered with this `gpuSetup`. */
   readonly gpus?: { readonly had: number; readonly setup: string; readonly changedAt?: number };
   /** How many cards the DRA driver offers in this boot. */
@@ -135,6 +139,12 @@ export function startupTaint(node: NodeView | undefined): string | undefined {
 
 /** True is good for some conditions, such as `EtcdIsVoter` or `KernelReady`, and only announces something for others. */
 const badIfTrue = /Pressure$|Unavailable$|Unhealthy$|Problem|Error|Fail|Deadlock|Corrupt|Read[Oo]nly|^Frequent|^XfsShutdown$/;
+/** Faults of node-problem-detector and NVSentinel whose names do not show that. */
+const knownFaults = ["DiskBadBlock", "InfiniBandStateCheck", "EthernetStateCheck", "MultipleRemediations"];
+
+/** NVSentinel gives every fault this reason, whatever a site calls the check. */
+const isFault = ({ reason, type }: NodeCondition): boolean =>
+  reason === `${type}IsNotHealthy` || knownFaults.includes(type) || (badIfTrue.test(type) && !/^No[A-Z]/.test(type));
 
 /** The taints with which Kubernetes keeps pods off a Node under pressure. */
 const pressureTaints = [
@@ -145,7 +155,7 @@ const pressureTaints = [
 
 /** The conditions of a Node that name a problem. A taint that outlasts its condition keeps pods off all the same. */
 export function problemsOf(node: NodeView | undefined): readonly NodeCondition[] {
-  const found = node?.conditions?.filter(({ type }) => badIfTrue.test(type) && !/^No[A-Z]/.test(type)) ?? [];
+  const found = node?.conditions?.filter(isFault) ?? [];
   for (const [key, type] of node?.taints.length ? pressureTaints : []) {
     if (node?.taints.some((taint) => taint.startsWith(key)) && !found.some((one) => one.type === type))
       found.push({ type, reason: `taint ${key}` });

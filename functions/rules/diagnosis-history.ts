@@ -35,6 +35,26 @@ export const flapsWithoutRestarts = (record: HealthRecord | undefined, now: numb
 export const flaps = (record: HealthRecord | undefined, now: number): boolean =>
   (record?.restarts?.length ?? 0) >= often.restarts ? flapsWithoutRestarts(record, now) : repeated(record, "outages", now) !== undefined;
 
+/** Whether it flaps within one boot, and is silent in most of its outages. That points to its network link. */
+export function losesLink(record: HealthRecord | undefined, now: number): boolean {
+  const { outages = [], restarts = [], silences = [] } = record ?? {};
+  // A restart may explain one silence.
+  const unexplained = silences.length - restarts.filter((at) => at >= (outages[0] ?? 0)).length;
+  return flaps(record, now) && 2 * unexplained > outages.length;
+}
+
+/** Notes whether the machine is silent in its current outage, and forgets the silences of forgotten outages. */
+export function withSilence({ silences = [], ...record }: HealthRecord, { now, seen }: Symptoms): HealthRecord {
+  const { os, outages = [], trouble } = record;
+  const current = outages.findLast((at) => at >= (trouble?.downSince ?? Number.POSITIVE_INFINITY));
+  // A link is back a few seconds before the Node, so only an answer that shows a failed kubelet counts.
+  const isKubeletDown =
+    os?.services?.some(({ name }) => name === "kubelet") || (os?.answering?.length && !os.answering.includes("kubelet"));
+  const isSilent = (at: number): boolean => silences.includes(at) || (at === now && seen.node === "silent");
+  const kept = outages.filter((at) => isSilent(at) && !(at === current && isKubeletDown));
+  return kept.length > 0 ? { ...record, silences: kept } : record;
+}
+
 const withTime = (times: readonly number[] = [], now: number) => [...times.filter((at) => now - at < windowMs), now].slice(-maxKept);
 
 /** Notes a boot. What the system answered before it says nothing now. */

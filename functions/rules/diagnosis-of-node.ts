@@ -1,6 +1,7 @@
 import type { Remedy } from "#adapters/operator/port.ts";
 import { noted, ofCondition, ofGpus, ofReadiness, ofService } from "./diagnosis-evidence.ts";
 import { lackOfGpus, problemsOf, type Symptoms, startupTaint } from "./diagnosis-facts.ts";
+import { losesLink } from "./diagnosis-history.ts";
 import { type Finding, hands, ofTimes, podsOf, type Rule, reboot, restart } from "./diagnosis-rule.ts";
 import { answers, conditionOf, diskConditions, isFlapping, isReady, reports, says, serviceOf } from "./diagnosis-signs.ts";
 
@@ -48,6 +49,20 @@ export const pressure = ifCondition(["MemoryPressure", "PIDPressure"], (type, sy
   remedy: reboot,
   hands: `Find the pod that uses them up, and give it a limit (${podsOf(symptoms)})`,
 }));
+
+/** No restart fixes a cable, so this has no repair. */
+export const flappingLink: Rule = (symptoms) => {
+  if (!isFlapping(symptoms) || !losesLink(symptoms.record, symptoms.now)) return undefined;
+  const { at, lines = [] } = symptoms.record?.trouble?.linkLog ?? {};
+  return {
+    code: "flapping",
+    subject: "link",
+    summary: "the Node keeps falling silent and returning without a reboot",
+    evidence: [...ofTimes("outages", symptoms), ...lines.map((line) => noted("talos", line, symptoms, at))],
+    ...(reports(symptoms) && { remedy: hands }),
+    hands: "Check its network link: the cable, the switch port and the network card",
+  };
+};
 
 export const flapping: Rule = (symptoms) => {
   if (!isFlapping(symptoms)) return undefined;

@@ -31,4 +31,4 @@ export const isLongDown = ({ now, record }: Symptoms): boolean =>
   now - Math.max(record?.trouble?.downSince ?? now, record?.outages?.at(-1) ?? 0) >= longOutageMs;
 export const isFlapping = (symptoms: Symptoms): boolean => flaps(symptoms.record, symptoms.now) && !isLongDown(symptoms);
 
-export const diskConditions = ["ReadonlyFilesystem", "XfsShutdown"];
+export const diskConditions = ["ReadonlyFilesystem", "XfsShutdown", "DiskBadBlock"];

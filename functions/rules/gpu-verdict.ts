@@ -56,6 +56,8 @@ export function judgeSign(sign: Sign): Finding {
   }
   if (code !== undefined && code !== 154) {
     const entry = xidEntry(code);
+    // An Xid that is usually an application's error points to the card when it keeps coming back.
+    if (asks === "service" && entry?.remedy === "none") return says("report", "NVSentinel asks for the vendor's support or diagnostics");
     return entry ? says(entry.remedy, `NVIDIA's table says ${entry.action}`) : says("report", "the table of Xids does not have this code");
   }
   if (source === "nvsentinel" && restarts) return says("reboot", `NVSentinel asks for a ${asks}`);

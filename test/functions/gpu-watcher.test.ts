@@ -147,6 +147,13 @@ test("without Talos, NVSentinel's conditions and the BMC's log are the signs", a
   expect(await open(minutes)).toEqual([]);
 });
 
+test("a card for which NVSentinel recommends diagnostics needs a person", async () => {
+  const { box, open, told } = await start();
+  box.gpus.conditions = [{ key: "a", kind: "xid", code: 31, asks: "service", text: "RepeatedXID31OnSameGPU" }];
+  expect(await open(minutes)).toMatchObject([{ remedy: "report" }]);
+  expect(await told()).toEqual([expect.stringMatching(/^normal: .*Xid 31/)]);
+});
+
 test("an unknown code is only reported, and its fault ends after a day without signs", async () => {
   const { box, clock, open, ports, runtime, told } = await start();
   box.gpus.logXid(999);

@@ -6,13 +6,23 @@ import { field, items, textAt } from "./json.ts";
 import { follow } from "./watch.ts";
 
 /** The conditions that NVSentinel (github.com/NVIDIA/NVSentinel) sets to True at a fault. */
-export const conditionTypes = /^(Gpu\w{1,30}(Watch|Error)|SysLogs(XIDError|SXIDError|GPUFallenOff)|NVSwitchFatalError)$/;
+const conditionTypes =
+  /^(Gpu\w{1,30}(Watch|Error)|SysLogs(XIDError|SXIDError|GPUFallenOff)|NVSwitchFatalError|(RepeatedXID|XID\d)\w{1,50})$/;
+/** A monitor that cannot reach DCGM says nothing about a card. */
+const aboutGpus = /gpu(?!dcgm)|xid|nvlink|nvswitch/i;
+
+/** Whether NVSentinel reports a GPU fault with this condition. Sites name their own checks, but the reason always has the same form. */
+export const isGpuCondition = (type: string, reason: string | undefined): boolean =>
+  conditionTypes.test(type) || (reason === `${type}IsNotHealthy` && aboutGpus.test(type));
+
 const actions = new Map<string, GpuReport["asks"]>([
   ["COMPONENT_RESET", "reset"],
   ["RESTART_VM", "reboot"],
   ["RESTART_BM", "reboot"],
   ["CONTACT_SUPPORT", "service"],
   ["REPLACE_VM", "service"],
+  ["RUN_FIELDDIAG", "service"],
+  ["RUN_DCGMEUD", "service"],
 ]);
 /** A semicolon alone does not end a fault, because a process may have one in its name. */
 const endOfFault = /(?<=Recommended ?Action[=:] ?\w{1,30});/;
@@ -41,7 +51,7 @@ function reportOf(type: string, since: string, message: string): GpuReport {
 /** What NVSentinel reports in the conditions of a Node. One condition may list several faults. */
 export function conditionReports(node: unknown): GpuReport[] {
   const faulty = items(field(node, "status", "conditions")).filter(
-    (one) => field(one, "status") === "True" && conditionTypes.test(textAt(one, "type")),
+    (one) => field(one, "status") === "True" && isGpuCondition(textAt(one, "type"), textAt(one, "reason")),
   );
   return faulty
     .flatMap((one) => {

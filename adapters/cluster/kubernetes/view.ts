@@ -1,6 +1,6 @@
 import { cut } from "#events";
 import { countsGpus, type NodeCondition, type NodeView } from "../port.ts";
-import { conditionReports, conditionTypes as gpuConditions } from "./gpu-reports.ts";
+import { conditionReports, isGpuCondition } from "./gpu-reports.ts";
 import { entries, field, items, strings, text } from "./json.ts";
 import { quantity } from "./requests.ts";
 
@@ -129,7 +129,7 @@ const maxMessage = 500;
 
 function trueCondition(condition: unknown): NodeCondition[] {
   const [type, reason, message, since] = ["type", "reason", "message", "lastTransitionTime"].map((key) => text(field(condition, key)));
-  if (field(condition, "status") !== "True" || !type || type === "Ready" || gpuConditions.test(type)) return [];
+  if (field(condition, "status") !== "True" || !type || type === "Ready" || isGpuCondition(type, reason)) return [];
   return [{ type, ...(reason && { reason }), ...(message && { message: cut(message, maxMessage) }), ...(since && { since }) }];
 }
 
