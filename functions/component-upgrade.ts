@@ -23,8 +23,8 @@ export default defineFunction(
     const step = await wakeFirst(event, await noteSleep(machine, first, ports), first, ports);
     await step.read("see that its Talos answers", async (signal) => (await ports.talos.of(machine).version(signal)).tag);
     await step.read("see that it gets no newer than the API server", (signal) => requireNotNewer(component, version, ports, signal));
-    await step.read("see that it gets no older", (signal) => requireNotOlder(machine, component, version, ports, signal));
+    const before = await step.read("see that it gets no older", (signal) => requireNotOlder(machine, component, version, ports, signal));
     await step.act("name the version in its configuration", withVersion(machine, component, version, ports));
-    await proveComponent(machine, component, version, step, ports);
+    await proveComponent(machine, component, version, step, ports, before);
   },
 );

@@ -24,6 +24,9 @@ import {
   shareOf,
   type Worker,
 } from "#events";
+import { etcdController } from "#functions/control-plane/etcd-controller.ts";
+import { staticPodsController } from "#functions/control-plane/static-pods-controller.ts";
+import { cordonsController } from "#functions/cordons/controller.ts";
 import type { Ports } from "#functions/define.ts";
 import { findSick } from "#functions/diagnosis/attention.ts";
 import { diagnosisController } from "#functions/diagnosis/watcher.ts";
@@ -107,6 +110,9 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
     { controller: watchesCluster && stormsController({ cluster: observed, runtime, inventory, limits: stormLimits(config) }) },
     { controller: watchesCluster && { ...recoveryController(losses), problems: inCluster.find }, source: "cluster" },
     { controller: watchesCluster && kubeletCertificatesController({ cluster, inventory, runtime, ...every("serving") }) },
+    { controller: watchesCluster && etcdController(runtime, ports), source: "etcd" },
+    { controller: watchesCluster && staticPodsController(runtime, ports), source: "static-pods" },
+    { controller: watchesCluster && cordonsController(runtime, ports), source: "cordons" },
     { controller: watchesCluster && repairController(runtime, ports, intervalsMs?.nodes) },
     { controller: watchesCluster && (await scalingController(runtime, ports, intervalsMs?.scaler)), source: "capacity" },
     { controller: power, outlivesWorker: true },

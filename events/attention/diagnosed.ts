@@ -13,7 +13,7 @@ export interface DiagnosedMachine {
   /** The same for all machines with this cause. */
   readonly subject: string;
   /** Set for the causes that change how other problems read. */
-  readonly is: "off" | "missing-gpus" | "misconfigured" | "intermittent" | undefined;
+  readonly is: "off" | "missing-gpus" | "etcd" | "misconfigured" | "intermittent" | undefined;
   /** The cause as a clause. */
   readonly summary: string;
   /** The cause with its first evidence. */
@@ -67,7 +67,7 @@ function coveredBy({ kind, machines, severity }: Coverage, diagnoses: Diagnoses)
   if (!covers || (severity === "news" && (isWait || covers === "missing-gpus"))) return [];
   const all = machines.flatMap((machine) => diagnoses.get(machine) ?? []);
   if (covers === "down") return all.filter(isOnlyDown);
-  return covers === "missing-gpus" ? all.filter(({ is }) => is === "missing-gpus") : all;
+  return covers === "any-diagnosis" ? all : all.filter(({ is }) => is === covers);
 }
 
 /** Whether the diagnosis is certain enough to show, and says more than the problem. */
@@ -87,7 +87,8 @@ function causesIn(problem: Coverage, covered: Group): Group[] {
 export function withDiagnoses(problem: Problem, diagnoses: Diagnoses): MergedProblem {
   const { covers, inheritsUrgency } = traitsOf(problem.kind);
   const covered = coveredBy(problem, diagnoses);
-  if (covered.length === 0 || covers === "missing-gpus") return withoutRestarts(withPowerOnLater(problem, diagnoses), diagnoses);
+  if (covered.length === 0 || covers === "missing-gpus" || covers === "etcd")
+    return withoutRestarts(withPowerOnLater(problem, diagnoses), diagnoses);
   const causes = causesIn(problem, covered);
   const only = problem.machines.length === 1 ? covered[0] : undefined;
   const explained = withCauses(problem, causes, only);

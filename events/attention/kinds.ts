@@ -4,12 +4,12 @@
 export interface KindTraits<Kind extends string = ProblemKind> {
   /**
    * Which diagnoses of its machines belong in this problem, and get no entry of their own: all of them, those that say only that the
-   * machine is down, or missing GPUs.
+   * machine is down, missing GPUs, or an unhealthy etcd member.
    */
-  readonly covers?: "any-diagnosis" | "down" | "missing-gpus";
+  readonly covers?: "any-diagnosis" | "down" | "missing-gpus" | "etcd";
   /**
    * The kinds that are only symptoms of this one. A symptom is left out while problems that are at least as severe name all its machines.
-   * A problem without machines is about the whole site.
+   * A problem without machines is about the whole site: it explains symptoms on any machine, and a cause on any machine explains it.
    */
   readonly explains?: readonly Kind[];
   /** Its own text does not say that the machine is down, or off, so even that diagnosis is added. */
@@ -93,7 +93,19 @@ const kinds = {
   "new-nodes": {},
   drift: {},
   rollout: {},
+  "kubernetes-upgrade": {},
   snapshots: {},
+  "foreign-cordon": {},
+
+  // The control plane
+  etcd: { covers: "etcd", explains: ["quorum"] },
+  "etcd-member": { explains: ["quorum"] },
+  "etcd-leftover": { explains: ["quorum"] },
+  "etcd-unread": { explains: ["quorum"] },
+  "static-pod": { explains: ["drift", "kubernetes-upgrade"] },
+  "static-pods-unread": {},
+  "api-server": { explains: ["cluster", "drift", "kubernetes-upgrade"] },
+  quorum: {},
 
   // Lightsout itself
   store: { explains: ["controller", "store-space"] },

@@ -45,9 +45,11 @@ export function mergeProblems({ diagnoses, pending, plain, site, ...input }: Mer
 function symptomsOf(problems: readonly Coverage[]): (problem: MergedProblem) => boolean {
   const keyOf = (kind: string, severity: string, machine = ""): string => `${kind} ${severity} ${machine}`;
   const explained = new Set<string>();
+  const somewhere = new Set<string>();
   for (const { kind, machines, severity } of problems) {
     for (const symptom of traitsOf(kind).explains ?? []) {
       for (const level of severities.slice(severities.indexOf(severity))) {
+        somewhere.add(keyOf(symptom, level));
         if (machines.length === 0) explained.add(keyOf(symptom, level));
         for (const machine of machines) explained.add(keyOf(symptom, level, machine));
       }
@@ -56,6 +58,7 @@ function symptomsOf(problems: readonly Coverage[]): (problem: MergedProblem) => 
   return ({ kind, machines, severity, urgentFor = [] }) => {
     const level = urgentFor.length > 0 ? "urgent" : severity;
     if (explained.has(keyOf(kind, level))) return true;
-    return machines.length > 0 && machines.every((machine) => explained.has(keyOf(kind, level, machine)));
+    if (machines.length === 0) return somewhere.has(keyOf(kind, level));
+    return machines.every((machine) => explained.has(keyOf(kind, level, machine)));
   };
 }

@@ -13,6 +13,7 @@ const classOf: Readonly<Partial<Record<DiagnosisCode, DiagnosedMachine["is"]>>> 
   off: "off",
   "gpus-missing": "missing-gpus",
   "configuration-failed": "misconfigured",
+  "etcd-unhealthy": "etcd",
   flapping: "intermittent",
   restarting: "intermittent",
 };

@@ -32,7 +32,7 @@ export function findFailedRollouts(runtime: Pick<RuntimeContext, "clock" | "stor
       const retries = (other: RunSummary): boolean => other.function === run.function && [run.key, "cluster"].includes(other.key);
       if (outcome?.status !== "failed" || open.some(retries) || ended.slice(index + 1).some(retries)) return [];
       return {
-        kind: "rollout",
+        kind: run.event.type === kubernetesUpgradeRequested.type ? "kubernetes-upgrade" : "rollout",
         subject: run.run,
         severity: "normal",
         what: `The ${names.get(run.event.type)} of ${run.key === "cluster" ? "the cluster" : `pool ${run.key}`} failed and has stopped`,

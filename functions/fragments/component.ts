@@ -1,5 +1,6 @@
 import type { KubernetesComponent } from "#adapters/machineconfig/port.ts";
-import { type Act, isOlder, RefusedError, type Step, TerminalError } from "#events";
+import { type Act, commandText, isOlder, RefusedError, type Step, TerminalError } from "#events";
+import { explainFailure } from "../control-plane/components.ts";
 import type { Ports } from "../define.ts";
 import { isOlderMinor } from "../rules/kubernetes-path.ts";
 import { sendConfiguration } from "./apply-config.ts";
@@ -24,16 +25,17 @@ export async function requireNotNewer(
   }
 }
 
-/** Refuses a downgrade, which happens if a newer upgrade has run since the plan was made. */
+/** Refuses a downgrade, which happens if a newer upgrade has run since the plan was made. Returns the version that runs. */
 export async function requireNotOlder(
   machine: string,
   component: KubernetesComponent,
   version: string,
   ports: Upgrading,
   signal: AbortSignal,
-) {
+): Promise<string | undefined> {
   const now = (await ports.cluster.components(machine, signal)).find((one) => one.component === component)?.version;
   refuseOlder(machine, component, version, now);
+  return now;
 }
 
 function refuseOlder(machine: string, component: KubernetesComponent, version: string, now: string | undefined): void {
@@ -76,6 +78,8 @@ const within = "5m";
 /**
  * Checks that the component runs this version and is ready. kube-proxy is skipped: it is one DaemonSet for all machines, and Lightsout does
  * not manage its manifest.
+ *
+ * @param before the version to which a person can roll it back
  */
 export async function proveComponent(
   machine: string,
@@ -83,6 +87,7 @@ export async function proveComponent(
   version: string,
   step: Step,
   ports: Upgrading,
+  before?: string,
 ): Promise<void> {
   if (component === "kube-proxy") return;
   const look = async (signal: AbortSignal) => (await ports.cluster.components(machine, signal)).find((one) => one.component === component);
@@ -92,9 +97,20 @@ export async function proveComponent(
   };
   // The change itself may be the reason why the API does not answer, so outages count towards the timeout.
   if (await step.until(`${component} runs ${version}`, runs, { every: "5s", within, countsOutages: true })) return;
-  const seen = await step.read("what runs instead", async (signal) => (await look(signal))?.version ?? "nothing");
-  const { node } = ports.inventory.machine(machine);
-  throw new TerminalError(`${machine}: ${component} ${version} is not ready ${within} after it was configured; running: ${seen}`, {
-    hint: component === "kubelet" ? `talosctl -n ${node} service kubelet` : `kubectl -n kube-system describe pod ${component}-${node}`,
+  // The only API server may be the component that has failed.
+  const seen = await step.read("what runs instead", (signal) =>
+    look(signal).then(
+      (found) => found?.version ?? "nothing",
+      () => "unknown",
+    ),
+  );
+  const { logged, hint } = await step.read("read its log", async (signal) => {
+    const { error, rollback, showLog } = await explainFailure(ports.inventory.machine(machine), { component, before }, ports, signal);
+    const back = rollback ? `. Roll it back to ${rollback.version}: ${commandText(rollback.command)}` : "";
+    return { logged: error === undefined ? "" : `. Its log says: ${error}`, hint: `Read its log (${commandText(showLog)})${back}` };
+  });
+  const instead = seen === version ? "" : `; running: ${seen}`;
+  throw new TerminalError(`${machine}: ${component} ${version} is not ready ${within} after it was configured${instead}${logged}`, {
+    hint,
   });
 }

@@ -2,7 +2,7 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import type { KubernetesComponent } from "#adapters/machineconfig/port.ts";
 import { explain, powerOnRequested, RefusedError, type Step, TerminalError, talosVersionIn } from "#events";
 import type { Ports } from "../define.ts";
-import { kubernetesObstacle, oldestOf } from "../rules/kubernetes-path.ts";
+import { kubernetesObstacle, oldestOf, serverComponents } from "../rules/kubernetes-path.ts";
 import { endsOf } from "./dispatch.ts";
 import { savedSleepOf, sleepNow } from "./sleeper.ts";
 
@@ -25,10 +25,9 @@ export type KubernetesPlan = {
   readonly notCovered: readonly string[];
 };
 
-const serverParts = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"] as const;
-
 const notCovered = [
   "whether anything still uses an API that the new version no longer serves",
+  "whether the new version still accepts your feature gates, flags and admission plugins",
   "bootstrap manifests: kube-proxy and CoreDNS keep the images of their DaemonSet and Deployment (docs/kubernetes-upgrade.md)",
 ];
 
@@ -39,6 +38,7 @@ interface Found {
   readonly talos: string | null;
   readonly kubelet: string;
   readonly parts: ReadonlyMap<KubernetesComponent, string>;
+  readonly unready?: KubernetesComponent | undefined;
   readonly is: "there" | "off" | "asleep" | "later";
   readonly why: string;
 }
@@ -60,7 +60,10 @@ export async function planKubernetes(to: string, ports: Upgrading, signal: Abort
   if (controlPlanes.length === 0) refuse("no control plane of the cluster is in the inventory");
   const silent = controlPlanes.find(({ is }) => is !== "there");
   if (silent) refuse(`the control plane ${silent.name} cannot be upgraded now: ${silent.why}`);
-  const from = oldestOf(controlPlanes.flatMap(({ parts }) => serverParts.flatMap((part) => parts.get(part) ?? []))) ?? "";
+  // A component that failed in an earlier attempt has the new version. Skipping it would break the next control plane in the same way.
+  const broken = controlPlanes.find(({ unready }) => unready !== undefined);
+  if (broken) refuse(`${broken.unready} on ${broken.name} is not ready. Fix it or roll it back first (lightsout why ${broken.name})`);
+  const from = oldestOf(controlPlanes.flatMap(({ parts }) => serverComponents.flatMap((part) => parts.get(part) ?? []))) ?? "";
   const obstacle = kubernetesObstacle({ from, to, machines: found });
   if (obstacle !== undefined) refuse(obstacle);
   return {
@@ -79,7 +82,7 @@ async function stepsOf(found: readonly Found[], to: string, ports: Upgrading, si
   const controlPlanes = found.filter(({ controlPlane }) => controlPlane);
   const kubelets = [...controlPlanes, ...found.filter(({ controlPlane }) => !controlPlane)].filter(({ is }) => is !== "later");
   const steps = [
-    ...serverParts.flatMap((component) =>
+    ...serverComponents.flatMap((component) =>
       controlPlanes.map(({ name, parts }) => ({ component, machine: name, from: parts.get(component) ?? "nothing" })),
     ),
     ...kubelets.map(({ kubelet, name }) => ({ component: "kubelet" as const, machine: name, from: kubelet })),
@@ -105,9 +108,11 @@ async function inspectSleeper(name: string, ports: Upgrading): Promise<Found[]> 
 
 async function inspectMachine(node: NodeView, ports: Upgrading, signal: AbortSignal): Promise<Found> {
   const { name, role } = ports.inventory.machine(node.machine ?? "");
-  const parts = new Map((await ports.cluster.components(name, signal)).map(({ component, version }) => [component, version]));
+  const components = await ports.cluster.components(name, signal);
+  const parts = new Map(components.map(({ component, version }) => [component, version]));
   const about = {
     ...{ name, parts, controlPlane: node.controlPlane || role === "control-plane" },
+    unready: components.find(({ component, ready }) => !ready && serverComponents.includes(component))?.component,
     kubelet: node.kubeletVersion,
     talos: talosVersionIn(node.osImage) ?? null,
   };

@@ -1,4 +1,5 @@
 import type { Etcd } from "#adapters/etcd/port.ts";
+import type { EtcdStatus } from "#adapters/os/port.ts";
 import { LightsoutError } from "#events";
 import type { Ports } from "../define.ts";
 import type { EtcdPicture } from "../rules/etcd.ts";
@@ -16,9 +17,22 @@ export const canAskEtcd = ({ etcd, talos }: Pick<Ports, "etcd" | "talos">): bool
 /** The members of etcd: asked directly if that is configured, else through Talos. */
 export const etcdOf = ({ etcd, talos }: Pick<Ports, "etcd" | "talos">): Etcd => etcd ?? { of: (machine) => talos.of(machine).etcd };
 
-/** Asks all these control planes at once for the members, the alarms and their own status. */
+/** What one control plane has answered. */
+export interface MemberAnswers extends Pick<EtcdPicture, "members" | "alarms"> {
+  readonly machine: string;
+  readonly status: EtcdStatus | undefined;
+  /** Why `status` is missing. */
+  readonly error: unknown;
+}
+
+/** The state of etcd, as these control planes report it now. */
 export async function pictureOf(names: readonly string[], source: Etcd, signal?: AbortSignal): Promise<EtcdPicture> {
-  const told = await Promise.all(
+  return combineAnswers(await askMembers(names, source, signal));
+}
+
+/** Asks all these control planes at once for the members, the alarms and their own status. */
+export function askMembers(names: readonly string[], source: Etcd, signal?: AbortSignal): Promise<MemberAnswers[]> {
+  return Promise.all(
     names.map(async (name) => {
       const ask = async <Value>(read: (etcd: ReturnType<Etcd["of"]>) => Promise<Value>) => read(source.of(name));
       const [members, alarms, status] = await Promise.allSettled([
@@ -26,9 +40,14 @@ export async function pictureOf(names: readonly string[], source: Etcd, signal?:
         ask((etcd) => etcd.alarms(signal)),
         ask((etcd) => etcd.status(signal)),
       ]);
-      return { members: answer(members), alarms: answer(alarms), status: answer(status) };
+      const error: unknown = status.status === "rejected" ? status.reason : undefined;
+      return { machine: name, members: answer(members), alarms: answer(alarms), status: answer(status), error };
     }),
   );
+}
+
+/** Takes the members and the alarms from the first control plane that reported them. */
+export function combineAnswers(told: readonly MemberAnswers[]): EtcdPicture {
   return {
     members: told.find(({ members }) => members !== undefined)?.members,
     alarms: told.find(({ alarms }) => alarms !== undefined)?.alarms,

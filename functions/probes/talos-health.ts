@@ -2,7 +2,7 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { Talos, TalosService } from "#adapters/os/port.ts";
 import { withTimeout } from "#events";
-import { hasCrashed, isStarted, memberFault, type TalosHealth } from "../rules/talos-health.ts";
+import { hasCrashed, hideArgumentValues, isStarted, memberFault, type TalosHealth } from "../rules/talos-health.ts";
 
 /** Talos does not answer for an etcd that is down, and the probe of a waiting run has five seconds in all. */
 const etcdTimeoutMs = 3000;
@@ -39,10 +39,5 @@ export async function readTalosHealth(talos: Talos, role: Machine["role"], signa
   };
 }
 
-/** A service that rejects an argument repeats its value, which may be a secret, in the rest of its line. */
-function withoutArgumentValues(service: TalosService): TalosService {
-  const message = service.message
-    ?.replace(/(invalid (?:argument|(?:boolean )?value)):? (?:.* for (?:flag )?\\*"?(-[\w-]+))?.*/is, "$1 (hidden) $2")
-    .replace(/(--[\w-]+=).*/s, "$1(hidden)");
-  return message === undefined ? service : { ...service, message: message.trimEnd() };
-}
+const withoutArgumentValues = (service: TalosService): TalosService =>
+  service.message === undefined ? service : { ...service, message: hideArgumentValues(service.message) };

@@ -1,15 +1,23 @@
 import { createSeenHealthy, type LedgerEntry, lightsout, listed, type Place, type Problem, patienceMs, type RuntimeContext } from "#events";
+import { quorumLoss } from "../control-plane/etcd-problems.ts";
+import { lastEtcdReading } from "../control-plane/records.ts";
 
 /** The problem of a cluster whose API does not answer. If Lightsout has shut down so many control planes that etcd stops, that is the cause. */
 export async function clusterDown(
   { clock, picture }: Pick<RuntimeContext, "clock" | "picture">,
   placeOf: (machine: string) => Place | undefined,
 ): Promise<Problem> {
+  const etcd = await lastEtcdReading({ clock, picture });
+  const loss = etcd && quorumLoss(etcd);
   const unexplained: Problem = {
     kind: "cluster",
     severity: "urgent",
     what: "The cluster's API does not answer: Lightsout cannot see whether machines are lost",
     hands: "Check the control planes, and the network between them and Lightsout",
+    ...(loss !== undefined && {
+      why: loss,
+      hands: "Restore the quorum of etcd: bring back its missing members, and check the network between them",
+    }),
     machines: [],
     commands: [lightsout("doctor")],
     afterMs: patienceMs,

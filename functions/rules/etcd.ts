@@ -12,7 +12,7 @@ export interface EtcdHealth {
  * The health of etcd as a whole. A voter serves when it has started, answers without errors, and sees the leader that most voters see. A
  * voter that does not answer does not serve.
  */
-export function judgeEtcd({ members, statuses }: Pick<EtcdPicture, "members" | "statuses">): EtcdHealth {
+export function judgeEtcd({ members, statuses }: Pick<EtcdState, "members" | "statuses">): EtcdHealth {
   if (!members || members.length === 0) return { is: "none", why: "no control plane reports the etcd members" };
   const voters = members.filter(({ learner }) => !learner);
   const sound = statuses.filter(({ errors, leader, learner }) => errors.length === 0 && leader !== undefined && !learner);
@@ -39,11 +39,19 @@ export function memberNameOf({ address, node }: Pick<Machine, "address" | "node"
   return found?.name ?? node;
 }
 
-/** The state of etcd as it was read just now. `undefined` means that no control plane answered. */
-export interface EtcdPicture {
+/** The part of a member's status that decides whether it is healthy. */
+export type MemberStatus = Pick<EtcdStatus, "member" | "leader" | "learner" | "errors">;
+
+/** The state of etcd. `undefined` means that no control plane answered. */
+export interface EtcdState {
   readonly members: readonly EtcdMember[] | undefined;
   readonly alarms: readonly EtcdAlarm[] | undefined;
   /** The status that each member reports about itself. Members that did not answer are left out. */
+  readonly statuses: readonly MemberStatus[];
+}
+
+/** The state of etcd as it was read just now. */
+export interface EtcdPicture extends EtcdState {
   readonly statuses: readonly EtcdStatus[];
 }
 
@@ -62,11 +70,7 @@ export interface QuorumAnswer {
  * @param consent a person has confirmed that the only control plane of this cluster may go down
  * @param ofTwo the same for one of only two
  */
-export function judgeQuorum(
-  { members, alarms, statuses }: EtcdPicture,
-  self: string,
-  { consent = false, ofTwo = false } = {},
-): QuorumAnswer {
+export function judgeQuorum({ members, alarms, statuses }: EtcdState, self: string, { consent = false, ofTwo = false } = {}): QuorumAnswer {
   const no = (why: string): QuorumAnswer => ({ safe: false, why, leads: false });
   if (!members || members.length === 0) return no("no control plane reports the etcd members");
   if (!alarms) return no("no control plane reports whether etcd has alarms");

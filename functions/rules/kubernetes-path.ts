@@ -1,5 +1,9 @@
+import type { KubernetesComponent } from "#adapters/machineconfig/port.ts";
 import { isOlder, minorOf } from "#events";
 import { kubernetesOf } from "./upgrade-path.ts";
+
+/** The static pods of a control plane, in the order in which they are upgraded. */
+export const serverComponents: readonly KubernetesComponent[] = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"];
 
 export interface KubernetesUpgrade {
   /** The oldest version that the control planes run, and the version to upgrade to, both with `v`. */

@@ -33,7 +33,7 @@ export const serviceText = ({ message, name, state }: TalosService): string =>
 export const bootErrorText = ({ message, name, source }: BootError): string => `${source} ${name} failed: ${message}`;
 
 /** Why a member that answers is not healthy; `undefined` if it is. */
-export function memberFault({ errors, leader, learner }: EtcdStatus): string | undefined {
+export function memberFault({ errors, leader, learner }: Pick<EtcdStatus, "errors" | "leader" | "learner">): string | undefined {
   if (errors.length > 0) return `etcd reports: ${errors.join(", ")}`;
   if (leader === undefined) return "etcd has no leader";
   return learner ? "the etcd member is still a learner" : undefined;
@@ -75,3 +75,10 @@ export function talosFault(health: TalosHealth): string | undefined {
 /** @param isDeclared whether Lightsout renders the machine's configuration */
 export const correctionAdvice = (machine: string, isDeclared: boolean): string =>
   `Correct the machine configuration, then run ${isDeclared ? `lightsout config apply ${machine}` : "talosctl apply-config"}`;
+
+/** A program that rejects an argument repeats its value, which may be a secret, in the rest of its line. */
+export const hideArgumentValues = (message: string): string =>
+  message
+    .replace(/(invalid (?:argument|(?:boolean )?value)):? (?:.* for (?:flag )?\\*"?(-[\w-]+))?.*/is, "$1 (hidden) $2")
+    .replace(/(--[\w-]+=).*/s, "$1(hidden)")
+    .trimEnd();

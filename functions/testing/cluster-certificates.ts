@@ -3,6 +3,7 @@ import { admit, type Clock, DeviceError } from "#events";
 import { componentsOf, fakeKubernetes, lineOf } from "./configs.ts";
 import type { FakeApi } from "./faults.ts";
 import type { FakeMachine } from "./machine.ts";
+import { crashOf } from "./static-pods.ts";
 
 /** How long a component of Kubernetes takes to run with a new configuration. */
 const rolloutMs = 5000;
@@ -70,7 +71,7 @@ export function createFakeCertificates(options: {
       const rolled = machine.up() && clock.mono() >= system.configuredAt + rolloutMs;
       return componentsOf(facts.role).flatMap((component) => {
         const version = lineOf(system.configuration, component);
-        return version === undefined ? [] : [{ component, version, ready: rolled }];
+        return version === undefined ? [] : [{ component, version, ready: rolled && crashOf(system, component) === undefined }];
       });
     },
   };

@@ -133,6 +133,7 @@ export function createFakeConfigs(machines: readonly { readonly name: string; re
     },
     fingerprint: (config) => hash("sha256", config, "hex").slice(0, 12),
     kubernetesVersion: lineOf,
+    kubernetesPatch: (_, component, version) => `${component}: ${version}`,
     kubernetesImage(running, component, version) {
       const registry = component === "kubelet" ? "ghcr.io/siderolabs" : "registry.k8s.io";
       return lineOf(running, component) === undefined ? undefined : `${registry}/${component}:${version}`;

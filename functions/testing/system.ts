@@ -80,6 +80,8 @@ export interface TalosFaults {
    * kexec, but never through the firmware).
    */
   readonly badVersions: Map<string, "crashes" | "hangs" | "needs-kexec">;
+  /** The Kubernetes components that exit at every start, such as `kube-apiserver:v1.37.0`, each with its log. */
+  badComponents?: Readonly<Record<string, string>>;
   /** The installer's exit code. Default 0. */
   installerExit: number;
   /** How long the installer takes. Default 20 s. */

@@ -3,6 +3,7 @@ import { present, publicFactory } from "#events";
 import { wipeSystem } from "./boot.ts";
 import { lineOf } from "./configs.ts";
 import type { FakeMachine } from "./machine.ts";
+import { createFakeStaticPods } from "./static-pods.ts";
 import { addressesOf, bootErrorsOf, missingGpusOf, servicesOf, statusOf } from "./symptoms.ts";
 import type { FakeDisk, FakeSystem } from "./system.ts";
 import { createFakeConfiguration } from "./talos-configuration.ts";
@@ -135,6 +136,7 @@ export function createFakeTalos(context: TalosContext): Talos {
       }),
     ...configuration,
     ...etcd,
+    ...createFakeStaticPods(context),
     async kubeconfig() {
       return await read("kubeconfig", () => {
         if (facts.role !== "control-plane") throw fail("kubeconfig", "LO_TALOS_REFUSED", "none", "it is not a control plane");

@@ -1,0 +1,115 @@
+// Reads the components of Kubernetes on a machine. Talos answers even while the API server is down.
+import type { Machine } from "#adapters/inventory/port.ts";
+import type { KubernetesComponent } from "#adapters/machineconfig/port.ts";
+import { type Command, isOlder, minorOf, program } from "#events";
+import type { Ports } from "../define.ts";
+import { tried } from "../diagnosis/examine.ts";
+import { serverComponents } from "../rules/kubernetes-path.ts";
+import { hideArgumentValues } from "../rules/talos-health.ts";
+import { talosctl } from "./talosctl.ts";
+
+type ComponentPorts = Pick<Ports, "cluster" | "configs" | "talos">;
+
+/** A static pod of the control plane. */
+export interface ComponentState {
+  readonly component: KubernetesComponent;
+  readonly ready: boolean;
+  readonly reason?: string;
+}
+
+/** Why a component does not run, as far as that can be read, and what to do. */
+export interface ComponentFailure {
+  /** The last error in its log. */
+  readonly error: string | undefined;
+  readonly showLog: Command;
+  /** Only if an upgrade has stopped at this component. */
+  readonly rollback: { readonly version: string; readonly command: Command } | undefined;
+}
+
+const podOf = ({ node }: Machine, component: KubernetesComponent): string => `kube-system/${component}-${node}`;
+
+/** The static pods of a control plane. Empty if it runs none, as with k3s. Throws if neither Talos nor the cluster can tell. */
+export async function readServerComponents(machine: Machine, ports: ComponentPorts, signal: AbortSignal): Promise<ComponentState[]> {
+  const pods = await tried(() => ports.talos.of(machine.name).staticPods?.(signal));
+  const fromTalos = serverComponents.flatMap((component): ComponentState | [] => {
+    const pod = pods?.find(({ id }) => id === podOf(machine, component));
+    return pod ? { ...pod, component } : [];
+  });
+  // Talos keeps the last status while it cannot ask the kubelet, so a pod is ready only if the cluster does not deny it.
+  const fromCluster = await ports.cluster.components(machine.name, signal).catch((error: unknown) => {
+    if (fromTalos.length === 0) throw error;
+    return [];
+  });
+  const found = serverComponents.flatMap((component): ComponentState | [] => {
+    const reports = [...fromTalos, ...fromCluster].filter((one) => one.component === component);
+    return reports.find(({ ready }) => !ready) ?? reports[0] ?? [];
+  });
+  // The other two can be disabled.
+  const lacksApiServer = found.length > 0 && !found.some(({ component }) => component === "kube-apiserver");
+  return lacksApiServer ? [{ component: "kube-apiserver", ready: false, reason: "it has no pod" }, ...found] : found;
+}
+
+/**
+ * Reads the log and the configuration of a component that does not run. Whatever cannot be read is left out.
+ *
+ * @param failed `before` is its version before an upgrade, if that is known
+ */
+export async function explainFailure(
+  machine: Machine,
+  { before, component }: { readonly component: KubernetesComponent; readonly before?: string | undefined },
+  ports: ComponentPorts,
+  signal: AbortSignal,
+): Promise<ComponentFailure> {
+  const { name, node } = machine;
+  if (ports.talos.absent)
+    return { error: undefined, rollback: undefined, showLog: program("kubectl", "-n", "kube-system", "logs", `${component}-${node}`) };
+  const id = component === "kubelet" ? component : `${podOf(machine, component)}:${component}`;
+  const [lines = [], rollback] = await Promise.all([
+    tried(() => ports.talos.of(name).containerLog?.(id, signal)),
+    tried(async () => {
+      const running = await ports.talos.of(name).configuration(signal);
+      const version = previousVersion(running, component, before, ports);
+      const patch = version && ports.configs.kubernetesPatch?.(running, component, version);
+      if (!version || !patch) return undefined;
+      return { version, command: talosctl(machine, "patch", "machineconfig", "--mode", "no-reboot", "--patch", patch) };
+    }),
+  ]);
+  return { error: lastError(lines), rollback, showLog: talosctl(machine, "logs", ...(component === "kubelet" ? [] : ["-k"]), id) };
+}
+
+/** Every upgrade goes in one order, also that of talosctl. So the next component still has the version from before. */
+function previousVersion(
+  running: string,
+  component: KubernetesComponent,
+  before: string | undefined,
+  { configs }: ComponentPorts,
+): string | undefined {
+  const order: readonly KubernetesComponent[] = [...serverComponents, "kubelet"];
+  const next = order[order.indexOf(component) + 1];
+  const current = configs.kubernetesVersion(running, component);
+  if (current === undefined) return undefined;
+  const isOneStepBack = (version: string | undefined): boolean =>
+    version !== undefined && isOlder(version, current) && (minorOf(current) ?? 0) - (minorOf(version) ?? 0) <= 1;
+  return before !== undefined && isOlder(before, current) ? before : [next && configs.kubernetesVersion(running, next)].find(isOneStepBack);
+}
+
+/** The container runtime and klog each put the time before a line. It would make every restart look like a new error. */
+const runtimePrefix = /^\S+ std(?:out|err) [FP] /;
+const klogError = /^[EF]\d{4} [\d:.]+ +\d+ \S+\] /;
+const fatal = /^(?:Error|error|panic): |"command failed"/;
+const maxErrorLength = 300;
+
+/** The error with which a program exited, or else its last one, without the values of arguments. */
+export function lastError(log: readonly string[]): string | undefined {
+  const lines = log.map((line) => line.replace(runtimePrefix, ""));
+  const line = lines.findLast((one) => fatal.test(one)) ?? lines.findLast((one) => klogError.test(one));
+  if (line === undefined) return undefined;
+  // The name of a feature gate is the value of an argument too, but no secret.
+  const gate = /unrecognized feature gate: \w+|cannot set feature gate \w+ to \w+/.exec(line)?.[0];
+  const error = line
+    .replace(klogError, "")
+    .replace(/^\{"ts":[\d.e+]+,/, "{")
+    .replace(/(:\/\/)[^\s/]*@/g, "$1(hidden)@")
+    .replace(/\?[\w-]+=[^\s"]*/g, "?(hidden)");
+  return (gate ?? hideArgumentValues(error)).slice(0, maxErrorLength);
+}

@@ -1,0 +1,40 @@
+import { type Controller, messageOf, type Problem, type RuntimeContext } from "#events";
+import type { Ports } from "../define.ts";
+import { askMembers, canAskEtcd, combineAnswers, controlPlanesOf, etcdOf } from "../probes/etcd-picture.ts";
+import { etcdProblems, isEtcdWell } from "./etcd-problems.ts";
+import { readControlPlanes } from "./machines.ts";
+import { lastEtcdReading, storeEtcdReading } from "./records.ts";
+
+/** Reads the members and alarms of etcd, and reports what Ready Nodes do not show. `undefined` if etcd cannot be asked at this site. */
+export function etcdController(runtime: RuntimeContext, ports: Ports): Controller | undefined {
+  if (!canAskEtcd(ports) || controlPlanesOf(ports).length === 0) return undefined;
+  return {
+    name: "etcd",
+    task: "watch etcd",
+    runsOn: "leader",
+    everyMs: 60_000,
+    async reconcile({ signal }): Promise<void> {
+      const answers = await askMembers(controlPlanesOf(ports), etcdOf(ports), signal);
+      if (signal.aborted) return;
+      const { alarms, members } = combineAnswers(answers);
+      // Sizes and indexes are left out, because they change all the time.
+      const statuses = answers.flatMap(({ machine, status }) =>
+        status ? { machine, member: status.member, leader: status.leader, learner: status.learner, errors: status.errors } : [],
+      );
+      const failures = answers.flatMap(({ error, machine, status }) => (status ? [] : { machine, error: messageOf(error) }));
+      await storeEtcdReading(runtime, { at: runtime.clock.now(), members, alarms, statuses, failures });
+    },
+    async problems(): Promise<Problem[] | undefined> {
+      const reading = await lastEtcdReading(runtime);
+      const seen = ports.cluster.seen();
+      if (!reading || !seen) return undefined;
+      if (isEtcdWell(reading)) return [];
+      return etcdProblems({
+        reading,
+        planes: await readControlPlanes(runtime, ports),
+        nodes: seen.reachable ? seen.nodes.filter(({ controlPlane }) => controlPlane) : undefined,
+        viaTalos: ports.etcd === undefined,
+      });
+    },
+  };
+}

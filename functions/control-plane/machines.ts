@@ -1,0 +1,39 @@
+import type { Machine } from "#adapters/inventory/port.ts";
+import type { RuntimeContext } from "#events";
+import type { Ports } from "../define.ts";
+import { waitsForPerson } from "../fleet/fleet.ts";
+import { readFacts } from "../fleet/read-facts.ts";
+import { isRecovering, type MachineFacts, shouldServe, statusOf } from "../fleet/status.ts";
+import { nodesSeen } from "../operator/fleet-view.ts";
+import { controlPlanesOf } from "../probes/etcd-picture.ts";
+
+/** A control plane, and whether a fault of its etcd member or its static pods is news. */
+export interface ControlPlane {
+  readonly machine: Machine;
+  /**
+   * `planned`: it is held, a run works on it, or a power failure has shut it down. `out-of-service`: it was retired or ordered off.
+   * `reported`: its Node is not Ready or its Talos is sick, which recovery and diagnosis report. `serving`: nothing else is known against it.
+   */
+  readonly state: "planned" | "out-of-service" | "reported" | "serving";
+}
+
+/** The control planes, from the fleet picture. */
+export async function readControlPlanes(runtime: RuntimeContext, ports: Ports): Promise<ControlPlane[]> {
+  const nodes = ports.cluster.index?.()?.byMachine ?? nodesSeen(ports.cluster);
+  const factsOf = await readFacts({ runtime, ports }, { nodes });
+  return controlPlanesOf(ports).map((name) => {
+    const machine = ports.inventory.machine(name);
+    return { machine, state: stateOf(factsOf(machine)) };
+  });
+}
+
+function stateOf(facts: MachineFacts): ControlPlane["state"] {
+  const { cluster, entry, health, hold, run } = facts;
+  const isWorking = run !== undefined && run.guard === undefined && !waitsForPerson(run) && !isRecovering(facts);
+  if (hold || isWorking || entry.shed || entry.asleep) return "planned";
+  if (!shouldServe(facts)) return "out-of-service";
+  // Without the API there are neither Nodes nor diagnoses.
+  if (cluster !== "answers") return "serving";
+  const { diagnosis, node } = statusOf(facts);
+  return node !== "ready" || (diagnosis && health?.os?.etcdFault !== undefined) ? "reported" : "serving";
+}

@@ -1,0 +1,67 @@
+import { lightsout, listed, type Problem, patienceMs } from "#events";
+import type { ComponentFailure, ComponentState } from "./components.ts";
+import { quorumLoss } from "./etcd-problems.ts";
+import type { ControlPlane } from "./machines.ts";
+import type { EtcdReading } from "./records.ts";
+
+/** What is known of the static pods of one control plane. */
+export interface PodsReading {
+  /** Kept while the pods cannot be read. */
+  readonly failed?: readonly (ComponentState & ComponentFailure)[];
+  /** How often in a row `failed` have been ready since. */
+  readonly goodReadings?: number;
+  /** Why the last reading failed. */
+  readonly unread?: string;
+}
+
+interface PodFacts {
+  readonly readings: ReadonlyMap<string, PodsReading>;
+  readonly planes: readonly ControlPlane[];
+  readonly etcd: EtcdReading | undefined;
+  readonly isApiUp: boolean;
+}
+
+type FailedPod = ComponentState & ComponentFailure & { readonly machine: string };
+
+/** One problem for each component that does not run, unless etcd or the state of its machine explains that. Reads nothing. */
+export function staticPodProblems(facts: PodFacts): Problem[] {
+  const { etcd, isApiUp, planes, readings } = facts;
+  if (etcd && (etcd.lastAlarms.length > 0 || quorumLoss(etcd) !== undefined)) return [];
+  const serving = planes.flatMap(({ machine, state }) => (state === "serving" ? machine.name : []));
+  const failed = serving.flatMap((machine) => readings.get(machine)?.failed?.map((pod) => ({ ...pod, machine })) ?? []);
+  const problems = [...Map.groupBy(failed, ({ component }) => component).values()].flatMap((pods) => podProblem(pods, serving, facts));
+  const unread = serving.filter((machine) => readings.get(machine)?.unread !== undefined && !readings.get(machine)?.failed);
+  const why = readings.get(unread[0] ?? "")?.unread;
+  if (!isApiUp || why === undefined) return problems;
+  const what = `The state of the static pods on ${listed(unread)} is unknown`;
+  const commands = [lightsout("doctor")];
+  return [...problems, { kind: "static-pods-unread", severity: "normal", machines: unread, what, why, commands, afterMs: patienceMs }];
+}
+
+function podProblem(pods: readonly FailedPod[], serving: readonly string[], { isApiUp, readings }: PodFacts): Problem | [] {
+  const [first] = pods;
+  if (!first) return [];
+  const { component, error, machine, reason, rollback, showLog } = first;
+  const machines = pods.map((pod) => pod.machine);
+  const unread = readings.get(machine)?.unread;
+  const evidence = [
+    error === undefined ? reason : `Its log on ${machine} says: ${error}`,
+    unread && `Its current state is unknown: ${unread}`,
+  ];
+  const why = evidence.filter(Boolean).join(" · ");
+  const problem: Problem = {
+    kind: "static-pod",
+    subject: component,
+    severity: machines.length === serving.length ? "urgent" : "normal",
+    machines,
+    what: `${component} is not ready on ${listed(machines)}${rollback ? " after a Kubernetes upgrade" : ""}`,
+    ...(why !== "" && { why }),
+    hands: `Fix the error in its log${rollback ? `, or roll it back to ${rollback.version} with the patch command` : ""}`,
+    commands: [showLog, ...pods.flatMap((pod) => pod.rollback?.command ?? [])],
+    afterMs: patienceMs,
+  };
+  if (isApiUp || component !== "kube-apiserver") return problem;
+  const what = `The cluster's API does not answer, and ${problem.what}`;
+  // It must be listed before the silent API is.
+  return { ...problem, kind: "api-server", severity: "urgent", what, afterMs: patienceMs - 90_000 };
+}
