@@ -52,6 +52,7 @@ export async function examine(machines: readonly RackMachine[] = three): Promise
   const all = {
     http: { listen: "127.0.0.1:0", url: "https://lightsout.example" },
     people: { sam: { role: "admin", ntfy: `\${file:${keep("topic", `${ntfy.url}/sam`)}}` } },
+    notify: { heartbeat: `\${file:${keep("heartbeat", `${ntfy.url}/heartbeat`)}}` },
     cluster: { kubeconfig: keep("kubeconfig", rack.kubeconfig) },
     talos: { talosconfig: keep("talosconfig", rack.talosconfig) },
     netboot: { listen: "127.0.0.1:0", assets: "./assets", source: `${rack.assets.url}/image` },
