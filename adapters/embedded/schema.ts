@@ -178,7 +178,7 @@ export function toStoreError(error: unknown, path: string): unknown {
 
 function corrupt(path: string, found: string, cause?: unknown): LightsoutError {
   return new LightsoutError("LO_STORE_CORRUPT", `${path} is damaged: ${found}`, {
-    hint: `Nothing was changed. Move the file and its -wal file away, then run: lightsout store restore <backup>. Without a backup, save what is readable with: sqlite3 ${shellWord(path, "path")} .recover`,
+    hint: "Nothing was changed. Move the file and its -wal file away, then run: lightsout store restore <backup>. Without a backup, Lightsout starts with no holds, freeze, drills or open runs, so create the STOP file first",
     ...(cause === undefined ? {} : { cause }),
   });
 }

@@ -47,6 +47,7 @@ const checked: Record<string, string[]> = {
   "events/runtime/run/interrupt.ts": ["name.key"],
   "functions/etcd-bootstrap.ts": ["other"],
   "functions/fragments/component.ts": ["component"],
+  "functions/fragments/talos-role.ts": ["role"],
   "functions/guards/quorum.ts": ["holder", "command"],
 };
 

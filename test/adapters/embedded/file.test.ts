@@ -36,7 +36,7 @@ test("refuses a damaged file, with its name and a way to save what is readable",
   await expect(openAt(path)).rejects.toMatchObject({
     code: "LO_STORE_CORRUPT",
     message: expect.stringContaining(`${path} is damaged`),
-    hint: expect.stringContaining(".recover"),
+    hint: expect.stringMatching(/lightsout store restore.*no holds/),
   });
 });
 
