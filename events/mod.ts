@@ -52,7 +52,7 @@ export {
 } from "./errors.ts";
 export { permissionEnd, startTimer, type Timed } from "./expiry.ts";
 export { saveTimers } from "./expiry-keeper.ts";
-export { recordsIn } from "./fleet-picture.ts";
+export { type FleetPicture, recordsIn } from "./fleet-picture.ts";
 export type { Gpu, GpuFault, GpuRepair, GpuSign, KernelMarks, MachineGpus } from "./gpus.ts";
 export { createGpuRecords, faultsOfGpu, gpusKey, isGpuRepair, isGpusKey, maxGpuFaults, openFaults } from "./gpus.ts";
 export type { Hardware, HardwareSeen, PartFault, PartHealth, PartKind } from "./hardware-seen.ts";
@@ -115,12 +115,14 @@ export { createMemoryStore } from "./memory-store.ts";
 export { whyNotAt } from "./ordered-time.ts";
 export { endingText, isEndedByPerson, outcomeOfEnd, outcomeOfRun, outcomeText, type RunOutcome } from "./outcome.ts";
 export { personText } from "./person-text.ts";
+export { bmcFailureText, type PowerFailure, powerFailureOf, powerFailureText } from "./power-failure.ts";
 export { latestPower, type Switched } from "./power-latest.ts";
 export {
   alertsKey,
   type BmcIdentity,
   isPossibleDraw,
   isPowerKey,
+  isPowerStale,
   notePowerRound,
   noteSeenOff,
   offSince,
@@ -166,7 +168,7 @@ export type { Interrupted, MakeSafe } from "./runtime/interruption.ts";
 export type { ActVerb, Permit } from "./runtime/permit.ts";
 export { admit, cutsPower, switchesOff, switchesOn } from "./runtime/permit.ts";
 export { isDecidedByPerson, noAnswer } from "./runtime/run/approve.ts";
-export { askGuards, previews, verdictOfError } from "./runtime/run/ask-guards.ts";
+export { askGuards, previews, verdictOfError, worst as worstVerdict } from "./runtime/run/ask-guards.ts";
 export { forgetMarks } from "./runtime/run/marks.ts";
 export { planEvent } from "./runtime/run/plan.ts";
 export { withTimeout } from "./runtime/run/waits.ts";

@@ -1,3 +1,4 @@
+import type { PowerFailure } from "./power-failure.ts";
 import { createRecords } from "./records.ts";
 import { type EventStore, encodeToken } from "./store.ts";
 
@@ -34,8 +35,10 @@ export interface PowerSeen {
   readonly was?: "on" | "off";
   /** No event has reported the change yet. The worker that finds this emits one. */
   readonly untold?: true;
-  /** Set while the BMC does not respond: since when, and the error. */
-  readonly silent?: { readonly since: string; readonly why: string };
+  /** Set while the BMC cannot be read: since when, and the current cause. */
+  readonly silent?: PowerFailure & { readonly since: string };
+  /** Set while the BMC reports its power state, but not its identity. `bmc` is then an older reading. */
+  readonly identityError?: string;
   /**
    * The identity that the BMC reports, and its capabilities. Read rarely, because it takes many requests. `at` is ISO 8601, and `from`
    * stands for the BMC that was configured then.
@@ -102,6 +105,10 @@ export async function notePowerRound(
 export async function powerReadSince(store: Pick<EventStore, "kv">): Promise<string | undefined> {
   return oldestOf((await roundsIn(store).get(roundsKey))?.value) || undefined;
 }
+
+/** Whether ten rounds of readings are missing since `readAt`, the result of `powerReadSince`. */
+export const isPowerStale = (readAt: string | undefined, now: number): boolean =>
+  readAt !== undefined && now - Date.parse(readAt) > 10 * 60_000;
 
 /** What a machine draws, in watts, as its BMC reports it. Kept in the bucket `capacity`. What is unknown is absent, never 0. */
 export interface Watts {

@@ -6,7 +6,7 @@ export const exitCodes = {
   failed: {
     code: 1,
     meaning:
-      "failed or refused; with --wait also: the run ended without success; with --plan: the run would stop; from config check, config diff and doctor: something is wrong or different",
+      "failed or refused; with --wait also: the run ended without success; with --plan: the run would stop; from config check, config diff, doctor and status --check: something is wrong or different",
   },
   usage: { code: 2, meaning: "the command line is wrong" },
   unreachable: { code: 3, meaning: "Lightsout cannot be reached, or did not answer in time" },

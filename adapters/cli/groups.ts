@@ -14,6 +14,7 @@ export const groups: Readonly<Record<string, Readonly<Record<string, () => Promi
     "login logout sites": async () => (await import("./commands/login.ts")).loginCommands,
   },
   Status: {
+    status: async () => (await import("./commands/status.ts")).statusCommand,
     attention: async () => (await import("./commands/attention.ts")).attentionCommand,
     machines: async () => (await import("./commands/machines.ts")).machinesCommand,
     why: async () => (await import("./commands/why.ts")).whyCommand,

@@ -1,5 +1,5 @@
 import { type Way, wayText } from "#adapters/operator/machines.ts";
-import type { DrillRow, MachineRow, Objection } from "#adapters/operator/port.ts";
+import type { DrillRow, MachineRow, Objection, Readiness } from "#adapters/operator/port.ts";
 import { type MachineStatus, wordFor } from "#adapters/operator/status.ts";
 import { humanDuration } from "#plain";
 import { hardwareLines, healthText } from "./hardware.ts";
@@ -24,7 +24,7 @@ export const machineTable = (machines: readonly MachineRow[], options: TableOpti
 export function machineLines(machines: readonly MachineRow[], { live = false, wide = false }: TableOptions): Line[] {
   if (machines.length === 0) return ["The inventory is empty; add machines to lightsout.yaml"];
   return [
-    ...(wide ? table(wideHeads, machines.map(wideCells)) : table(narrowHeads, machines.map(narrowCells), { spare })),
+    ...(wide ? table(wideHeads, machines.map(wideCells)) : table(narrowHeads, machines.map(narrowCells), { spare: spareOf(machines) })),
     ...sickLines(machines),
     ...declaredLines(machines, some),
     ...queuedLines(machines),
@@ -35,9 +35,14 @@ export function machineLines(machines: readonly MachineRow[], { live = false, wi
   ];
 }
 
-const narrowHeads = ["MACHINE", "NODE", "BMC", "POWER", "IDENTITY", "OFF?", "DRILL", "TRUST", "TALOS", "K8S"];
-/** What is wrong in these columns is also said beneath the table. */
-const spare = ["IDENTITY", "OFF?", "DRILL", "BMC"];
+const narrowHeads = ["MACHINE", "NODE", "BMC", "POWER", "IDENTITY", "OFF?", "DRILL", "TRUST", "TALOS", "K8S", "RECOVERY"];
+/** What is wrong in these columns is also said beneath the table. A failed identity check keeps its column. */
+const spareOf = (machines: readonly MachineRow[]): string[] => [
+  ...(machines.some(({ identity }) => identity === "contradicts") ? [] : ["IDENTITY"]),
+  "OFF?",
+  "DRILL",
+  "BMC",
+];
 const narrowCells = (machine: MachineRow) => [
   machine.name,
   readiness(machine),
@@ -49,12 +54,13 @@ const narrowCells = (machine: MachineRow) => [
   trustText(machine),
   versionCell(machine, "talos"),
   versionCell(machine, "kubernetes"),
+  machine.readiness?.state,
 ];
 
 const wideHeads = [
   ...["MACHINE", "POOL", "RACK", "ROLE", "NODE", "READY", "BMC", "POWER", "WANT", "IDENTITY"],
   ...["OFF?", "DRILL", "MEASURED", "GPUS", "TRUST", "RUN", "BIOS", "BMC-FIRMWARE", "HEALTH"],
-  ...["TALOS", "TALOS-DECLARED", "K8S", "K8S-DECLARED"],
+  ...["TALOS", "TALOS-DECLARED", "K8S", "K8S-DECLARED", "RECOVERY"],
 ];
 const wideCells = (machine: MachineRow) => [
   machine.name,
@@ -80,6 +86,7 @@ const wideCells = (machine: MachineRow) => [
   machine.versions?.talos.declared,
   machine.versions?.kubernetes.running,
   machine.versions?.kubernetes.declared,
+  machine.readiness?.state,
 ];
 
 const nodeWords: Readonly<Record<MachineStatus["node"], string>> = {
@@ -169,19 +176,27 @@ function objectionLines(machines: readonly MachineRow[]): string[] {
   return ["", paint("bold", "Reasons not to act on them now:"), ...lines];
 }
 
-function remarks({ asleep, drill, identity, identityDetail, incident, left, objections, run }: MachineRow): string[] {
+function remarks({ asleep, drill, identity, identityDetail, incident, left, objections, readiness, run }: MachineRow): string[] {
   const isAboutSleep = ({ code }: Objection) => asleep && code === "asleep";
   const judged = objections.some(({ guard }) => guard === "identity");
   return [
     // For a machine without a BMC, no guard reports this.
     ...(identity === "contradicts" && !judged ? [`it is another machine: ${identityDetail}`] : []),
     ...objections.filter((one) => !shownElsewhere.includes(one.guard) && !isAboutSleep(one)).map(objectionText),
+    ...(readiness && isOwnReason(readiness, objections) ? [`recovery ${readiness.state} (${readiness.code}): ${readiness.reason}`] : []),
     ...(incident === undefined ? [] : [`it is lost: ${incident}`]),
     ...left.map((mark) => `left on it: ${mark}`),
     ...(run === undefined ? [] : [`run ${run} is working on it`]),
     ...(drill?.lapsed === undefined ? [] : [`its drill no longer counts: ${drill.lapsed}`]),
   ];
 }
+
+/** Codes of readiness that a column shows. */
+const inColumns = ["asleep", "off", "no-node", "no-cluster", "unread", "cluster", "unchecked"];
+
+/** Whether neither a column nor a guard's objection gives the reason. */
+const isOwnReason = ({ code, reason }: Readiness, objections: readonly Objection[]): boolean =>
+  code !== undefined && !inColumns.includes(code) && !objections.some((objection) => objection.reason === reason);
 
 const prospects = { recovery: "recovery", off: "power off", on: "power on" } as const;
 

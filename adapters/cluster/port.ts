@@ -81,6 +81,8 @@ export interface Cluster {
    * say that the server's certificate is invalid by this host's clock. `undefined` if the server reports no time.
    */
   clockOffset?(signal?: AbortSignal): Promise<number | "not-yet-valid" | "expired" | undefined>;
+  /** Why Lightsout may not use the API; `undefined` if it may. Rejects if the API does not answer. */
+  checkAccess?(signal?: AbortSignal): Promise<AccessFailure | undefined>;
   /** The control-plane parts that run on the machine (static pods, kube-proxy and the kubelet), with the version of each. */
   components(machine: string, signal?: AbortSignal): Promise<readonly ComponentView[]>;
   /**
@@ -150,6 +152,13 @@ export interface Picture {
   readonly nodes: readonly NodeView[];
   /** Those of `nodes` that may differ from the last picture. */
   readonly changed: readonly NodeView[];
+}
+
+/** The kubeconfig is rejected or unusable, or its user lacks permissions. */
+export interface AccessFailure {
+  readonly cause: "kubeconfig" | "rbac";
+  readonly why: string;
+  readonly blocksRecovery: boolean;
 }
 
 /** Lets a reader find what is wrong without reading every Node. It changes in place with each picture. */

@@ -90,6 +90,13 @@ function* ofMachines(machines: readonly MachineFigures[]): Generator<Metric> {
     machines.map((one): Sample => [read(one), { machine: one.machine, pool: one.pool }]);
   const states = machines.map(({ machine, pool, state }): Sample => [1, { machine, pool, state }]);
   yield ["lightsout_machine_state", "1 for the state in which the machine is.", states];
+  yield [
+    "lightsout_machine_recovery_readiness",
+    "1 for what Lightsout would do if the machine hung now, with the code of the cause.",
+    machines.flatMap(({ machine, pool, readiness }): Sample[] =>
+      readiness ? [[1, { machine, pool, state: readiness.state, code: readiness.code ?? "" }]] : [],
+    ),
+  ];
   yield ["lightsout_machine_power_on", "Whether its BMC says that it is on.", each(({ isOn }) => isOn)];
   yield ["lightsout_machine_bmc_up", "Whether its BMC answers.", each(({ bmcUp }) => bmcUp)];
   yield ["lightsout_machine_watts", "What it draws.", each(({ watts }) => watts)];

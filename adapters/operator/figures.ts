@@ -3,6 +3,7 @@ import type { Saving, UpsRow } from "./capacity.ts";
 import type { Diagnosis } from "./diagnosis.ts";
 import type { GpuRow } from "./gpus.ts";
 import type { HardwareRow } from "./hardware.ts";
+import type { Readiness } from "./readiness.ts";
 
 // What is unknown is absent, never 0.
 
@@ -15,6 +16,7 @@ export interface MachineFigures {
   readonly pool: string;
   readonly state: (typeof machineStates)[number];
   readonly quarantined: boolean;
+  readonly readiness?: Readiness | undefined;
   /** Only one that lasts. */
   readonly diagnosis?: Diagnosis | undefined;
   readonly isOn?: boolean | undefined;

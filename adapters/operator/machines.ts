@@ -1,6 +1,7 @@
 import type { ActVerb, AttentionEntry, Incident, LedgerEntry, RunSummary, Verdict } from "#events";
 import type { HardwareRow } from "./hardware.ts";
 import type { RefusedBoot } from "./netboot.ts";
+import type { Readiness } from "./readiness.ts";
 import type { Queued } from "./rollout.ts";
 import type { MachineStatus } from "./status.ts";
 import type { RunStory } from "./story.ts";
@@ -79,6 +80,7 @@ export interface MachineRow extends Trusted {
   readonly run?: string;
   /** The guards' current objections to acting on the machine; empty if there are none. */
   readonly objections: readonly Objection[];
+  readonly readiness?: Readiness;
 }
 
 /** One program's version, such as `v1.13.9`. What is unknown or not declared is absent. */
@@ -172,6 +174,7 @@ export interface Why extends Trusted {
   readonly timedWakes?: readonly string[];
   readonly drill?: DrillRow;
   readonly status?: MachineStatus;
+  readonly readiness?: Readiness;
   readonly versions?: MachineVersions;
   /** Clients that asked to boot as this machine during its last arm and were refused. */
   readonly refusedBoots: readonly RefusedBoot[];

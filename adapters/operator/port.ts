@@ -6,6 +6,7 @@ import type { Figures, Summary } from "./figures.ts";
 import type { GpuFilter, GpuList } from "./gpus.ts";
 import type { InventoryEntry, MachineFilter, MachineList, Outage, Way, Why } from "./machines.ts";
 import type { NetbootApi } from "./netboot.ts";
+import type { SiteStatus } from "./readiness.ts";
 import type { Queued, RolloutTable } from "./rollout.ts";
 import type { RunStory } from "./story.ts";
 
@@ -18,6 +19,7 @@ export type * from "./gpus.ts";
 export type * from "./hardware.ts";
 export type * from "./machines.ts";
 export type * from "./netboot.ts";
+export * from "./readiness.ts";
 export * from "./redact.ts";
 export * from "./rollout.ts";
 export type * from "./screen.ts";
@@ -114,6 +116,8 @@ export interface OperatorApi extends ConsoleApi {
   /** The values behind the metrics, from the fleet picture. Like `summary`, it works while the store is down. */
   figures(): Promise<Figures>;
   summary(): Promise<Summary>;
+  /** Machines, problems, work and the health of this instance. It works while the store is down. */
+  status?(): Promise<SiteStatus>;
   /** The stored reports about a machine's GPUs, the newest first. With `now`, or if there are none, creates a new one. */
   vendorReports(machine: string, now: boolean): Promise<readonly VendorReport[]>;
   /** Kept etcd snapshots, newest first. */

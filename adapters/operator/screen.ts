@@ -2,6 +2,7 @@ import type { AttentionEntry, Hold, Obligation, RunStatus, RunSummary, Verdict }
 import type { CapacityView } from "./capacity.ts";
 import type { GpuRow } from "./gpus.ts";
 import type { MachineVersions } from "./machines.ts";
+import type { ReadinessState } from "./readiness.ts";
 import type { Queued, RolloutTable } from "./rollout.ts";
 
 // Times that are numbers are milliseconds since the epoch, by the server's clock. What is unknown is absent, never 0.
@@ -60,7 +61,7 @@ export interface Tile {
   readonly says: string;
   readonly why?: string | undefined;
   readonly since?: number | undefined;
-  readonly lamps: readonly [reachable: Lamp, powered: Lamp, ready: Lamp, inUse: Lamp];
+  readonly lamps: readonly [bmc: Lamp, powered: Lamp, ready: Lamp, inUse: Lamp];
   /** Kubernetes counts GPUs. It does not say which of them is missing or in use. */
   readonly gpus?: { readonly of: number; readonly missing: number; readonly used?: number | undefined } | undefined;
   readonly pods?: number | undefined;
@@ -72,6 +73,9 @@ export interface Tile {
   readonly trouble?: string | undefined;
   /** It has a BMC, and has never passed a drill. */
   readonly undrilled?: true | undefined;
+  readonly readiness?: ReadinessState | undefined;
+  /** A failure or a missing reading keeps it from being recovered automatically. */
+  readonly unprotected?: true | undefined;
 }
 
 export interface RunLine {

@@ -3,12 +3,15 @@ import {
   encodeToken,
   endCut,
   explain,
+  isSameJson,
   type Json,
   type LedgerEntry,
   machineFoundOff,
   notePowerRound,
+  type PowerFailure,
   type PowerSeen,
   powerChanged,
+  powerFailureOf,
   powerKey,
   type Round,
   type RuntimeContext,
@@ -16,6 +19,7 @@ import {
   stableId,
   standingCut,
   switchedOffBy,
+  UnsupportedError,
 } from "#events";
 import { raceAbort } from "../race-abort.ts";
 import { createPace } from "./governor.ts";
@@ -34,10 +38,12 @@ const perSecond = 50;
 const atOnce = 10;
 /** A round does not wait longer for BMCs that do not answer. They are asked again when their requests have ended. */
 const slowMs = 10_000;
-/** How long the identity and the capabilities of a BMC are cached. */
+/** How long the capabilities of a BMC are cached while its identity stays the same. */
 const knownMs = 24 * 3_600_000;
-/** How soon they are read again after a failure. */
-const identityRetryMs = 3_600_000;
+/** How often the identity is compared with the stored one. An address can lead to another BMC without a failed reading in between. */
+const identityEveryMs = 10 * 60_000;
+/** How soon the identity is read again after a first failure. */
+const identityRetryMs = 2 * 60_000;
 /**
  * Minimum time before this worker stores again that a BMC does not respond. Without it, this worker and one that can reach the BMC would
  * overwrite each other's record at every poll.
@@ -49,6 +55,10 @@ interface Stored {
   readonly revision?: number;
   readonly value?: PowerSeen;
 }
+
+/** Timeouts and refused connections alternate, and are one cause. The message about a certificate has the fingerprint to pin. */
+const isNewCause = (before: PowerFailure, now: PowerFailure): boolean =>
+  before.cause !== now.cause || (now.cause === "certificate" && before.why !== now.why);
 
 /** The controller that reads power states. */
 export interface PowerWatcher extends Controller {
@@ -82,8 +92,9 @@ export function powerController(options: {
   const measure = createMeter(options, runtime);
   /** BMCs that do not respond to this worker, and when this worker last stored that. */
   const silent = new Map<string, number>();
-  /** When this worker last failed to read the identity and the capabilities of a BMC. */
-  const identityFailedAt = new Map<string, number>();
+  /** When this worker last read the identity of a BMC, with the pause if that failed. */
+  const identityReads = new Map<string, { readonly at: number; readonly retryMs?: number }>();
+  const startedAt = clock.mono();
   /** The machines whose BMCs are being asked. */
   const asking = new Map<string, Promise<void>>();
   /** The ledger as the last round found it. */
@@ -126,24 +137,36 @@ export function powerController(options: {
     }
     // A BMC that was silent may have new firmware, or belong to another machine now.
     if (written === undefined || (!silence && (!identifies || isKnown(now)))) return;
-    const bmc = await readBmc(machine, signal);
-    if (bmc) await write({ ...told, bmc }, written);
+    const identified = await withIdentity(told, !silence && isCached(told), signal);
+    if (!signal.aborted && !isSameJson(identified, told)) await write(identified, written);
   };
 
-  const isKnown = ({ bmc, machine }: PowerSeen): boolean =>
-    (bmc !== undefined && bmc.from === options.bmcOf?.(machine) && clock.now() - Date.parse(bmc.at) < knownMs) ||
-    clock.mono() - (identityFailedAt.get(machine) ?? Number.NEGATIVE_INFINITY) < identityRetryMs;
+  const isCached = ({ bmc, identityError, machine }: PowerSeen): boolean =>
+    bmc !== undefined && !identityError && bmc.from === options.bmcOf?.(machine) && clock.now() - Date.parse(bmc.at) < knownMs;
 
-  const readBmc = async (machine: string, signal: AbortSignal): Promise<PowerSeen["bmc"]> => {
+  const isKnown = (seen: PowerSeen): boolean => {
+    const last = identityReads.get(seen.machine);
+    const agoMs = clock.mono() - (last?.at ?? startedAt);
+    return last?.retryMs === undefined ? isCached(seen) && agoMs < identityEveryMs : agoMs < last.retryMs;
+  };
+
+  /** The record with the BMC's current identity, or with the reason why that cannot be read. */
+  const withIdentity = async (seen: PowerSeen, usesCache: boolean, signal: AbortSignal): Promise<PowerSeen> => {
+    const { identityError, ...others } = seen;
+    const { machine } = seen;
+    identityReads.set(machine, { at: clock.mono() });
     try {
-      const { capabilities, identity } = power.of(machine);
-      const [is, can] = [await identity(signal), await capabilities(signal)];
-      identityFailedAt.delete(machine);
+      const device = power.of(machine);
+      const identity = await device.identity(signal);
+      if (usesCache && isSameJson(identity, seen.bmc?.identity)) return seen;
+      const can = [...(await device.capabilities(signal))];
       const from = options.bmcOf?.(machine);
-      return { at: new Date(clock.now()).toISOString(), ...(from !== undefined && { from }), identity: is, can: [...can] };
-    } catch {
-      identityFailedAt.set(machine, clock.mono());
-      return undefined;
+      return { ...others, bmc: { at: new Date(clock.now()).toISOString(), ...(from !== undefined && { from }), identity, can } };
+    } catch (error) {
+      // Outlets have no identity, and the BMC of a machine that is off may have no power.
+      const isExpected = error instanceof UnsupportedError || seen.state === "off";
+      identityReads.set(machine, { at: clock.mono(), retryMs: isExpected || identityError ? identityEveryMs : identityRetryMs });
+      return isExpected ? seen : { ...others, identityError: identityError ?? explain(error) };
     }
   };
 
@@ -166,10 +189,14 @@ export function powerController(options: {
   const recordSilence = async (machine: string, error: unknown, { revision = 0, value: before }: Stored) => {
     const written = silent.get(machine);
     if (written === undefined) log.note("warn", `cannot read the power state: ${explain(error)}`);
-    const writes = !before?.silent && (written === undefined || clock.mono() - written >= silenceAgainMs);
+    const failure = powerFailureOf(error);
+    const writes = before?.silent ? isNewCause(before.silent, failure) : written === undefined || clock.mono() - written >= silenceAgainMs;
     silent.set(machine, written ?? Number.NEGATIVE_INFINITY);
     if (!writes) return;
-    await write({ machine, ...before, silent: { since: new Date(clock.now()).toISOString(), why: explain(error) } }, revision);
+    await write(
+      { machine, ...before, silent: { since: before?.silent?.since ?? new Date(clock.now()).toISOString(), ...failure } },
+      revision,
+    );
     silent.set(machine, clock.mono());
   };
 

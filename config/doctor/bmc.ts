@@ -107,11 +107,14 @@ function checkAbout(user: string | undefined, { account, checks = [], clock }: B
 }
 
 /** The boot server refuses a machine that boots from a card that `macs` lacks. */
-function checkMacs({ macs, name }: MachineConfig, { linkMacs = [] }: BmcAbout): readonly Finding[] {
+function checkMacs({ macs, name }: MachineConfig, { linkMacs = [], macs: reported }: BmcAbout): readonly Finding[] {
   const todo = `Take it out of the macs of ${name}`;
-  return macs
-    .filter((mac) => linkMacs.includes(mac))
-    .map((mac) => warning("macs", `${mac} is the link between the host and its BMC, and no network card`, todo));
+  const links = macs.filter((mac) => linkMacs.includes(mac));
+  if (links.length > 0)
+    return links.map((mac) => warning("macs", `${mac} is the link between the host and its BMC, and no network card`, todo));
+  if (macs.length === 0 || reported.length === 0 || macs.some((mac) => reported.includes(mac))) return [];
+  const fix = `If its mainboard or network card was replaced, update the macs of ${name}. Some BMCs do not list add-in cards`;
+  return [warning("macs", `the inventory has ${macs.join(", ")}, but the BMC reports ${reported.join(", ")}`, fix)];
 }
 
 function checkAccount(user: string, account: BmcAbout["account"]): Finding {

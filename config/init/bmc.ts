@@ -33,10 +33,12 @@ export async function enterBmc(setup: Setup, device: Answer): Promise<readonly I
   return machines;
 }
 
-/** Completes a machine through the BMC and the login that the file has for it. A BMC without a check of its certificate gets a pin. */
+/** Completes a machine through the BMC and the login that the file has for it. A BMC without a check of its certificate gets a pin, and `--pin` replaces an old one. */
 export async function completeThroughBmc(setup: Setup, device: Answer, machine: MachineConfig, own: AnyBmc): Promise<InitMachine> {
   if (Object.values(own).some((value) => (value instanceof Secret ? value.reveal() : value) === notSetHere)) setup.draft.requireSecrets();
-  const pin = isUnpinned(own) ? device.certificate?.fingerprint : undefined;
+  // `requireTrust` has compared --pin with the certificate.
+  const isRepinned = setup.asked.pin !== undefined && "tls" in own && own.tls.verify === "pin";
+  const pin = isUnpinned(own) || isRepinned ? device.certificate?.fingerprint : undefined;
   const legacy = setup.asked.legacy || ("tls" in own && own.tls.legacy);
   const bmc = { ...own, port: portOf(own), ...(pin !== undefined && { tls: { verify: "pin", pin, legacy } }) } as Bmc;
   const written = pin === undefined ? undefined : { tls: keysOf(device, legacy, {}).tls };

@@ -20,7 +20,7 @@ import {
   type Worker,
 } from "#events";
 import type { Ports } from "#functions/define.ts";
-import { createOperatorApi } from "#functions/operator/operator.ts";
+import { createOperatorApi, guardsForViews } from "#functions/operator/operator.ts";
 import { createTally, type Tally } from "#functions/operator/tally.ts";
 import { dumpStore } from "../backup/dump.ts";
 import type { Listen } from "../schema/address.ts";
@@ -230,6 +230,7 @@ async function startWork(config: Config, parts: Parts & Interfaces, { started }:
   const alerts = watchAlerts(config, { worker, inventory, readinessOf: cluster.readinessOf }, started);
   const { readNow } = await startWatchers(config, {
     ...{ worker, ports, arms: netboot.arms, refused, started, stopAfterWorker },
+    guardsOver: guardsForViews({ guardsOver: parts.guardsOver, stopFile: parts.stopped }),
     watchesCluster: cluster.configured,
     watchesTalos: !ports.talos.absent,
     notifier,

@@ -37,6 +37,9 @@ import { findSetAside } from "#functions/gpus/repair-needs.ts";
 import { gpusController } from "#functions/gpus/watcher.ts";
 import { clockController, expiryController } from "#functions/host/clock.ts";
 import { storeController } from "#functions/host/store.ts";
+import { accessController, isKnownRefusal } from "#functions/readiness/access.ts";
+import { readinessController } from "#functions/readiness/controller.ts";
+import type { SurveySources } from "#functions/readiness/survey.ts";
 import { findInCluster } from "#functions/recovery/attention.ts";
 import { createIsCovered } from "#functions/recovery/covered.ts";
 import { findNewNodes } from "#functions/recovery/new-nodes.ts";
@@ -53,6 +56,8 @@ import { schedulesController, schedulesOf } from "./schedules.ts";
 interface WatcherOptions {
   readonly worker: Worker;
   readonly ports: Ports;
+  /** Creates the guards for a view of the fleet. */
+  readonly guardsOver: SurveySources["guardsOver"];
   readonly arms: Arms | undefined;
   readonly watchesCluster: boolean;
   readonly watchesTalos: boolean;
@@ -126,6 +131,8 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
       outlivesWorker: true,
     },
     { controller: driftController(worker, ports, drift), source: driftSource },
+    { controller: accessController(runtime, ports, hostname()) },
+    { controller: readinessController({ runtime, runs, ports, guardsOver: options.guardsOver }, intervalsMs?.power) },
     { controller: arms && armsController({ arms, runtime, runs }) },
     { controller: ups?.upsController(worker, ports, intervalsMs?.ups), outlivesWorker: true },
     { controller: ups?.upsStorageController(runtime, ports), outlivesWorker: true },
@@ -138,8 +145,9 @@ export async function startWatchers(config: Config, options: WatcherOptions): Pr
   const { adapt = (controller) => controller, ports, refused, started, stopAfterWorker, watchesCluster } = options;
   const { runtime } = options.worker;
   const sources = otherSources(config, options);
-  // A cluster that does not answer is one problem, not one for each controller that asks it.
-  const isOutage = (error: unknown): boolean => isDeviceFailure(error) && !ports.cluster.seen()?.reachable;
+  // A cluster that does not answer, or rejects Lightsout, is one problem, not one for each controller that asks it.
+  const isOutage = (error: unknown): boolean =>
+    (isDeviceFailure(error) && !ports.cluster.seen()?.reachable) || isKnownRefusal(error, runtime);
   const start = async ({ controller, outlivesWorker, source }: Listed): Promise<void> => {
     const adapted = controller && adapt({ isOutage, ...controller });
     if (source !== undefined) sources[source] = async () => [];

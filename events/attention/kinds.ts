@@ -105,10 +105,16 @@ const kinds = {
   "static-pod": { explains: ["drift", "kubernetes-upgrade"] },
   "static-pods-unread": {},
   "api-server": { explains: ["cluster", "drift", "kubernetes-upgrade"] },
+
+  // Machines that serve, but would not be recovered
+  unprotected: {},
   quorum: {},
 
   // Lightsout itself
   store: { explains: ["controller", "store-space"] },
+  kubeconfig: { explains: ["cluster"] },
+  rbac: { explains: ["cluster"] },
+  talosconfig: { explains: ["etcd-unread", "static-pods-unread"] },
   "store-space": {},
   clock: { explains: ["cluster"] },
   certificate: {},

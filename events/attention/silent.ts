@@ -1,12 +1,30 @@
 import { reviveRequested } from "../catalogue/mod.ts";
 import { isRecovery } from "../incidents.ts";
 import { failedRevival } from "../ledger.ts";
+import type { PowerFailure } from "../power-failure.ts";
 import { builtinTypeOf } from "../shadowing.ts";
 import { lightsout } from "./command.ts";
 import type { Problem } from "./problem.ts";
 import { groupByPlace, isDown, patienceMs, type SiteRecords, severityOfDown } from "./site.ts";
 
-type Silent = { readonly machine: string; readonly since: string; readonly why: string };
+type Silent = PowerFailure & { readonly machine: string; readonly since: string };
+
+/** How each cause is named and fixed. `devices` is "its BMC", "their outlets" and so on. */
+const causes = {
+  silence: (devices: string) => ({ seen: `no answer from ${devices}`, hands: `Check the network and the power of ${devices}` }),
+  error: (devices: string) => ({ seen: `only errors from ${devices}`, hands: `Check the settings and the state of ${devices}` }),
+  login: (devices: string) => ({
+    seen: `${devices} rejected the login`,
+    hands: `Correct the user or password of ${devices}, then reload or restart Lightsout`,
+  }),
+  certificate: (devices: string) => ({
+    seen: `the certificate of ${devices} has changed or is not trusted`,
+    hands: `Verify the new certificate of ${devices}, then set tls.pin or tls.ca in lightsout.yaml`,
+  }),
+};
+
+/** The device works, and Lightsout's settings for it are wrong. */
+const isRejected = ({ cause }: Silent): boolean => cause === "login" || cause === "certificate";
 
 /** Whether the machine has a BMC that can switch it off, and outlets that can revive that BMC. */
 export function hasBmcAndOutlets(machine: string, { placeOf }: SiteRecords): boolean {
@@ -14,12 +32,14 @@ export function hasBmcAndOutlets(machine: string, { placeOf }: SiteRecords): boo
   return bmc !== undefined && bmc.can?.includes("off") !== false && mains !== undefined;
 }
 
-/** BMCs that do not answer, and the outlets of machines that have no BMC. */
+/** BMCs that cannot be read, and the outlets of machines that have no BMC. */
 export function silentBmcs(site: SiteRecords): Problem[] {
   const silent = site.offOrSilent.flatMap(({ machine, silent }) => (silent ? [{ machine, ...silent }] : []));
-  const kindOf = ({ machine }: Silent) => {
+  const kindOf = (one: Silent) => {
+    const { machine } = one;
     const { bmc, mains } = site.placeOf(machine) ?? {};
     if (!bmc) return mains ? "outlets" : "nothing";
+    if (isRejected(one)) return "bmc";
     if (mains && site.runs.some(({ event, key }) => key === machine && builtinTypeOf(event) === reviveRequested.type)) return "nothing";
     return failedRevival(site.ledger.get(machine), site.power.get(machine)) ? "failedRevivals" : "bmc";
   };
@@ -43,32 +63,52 @@ function unanswered(
   const recoveryOf = (machines: readonly string[]) =>
     site.runs.find(({ event, key }) => isRecovery(builtinTypeOf(event)) && machines.includes(key));
   // Several BMCs that fall silent together have lost their network, and cutting their mains does not help.
-  const revive = ([machine, other]: readonly string[]) =>
-    machine !== undefined && other === undefined && hasBmcAndOutlets(machine, site) ? [lightsout("revive", machine)] : [];
-  const checkCables = ({ length }: readonly string[]) => `Check the network and the power of ${length === 1 ? its : their}`;
+  const revive = (first: Silent, { length }: readonly string[]) =>
+    length === 1 && !isRejected(first) && hasBmcAndOutlets(first.machine, site) ? [lightsout("revive", first.machine)] : [];
+  const describe = ({ cause }: Silent, { length }: readonly string[]) => causes[cause ?? "silence"](length === 1 ? its : their);
   return [
-    ...groupByPlace(`${kind}-lost` as const, "switch:", stuck, site.placeOf).map(({ first: { why }, who, ...found }) => {
+    ...groupByCause(`${kind}-lost` as const, stuck, site).map(({ first, who, ...found }) => {
       const run = recoveryOf(found.machines);
+      const { hands, seen } = describe(first, found.machines);
+      const revival = revive(first, found.machines);
       return {
         ...found,
         severity: severityOfDown(found.machines, site),
-        what: `${who} down and cannot be brought back: no answer from ${found.machines.length === 1 ? its : their}`,
-        why: run ? `${why}. ${run.function} of ${run.key} (run ${run.run}) waits for it` : why,
-        ...(revive(found.machines).length === 0 && { hands: checkCables(found.machines) }),
-        commands: [...revive(found.machines), lightsout("why", found.machines[0]), lightsout("doctor")],
+        what: `${who} down and cannot be brought back: ${seen}`,
+        why: run ? `${first.why}. ${run.function} of ${run.key} (run ${run.run}) waits for it` : first.why,
+        ...(revival.length === 0 && { hands }),
+        commands: [...revival, lightsout("why", found.machines[0]), lightsout("doctor")],
         afterMs: patienceMs,
       };
     }),
-    ...groupByPlace(kind, "switch:", others, site.placeOf).map(({ first: { why }, who, ...found }) => ({
-      ...found,
-      severity: "normal" as const,
-      what: `${who} out of reach: no answer from ${found.machines.length === 1 ? its : their}`,
-      why,
-      hands: checkCables(found.machines),
-      commands: [lightsout("doctor"), ...revive(found.machines)],
-      afterMs: patienceMs,
-    })),
+    ...groupByCause(kind, others, site).map(({ first, who, ...found }) => {
+      const { hands, seen } = describe(first, found.machines);
+      return {
+        ...found,
+        severity: "normal" as const,
+        what: `${who} ${first.cause ? "not protected" : "out of reach"}: ${seen}`,
+        why: first.why,
+        hands,
+        commands: [lightsout("doctor"), ...revive(first, found.machines)],
+        afterMs: patienceMs,
+      };
+    }),
   ];
+}
+
+/** Silent devices are grouped by their switch. A password or a CA is shared wherever the machines are. */
+function groupByCause<Kind extends string>(
+  kind: Kind,
+  all: readonly Silent[],
+  { placeOf }: SiteRecords,
+): ReturnType<typeof groupByPlace<Kind, Silent>> {
+  return [...Map.groupBy(all, (one) => (isRejected(one) ? one.cause : undefined))].flatMap(([cause, group]) => {
+    const [first] = group;
+    if (!cause || !first) return groupByPlace(kind, "switch:", group, placeOf);
+    const machines = group.map(({ machine }) => machine).toSorted();
+    const who = group.length === 1 ? `${first.machine} is` : `${group.length} machines are`;
+    return [{ kind, subject: `cause:${cause}`, machines, first, who }];
+  });
 }
 
 function failedRevivalProblem({ machine, since, why }: Silent, site: SiteRecords): Problem {

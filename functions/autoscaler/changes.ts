@@ -1,5 +1,5 @@
 import type { NodeName } from "#adapters/autoscaler/port.ts";
-import { listed, RefusedError, type RuntimeContext } from "#events";
+import { bmcFailureText, listed, RefusedError, type RuntimeContext } from "#events";
 import type { Ports } from "../define.ts";
 import { type Member, neverSleeps, type Pool, staysAwake, whyNotWoken } from "../fleet/fleet.ts";
 import { whyLapsed } from "../rules/drill.ts";
@@ -108,7 +108,7 @@ function whyItStays(member: Member, now: number, { capacity }: Scaling): string 
     run && `${run.function} (run ${run.run}) works on it`,
     capacity.needsDrills && whyLapsed(machine, drill, power?.bmc?.identity),
     !node?.ready && "its Node is not Ready",
-    power?.silent && "its BMC does not answer, so nothing could wake it",
+    power?.silent && `${bmcFailureText(power.silent)}, so nothing could wake it`,
     learned.keptAwake && learned.keptAwake.until > now && learned.keptAwake.why,
   ];
   return reasons.find((reason) => typeof reason === "string");

@@ -1,6 +1,7 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { Load, NodeLoad } from "#adapters/scheduling/port.ts";
 import {
+  bmcFailureText,
   builtinTypeOf,
   type Drill,
   type LedgerEntry,
@@ -95,7 +96,7 @@ export function whyNotWoken(member: Member, now: number): string | undefined {
   if (run && (!isSleep(run) || waitsForPerson(run))) return `${run.function} (run ${run.run}) holds it: ${run.reason}`;
   if (member.poolStopped && !node?.ready) return member.poolStopped;
   // A sleep is called off without the BMC.
-  if (power?.silent && member.state !== "leaving") return `its BMC does not answer: ${power.silent.why}`;
+  if (power?.silent && member.state !== "leaving") return `${bmcFailureText(power.silent)}: ${power.silent.why}`;
   if (isSwitchedOn(member) && !node?.ready) return "it is on, but its Node is not Ready: somebody may be working on it";
   return backoffOf(learned, "wake", now)?.why;
 }

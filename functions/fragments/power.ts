@@ -92,7 +92,7 @@ export const gracefulOff = (machine: string, ports: Power, within: Duration = "5
     const now = await seen(machine, "off", ports, signal);
     return now.is === "done"
       ? now
-      : { is: "cannot-tell", seen: `still ${now.seen}, ${humanDuration(milliseconds(within))} after it was asked to shut down` };
+      : { is: "cannot-tell", seen: `still ${now.seen} after the shutdown request (timeout ${humanDuration(milliseconds(within))})` };
   },
   perform: async (permit) => (await ports.power.of(machine).off(permit, "graceful")).answer,
   settle: within,

@@ -10,12 +10,14 @@ import {
 } from "#adapters/operator/port.ts";
 import { activeSettings, cached, controllerHealth, createAttention, createRuns, explain, powerReadSince } from "#events";
 import type { Member } from "../fleet/fleet.ts";
-import { readFacts } from "../fleet/read-facts.ts";
 import { type MachineFacts, statusOf } from "../fleet/status.ts";
+import { isFault } from "../readiness/problems.ts";
+import { lastReadiness } from "../readiness/survey.ts";
 import { drawOf, savedBy, sum, upsRows } from "./capacity.ts";
 import { type FleetSources, nodesSeen } from "./fleet-view.ts";
 import { listGpus } from "./gpus.ts";
 import { hardwareOf } from "./hardware.ts";
+import { readShownFacts } from "./shown-facts.ts";
 import type { Tally } from "./tally.ts";
 
 interface Sources extends FleetSources, Pick<OperatorApi, "configs"> {
@@ -50,10 +52,13 @@ async function measureFleet({ ports, runtime, stopFile }: Sources): Promise<Flee
   const store = await picture.read();
   const { members, now } = await ports.capacity.fleet();
   const { freeze, holds } = activeSettings(await picture.records("settings"), now, clock);
-  const factsOf = await readFacts({ ports, runtime }, { nodes: nodesSeen(ports.cluster) });
+  const factsOf = await readShownFacts({ ports, runtime }, { nodes: nodesSeen(ports.cluster) });
   const all = [...members.values()];
   const records = await picture.records("seen");
-  const machines = all.map((one) => figuresOf(one, factsOf(one.machine), hardwareOf(one.machine, records, now)));
+  const machines = all.map((one) => ({
+    ...figuresOf(one, factsOf(one.machine), hardwareOf(one.machine, records, now)),
+    readiness: lastReadiness(runtime, one.machine.name),
+  }));
   const { limit, price } = ports.policy.watts;
   return {
     machines,
@@ -108,11 +113,13 @@ function summaryOf({ clusterUp, fleet }: Figures): Omit<Summary, "machines" | "s
   const count = (state: MachineFigures["state"]) => byState.get(state)?.length ?? 0;
   const attention = fleet.attention.filter(({ severity }) => severity !== "news");
   const away = count("lost") + count("not-ready");
+  const unprotected = machines.filter(({ readiness }) => readiness && isFault(readiness)).length;
   const trouble = [
     attention[0]?.what,
     clusterUp === false && "The cluster does not answer",
     frozen && "Everything is frozen",
     away > 0 && `Not ready: ${away} of ${machines.length} machines`,
+    unprotected > 0 && `Recovery is blocked or unknown: ${unprotected} of ${machines.length} machines`,
   ].find((text) => typeof text === "string");
   return {
     ...{ ok: trouble === undefined, status: trouble ?? "All well", frozen },

@@ -12,8 +12,11 @@ import {
   type DeviceErrorCode,
   type EventStore,
   forEachConcurrently,
+  isPowerStale,
   memoize,
+  type PowerFailure,
   type PowerSeen,
+  powerFailureOf,
   powerKey,
   powerReadSince,
   type Runs,
@@ -35,8 +38,12 @@ export interface FleetSources {
 export interface FleetView extends FleetSources {
   /** The Nodes by machine; `undefined` while the cluster does not answer. */
   readonly nodes: ReadonlyMap<string, NodeView> | undefined;
-  /** Machines whose BMC does not answer. */
-  readonly silent: Pick<ReadonlySet<string>, "has">;
+  /** Why a machine's BMC cannot be read. */
+  readonly silent: Pick<ReadonlyMap<string, PowerFailure>, "get">;
+  /** The BMCs were asked for this view. */
+  readonly isLive: boolean;
+  /** The stored readings of BMCs are too old, so the view has none. */
+  readonly isStale: boolean;
   /** All BMCs were read since then, ISO 8601; `undefined` if they have not been read yet. */
   readonly readAt: string | undefined;
   /** Always the last reading, because a new one can take minutes. */
@@ -63,25 +70,26 @@ export async function viewFleet(
   const { clock, picture } = runtime;
   const store = withJournalsOnce(await picture.read());
   const records = recordsIn(store, clock, 0);
-  const silent = new Set<string>();
+  const silent = new Map<string, PowerFailure>();
   const seen = await picture.records<PowerSeen>("seen");
+  const readAt = live ? new Date(clock.now()).toISOString() : await powerReadSince(store);
+  const isStale = isPowerStale(readAt, clock.now());
   const keep: typeof recent = live ? memoize : recent;
   const powerOf = keep((machine) => {
     const { bmc, mains } = ports.inventory.machine(machine);
     // What was read of a machine without a BMC or outlets is a person's word.
     if (live || !(bmc ?? mains)) return askedOnce(ports.power.of(machine, "to-show"), silent);
-    const last = seen.get(powerKey(machine))?.value;
-    if (last?.silent) silent.add(machine);
+    const last = isStale ? undefined : seen.get(powerKey(machine))?.value;
+    if (last?.silent) silent.set(machine, last.silent);
     // Only a silent BMC may be asked, for an attestation. The others need no reads of low priority, which take memory.
     const power = last?.silent ? ports.power.of(machine, "to-show") : ports.power.of(machine);
     return asSeen(power, last, async () => (await records.settings.attestation(machine, clock.now())) !== undefined);
   });
-  const isSilent = (machine: string) => {
+  const failureOf = (machine: string): PowerFailure | undefined => {
     // `powerOf` notes that a BMC is silent, and callers may ask this before they ask for the power.
     if (seen.get(powerKey(machine))?.value.silent) powerOf(machine);
-    return silent.has(machine);
+    return silent.get(machine);
   };
-  const began = new Date(clock.now()).toISOString();
   const asking = forEachConcurrently(live ? machines : [], liveAtOnce, async (machine) => {
     const { capabilities, identity, state } = powerOf(machine);
     await Promise.allSettled([state(), identity(), capabilities()]);
@@ -96,13 +104,17 @@ export async function viewFleet(
   );
   return {
     nodes,
-    silent: { has: isSilent },
-    readAt: live ? began : await powerReadSince(store),
+    silent: { get: failureOf },
+    readAt,
+    isLive: live,
+    isStale,
     hardware: (machine) => hardwareOf(machine, seen, clock.now()),
     runs: createRuns(store),
     runtime: { ...runtime, ...records, ...readOnce(records, ports, clock.now()), store },
     ports: {
       ...ports,
+      // Guards cache what they derive from the list by its identity.
+      inventory: { ...ports.inventory, machines: once(() => ports.inventory.machines()) },
       power: { of: powerOf },
       etcd: canAskEtcd(ports) ? etcdForAWhile(ports, clock) : undefined,
       cluster: {
@@ -177,11 +189,11 @@ function withJournalsOnce(store: EventStore): EventStore {
 }
 
 /** Asks a BMC now, and only once for each value. */
-function askedOnce(power: Power, silent: Set<string>): Power {
+function askedOnce(power: Power, silent: Map<string, PowerFailure>): Power {
   const asked = <Answer>(what: string, ask: (signal: AbortSignal) => Promise<Answer>) =>
     once(() =>
       inTime("LO_BMC_TIMEOUT", power.machine, what, ask).catch((error: unknown) => {
-        if (error instanceof DeviceError) silent.add(power.machine);
+        if (error instanceof DeviceError) silent.set(power.machine, silent.get(power.machine) ?? powerFailureOf(error));
         throw error;
       }),
     );
@@ -197,7 +209,7 @@ function askedOnce(power: Power, silent: Set<string>): Power {
 function asSeen(power: Power, seen: PowerSeen | undefined, isAttested: () => Promise<boolean>): Power {
   const told = <Answer>(operation: string, answer: Answer | undefined): Promise<Answer> => {
     if (answer !== undefined) return Promise.resolve(answer);
-    const why = seen?.silent?.why ?? "it has not been read yet";
+    const why = seen?.silent?.why ?? seen?.identityError ?? "it has not been read yet";
     return Promise.reject(
       withoutStack(() => new DeviceError("LO_BMC_UNREACHABLE", { target: power.machine, operation, effect: "none" }, why)),
     );
@@ -210,7 +222,7 @@ function asSeen(power: Power, seen: PowerSeen | undefined, isAttested: () => Pro
       if (seen?.silent && (await isAttested())) return power.state(signal);
       return told("read power state", seen?.silent ? undefined : status);
     },
-    identity: once(() => told("read identity", bmc?.identity)),
+    identity: once(() => told("read identity", seen?.identityError ? undefined : bmc?.identity)),
     capabilities: () => told("read capabilities", bmc && new Set(bmc.can as readonly Capability[])),
   };
 }

@@ -2,17 +2,17 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import { isIn, type Machine, machinesNamed } from "#adapters/inventory/port.ts";
 import type { MachineFilter, MachineList, MachineRow, OperatorApi, Queued } from "#adapters/operator/port.ts";
 import type { BmcIdentity } from "#adapters/power/port.ts";
-import { createPause, type EventStore, explain, type Guard, isPlaceholderUuid, UnsupportedError } from "#events";
-import { readFacts } from "../fleet/read-facts.ts";
+import { createPause, type EventStore, explain, type Guard, isPlaceholderUuid, powerFailureText, UnsupportedError } from "#events";
 import { type MachineFacts, statusOf } from "../fleet/status.ts";
+import { createPrediction } from "../readiness/predict.ts";
 import { judgeIdentity, judgeNode, witnessesThatAgree } from "../rules/identity.ts";
-import { hasOnlyOutlets, isCutByOutlets } from "../rules/mains.ts";
-import { wakesOnly } from "../rules/ways.ts";
+import { isCutByOutlets } from "../rules/mains.ts";
 import { type FleetSources, type FleetView, viewFleet } from "./fleet-view.ts";
 import { gpuCountText } from "./gpus.ts";
 import { drillOf, holdsOn, leftOn, trustedNow, waysWith } from "./machine-state.ts";
 import { readVersions, type VersionsOf } from "./machine-versions.ts";
-import { createPreflight, type Objection } from "./preflight.ts";
+import { createObjections } from "./objections.ts";
+import { readShownFacts } from "./shown-facts.ts";
 
 /** How many machines are judged at the same time. */
 const atOnce = 25;
@@ -43,12 +43,13 @@ export async function listMachines(options: MachineListOptions, wanted: MachineF
     page.map(({ name }) => name),
     { live },
   );
-  const objections = createPreflight(options.guardsOver(look), look.runtime.specs);
+  const objections = createObjections(look, options.guardsOver(look));
+  const predict = createPrediction(look);
   // Asking a BMC may pin its certificate, which the picture of the fleet does not show yet.
   const pinOf = (machine: string) => options.pinOf(machine, (live ? options : look).runtime.store);
-  const factsOf = await readFacts(options, look);
+  const factsOf = await readShownFacts(options, look);
   const queue = await options.queued?.();
-  const listing = { look, objections, pinOf, live, queue, drills: options.drills, versionsOf: await readVersions(options) };
+  const listing = { look, objections, predict, pinOf, live, queue, drills: options.drills, versionsOf: await readVersions(options) };
   const machines: MachineRow[] = [];
   for (let at = 0; at < page.length; at += atOnce) {
     // An act must not wait until thousands of machines are listed.
@@ -62,7 +63,8 @@ export async function listMachines(options: MachineListOptions, wanted: MachineF
 /** What all rows of a list share. */
 interface Listing {
   readonly look: FleetView;
-  readonly objections: ReturnType<typeof createPreflight>;
+  readonly objections: ReturnType<typeof createObjections>;
+  readonly predict: ReturnType<typeof createPrediction>;
   readonly pinOf: (machine: string) => Promise<string | undefined>;
   readonly live: boolean;
   readonly drills: boolean;
@@ -70,16 +72,19 @@ interface Listing {
   readonly queue: ReadonlyMap<string, Queued> | undefined;
 }
 
-async function rowOf(facts: MachineFacts, { drills, live, look, objections, pinOf, queue, versionsOf }: Listing): Promise<MachineRow> {
+async function rowOf(
+  facts: MachineFacts,
+  { drills, live, look, objections, pinOf, predict, queue, versionsOf }: Listing,
+): Promise<MachineRow> {
   const { entry: ledger, incident, machine, node } = facts;
   const { nodes, runtime } = look;
   const { bmc, name, node: nodeName, pool, role } = machine;
-  const [holder, trusted, { seen, can, isRead, isConfigured, seemsOff }, drill, against] = await Promise.all([
+  const [holder, trusted, { seen, can, isRead, seemsOff }, drill, against] = await Promise.all([
     runtime.claims.holder(name),
     trustedNow(machine, look, drills),
     askBmc(machine, node, look),
     drillOf(machine, look),
-    objections(name),
+    objections(machine),
   ]);
   // The picture has no reading of a machine that has no device, or whose device is silent. A person's word may stand for one.
   const isAsked = live || !facts.power || facts.power.silent || facts.asked;
@@ -90,9 +95,6 @@ async function rowOf(facts: MachineFacts, { drills, live, look, objections, pinO
   const ways = waysWith(machine, can, machine.mains && (await runtime.settings.drill(name)));
   // Outlets that answer prove nothing before a drill.
   const needsDrill = isCutByOutlets(machine) && !ways.some(({ proves }) => proves.includes("off"));
-  /** Whether `ofUnprovenOutlets` or `ofBmc` gives the reason of this objection. */
-  const isSaidAlready = ({ guard, says }: Objection) =>
-    bmc || machine.mains ? needsDrill && guard === "mains" && says === "ask" : guard === "identity";
   return {
     name,
     role,
@@ -125,60 +127,33 @@ async function rowOf(facts: MachineFacts, { drills, live, look, objections, pinO
     left: leftOn(facts),
     ...(holder && { run: holder.run }),
     ...(pinned && { pinned }),
-    objections: [
-      ...(needsDrill ? [ofUnprovenOutlets(machine)] : []),
-      ...ofBmc(machine, isRead && !seen.canProveOff && !isConfigured),
-      ...against.filter((objection) => !isSaidAlready(objection)),
-    ],
+    objections: against,
+    readiness: await predict(facts, against),
   };
 }
 
 type Seen = Pick<MachineRow, "powerState" | "power" | "identity" | "agree" | "identityDetail" | "witnesses" | "canProveOff">;
 
-const ofUnprovenOutlets = (machine: Machine): Objection => ({
-  against: hasOnlyOutlets(machine) ? ["recovery", "off"] : ["recovery"],
-  guard: "mains",
-  says: "ask",
-  code: "undrilled",
-  reason: `no drill has shown that its outlets feed it: lightsout drill ${machine.name}`,
-});
-
-/** Objections because of what the BMC cannot do, whatever the guards say. */
-function ofBmc({ bmc, mains }: Machine, cannotProveOff: boolean): Objection[] {
-  if (mains) return [];
-  if (!bmc) {
-    const reason = "it has no BMC: Lightsout watches it, but a person has to switch it on and off";
-    return [{ against: ["recovery", "off", "on"], guard: "bmc", says: "refuse", code: "no-bmc", reason }];
-  }
-  if (wakesOnly({ bmc }))
-    return [{ against: ["recovery"], guard: "bmc", says: "ask", code: "wake-only", reason: "Lightsout can only wake it" }];
-  if (!cannotProveOff) return [];
-  const reason = "its BMC cannot prove that the machine is off, so Lightsout cannot fence it";
-  return [{ against: ["recovery"], guard: "bmc", says: "refuse", code: "cannot-prove-off", reason }];
-}
-
 /** `isRead`: the BMC has told both its power state and what it can do. */
 async function askBmc(
   machine: Machine,
   node: NodeView | undefined,
-  { ports, silent }: FleetView,
-): Promise<{ seen: Seen; can: Iterable<string> | undefined; isRead: boolean; isConfigured: boolean; seemsOff: boolean }> {
+  { isStale, ports, silent }: FleetView,
+): Promise<{ seen: Seen; can: Iterable<string> | undefined; isRead: boolean; seemsOff: boolean }> {
   const power = ports.power.of(machine.name);
   const [state, identity, capabilities] = await Promise.allSettled([power.state(), power.identity(), power.capabilities()]);
   const { reason: silence } = state.status === "rejected" ? state : { reason: undefined };
-  const told = identity.status === "fulfilled" && machine.bmc ? identity.value : undefined;
+  const failure = silent.get(machine.name);
+  const unread = failure ? powerFailureText(failure) : isStale ? "stale" : "not read yet";
+  // While a BMC cannot be read, its mainboard may have been replaced.
+  const told = identity.status === "fulfilled" && machine.bmc && !failure ? identity.value : undefined;
   const isRead = state.status === "fulfilled" && capabilities.status === "fulfilled";
   const seen: Seen = {
     powerState: state.status === "fulfilled" ? state.value.state : "unknown",
-    power:
-      state.status === "fulfilled"
-        ? state.value.raw
-        : silence instanceof UnsupportedError
-          ? "no BMC"
-          : silent.has(machine.name)
-            ? "no answer"
-            : "not read yet",
-    ...(told ? judged(machine, told, node) : judgedWithoutBmc(machine, identity.status === "rejected" && identity.reason, node)),
+    power: state.status === "fulfilled" ? state.value.raw : silence instanceof UnsupportedError ? "no BMC" : unread,
+    ...(told
+      ? judged(machine, told, node)
+      : judgedWithoutBmc(machine, identity.status === "rejected" ? identity.reason : failure?.why, node)),
     agree: witnessesThatAgree(machine, told, node),
     witnesses: witnessesOf(machine, told, node),
     canProveOff: isRead && capabilities.value.has("prove-off"),
@@ -187,7 +162,6 @@ async function askBmc(
     seen,
     can: capabilities.status === "fulfilled" ? capabilities.value : undefined,
     isRead,
-    isConfigured: told?.configured !== undefined,
     seemsOff: state.status === "fulfilled" && state.value.seems === "off",
   };
 }

@@ -17,12 +17,14 @@ import {
   type RunSummary,
   type RuntimeContext,
   readJournal,
+  shareReadings,
   summaryFromJournal,
   type Worker,
   waitsFor,
 } from "#events";
 import type { Ports } from "../define.ts";
 import { readReports } from "../gpus/report.ts";
+import { readSiteStatus } from "../readiness/status.ts";
 import type { StormLimits } from "../rules/storms.ts";
 import { createNotes, readAudit } from "./audit.ts";
 import { explainPod, shadowOfSleep, viewCapacity } from "./capacity.ts";
@@ -60,14 +62,23 @@ export interface OperatorOptions extends Pick<OperatorApi, "configs" | "netboot"
   readonly tally?: Tally;
 }
 
+/** Returns a function that creates the guards for one view of the fleet. It reads the STOP file once, not for each machine. */
+export const guardsForViews =
+  ({ guardsOver, stopFile }: Pick<OperatorOptions, "guardsOver" | "stopFile">) =>
+  (look: FleetSources): readonly Guard[] => {
+    const stop = stopFile();
+    return guardsOver({ ...look, stopFile: () => stop });
+  };
+
 /**
  * Creates the API for everything that people can read and request. HTTP, the command line and other interfaces for people are built on it.
  */
 export function createOperatorApi(options: OperatorOptions): OperatorApi {
-  const { configs, ingress, drills, guardsOver, limits, pinOf, ports, stopFile, version, worker } = options;
+  const { configs, ingress, drills, limits, pinOf, ports, stopFile, version, worker } = options;
   const { runtime, runs } = worker;
   const { store } = runtime;
   const sources = { runtime, runs, ports };
+  const guardsOver = guardsForViews(options);
 
   const frozen: OperatorApi["frozen"] = async () => {
     const file = stopFile();
@@ -114,14 +125,10 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     attention: () => runtime.attention.all(),
     held: async (machine) => heldByStore(ports.inventory.machine(machine), runtime),
     inventory: () => ports.inventory.machines().map(({ name, pool, rack }) => ({ name, pool, ...(rack !== undefined && { rack }) })),
-    machines(wanted = {}) {
-      // Read once, not for each machine.
-      const stop = stopFile();
-      const guardsNow = (look: FleetSources) => guardsOver({ ...look, stopFile: () => stop });
-      return listMachines({ ...sources, drills, guardsOver: guardsNow, pinOf, queued: rollouts.queued }, wanted);
-    },
+    machines: (wanted = {}) => listMachines({ ...sources, drills, guardsOver, pinOf, queued: rollouts.queued }, wanted),
+    status: shareReadings(() => readSiteStatus({ ...sources, guardsOver, frozen, version })),
     outage: () => readLosses({ ...sources, limits }),
-    why: (machine) => explainMachine(machine, { ...sources, drills, frozen, arms: options.arms }),
+    why: (machine) => explainMachine(machine, { ...sources, guardsOver, drills, frozen, arms: options.arms }),
     plan: (incoming) => planned(incoming),
     attested: options.attested,
     identify: identifyOver(runtime, ports, ingress),

@@ -51,11 +51,12 @@ const later = ["lost"];
 export function createPreflight(
   guards: readonly Guard[],
   specs: readonly FunctionSpec[],
+  only?: Prospect,
 ): (machine: string) => Promise<readonly Objection[]> {
   const asked = previews(guards).filter(({ name }) => !later.includes(name));
   const known = cases.flatMap((one) => {
     const spec = specs.find(({ on, acts }) => on === one.on && acts.includes(one.verb));
-    return spec ? [{ ...one, spec }] : [];
+    return spec && (only === undefined || only === one.prospect) ? [{ ...one, spec }] : [];
   });
   return async (machine) => {
     const found: (Objection & { readonly against: Prospect[] })[] = [];

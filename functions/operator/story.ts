@@ -27,7 +27,7 @@ const phrases: Readonly<Record<string, Phrases>> = {
   "node-lost": ["is being recovered", "was lost, and is back in service", "was not recovered"],
   // An order also ends well for a machine that was never lost.
   recover: ["is being recovered", "is in service", "was not recovered"],
-  "recover-each": passive("recovered, one machine at a time"),
+  "recover-each": ["are being recovered, one at a time", "were recovered, one at a time", "were not recovered"],
   repair,
   "repair-now": repair,
   "gpu-repair": gpuRepair,
@@ -40,7 +40,7 @@ const phrases: Readonly<Record<string, Phrases>> = {
   wake: ["is waking", "was woken", "was not woken"],
   sleep: ["is going to sleep", "went to sleep", "did not go to sleep"],
   drill: ["is in a drill", "passed its drill", "did not pass its drill"],
-  "drill-each": passive("drilled, one machine at a time"),
+  "drill-each": ["are being drilled, one at a time", "were drilled, one at a time", "were not drilled"],
   check: ["is being checked", "passed its checks", "did not pass its checks"],
   upgrade: passive("upgraded"),
   rollout: passive("upgraded"),
@@ -67,10 +67,17 @@ const endings: Readonly<Record<Exclude<RunStatus, "ok">, string>> = {
   superseded: "gave way to another run",
 };
 
+function subjectOf(name: string, key: string): string | undefined {
+  // Their key is "fleet", whichever machines the request names.
+  if (name === "drill-each" || name === "recover-each") return "The selected machines";
+  if (Object.hasOwn(subjects, name) && key !== "cluster") return `The pool ${key}`;
+  return Object.hasOwn(sites, key) ? sites[key] : key;
+}
+
 /** What a run does or how it ended, without the details. A run that was cut short may have acted, so nothing is claimed about its machine. */
 export function headlineOf(summary: RunSummary): string {
   const { function: name, guard, key, status } = summary;
-  const subject = Object.hasOwn(subjects, name) && key !== "cluster" ? `The pool ${key}` : Object.hasOwn(sites, key) ? sites[key] : key;
+  const subject = subjectOf(name, key);
   const phrase = Object.hasOwn(phrases, name) ? phrases[name] : undefined;
   const say = (index: 0 | 1 | 2, otherwise: string) => (phrase ? `${subject} ${phrase[index]}` : `${name} for ${key} ${otherwise}`);
   const outcome = outcomeOfRun(summary);

@@ -20,14 +20,19 @@ import {
   type RunSummary,
   readJournal,
 } from "#events";
-import { readFacts } from "../fleet/read-facts.ts";
 import { demandsIn } from "../fleet/records.ts";
 import { statusOf } from "../fleet/status.ts";
+import { hasClusterAccessProblem } from "../readiness/access.ts";
+import { createPrediction } from "../readiness/predict.ts";
+import { isFault } from "../readiness/problems.ts";
+import type { SurveySources } from "../readiness/survey.ts";
 import { timedText, timedWakes } from "../scaling/timed-wakes.ts";
 import { type FleetSources, viewFleet } from "./fleet-view.ts";
 import { waitsInVain } from "./losses.ts";
 import { drillOf, holdsOn, leftOn, trustedNow, waysNow } from "./machine-state.ts";
 import { readVersions } from "./machine-versions.ts";
+import { createObjections } from "./objections.ts";
+import { readShownFacts } from "./shown-facts.ts";
 import { silenceOf, silenceText } from "./silence.ts";
 import { createStories } from "./story.ts";
 
@@ -36,13 +41,13 @@ const recentRuns = 5;
 /** Why Lightsout did, or did not, act on a machine. */
 export async function explainMachine(
   name: string,
-  options: FleetSources & { frozen: OperatorApi["frozen"]; drills: boolean; arms: Arms | undefined },
+  options: SurveySources & { frozen: OperatorApi["frozen"]; drills: boolean; arms: Arms | undefined },
 ): Promise<Why> {
   const machine = options.ports.inventory.machine(name);
   const look = await viewFleet(options, [name]);
   const { nodes, runtime } = look;
   const node = nodes ? nodes.get(name) : "silent";
-  const facts = (await readFacts(options, look))(machine);
+  const facts = (await readShownFacts(options, look))(machine);
   const status = statusOf(facts);
   const holder = await runtime.claims.holder(name);
   const [attention, ledger, incident, trusted, holds, freeze, attested, drill, arm, runs] = await Promise.all([
@@ -59,6 +64,10 @@ export async function explainMachine(
   ]);
   const silence = await silenceOf(facts, options);
   const timed = await timedWakesOf(name, options);
+  const objections = await createObjections(look, options.guardsOver(look), "recovery")(machine);
+  const readiness = await createPrediction(look)(facts, objections);
+  const failure = look.silent.get(name);
+  const isRejected = hasClusterAccessProblem(runtime);
   const found: Omit<Why, "answer"> = {
     machine: name,
     now: new Date(runtime.clock.now()).toISOString(),
@@ -78,10 +87,11 @@ export async function explainMachine(
     ...(timed.length > 0 && { timedWakes: timed }),
     ...(drill && { drill }),
     status,
+    readiness,
     versions: (await readVersions(options))(facts, status),
     refusedBoots: (arm?.refused ?? []).map(refusedBoot),
     left: leftOn(facts),
-    silent: [...(node === "silent" ? ["the cluster's API"] : []), ...(look.silent.has(name) ? ["its BMC"] : [])],
+    silent: [...(node === "silent" && !isRejected ? ["the cluster's API"] : []), ...(failure && !failure.cause ? ["its BMC"] : [])],
     runs,
   };
   return { ...found, answer: answerTo(found, status) };
@@ -143,8 +153,13 @@ function answerTo(found: Found, status: MachineStatus): string {
   if (latest && latest.summary.status !== "finished")
     return (waitsInVain(latest.summary, status.diagnosis) && sickness(status)) || workOf(latest.summary);
   if (found.frozen !== undefined) return `Everything is frozen: ${found.frozen}`;
-  return wordFor(status, answers)?.(found) ?? sickness(status) ?? lastNews(found);
+  return wordFor(status, answers)?.(found) ?? sickness(status) ?? blockedRecovery(found) ?? lastNews(found);
 }
+
+const blockedRecovery = ({ incident, readiness }: Found): string | undefined =>
+  readiness?.state === "blocked" && isFault(readiness) && incident?.state !== "open"
+    ? `It cannot be recovered if it hangs: ${readiness.reason}`
+    : undefined;
 
 /** A loss has an answer of its own. */
 function sickness({ diagnosis, states }: MachineStatus): string | undefined {

@@ -18,15 +18,19 @@ export function judgeIdentity(
   const bmcUuid = bmc.uuids.find(isUsable);
   const serials = serialsIn(bmc);
   const [bmcSerial] = serials;
+  const meaning = (): string =>
+    replacedBoard(machine, bmc, node)
+      ? "the BMC and the Node agree, so the mainboard may have been replaced"
+      : "this BMC belongs to another machine";
   if (uuid !== undefined && bmcUuid !== undefined && !bmc.uuids.some((item) => sameUuid(item, uuid))) {
-    return refuse(`the BMC reports uuid ${bmcUuid}, but the inventory says ${name} has ${uuid}: this BMC belongs to another machine`);
+    return refuse(`the BMC reports uuid ${bmcUuid}, but the inventory says ${name} has ${uuid}: ${meaning()}`);
   }
   if (
     serial !== undefined &&
     bmcSerial !== undefined &&
     ![...serials, ...(bmc.sharedSerials ?? [])].some((one) => sameSerial(one, serial))
   ) {
-    return refuse(`the BMC reports serial ${bmcSerial}, but the inventory says ${serial}: this BMC belongs to another machine`);
+    return refuse(`the BMC reports serial ${bmcSerial}, but the inventory says ${serial}: ${meaning()}`);
   }
   const byUuid = uuid !== undefined && bmcUuid !== undefined;
   const bySerial = serial !== undefined && serials.some((one) => sameSerial(one, serial));
@@ -39,7 +43,9 @@ export function judgeIdentity(
   const known = uuid === undefined ? bmc.uuids.filter(isUsable) : [uuid];
   if (known.length === 0) return untied(node, name, `${two}, but neither has a uuid to compare with the Node's ${node.systemUUID}`);
   if (!known.some((item) => sameUuid(node.systemUUID, item))) {
-    return refuse(`Node ${node.name} reports uuid ${node.systemUUID}, but ${name} has ${known[0]}: the Node names are swapped`);
+    return refuse(
+      `Node ${node.name} reports uuid ${node.systemUUID}, but ${name} has ${known[0]}: the Node names are swapped, or its mainboard was replaced`,
+    );
   }
   if (byUuid) return allow("BMC, Node and inventory agree by uuid");
   return allow(`${two}, Node and ${uuid === undefined ? "BMC" : "inventory"} by uuid`);
@@ -59,8 +65,23 @@ export function judgeNode(
   if (uuid === undefined) return untied(node, name, `${without}, and the inventory has no uuid`);
   if (isPlaceholderUuid(node.systemUUID)) return untied(node, name, `${without}, and the Node reports no usable uuid`);
   if (!sameUuid(node.systemUUID, uuid))
-    return refuse(`Node ${node.name} reports uuid ${node.systemUUID}, but ${name} has ${uuid}: the Node names are swapped`);
+    return refuse(
+      `Node ${node.name} reports uuid ${node.systemUUID}, but ${name} has ${uuid}: the Node names are swapped, or its mainboard was replaced`,
+    );
   return allow(`Node and inventory agree by uuid; ${without}`);
+}
+
+/** The identity on which the BMC and the Node agree, if the inventory has another. */
+export function replacedBoard(
+  machine: Pick<Machine, "uuid" | "serial">,
+  bmc: BmcIdentity,
+  node: Pick<NodeView, "systemUUID"> | undefined,
+): { readonly uuid: string; readonly serial: string | undefined } | undefined {
+  const uuid = node?.systemUUID;
+  if (uuid === undefined || !isUsable(uuid) || !bmc.uuids.some((one) => sameUuid(one, uuid))) return undefined;
+  const serials = serialsIn(bmc);
+  const { differs } = compareIdentity(machine, { uuid, otherSerials: serials });
+  return differs === undefined ? undefined : { uuid, serial: serials[0] };
 }
 
 const isUsable = (uuid: string) => !isPlaceholderUuid(uuid);

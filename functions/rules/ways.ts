@@ -41,7 +41,8 @@ function bmcWay({ can: atMost = [], kind }: NonNullable<Machine["bmc"]>, told: W
   const can = acts.filter(([capability]) => has.has(capability)).map(([, text]) => text);
   const [cuts, provesOff, identifies] = [has.has("off"), has.has("prove-off"), has.has("identity")];
   // Devices of one kind differ, so one that has not answered is not believed to prove anything.
-  if (told === undefined && cuts) return { key: "bmc", name: kind, can, proves: [], limits: ["it has not been read yet"] };
+  if (told === undefined && (cuts || has.size === 0))
+    return { key: "bmc", name: kind, can, proves: [], limits: ["it has not been read yet"] };
   return {
     key: "bmc",
     name: kind,

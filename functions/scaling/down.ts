@@ -1,5 +1,5 @@
 import type { Load, Scheduling } from "#adapters/scheduling/port.ts";
-import { type Clock, cached, createAges, explain, humanDuration, milliseconds } from "#events";
+import { bmcFailureText, type Clock, cached, createAges, explain, humanDuration, milliseconds } from "#events";
 import type { Ports } from "../define.ts";
 import { type Fleet, isSleep, type Member, neverSleeps, otherScaler, type Pool, waitsForPerson } from "../fleet/fleet.ts";
 import { backoffOf, openRequests, wornBy } from "../fleet/records.ts";
@@ -111,7 +111,7 @@ function whyItStays(member: Member, now: number, storage: StorageNodes, drills: 
     scale?.by === "orders" && otherScaler(scale),
     node?.staysAwake && "its Node is annotated scale-down-disabled",
     run && `${run.function} (run ${run.run}) works on it`,
-    power?.silent && "its BMC does not answer, so nothing could wake it",
+    power?.silent && `${bmcFailureText(power.silent)}, so nothing could wake it`,
     wornBy(learned, scale, now),
     until && `${until.why}, until ${new Date(until.until).toISOString()}`,
   ];

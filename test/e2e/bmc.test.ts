@@ -173,7 +173,7 @@ describe.concurrent("real-world BMCs", { timeout: 300_000 }, () => {
     await scene.until("the BMC was asked", () => logins().length > 0);
     scene.host("gpu").faults.hang = true;
     const { machines } = await scene.call<{ machines: { name: string; power: string }[] }>("GET", "/v1/machines");
-    context.expect(machines.find(({ name }) => name === "gpu")?.power).toBe("no answer");
+    context.expect(machines.find(({ name }) => name === "gpu")?.power).toBe("login rejected");
     await scene.call("POST", "/v1/machines/gpu/power", { action: "off", hard: true });
     context.expect(await stuck(scene, /credentials/)).toContain("rejected these credentials before");
     await scene.sleep(60_000);

@@ -102,7 +102,9 @@ describe.concurrent("requests of people", { timeout: 300_000 }, () => {
     context.expect(answer).toContain("observe");
     context.expect(runs[0]?.verdicts.find(({ guard }) => guard === "trust")).toMatchObject({ says: "observe" });
     context.expect(scene.counts("gpu")).toEqual(untouched);
-    context.expect(scene.rack.kube.requests.filter(({ method, path }) => method !== "GET" && !path.includes("/events"))).toEqual([]);
+    context
+      .expect(scene.rack.kube.requests.filter(({ method, path }) => method !== "GET" && !/\/(events|selfsubjectaccessreviews)/.test(path)))
+      .toEqual([]);
   });
 
   test("with trust ask, a person agrees over HTTP to exactly this plan, and it is carried out", async (context) => {

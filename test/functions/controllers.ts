@@ -2,6 +2,7 @@ import { parseConfig } from "#config/load.ts";
 import { startWatchers } from "#config/wire/watchers.ts";
 import type { Controller, Stop, Worker } from "#events";
 import type { Ports } from "#functions/define.ts";
+import { guardsOf } from "./assemble.ts";
 
 const defaults = parseConfig("{ site: test, grace: 40s, machines: [{ name: any }] }", {
   file: "lightsout.yaml",
@@ -19,7 +20,7 @@ export async function startControllers(
   const watching = { watchesCluster: true, watchesTalos: !ports.talos.absent, arms: undefined, refused: () => undefined };
   await startWatchers(
     { ...defaults, machines: ports.inventory.machines(), ...config },
-    { ...watching, worker, ports, started, stopAfterWorker: started, ...options },
+    { ...watching, worker, ports, guardsOver: (look) => guardsOf(look.runtime, look), started, stopAfterWorker: started, ...options },
   );
   return async () => {
     for (const stop of stops.splice(0)) await stop();

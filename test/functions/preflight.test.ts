@@ -34,9 +34,11 @@ test.each<[string, (rig: Rig) => unknown, string[]]>([
     ["recovery+off+on wait freeze: frozen by bob: storm"],
   ],
   [
-    "a BMC that belongs to another machine",
+    "a BMC that reports another serial",
     ({ world }) => Object.assign(world.machine("gpu-02").bmc, { identity: { serial: "OTHER" } }),
-    ["recovery+off+on refuse identity: the BMC reports serial OTHER, but the inventory says SN7K3Q02: this BMC belongs to another machine"],
+    [
+      "recovery+off+on refuse identity: the BMC reports serial OTHER, but the inventory says SN7K3Q02: the BMC and the Node agree, so the mainboard may have been replaced",
+    ],
   ],
   ["a pet", ({ world }) => Object.assign(world.machine("gpu-02").facts, { pet: true }), ["recovery+off ask pet: gpu-02 is declared a pet"]],
   [

@@ -52,7 +52,7 @@ test("a system that does not shut down in time: a person is asked, and the power
   box.system.faults.sequences = { end: "done", seen: "" };
   const run = await off(rig);
   expect(await rig.ended(run)).toBe("parked");
-  expect((await rig.lines(run)).join("\n")).toContain("still power On, 5m after it was asked to shut down");
+  expect((await rig.lines(run)).join("\n")).toContain("still power On after the shutdown request (timeout 5m)");
   expect(sent(rig)).toEqual([]);
 });
 

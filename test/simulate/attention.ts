@@ -23,9 +23,10 @@ export interface Shown {
 
 /** Returns what the attention list says about a machine that went down at `since`, or `undefined` if it says nothing. */
 export function askedAbout(machine: string, { attention, begunAt, runs }: Shown, since: number): string | undefined {
-  // The entry of a lost control plane says that its recovery has begun, and asks for nothing.
+  // The entry of a lost control plane says that its recovery has begun, and asks for nothing. Those of readiness do not say that it is down.
   const about = attention.filter(
-    ({ id, machines, severity }) => severity !== "news" && !id.startsWith("control-plane/") && machines.includes(machine),
+    ({ id, machines, severity }) =>
+      severity !== "news" && !/^(control-plane\/|unprotected\/|quorum$)/.test(id) && machines.includes(machine),
   );
   // A question from before the machine went down is about something else. It counts only if the machine's recovery waits for it, or
   // if its run had taken the machine out of service already.

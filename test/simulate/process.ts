@@ -17,7 +17,7 @@ import { stormLimits } from "#config/wire/policy.ts";
 import { createSiteWorker } from "#config/wire/site-worker.ts";
 import { openTriggers } from "#config/wire/triggers.ts";
 import { startWatchers } from "#config/wire/watchers.ts";
-import type { Accepted, EventStore, FunctionSpec, Guard, Incoming, RuntimeLog, Stop, Worker } from "#events";
+import type { Accepted, Controller, EventStore, FunctionSpec, Guard, Incoming, RuntimeLog, Stop, Worker } from "#events";
 import type { Ports } from "#functions/define.ts";
 import { createOperatorApi } from "#functions/operator/operator.ts";
 import { createIncarnation, type FakeTime, type Incarnation } from "#functions/testing/mod.ts";
@@ -116,6 +116,7 @@ export interface Sabotage {
   readonly guards?: (guards: readonly Guard[]) => readonly Guard[];
   readonly functions?: (functions: readonly FunctionSpec[]) => readonly FunctionSpec[];
   readonly store?: (store: EventStore) => EventStore;
+  readonly controller?: (controller: Controller) => Controller;
   readonly chat?: (chat: Chat) => Chat;
   readonly talos?: (talos: TalosMachines) => TalosMachines;
 }
@@ -246,7 +247,16 @@ export async function startProcess(options: {
     const watched = { arms: undefined, watchesCluster: true, watchesTalos: true, refused: () => undefined, intervalsMs: pace.lookMs };
     const { cluster, readinessOf } = rememberCluster(ports.cluster);
     const seeing = { ...ports, cluster: { ...ports.cluster, watch: cluster.watch } };
-    await startWatchers(config, { worker, ports: seeing, ...watched, notifier, started, stopAfterWorker: (stop) => void stops.push(stop) });
+    await startWatchers(config, {
+      worker,
+      ports: seeing,
+      guardsOver,
+      adapt: sabotage.controller,
+      ...watched,
+      notifier,
+      started,
+      stopAfterWorker: (stop) => void stops.push(stop),
+    });
     const alice = { operator, who: { name: "alice", role: "admin" }, headers: new Headers() } as const;
     return {
       worker,

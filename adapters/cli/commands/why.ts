@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { nextText } from "#adapters/operator/diagnosis.ts";
 import { wayText } from "#adapters/operator/machines.ts";
-import type { DrillRow, Why, WhyPod, WhyRun } from "#adapters/operator/port.ts";
+import type { DrillRow, Readiness, Why, WhyPod, WhyRun } from "#adapters/operator/port.ts";
 import { humanDuration, listed, personText } from "#plain";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
@@ -52,6 +52,7 @@ async function explainPod(shell: Shell, word: string, name: string, namespace: s
 function lines(why: Why, all: boolean): Line[] {
   const { answer, attention, attested, drill, ledger, incident, holds, frozen, left, now, refusedBoots, runs, silent, versions, ways } =
     why;
+  const { readiness } = why;
   const diagnosis = why.status?.diagnosis;
   const field = (label: string, texts: readonly (string | false | undefined)[]) =>
     texts.flatMap((text) => (text ? `  ${label.padEnd(11)}  ${text}` : []));
@@ -82,10 +83,13 @@ function lines(why: Why, all: boolean): Line[] {
     ...field("Talos", [versionText(versions, "talos")]),
     ...field("Kubernetes", [versionText(versions, "kubernetes")]),
     ...ways.flatMap((way) => field(way.key === "bmc" ? "BMC" : "outlets", [`${way.name}: ${wayText(way)}`])),
+    ...field("if it hangs", [readiness && readinessText(readiness)]),
     ...field("trust", [trustLine(why)]),
     ...field("drill", [drillLine(drill)]),
   ];
 }
+
+const readinessText = ({ code, reason, state }: Readiness): string => (code === undefined ? state : `${state} (${code}): ${reason}`);
 
 /** A machine stays on after the reason to switch it on has gone, so only its run tells that reason, with the time. */
 function wantText({ asleep, by, since, want, why }: Why["ledger"]): string | undefined {

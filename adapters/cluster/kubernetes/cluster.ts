@@ -2,6 +2,7 @@ import type { Clock } from "#events";
 import type { ObjectQuery } from "../../checks/port.ts";
 import type { Scheduling } from "../../scheduling/port.ts";
 import type { Cluster, NodeView, Picture } from "../port.ts";
+import { checkAccess } from "./access.ts";
 import { applyManifests } from "./apply.ts";
 import { createAttachments } from "./attachments.ts";
 import { evaluate, rightToRead } from "./checks/conditions.ts";
@@ -132,6 +133,7 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
     approveServing: (request, permit) => approveServing(client, permit.machine, request, permit),
     apply: (manifests, signal) => applyManifests(client, clock, manifests, signal),
     version: (signal) => readVersion(client, signal),
+    checkAccess: (signal) => checkAccess(client, signal),
     clockOffset: (signal) => readClockOffset(client, clock, signal),
     components: (machine, signal) => readComponents(access, machine, signal),
     report: (machine, event, signal) => reportEvent(access, clock, machine, event, signal).catch(onProblem),

@@ -1,8 +1,10 @@
 import { z } from "zod";
+import { UnsupportedError } from "#events";
 import { type AuditEntry, auditKinds } from "../../operator/audit.ts";
 import { summaryNumbers } from "../../operator/figures.ts";
 import { json, jsonList, type Route, route } from "../route.ts";
 import { component } from "../schema/component.ts";
+import { siteStatus } from "../schema/readiness.ts";
 import { timestamp } from "../schema/run.ts";
 
 const media = "text/plain; version=0.0.4; charset=utf-8";
@@ -25,7 +27,7 @@ const auditEntry = component<AuditEntry>()(
     .describe("who did what, and through which interface"),
 );
 
-/** Metrics, the summary and the audit log. None of them asks a device. */
+/** Metrics, the summary, the status and the audit log. None of them asks a BMC. */
 export const monitoringRoutes: readonly Route[] = [
   route({
     id: "metrics",
@@ -55,6 +57,19 @@ export const monitoringRoutes: readonly Route[] = [
       }),
     },
     handle: async ({ operator }) => json(await operator.summary()),
+  }),
+  route({
+    id: "status",
+    tag: "health",
+    method: "GET",
+    path: "/v1/status",
+    needs: "viewer",
+    summary: "machines, recovery readiness, problems, work and Lightsout's own health; it works while the store is down",
+    responses: { 200: siteStatus },
+    async handle({ operator }) {
+      if (!operator.status) throw new UnsupportedError(operator.site, "the status", "this server does not report it");
+      return json(await operator.status());
+    },
   }),
   route({
     id: "readAudit",

@@ -7,6 +7,7 @@ import { component } from "./component.ts";
 import { diagnosis } from "./diagnosis.ts";
 import { attentionEntry, refusedBoot } from "./fleet.ts";
 import { hardwareRow } from "./hardware.ts";
+import { readiness } from "./readiness.ts";
 import { queued, rolloutTable } from "./rollout.ts";
 import { obligation, runStatus, runSummary, story, switched, timestamp, verb, verdict } from "./run.ts";
 
@@ -130,6 +131,7 @@ export const machineRow = component<MachineRow>()(
       left: z.array(z.string()).describe("what runs have set on it and no run will undo"),
       run: z.string().exactOptional().describe("the run that has claimed it"),
       objections: z.array(objection).describe("the current objections of guards to acts on it"),
+      readiness: readiness.exactOptional(),
     })
     .describe("a machine as last seen"),
 );
@@ -263,6 +265,7 @@ export const why = component<Why>()(
       timedWakes: z.array(z.string()).exactOptional().describe("the wakes that were ordered for a time"),
       drill: drill.exactOptional(),
       status: status.exactOptional(),
+      readiness: readiness.exactOptional(),
       versions: versions.exactOptional(),
       refusedBoots: z.array(refusedBoot).describe("who asked to boot as this machine when it was last armed, and was refused"),
       left: z.array(z.string()).describe("what runs have set on it and no run will undo"),

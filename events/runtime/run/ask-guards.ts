@@ -230,7 +230,8 @@ class GuardRefusal extends RefusedError {
 
 const severity = ["refuse", "observe", "wait", "ask"] as const;
 
-function worst(verdicts: readonly Verdict[]): Verdict | undefined {
+/** The verdict that decides what a run does; `undefined` if all allow the act. */
+export function worst<Judged extends Pick<Verdict, "says">>(verdicts: readonly Judged[]): Judged | undefined {
   for (const says of severity) {
     const found = verdicts.find((verdict) => verdict.says === says);
     if (found) return found;

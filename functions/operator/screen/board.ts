@@ -14,10 +14,12 @@ import {
   settingsOf,
 } from "#events";
 import type { Fleet } from "../../fleet/fleet.ts";
-import { readFacts } from "../../fleet/read-facts.ts";
+import { isFault } from "../../readiness/problems.ts";
+import { lastReadiness } from "../../readiness/survey.ts";
 import { inCommon } from "../../rules/storms.ts";
 import { type FleetSources, nodesSeen } from "../fleet-view.ts";
 import { readVersions } from "../machine-versions.ts";
+import { readShownFacts } from "../shown-facts.ts";
 import { siteHistory } from "./history.ts";
 import { cardOf } from "./question.ts";
 import { linesOf } from "./run.ts";
@@ -77,7 +79,7 @@ export function createBoard(sources: ScreenSources): () => Promise<Board> {
 
 async function readTiles(sources: ScreenSources, fleet: Fleet, open: readonly RunSummary[]): Promise<Tile[]> {
   const settings = await sources.runtime.picture.records("settings");
-  const factsOf = await readFacts(sources, { nodes: nodesSeen(sources.ports.cluster), open, load: fleet.load });
+  const factsOf = await readShownFacts(sources, { nodes: nodesSeen(sources.ports.cluster), open, load: fleet.load });
   const versionsOf = await readVersions(sources);
   const queue = await sources.operator.queued?.();
   const pause = createPause();
@@ -85,7 +87,12 @@ async function readTiles(sources: ScreenSources, fleet: Fleet, open: readonly Ru
   for (const member of fleet.members.values()) {
     if (tiles.length % 256 === 255) await pause();
     const { machine } = member;
-    const tile = tileOf(factsOf(machine), member, settingsOf(machine, settings).drill !== undefined, versionsOf);
+    const readiness = lastReadiness(sources.runtime, machine.name);
+    const tile: Tile = {
+      ...tileOf(factsOf(machine), member, settingsOf(machine, settings).drill !== undefined, versionsOf),
+      readiness: readiness?.state,
+      unprotected: (readiness && isFault(readiness)) || undefined,
+    };
     const queued = queue?.get(machine.name);
     tiles.push(
       queued ? { ...tile, queued, why: tile.why ?? `queued for ${queued.of === "upgrade" ? queued.to : "its configuration"}` } : tile,

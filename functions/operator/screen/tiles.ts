@@ -1,6 +1,6 @@
 import { countsGpus } from "#adapters/cluster/port.ts";
 import { type Lamp, type MachineStatus, type Tile, type Words, wordFor } from "#adapters/operator/port.ts";
-import { personText } from "#events";
+import { personText, powerFailureText } from "#events";
 import type { Member } from "../../fleet/fleet.ts";
 import { expectedGpus, gpuFaultOf, hasGpuDevices, type MachineFacts, missingGpus, statusOf } from "../../fleet/status.ts";
 import { judgeFault } from "../../rules/gpu-verdict.ts";
@@ -97,7 +97,12 @@ const conditions: Wording = {
     const of = expectedGpus(facts);
     return { state: "fault", says: "GPU missing", why: `its Node offers ${of - missingGpus(facts)} of ${of}` };
   },
-  "bmc-silent": ({ power }) => ({ state: "fault", says: "BMC silent", why: power?.silent?.why, since: timeOf(power?.silent?.since) }),
+  "bmc-silent": ({ power }) => ({
+    state: "fault",
+    says: power?.silent?.cause ? `BMC ${powerFailureText(power.silent)}` : "BMC silent",
+    why: power?.silent?.why,
+    since: timeOf(power?.silent?.since),
+  }),
   cordoned: () => ({ state: "ready", says: "Cordoned" }),
   ready: () => ({ state: "ready", says: "Ready" }),
   on: () => ({ state: "ready", says: "On" }),
@@ -127,11 +132,11 @@ const words: Wording = {
 function lampsOf(facts: MachineFacts, status: MachineStatus, member: Member): Tile["lamps"] {
   const { cluster, load, power } = facts;
   const [serves, isOff] = [status.node === "ready", status.power === "off"];
-  const reachable = power?.silent ? "bad" : power || serves ? "on" : "unknown";
+  const bmc = power?.silent ? "bad" : power ? "on" : "unknown";
   const powered = isOff ? unmet(facts, member) : serves || status.power === "on" ? "on" : "unknown";
   const ready = cluster !== "answers" ? "unknown" : serves && !isOff ? "on" : unmet(facts, member);
   const inUse = isOff ? "off" : !load || !serves ? "unknown" : load.pods.length > 0 ? "on" : "off";
-  return [reachable, powered, ready, inUse];
+  return [bmc, powered, ready, inUse];
 }
 
 /** The lamp for a condition that is not met: that may be intended, in progress, or a fault. */

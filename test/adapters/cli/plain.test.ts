@@ -51,7 +51,19 @@ test("every command that reads fits 80 columns and shows no internals", async ()
   await site.clock.sleep(60_000);
 
   const lines = [
-    ...["machines", "machines --wide", "machines --live", "runs", "questions", "attention", "audit", "capacity", "gpus", "gpus --wide"],
+    ...[
+      "status",
+      "machines",
+      "machines --wide",
+      "machines --live",
+      "runs",
+      "questions",
+      "attention",
+      "audit",
+      "capacity",
+      "gpus",
+      "gpus --wide",
+    ],
     ...["shadow", "dead", "recover", "log gpu-01", "trust gpu-01", "config check", "history", "hold gpu-01 --reason x --for monday"],
     ...["gpu-01", "gpu-02", "gpu-02 --all", "gpu-03", "worker-01", "worker-02"].map((about) => `why ${about}`),
     ...[recovery, cycle, upgrade, `${upgrade} --all`, drift, refused, ...asking].map((run) => `show ${run}`),
@@ -125,14 +137,13 @@ test("machines and drift say which machine runs another version than the declare
   const { cli, done } = await start();
   await done("upgrade-requested", { machine: "worker-01", version: "v1.14.0" });
   const list = await cli("machines");
-  expect(list).toMatch(/^worker-01 .* v1\.14\.0! +v1\.36\.3$/m);
+  expect(list).toMatch(/^worker-01 .* v1\.14\.0! +v1\.36\.3 /m);
   expect(list).toContain("! worker-01: runs Talos v1.14.0, but v1.13.9 is declared");
   expect(unwrapped(await cli("drift --wait"))).toContain("finished ok: worker-01 runs Talos v1.14.0 (declared: v1.13.9); cp-01");
 });
 
 test.each([
   ["history", "runs or audit"],
-  ["status", "machines or attention"],
   ["versions", "machines"],
   ["machnes", "machines"],
 ])("%s suggests %s", async (word, meant) => {

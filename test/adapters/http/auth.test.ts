@@ -95,6 +95,7 @@ const matrix: readonly {
   { route: "GET /v1/audit", least: "admin" },
   { route: "GET /v1/store/backup", least: "admin", status: 409 },
   { route: "GET /v1/summary", least: "viewer" },
+  { route: "GET /v1/status", least: "viewer" },
   { route: "GET /metrics", least: "viewer" },
   { route: "GET /v1/shadow", least: "viewer" },
   { route: "GET /v1/dead", least: "viewer" },

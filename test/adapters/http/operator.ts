@@ -119,6 +119,17 @@ export function createFakeOperator(): FakeOperator {
     audit: async () => ({ entries: [] }),
     note: () => undefined,
     figures: async () => ({ upToDate: true }),
+    status: async () => ({
+      site: "lab",
+      now: "2026-01-01T00:00:00.000Z",
+      ok: true,
+      summary: "Nothing needs a person",
+      machines: { total: 1, serving: 1, notServing: 0, off: 0, unknown: 0 },
+      readiness: { recover: 1, ask: 0, observe: 0, blocked: 0, unknown: 0 },
+      unprotected: [],
+      problems: [],
+      lightsout: { version: "0", store: { ok: true, detail: "" }, controllers: [] },
+    }),
     summary: async () => ({ site: "lab", status: "All well", ok: true, machines: 1 }),
     tokens: async () => [{ name: "me", role: "admin", lastUse: { at: "2026-01-01T00:00:00Z", from: "10.0.0.7" } }],
     async run(id) {

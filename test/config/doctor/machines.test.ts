@@ -53,6 +53,13 @@ test("reports a BMC that belongs to another machine", async () => {
     expect(one(checks, name, "identity")).toMatchObject({ result: "failure", seen: expect.stringContaining("11111111") });
 });
 
+test("warns if the BMC reports none of the MAC addresses in the inventory", async () => {
+  const { ask, rack, write } = await examine();
+  const [mac] = rack.host("cp-01").macs;
+  write({ edit: (yaml) => yaml.replace(mac, "02:00:00:12:34:56") });
+  expect(one(await ask(), "cp-01", "macs")).toMatchObject({ result: "warning", seen: expect.stringContaining(`the BMC reports ${mac}`) });
+});
+
 test("says what to write if the inventory has no uuid and no serial", async () => {
   const { ask, rack, write } = await examine();
   const { serial, uuid } = rack.host("cp-01").identity;

@@ -285,6 +285,11 @@ machines:
     expect(bmc.requests.filter(({ method }) => method === "POST")).toEqual([]);
     await add(file, { pin: bmc.fingerprint() }).made;
     expect(machinesOf(file)).toMatchObject([{ bmc: { tls: { verify: "pin" } } }]);
+
+    bmc.changeCertificate();
+    await expect(add(file).made).rejects.toThrow("the certificate changed");
+    await add(file, { pin: bmc.fingerprint() }).made;
+    expect(readFileSync(file, "utf8")).toContain(bmc.fingerprint().replaceAll(":", "").toLowerCase());
   });
 
   test("from talhelper, also before its talosconfig exists", async () => {

@@ -9,7 +9,15 @@ async function site() {
   const rig = await startRig({ machines: rack });
   const { runtime, runs } = rig.worker;
   const why = (ports: Ports = rig.world.ports) =>
-    explainMachine("gpu-02", { runtime, runs, ports, drills: false, arms: undefined, frozen: () => runtime.settings.freeze() });
+    explainMachine("gpu-02", {
+      runtime,
+      runs,
+      ports,
+      guardsOver: () => [],
+      drills: false,
+      arms: undefined,
+      frozen: () => runtime.settings.freeze(),
+    });
   return { ...rig, why };
 }
 

@@ -36,7 +36,7 @@ async function site(bootSeconds?: number, options: Partial<Parameters<typeof sta
     pass,
     cuts,
     patience: () => milliseconds(rig.ports.inventory.patience(name)) / 1000,
-    why: () => explainMachine(name, { ...sources, frozen: async () => undefined, drills: false, arms: undefined }),
+    why: () => explainMachine(name, { ...sources, guardsOver: () => [], frozen: async () => undefined, drills: false, arms: undefined }),
     /** The seconds from now until the power is cut. */
     async untilCut() {
       const from = rig.clock.mono();

@@ -55,7 +55,7 @@ export const mark = (name: Mark, label?: string): View =>
   html`<svg class="i m-${name}" viewBox="0 0 16 16" role="img" aria-label=${label} aria-hidden=${!label}>${paths(name)}</svg>`;
 
 /** What the four lamps stand for. */
-export const lampNames = ["Reachable", "Powered", "Ready", "In use"] as const;
+export const lampNames = ["BMC works", "Powered", "Ready", "In use"] as const;
 /** What each state of a lamp says. */
 export const lampWords = { on: "yes", off: "no", bad: "no, and it should be", unknown: "unknown", work: "on its way" } as const;
 const bars = { on: "0v11", off: "9v2", bad: "0v7m0 1.5V11", unknown: "4.5v2", work: "0v3m0 1v3m0 1v3" };
@@ -69,7 +69,7 @@ export function lamps(states: readonly Lamp[], spoken = true): View {
 }
 
 /** Explains the order of the lamps. */
-export const lampLegend = html`<span class="row legend">${lamps(["on", "on", "on", "on"], false)}reachable, powered, Ready, in use</span>`;
+export const lampLegend = html`<span class="row legend">${lamps(["on", "on", "on", "on"], false)}BMC, powered, Ready, in use</span>`;
 
 /** Such as `1 of 2 GPUs in use`. */
 export const gpuText = ({ missing, of, used }: NonNullable<Tile["gpus"]>): string =>

@@ -13,7 +13,7 @@ import { orderButton } from "../parts/order.ts";
 import { objectionIn, verdictList } from "../parts/preview.ts";
 import { questionBox, sayQuestion, useQuestion } from "../parts/question.ts";
 import { age, capital, count, joined, watts, when } from "../words.ts";
-import { holdLine, nextLine } from "./now.ts";
+import { holdLine, nextLine, readinessLooks } from "./now.ts";
 
 /** One machine: what is wrong, what a person may do, and what has happened. */
 export function Machine({ board, name }: { board: Board; name: string }): View {
@@ -174,13 +174,16 @@ function faultLines(gpus: readonly GpuRow[]): Line[] {
     }));
 }
 
-function guards({ objections }: MachineRow, why: Why | undefined): View {
+function guards({ name, objections, readiness }: MachineRow, why: Why | undefined): View {
   const against = objections.filter((one) => one.against.includes("recovery"));
   const others = against.filter((one) => !isSaidAbove(one));
   const { act, verdicts = [] } = why?.runs.find((run) => run.act) ?? {};
   const now = against.length === 0 ? html`<p class="small quiet">No guard blocks.</p>` : others.length > 0 && verdictList(others);
+  // A guard's reason is shown with the guard.
+  const below = against.some(({ reason }) => reason === readiness?.reason) ? undefined : readiness?.reason;
   const then = verdicts.filter((one) => one.says === "allow" || !against.some(({ reason }) => reason === one.reason));
   return [
+    readiness && lines("If it hangs now", [{ ...readinessLooks[readiness.state], key: name, subject: name, below }]),
     now && section("Guards, about a recovery now", now),
     act && section(`Guards, before “${act.step}”`, verdictList(then), `${age(Date.parse(act.at))} ago`),
   ];

@@ -1,6 +1,6 @@
 import { h } from "preact";
 import type { Hold } from "#events";
-import type { Board, QuestionCard, Tile, Upcoming } from "../../../operator/port.ts";
+import type { Board, QuestionCard, ReadinessState, Tile, Upcoming } from "../../../operator/port.ts";
 import { me } from "../api.ts";
 import { now, people, silentMs, stale } from "../live.ts";
 import { orders, release } from "../orders.ts";
@@ -40,6 +40,7 @@ function headline({ attention, capacity, frozen, machines, questions, runs, trou
     ["fault", capacity.pools.length > 0 && capacity.halted && "No machine wakes or sleeps."],
     ["work", run && `${run.says}.`],
     ["unknown", are(({ state }) => state === "unknown", "is not known to serve", "are not known to serve")],
+    ["unknown", are(({ unprotected }) => unprotected, "may not be recovered if it hangs", "may not be recovered if they hang")],
     ["differs", are(({ versions }) => versions.drift, "does not run its declared version", "do not run their declared versions")],
   ];
   const [is = "check", sentence] = sentences.find(([, text]) => text) ?? [];
@@ -116,6 +117,7 @@ export function Now({ board }: { board: Board }): View {
       </div>
       <div>
         ${fleet(machines)}
+        ${lines("If a machine hangs now", readinessLines(machines))}
         ${power(board)}
       </div>
     </div>`;
@@ -167,6 +169,23 @@ export const holdLine = ({ by, name, reason, scope, since, until }: Hold): Line 
   more: until && `until ${when(Date.parse(until))}`,
   action: orderButton(release(scope), [name]),
 });
+
+/** The mark and the words for each state of recovery readiness. */
+export const readinessLooks: Readonly<Record<ReadinessState, Pick<Line, "is" | "what">>> = {
+  blocked: { is: "held", what: "would not be recovered" },
+  unknown: { is: "unknown", what: "cannot be checked" },
+  ask: { is: "look", what: "would be recovered after approval" },
+  observe: { is: "look", what: "would only be observed" },
+  recover: { is: "check", what: "would be recovered automatically" },
+};
+
+function readinessLines(machines: readonly Tile[]): Line[] {
+  const running = machines.filter(({ state }) => state !== "asleep" && state !== "off");
+  return Object.entries(readinessLooks).flatMap(([state, look]) => {
+    const names = running.filter(({ readiness }) => readiness === state).map(({ id }) => id);
+    return names.length === 0 ? [] : { ...look, key: state, subject: some(names) };
+  });
+}
 
 function drillLines(machines: readonly Tile[]): Line[] {
   const names = machines.filter(({ state, undrilled }) => undrilled && state === "ready").map(({ id }) => id);

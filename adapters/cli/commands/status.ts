@@ -1,0 +1,77 @@
+import type { Command } from "commander";
+import type { SiteStatus } from "#adapters/operator/port.ts";
+import { listed } from "#plain";
+import type { Line } from "../layout.ts";
+import type { Shell } from "../shell.ts";
+import { paint } from "../text.ts";
+import { attentionLines } from "./attention.ts";
+
+/** `status`: the whole site on one screen. */
+export function statusCommand(program: Command, shell: Shell): void {
+  program
+    .command("status")
+    .description("show which machines serve and are protected, open problems, running work, and Lightsout's own health")
+    .option("--check", "for monitors: print one line, and exit with 1 if something is wrong or unknown")
+    .action(
+      shell.action(async ({ check }: { readonly check?: boolean }) => {
+        const status = await shell.client.get<SiteStatus>("/v1/status");
+        shell.show(status, () => (check ? [() => [`${status.ok ? "OK" : "PROBLEM"}: ${status.summary}`]] : statusLines(status)));
+        return check && !status.ok ? "failed" : "ok";
+      }),
+    );
+}
+
+/** How many items of each list fit on a screen. */
+const maxItems = 3;
+
+/** Such as `2 ask first, 1 blocked`, without the counts that are 0. */
+const counts = (all: Readonly<Record<string, number>>): string[] =>
+  Object.entries(all).flatMap(([label, count]) => (count > 0 ? `${count} ${label}` : []));
+
+function statusLines({
+  lightsout,
+  machines,
+  now,
+  ok,
+  problems,
+  questions,
+  readiness,
+  runs,
+  site,
+  summary,
+  unprotected,
+}: SiteStatus): Line[] {
+  const { notServing, off, serving, total, unknown } = machines;
+  const { recover, ...others } = readiness;
+  const { controllers, store, version } = lightsout;
+  const open = problems.filter(({ severity }) => severity !== "news");
+  const isShown = (reason?: string): boolean => open.slice(0, maxItems).some(({ what, why }) => what === reason || why === reason);
+  const failing = controllers.filter(({ state }) => state !== "ok" && state !== "standby").map(({ name, state }) => `${name} ${state}`);
+  const field = (label: string, ...parts: readonly string[]): string => `${label.padEnd(9)}  ${parts.join(", ")}`;
+  const section = <Item>(items: readonly Item[], command: string, linesOf: (item: Item) => Line | Line[]): Line[] =>
+    items.length === 0
+      ? []
+      : ["", ...items.slice(0, maxItems).flatMap(linesOf), ...counts({ [`more: ${command}`]: items.length - maxItems })];
+  return [
+    paint(ok ? "bold" : "red", `${site}: ${summary}`),
+    "",
+    field("Serving", `${serving} of ${total}`, ...counts({ "not serving": notServing, "off or asleep": off, unknown })),
+    field("Protected", `${recover} of ${total}`, ...counts(others)),
+    field("Problems", store.ok ? `${open.length}` : `at least ${Math.max(open.length, 1)}`),
+    field("Questions", `${questions ?? "unknown"}`),
+    field("Running", `${runs?.length ?? "unknown"}`),
+    field(
+      "Lightsout",
+      version,
+      `store ${store.ok ? "ok" : "failing"}`,
+      failing.length === 0 ? "controllers ok" : `controllers: ${listed(failing)}`,
+    ),
+    ...section(open, "lightsout attention", (entry) => attentionLines(entry, now)),
+    ...section(
+      unprotected,
+      "lightsout machines",
+      (group) => `${group.state.padEnd(8)}${listed(group.machines)} (${group.code})${isShown(group.reason) ? "" : `: ${group.reason}`}`,
+    ),
+    ...section(runs ?? [], "lightsout runs", (run) => `${run.status.padEnd(7)} ${run.function} for ${run.key}: ${run.reason}`),
+  ];
+}

@@ -1,0 +1,43 @@
+import type { Machine } from "#adapters/inventory/port.ts";
+import type { Guard } from "#events";
+import { hasOnlyOutlets, isCutByOutlets, whyUnproven } from "../rules/mains.ts";
+import { wakesOnly } from "../rules/ways.ts";
+import type { FleetView } from "./fleet-view.ts";
+import { createPreflight, type Objection, type Prospect } from "./preflight.ts";
+
+/** Returns a function that lists the limits of a machine's power method, and then the objections of the guards. */
+export function createObjections(look: FleetView, guards: readonly Guard[], only?: Prospect): (machine: Machine) => Promise<Objection[]> {
+  const preflight = createPreflight(guards, look.runtime.specs, only);
+  return async (machine) => {
+    const { bmc, mains, name } = machine;
+    const against = await preflight(name);
+    if (!mains) return [...(await ofBmc(machine, look)), ...against.filter(({ guard }) => bmc || guard !== "identity")];
+    // Outlets that answer prove nothing before a drill.
+    if (!isCutByOutlets(machine) || whyUnproven(machine, await look.runtime.settings.drill(name)) === undefined) return [...against];
+    return [ofUnprovenOutlets(machine), ...against.filter(({ guard, says }) => guard !== "mains" || says !== "ask")];
+  };
+}
+
+const ofUnprovenOutlets = (machine: Machine): Objection => ({
+  against: hasOnlyOutlets(machine) ? ["recovery", "off"] : ["recovery"],
+  guard: "mains",
+  says: "ask",
+  code: "undrilled",
+  reason: `no drill has shown that its outlets feed it: lightsout drill ${machine.name}`,
+});
+
+/** Objections because of what the BMC cannot do, whatever the guards say. */
+async function ofBmc({ bmc, name }: Machine, { ports, silent }: FleetView): Promise<Objection[]> {
+  if (!bmc) {
+    const reason = "it has no BMC: Lightsout watches it, but a person has to switch it on and off";
+    return [{ against: ["recovery", "off", "on"], guard: "bmc", says: "refuse", code: "no-bmc", reason }];
+  }
+  if (wakesOnly({ bmc }))
+    return [{ against: ["recovery"], guard: "bmc", says: "ask", code: "wake-only", reason: "Lightsout can only wake it" }];
+  const power = ports.power.of(name);
+  const can = await power.capabilities().catch(() => undefined);
+  if (!can || can.has("prove-off") || silent.get(name)) return [];
+  if ((await power.identity().catch(() => undefined))?.configured !== undefined) return [];
+  const reason = "its BMC cannot prove that the machine is off, so Lightsout cannot fence it";
+  return [{ against: ["recovery"], guard: "bmc", says: "refuse", code: "cannot-prove-off", reason }];
+}

@@ -1,0 +1,103 @@
+import { type OperatorApi, type Readiness, type ReadinessGroup, readinessStates, type SiteStatus } from "#adapters/operator/port.ts";
+import { type Clock, controllerHealth, createRuns, explain, isBroken, listed, withinOr } from "#events";
+import { waitsForPerson } from "../fleet/fleet.ts";
+import { type MachineFacts, shouldServe, statusOf } from "../fleet/status.ts";
+import { withFaults } from "./problems.ts";
+import { type Surveyed, type SurveySources, surveyReadiness } from "./survey.ts";
+
+const storeTimeoutMs = 3000;
+/** Longer than the survey waits for Kubernetes and etcd. */
+const surveyTimeoutMs = 12_000;
+
+/** Reads the status of the site. It writes nothing, and answers even if the store fails or hangs. */
+export async function readSiteStatus(sources: SurveySources & Pick<OperatorApi, "frozen" | "version">): Promise<SiteStatus> {
+  const { ports, runtime, version } = sources;
+  const { clock, localProblems, picture, site } = runtime;
+  const [health, attention] = await Promise.all([
+    attempt(clock, storeTimeoutMs, runtime.store.health()),
+    attempt(clock, storeTimeoutMs, runtime.attention.all()),
+  ]);
+  const store = {
+    ok: health.value?.ok === true && !attention.error,
+    detail: health.error ?? attention.error ?? health.value?.detail ?? "",
+  };
+  const readFleet = async () => Promise.all([surveyReadiness(sources), createRuns(await picture.read()).open(), sources.frozen()]);
+  // Without the store, the fleet picture would go on showing old readings.
+  const fleet = store.ok ? await attempt(clock, surveyTimeoutMs, readFleet()) : {};
+  const [surveyed, runs, freeze] = fleet.value ?? [];
+  const unread: Required<Readiness> = store.ok
+    ? { state: "unknown", code: "unchecked", reason: `Lightsout cannot read the state of its machines: ${fleet.error}` }
+    : { state: "blocked", code: "store", reason: `Lightsout cannot use its store: ${store.detail}` };
+
+  const names = ports.inventory.machines().map(({ name }) => name);
+  const groups = surveyed ? groupsOf(surveyed) : [{ ...unread, machines: names }];
+  const problems = attention.value ?? localProblems.addTo([]);
+  const controllers = controllerHealth(runtime);
+  const broken = controllers.find(isBroken);
+  const finding = [
+    !surveyed && unread.reason,
+    problems.find(({ severity }) => severity !== "news")?.what,
+    broken && `Lightsout cannot ${broken.task}`,
+    runs?.some(waitsForPerson) && "A run waits for an answer",
+    freeze && `Everything is frozen: ${freeze.reason}`,
+    surveyed && findingOfFleet(surveyed),
+  ].find((text) => typeof text === "string");
+
+  const machines = { total: names.length, serving: 0, notServing: 0, off: 0, unknown: surveyed ? 0 : names.length };
+  for (const { facts } of surveyed ?? []) machines[serviceOf(facts)] += 1;
+  const readiness = { recover: 0, ask: 0, observe: 0, blocked: 0, unknown: 0 };
+  for (const group of groups) readiness[group.state] += group.machines.length;
+  return {
+    site,
+    now: new Date(clock.now()).toISOString(),
+    ok: finding === undefined,
+    summary: finding ?? "Nothing needs a person",
+    machines,
+    readiness,
+    unprotected: groups.filter(({ state }) => state !== "recover"),
+    problems,
+    ...(runs && { runs, questions: runs.filter(waitsForPerson).length }),
+    lightsout: {
+      version,
+      store,
+      controllers: controllers.map(({ failure, name, state }) => ({ name, state, ...(failure && { why: failure.why }) })),
+    },
+  };
+}
+
+/** A value, or why it could not be read. */
+interface Attempted<Value> {
+  readonly value?: Value;
+  readonly error?: string;
+}
+
+async function attempt<Value>(clock: Clock, timeoutMs: number, reading: Promise<Value>): Promise<Attempted<Value>> {
+  const settled = reading.then(
+    (value): Attempted<Value> => ({ value }),
+    (error: unknown) => ({ error: explain(error) }),
+  );
+  return (await withinOr(clock, timeoutMs, settled, undefined)) ?? { error: `no answer in ${timeoutMs / 1000} s` };
+}
+
+function serviceOf(facts: MachineFacts): Exclude<keyof SiteStatus["machines"], "total"> {
+  if (!shouldServe(facts)) return "off";
+  if (facts.cluster !== "answers") return "unknown";
+  const { diagnosis, node } = statusOf(facts);
+  return node === "ready" && !diagnosis?.lasting ? "serving" : "notServing";
+}
+
+function groupsOf(surveyed: readonly Surveyed[]): ReadinessGroup[] {
+  const groups = Map.groupBy(surveyed, ({ readiness }) => `${readiness.state} ${readiness.code}`);
+  return [...groups.values()]
+    .flatMap((group) => (group[0] ? { ...group[0].readiness, machines: group.map(({ facts }) => facts.machine.name) } : []))
+    .toSorted((one, other) => readinessStates.indexOf(other.state) - readinessStates.indexOf(one.state));
+}
+
+/** What is wrong but has not lasted long enough for the attention list. Planned work and holds are no findings. */
+function findingOfFleet(surveyed: readonly Surveyed[]): string | undefined {
+  const isPlanned = ({ hold, incident, run }: MachineFacts): boolean => hold !== undefined || (run !== undefined && !incident);
+  const down = surveyed.filter(({ facts }) => facts.node && serviceOf(facts) === "notServing" && !isPlanned(facts));
+  if (down.length > 0) return `Not serving: ${listed(down.map(({ facts }) => facts.machine.name))}`;
+  const [fault] = groupsOf(withFaults(surveyed));
+  return fault && `Automatic recovery of ${listed(fault.machines)} ${fault.state === "unknown" ? "cannot be verified" : "is blocked"}`;
+}
