@@ -9,7 +9,7 @@ import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
 import { createPhones } from "#test/simulate/phones.ts";
 import { inventoryOf, paces, startProcess } from "#test/simulate/process.ts";
 
-export const minutes = 60_000;
+const minutes = 60_000;
 export const board = { uuid: "4c4c4544-0042-3010-8057-b4c04f4e3933", serial: "NEWBOARD7" };
 export const deviceError = (code, message) => new DeviceError(code, { target: "device", operation: "read", effect: "none" }, message);
 
