@@ -101,7 +101,10 @@ const nodeWords: Readonly<Record<MachineStatus["node"], string>> = {
 function readiness({ ready, status }: MachineRow): string {
   // A server of an earlier release sends no status.
   if (status === undefined) return ready;
-  return wordFor(status, { asleep: "asleep" }) ?? `${nodeWords[status.node]}${status.left.includes("cordon") ? ", cordoned" : ""}`;
+  // A cordon is expected while a run works on the machine, or while it is meant to be off.
+  const isExpected = status.states.includes("working") || status.states.includes("out-of-service");
+  const isCordoned = status.left.includes("cordon") || (status.states.includes("cordoned") && !isExpected);
+  return wordFor(status, { asleep: "asleep" }) ?? `${nodeWords[status.node]}${isCordoned ? ", cordoned" : ""}`;
 }
 
 const powerText = ({ power, powerState }: MachineRow): string =>

@@ -113,7 +113,7 @@ const kinds = {
   // Lightsout itself
   store: { explains: ["controller", "store-space"] },
   kubeconfig: { explains: ["cluster"] },
-  rbac: { explains: ["cluster"] },
+  rbac: { explains: ["cluster", "static-pods-unread"] },
   talosconfig: { explains: ["etcd-unread", "static-pods-unread"] },
   "store-space": {},
   clock: { explains: ["cluster"] },

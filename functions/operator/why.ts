@@ -1,3 +1,4 @@
+import { cordonedByUs, type NodeView } from "#adapters/cluster/port.ts";
 import type { Arms, Refused } from "#adapters/netboot/port.ts";
 import {
   causeText,
@@ -17,6 +18,7 @@ import {
   outcomeOfEnd,
   outcomeText,
   personText,
+  program,
   type RunSummary,
   readJournal,
 } from "#events";
@@ -94,7 +96,7 @@ export async function explainMachine(
     silent: [...(node === "silent" && !isRejected ? ["the cluster's API"] : []), ...(failure && !failure.cause ? ["its BMC"] : [])],
     runs,
   };
-  return { ...found, answer: answerTo(found, status) };
+  return { ...found, answer: answerTo(found, status, foreignCordon(facts.node, runtime.site)) };
 }
 
 async function timedWakesOf(name: string, { runtime: { clock, picture } }: FleetSources): Promise<string[]> {
@@ -140,7 +142,12 @@ async function runsAbout(name: string, holder: Claim | undefined, { runtime, run
 
 type Found = Omit<Why, "answer">;
 
-function answerTo(found: Found, status: MachineStatus): string {
+function foreignCordon(node: NodeView | undefined, site: string): string | undefined {
+  if (node?.ready !== "true" || !node.unschedulable || cordonedByUs(node, site) !== undefined) return undefined;
+  return `Someone else has cordoned its Node, so it takes no new pods. To undo that: ${commandText(program("kubectl", "uncordon", node.name))}`;
+}
+
+function answerTo(found: Found, status: MachineStatus, cordon: string | undefined): string {
   const [waiting] = found.attention;
   if (waiting) {
     // Leaves out `lightsout why`, which the reader has just typed.
@@ -153,7 +160,7 @@ function answerTo(found: Found, status: MachineStatus): string {
   if (latest && latest.summary.status !== "finished")
     return (waitsInVain(latest.summary, status.diagnosis) && sickness(status)) || workOf(latest.summary);
   if (found.frozen !== undefined) return `Everything is frozen: ${found.frozen}`;
-  return wordFor(status, answers)?.(found) ?? sickness(status) ?? blockedRecovery(found) ?? lastNews(found);
+  return wordFor(status, answers)?.(found) ?? sickness(status) ?? blockedRecovery(found) ?? cordon ?? lastNews(found);
 }
 
 const blockedRecovery = ({ incident, readiness }: Found): string | undefined =>

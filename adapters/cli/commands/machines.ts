@@ -23,7 +23,7 @@ interface Options {
 
 const columnsHelp = `
 Columns:
-  NODE      whether Kubernetes reports it Ready, and whether a run has left it cordoned; asleep: see lightsout capacity
+  NODE      whether Kubernetes reports it Ready, and whether someone has left it cordoned; asleep: see lightsout capacity
   POWER     as its BMC last reported it; Lightsout asks every BMC once a minute
   IDENTITY  how many of BMC, Node and inventory agree on which machine it is: ✔ no contradiction, ✘ a contradiction, ? not known
   OFF?      whether its BMC, or its outlets after a drill, can prove that it is off; without that it is never fenced

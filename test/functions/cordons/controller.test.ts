@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { startSite } from "../control-plane/site.ts";
 import { only } from "../controllers.ts";
+import { operatorOf } from "../scaling/operator.ts";
 
 const start = () => startSite({ planes: 0, adapt: only(["recovery", "cordons", "attention"]) });
 
@@ -8,7 +9,9 @@ test("someone else's cordon stays, and is listed from four hours on, across a re
   const site = await start();
   const box = site.box("w-01");
   box.node.unschedulable = true;
-  await site.pass(230);
+  await site.pass(1);
+  expect((await operatorOf(site).why("w-01")).answer).toMatch(/^Someone else has cordoned .* kubectl uncordon w-01$/);
+  await site.pass(229);
   expect(await site.entries()).toEqual([]);
   await site.restart();
   await site.pass(15);

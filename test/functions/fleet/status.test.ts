@@ -62,7 +62,7 @@ const situations = [
   ["serves", [],
     "Ready | Ready / on | Ready | ready | ready"],
   ["is cordoned by a person", [cordon, pass(1)],
-    "Cordoned | Ready / on | Ready | ready | ready"],
+    "Cordoned | Ready, cordoned / on | Ready | ready | ready"],
   ["was left cordoned by a run", [cordon, leaveCordon, pass(1)],
     "Cordoned | Ready, cordoned / on | Ready, but not in service | ready | ready"],
   ["has a silent BMC", [(site) => Object.assign(host(site).bmc, { silent: true }), pass(3)],
