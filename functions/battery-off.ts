@@ -19,7 +19,7 @@ import { needsAgent, wakesOnly } from "./rules/ways.ts";
 export default defineFunction(
   {
     id: "battery-off",
-    revision: 2,
+    revision: 3,
     ifInterrupted: beginningAnew,
     on: batteryOffRequested,
     uses: ["inventory", "power", "os", "talos", "shed", "capacity", "policy", "mains", "drills"],

@@ -7,7 +7,7 @@ import { agreement, allBack, etcdServes, planColdStart, startStage, waitForStage
 export default defineFunction(
   {
     id: "cold-start",
-    revision: 1,
+    revision: 2,
     ifInterrupted: beginningAnew,
     on: coldStartRequested,
     uses: ["inventory", "power", "os", "talos", "etcd", "restrictions", "childRuns", "policy", "cluster", "capacity"],

@@ -14,7 +14,7 @@ import { requireWayToSwitchOff } from "./fragments/wake-only.ts";
 export default defineFunction(
   {
     id: "power-off",
-    revision: 2,
+    revision: 3,
     ifInterrupted: beginningAnew,
     on: powerOffRequested,
     uses: ["inventory", "power", "cluster", "os", "storage", "talos", "mains", "drills", "restrictions"],

@@ -14,7 +14,7 @@ const orderFor = ({ causes, machine, why }: Wake) => ({
 
 /** Choose the sleeping machines that pending pods, minimums or a request need, and start a wake for each. It holds no machine. */
 export default defineFunction(
-  { id: "scale-up", revision: 1, on: scaleUpRequested, uses: ["capacity", "policy"], timeout: "4h" },
+  { id: "scale-up", revision: 2, on: scaleUpRequested, uses: ["capacity", "policy"], timeout: "4h" },
   async ({ event, step, ports }) => {
     const { capacity } = ports;
     const { at, cancel, machine, pool, cause: named, for: lasts = "1h" } = event.data;
