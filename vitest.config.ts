@@ -3,10 +3,10 @@ import { BaseSequencer, type TestSpecification } from "vitest/node";
 
 /** The files that take longest, in the order in which they start. */
 const slow = `
-  deploy/git-install e2e/crash e2e/stories simulate/simulate peers/nats-users peers/kubernetes-recovery functions/everywhere-rebuild peers/container e2e/cluster
+  deploy/git-install e2e/crash e2e/stories simulate/simulate peers/nats-users peers/kubernetes-recovery functions/install/everywhere-rebuild peers/container e2e/cluster
   talos/suite
   peers/dashboard functions/quorum-histories docs/pages chaos/chaos e2e/ways functions/everywhere-power deploy/package peers/schemathesis
-  soak/soak functions/everywhere-bootstrap e2e/demo fuzz/fuzz chaos/command
+  soak/soak functions/install/everywhere-bootstrap e2e/demo fuzz/fuzz chaos/command
 `
   .trim()
   .split(/\s+/);

@@ -1,7 +1,6 @@
 import { type Act, type ActOutcome, batteryOffRequested, type Observation, RefusedError, withTimeout } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
 import { beginningAnew } from "./fragments/bring-back.ts";
-import { noteWakeUndone } from "./fragments/falling-asleep.ts";
 import { doubtThatOff } from "./fragments/off.ts";
 import { switchOutletsOff } from "./fragments/outlets.ts";
 import { forceOff, gracefulOff } from "./fragments/power.ts";
@@ -11,6 +10,7 @@ import { shutdownOs } from "./fragments/talos.ts";
 import { unprovenNow } from "./probes/mains.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "./rules/mains.ts";
 import { needsAgent, wakesOnly } from "./rules/ways.ts";
+import { noteWakeUndone } from "./scaling/steps/falling-asleep.ts";
 
 /**
  * Shut a machine down before its battery is empty: through Talos, else with the power button, else by cutting its power. Nothing is drained

@@ -1,9 +1,9 @@
 import { bootstrapRequested, etcdBootstrapRequested, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
-import { agreement, planCluster } from "./fragments/cluster-plan.ts";
 import { mustDispatch } from "./fragments/dispatch.ts";
 import { memberHealthy } from "./fragments/joined.ts";
-import { allReady, certifyKubelets, installation, installWorkers, keepKubeconfig, questionOf } from "./fragments/new-cluster.ts";
+import { agreement, planCluster } from "./install/steps/cluster-plan.ts";
+import { allReady, certifyKubelets, installation, installWorkers, keepKubeconfig, questionOf } from "./install/steps/new-cluster.ts";
 import { controlPlanesOf } from "./probes/etcd-picture.ts";
 
 /** Create a cluster from machines that are off: install them in order, start etcd once, and wait until everything is Ready. */

@@ -1,9 +1,9 @@
 import { componentUpgradeRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { beginningAnew } from "./fragments/bring-back.ts";
-import { proveComponent, requireNotNewer, requireNotOlder, withVersion } from "./fragments/component.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
 import { changingPorts, wakeFirst } from "./fragments/wake-first.ts";
+import { proveComponent, requireNotNewer, requireNotOlder, withVersion } from "./upgrade/steps/component.ts";
 
 /**
  * Bring one Kubernetes component on one machine to a version: change the machine's configuration without a reboot, then check what runs.

@@ -1,21 +1,21 @@
 import { configApplyRequested, driftCheckRequested, listed, RefusedError, type Step } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
-import { stage } from "./fragments/apply-config.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { checkBeforeChange, checkWhenDrained, conditionsOf, requireChecks, returnChecked } from "./fragments/checks.ts";
-import { digestOf, readChange } from "./fragments/config-change.ts";
-import { correct } from "./fragments/config-correction.ts";
-import { flawOf, readUnapplied } from "./fragments/config-health.ts";
-import { type Applying, tryThenKeep, untilTrialsEnd } from "./fragments/config-trial.ts";
 import { cordonAndDrain } from "./fragments/drain.ts";
-import { finishOwnChange } from "./fragments/finish-upgrade.ts";
-import { cycledText } from "./fragments/hung-reboot.ts";
-import { keepPrevious, type RestartPorts, restartInto } from "./fragments/restart-into.ts";
 import { orBackInService } from "./fragments/service.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
-import { renewSnapshot, snapshotIfIndispensable } from "./fragments/small-cluster.ts";
 import { changingPorts, wakeFirst } from "./fragments/wake-first.ts";
 import { alreadyConfigured, storeStep } from "./rules/journals.ts";
+import { stage } from "./upgrade/steps/apply-config.ts";
+import { digestOf, readChange } from "./upgrade/steps/config-change.ts";
+import { correct } from "./upgrade/steps/config-correction.ts";
+import { flawOf, readUnapplied } from "./upgrade/steps/config-health.ts";
+import { type Applying, tryThenKeep, untilTrialsEnd } from "./upgrade/steps/config-trial.ts";
+import { finishOwnChange } from "./upgrade/steps/finish-upgrade.ts";
+import { cycledText } from "./upgrade/steps/hung-reboot.ts";
+import { keepPrevious, type RestartPorts, restartInto } from "./upgrade/steps/restart-into.ts";
+import { renewSnapshot, snapshotIfIndispensable } from "./upgrade/steps/small-cluster.ts";
 
 /**
  * Give one machine the configuration that a rollout's plan has shown: on trial first wherever Talos accepts that, and with a drain only

@@ -1,13 +1,13 @@
 import { configRolloutRequested } from "#events";
 import { defineFunction } from "./define.ts";
-import { digestOf, runningFingerprint } from "./fragments/config-change.ts";
-import { needsBootTest, planConfigRollout, questionOf } from "./fragments/config-plan.ts";
-import { untilTrialsEnd } from "./fragments/config-trial.ts";
-import { rollOut } from "./fragments/rollout.ts";
 import { machinesIn } from "./fragments/rollout-plan.ts";
-import { rolloutUses } from "./fragments/rollout-room.ts";
 import { alreadyConfigured } from "./rules/journals.ts";
-import { subjects } from "./rules/rollout-plan.ts";
+import { subjects } from "./upgrade/rules/rollout-plan.ts";
+import { digestOf, runningFingerprint } from "./upgrade/steps/config-change.ts";
+import { needsBootTest, planConfigRollout, questionOf } from "./upgrade/steps/config-plan.ts";
+import { untilTrialsEnd } from "./upgrade/steps/config-trial.ts";
+import { rollOut } from "./upgrade/steps/rollout.ts";
+import { rolloutUses } from "./upgrade/steps/rollout-room.ts";
 
 const subject = subjects["config-rollout"];
 

@@ -1,8 +1,8 @@
 import { isIn, machinesNamed } from "#adapters/inventory/port.ts";
 import { canonical, driftCheckRequested, driftFound, driftGone, RefusedError, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
+import { compare, driftResult } from "./drift/steps/drift.ts";
 import type { Drift } from "./fleet/history.ts";
-import { compare, driftResult } from "./fragments/drift.ts";
 import { sleepNow } from "./fragments/sleeper.ts";
 import { readAhead } from "./fragments/steps.ts";
 

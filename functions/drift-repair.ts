@@ -1,9 +1,9 @@
 import { driftFound, type Step } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
+import { driftText } from "./drift/steps/drift.ts";
+import { agreeToEvict, unlessItEvictsMore } from "./drift/steps/evicting.ts";
+import { settleNode } from "./drift/steps/settle.ts";
 import { beginningAnew } from "./fragments/bring-back.ts";
-import { driftText } from "./fragments/drift.ts";
-import { agreeToEvict, unlessItEvictsMore } from "./fragments/evicting.ts";
-import { settleNode } from "./fragments/settle.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
 import { evictsMore } from "./rules/journals.ts";
 

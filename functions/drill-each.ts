@@ -1,8 +1,8 @@
 import { drillRequested, drillsRequested, explain, listed, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
+import { drillsQuestion, planDrills } from "./drill/steps/drill-plan.ts";
 import { drillAgreement } from "./fleet/drills.ts";
 import { dispatch, quietPause, untilQuietHoursEnd } from "./fragments/dispatch.ts";
-import { drillsQuestion, planDrills } from "./fragments/drill-plan.ts";
 
 /** After one question, drill several machines, one after another. It stops at the first failure. */
 export default defineFunction(

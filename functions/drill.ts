@@ -1,12 +1,12 @@
 import { drillPassed, drillRequested, RefusedError, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
+import { agreeToDrill, proveOutlets, switchOffForDrill } from "./drill/steps/drilled-outlets.ts";
 import { hardwareOf } from "./fleet/drills.ts";
 import { probeWhileOff, proveAlive, requireSignOfLife } from "./fragments/alive.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { finishRestart, takingDown } from "./fragments/bring-back.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { cordonAndDrain, takeOutOfService } from "./fragments/drain.ts";
-import { agreeToDrill, proveOutlets, switchOffForDrill } from "./fragments/drilled-outlets.ts";
 import { stayOff } from "./fragments/power.ts";
 import { noteBefore, proveReturned, uncordon } from "./fragments/service.ts";
 import { noteSleep } from "./fragments/sleeper.ts";

@@ -1,9 +1,9 @@
 import { etcdBootstrapRequested, RefusedError, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
 import { memberHealthy } from "./fragments/joined.ts";
-import { requireRestorable, uploadSnapshot } from "./fragments/restore.ts";
-import { startEtcd } from "./fragments/start-etcd.ts";
 import { onlyIf } from "./fragments/steps.ts";
+import { requireRestorable, uploadSnapshot } from "./install/steps/restore.ts";
+import { startEtcd } from "./install/steps/start-etcd.ts";
 import { failedToStart, notOurs } from "./rules/journals.ts";
 
 /** Start etcd on its first member: never if etcd already runs somewhere, and never twice. */

@@ -2,8 +2,8 @@ import { etcdBootstrapRequested, etcdRestoreRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { agreedTo, type Question } from "./fragments/agreed.ts";
 import { mustDispatch, untilItsTurn } from "./fragments/dispatch.ts";
-import { apiAnswers } from "./fragments/new-cluster.ts";
-import { planRestore, questionOf, type RestorePlan, requireDeadCluster } from "./fragments/restore.ts";
+import { apiAnswers } from "./install/steps/new-cluster.ts";
+import { planRestore, questionOf, type RestorePlan, requireDeadCluster } from "./install/steps/restore.ts";
 import { controlPlanesOf } from "./probes/etcd-picture.ts";
 
 /** Start etcd from a snapshot when it no longer runs anywhere. A person always has to agree. */

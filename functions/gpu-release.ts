@@ -1,9 +1,9 @@
 import { gpuReleaseRequested, openFaults } from "#events";
 import { defineFunction } from "./define.ts";
 import { beginningAnew } from "./fragments/bring-back.ts";
-import { allowGpuPods } from "./fragments/gpu-pods.ts";
 import { uncordon } from "./fragments/service.ts";
-import { setAside } from "./rules/gpu-repair.ts";
+import { setAside } from "./gpus/rules/gpu-repair.ts";
+import { allowGpuPods } from "./gpus/steps/gpu-pods.ts";
 
 /**
  * Give the GPUs of a machine back to the cluster at an operator's request: close their faults, and allow GPU pods. It claims the machine,

@@ -1,16 +1,16 @@
 import { gpuRepairRequested, nodeRetired, RefusedError } from "#events";
 import { defineFunction } from "./define.ts";
-import { anewWhenBack } from "./fragments/bring-back.ts";
-import { repairPorts } from "./fragments/gpu-repair.ts";
+import { restartRunAfterBoot } from "./fragments/bring-back.ts";
 import gpuRepair from "./gpu-repair.ts";
-import { setAside } from "./rules/gpu-repair.ts";
+import { setAside } from "./gpus/rules/gpu-repair.ts";
+import { repairPorts } from "./gpus/steps/gpu-repair.ts";
 
 /** Repair a faulty GPU on an operator's order, even if a storm or a budget holds the repair back. It does what `gpu-repair` does. */
 export default defineFunction(
   {
     id: "gpu-repair-now",
     revision: 3,
-    ifInterrupted: anewWhenBack,
+    ifInterrupted: restartRunAfterBoot,
     on: gpuRepairRequested,
     uses: repairPorts,
     acts: gpuRepair.acts,

@@ -1,9 +1,11 @@
 import { gpuRepairDue, nodeRetired, RefusedError } from "#events";
 import { defineFunction } from "./define.ts";
-import { anewWhenBack } from "./fragments/bring-back.ts";
+import { restartRunAfterBoot } from "./fragments/bring-back.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { drain } from "./fragments/drain.ts";
-import { keepGpuPodsOff, waitForJobs } from "./fragments/gpu-pods.ts";
+import { cordonUnless, restart } from "./fragments/restart.ts";
+import { prefixed } from "./fragments/steps.ts";
+import { keepGpuPodsOff, waitForJobs } from "./gpus/steps/gpu-pods.ts";
 import {
   conclude,
   examine,
@@ -14,9 +16,7 @@ import {
   repairPorts,
   type State,
   whyOutdated,
-} from "./fragments/gpu-repair.ts";
-import { cordonUnless, restart } from "./fragments/restart.ts";
-import { prefixed } from "./fragments/steps.ts";
+} from "./gpus/steps/gpu-repair.ts";
 import nodeLost from "./node-lost.ts";
 import { restartLevels } from "./rules/ladder.ts";
 
@@ -30,7 +30,7 @@ export default defineFunction(
   {
     id: "gpu-repair",
     revision: 3,
-    ifInterrupted: anewWhenBack,
+    ifInterrupted: restartRunAfterBoot,
     on: gpuRepairDue,
     uses: repairPorts,
     acts: ["cordon", "settle-node", "os-reboot", "os-shutdown", "power-off", "force-off", "mains-off", "mains-on", "boot-once", "power-on"],

@@ -2,14 +2,14 @@ import { installRequested, RefusedError, type Step } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
 import { agreedTo, type Question } from "./fragments/agreed.ts";
 import { disarmEarlier } from "./fragments/arm.ts";
-import { isAgreed } from "./fragments/cluster-plan.ts";
-import { type DiskPlan, isAsShown, planDisks } from "./fragments/disks.ts";
-import { requireAccepted } from "./fragments/dry-run.ts";
-import { type BeforeInstall, installMachine, prepareBoot, requireValidConfig } from "./fragments/install.ts";
 import { proveJoined } from "./fragments/joined.ts";
 import { uncordon } from "./fragments/service.ts";
 import { savedSleepOf, scales } from "./fragments/sleeper.ts";
-import { requireUnused } from "./fragments/unused.ts";
+import { isAgreed } from "./install/steps/cluster-plan.ts";
+import { type DiskPlan, isAsShown, planDisks } from "./install/steps/disks.ts";
+import { requireAccepted } from "./install/steps/dry-run.ts";
+import { type BeforeInstall, installMachine, prepareBoot, requireValidConfig } from "./install/steps/install.ts";
+import { requireUnused } from "./install/steps/unused.ts";
 
 /** Install a machine that is off or in maintenance and that the cluster does not know. Nothing that is in use is touched. */
 export default defineFunction(

@@ -1,7 +1,7 @@
 import { componentUpgradeRequested, kubernetesUpgradeRequested, listed } from "#events";
 import { defineFunction } from "./define.ts";
 import { mustDispatch, quietPause, untilItsTurn, untilQuietHoursEnd } from "./fragments/dispatch.ts";
-import { planKubernetes, pullImages, requireControlPlaneImages, switchOnFirst } from "./fragments/kubernetes.ts";
+import { planKubernetes, pullImages, requireControlPlaneImages, switchOnFirst } from "./upgrade/steps/kubernetes.ts";
 
 /**
  * Upgrade Kubernetes by one minor version or less: component by component, one machine at a time, each checked before the next. It stops at

@@ -16,11 +16,11 @@ export {
 } from "./compat/deprecated.ts";
 export { defineFunction, type FunctionOptions, type GivenPorts as Ports } from "./define.ts";
 export { fence } from "./fragments/fence.ts";
-export { collectEvidence } from "./fragments/lost.ts";
 export { forceOff, gracefulOff, powerOn, stayOff } from "./fragments/power.ts";
 export { takeOutOfService } from "./fragments/public-service.ts";
 export { cordon, proveReturned, uncordon } from "./fragments/service.ts";
 export { confirmLost } from "./probes/lost.ts";
+export { collectEvidence } from "./recovery/steps/lost.ts";
 
 // Events, steps and acts.
 

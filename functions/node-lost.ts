@@ -3,14 +3,14 @@ import { defineFunction } from "./define.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { finishingRecovery } from "./fragments/bring-back.ts";
 import { fence } from "./fragments/fence.ts";
-import { askIfFoundOff, collectEvidence } from "./fragments/lost.ts";
 import { stayOff } from "./fragments/power.ts";
 import { buttonFirst } from "./fragments/power-button.ts";
 import { noteBefore, proveReturned, returnToService, uncordon } from "./fragments/service.ts";
-import { verifyLoss } from "./fragments/silence.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
 import { switchOn, untilBmcAnswers } from "./fragments/switch-on.ts";
 import { wakeLost } from "./fragments/wake-only.ts";
+import { askIfFoundOff, collectEvidence } from "./recovery/steps/lost.ts";
+import { verifyLoss } from "./recovery/steps/silence.ts";
 
 /**
  * Recover a lost node: give it time to return, make sure that it is lost, fence it over its BMC or its outlets, bring it back and check it.

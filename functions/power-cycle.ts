@@ -5,7 +5,7 @@ import { clearNextStart } from "./fragments/boot.ts";
 import { finishingRestart } from "./fragments/bring-back.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { takeOutOfService } from "./fragments/drain.ts";
-import type { Cutting } from "./fragments/mains.ts";
+import type { PowerCutPorts } from "./fragments/mains.ts";
 import { stayOff } from "./fragments/power.ts";
 import { onSince, orUpSince, type StartedSince, startedSince } from "./fragments/restarted.ts";
 import { noteSystem, proveReturned, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
@@ -77,7 +77,7 @@ type Switching = Pick<
   Ports,
   "inventory" | "power" | "cluster" | "os" | "storage" | "talos" | "netboot" | "policy" | "capacity" | "scheduling"
 > &
-  Cutting;
+  PowerCutPorts;
 
 interface Cycled {
   /** For the person who gave the order: what could not be done, or who restarted the machine while a guard or a drain delayed this run. */

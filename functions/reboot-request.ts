@@ -3,14 +3,14 @@ import { defineFunction } from "./define.ts";
 import { takingDown, untilBackThenAnew } from "./fragments/bring-back.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { drain } from "./fragments/drain.ts";
-import { untilBack } from "./fragments/gpu-proof.ts";
-import { notedOn, repairPorts } from "./fragments/gpu-repair.ts";
 import { cordonUnless, restart } from "./fragments/restart.ts";
 import { uncordon } from "./fragments/service.ts";
-import { prefixed, untilItAnswers } from "./fragments/steps.ts";
+import { outageAttempts, prefixed } from "./fragments/steps.ts";
 import { requireTalosRunning } from "./fragments/talos-health.ts";
 import gpuRepair from "./gpu-repair.ts";
-import { seriousFaults } from "./rules/gpu-storms.ts";
+import { seriousFaults } from "./gpus/rules/gpu-storms.ts";
+import { untilBack } from "./gpus/steps/gpu-proof.ts";
+import { notedOn, repairPorts } from "./gpus/steps/gpu-repair.ts";
 import { allowedLevels } from "./rules/ladder.ts";
 
 /**
@@ -61,7 +61,7 @@ export default defineFunction(
     };
     let needless: string | null = await step.read("see that it is still wanted", whyNot);
     needless ??= await cordonUnless(machine, whyNot, step, ports);
-    needless ??= await step.read("look again", whyNot, { attempts: untilItAnswers });
+    needless ??= await step.read("look again", whyNot, { attempts: outageAttempts });
     if (needless === null) {
       await drain(machine, step, ports);
       await detachedOrAgreed(machine, step, ports);
@@ -80,7 +80,7 @@ export default defineFunction(
         throw new TerminalError(`${machine} is not back with a new boot id, and is not restarted again`, { hint: "Look at its console" });
       }
     }
-    await step.run("remove the label", (signal) => ports.cluster.unlabel(machine, label, signal), { attempts: untilItAnswers });
+    await step.run("remove the label", (signal) => ports.cluster.unlabel(machine, label, signal), { attempts: outageAttempts });
     await step.run("end the request", () => ports.gpuRepairs.endRequest(machine));
     if (needless === null || step.self.marks.includes("cordon")) await requireTalosRunning(machine, step, ports);
     await uncordon(machine, step, ports);

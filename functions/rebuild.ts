@@ -1,13 +1,13 @@
 import { rebuildRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { noteChecks, returnChecked } from "./fragments/checks.ts";
-import { decommission, requireDispensable, requireRebuildable } from "./fragments/decommission.ts";
-import { installMachine, prepareBoot } from "./fragments/install.ts";
 import { proveJoined } from "./fragments/joined.ts";
 import { noteBootId } from "./fragments/service.ts";
 import { restoreIfAsleep } from "./fragments/sleeper.ts";
 import { takeSnapshot } from "./fragments/snapshot.ts";
-import { agreeToWipe } from "./fragments/wipe-question.ts";
+import { decommission, requireDispensable, requireRebuildable } from "./install/steps/decommission.ts";
+import { installMachine, prepareBoot } from "./install/steps/install.ts";
+import { agreeToWipe } from "./install/steps/wipe-question.ts";
 
 /** Wipe a machine and reinstall it as declared. Everything is checked first, and a person agrees to what is wiped. */
 export default defineFunction(

@@ -1,6 +1,6 @@
 import { nodeReady, nodeRetired, repairRequested } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
-import { anewWhenBack } from "./fragments/bring-back.ts";
+import { restartRunAfterBoot } from "./fragments/bring-back.ts";
 import repair from "./repair.ts";
 
 /**
@@ -11,7 +11,7 @@ export default defineFunction(
   {
     id: "repair-now",
     revision: 2,
-    ifInterrupted: anewWhenBack,
+    ifInterrupted: restartRunAfterBoot,
     on: repairRequested,
     uses: repair.uses as readonly (keyof Ports)[],
     acts: repair.acts,

@@ -1,11 +1,11 @@
 import { nodeReady, nodeRetired, RefusedError, type RepairLevel, repairDue, repairLevels, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
-import { anewWhenBack } from "./fragments/bring-back.ts";
-import { endMended, endSick, endWell, examineWhenSure, isMended, untilRestarted } from "./fragments/repair.ts";
-import { tryLevel } from "./fragments/repair-levels.ts";
+import { restartRunAfterBoot } from "./fragments/bring-back.ts";
 import { prefixed } from "./fragments/steps.ts";
 import nodeLost from "./node-lost.ts";
-import { levelText } from "./rules/repair.ts";
+import { levelText } from "./repair/rules/repair.ts";
+import { examineWhenSure, failRepair, finishHealthy, finishRepaired, untilRestarted, verifyRepair } from "./repair/steps/repair.ts";
+import { tryLevel } from "./repair/steps/repair-levels.ts";
 
 /**
  * Repair a sick machine as far as `repair` allows: restart its failed service, drain and reboot it, cycle its power, and check after each
@@ -15,7 +15,7 @@ export default defineFunction(
   {
     id: "repair",
     revision: 2,
-    ifInterrupted: anewWhenBack,
+    ifInterrupted: restartRunAfterBoot,
     on: repairDue,
     uses: [
       ...(["inventory", "diagnoses", "repairs", "cluster", "gpus", "storage", "history"] as const),
@@ -51,8 +51,8 @@ export default defineFunction(
       if (await tryLevel(repair, found, course, its, ports)) {
         hasTried = true;
         const isBack = level === "restart" || (await untilRestarted(machine, bootId, its, ports));
-        if (isBack && (await isMended(machine, course, its, ports)))
-          return await endMended(machine, `repaired by ${levelText(course)}: ${why}`, step, ports);
+        if (isBack && (await verifyRepair(machine, course, its, ports)))
+          return await finishRepaired(machine, `repaired by ${levelText(course)}: ${why}`, step, ports);
         if (!isBack && level === "power-cycle")
           throw new TerminalError(`${machine} has not come back from its power cycle, and is not cycled again`, {
             hint: `Look at its console; \`lightsout why ${machine}\` shows the evidence`,
@@ -62,7 +62,7 @@ export default defineFunction(
       // A person has agreed to this one level only.
       if (course.doubt === "mends-nothing") break;
     }
-    if (found && found.course.is !== "holds") return await endSick(machine, found, hasTried, step, ports);
-    return await endWell(machine, found, hasTried, step, ports);
+    if (found && found.course.is !== "holds") return await failRepair(machine, found, hasTried, step, ports);
+    return await finishHealthy(machine, found, hasTried, step, ports);
   },
 );

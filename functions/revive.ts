@@ -6,12 +6,12 @@ import { detachedOrAgreed } from "./fragments/detached.ts";
 import { cordonAndDrain } from "./fragments/drain.ts";
 import { agreeToCut, cutMains } from "./fragments/mains.ts";
 import type { HowToCut } from "./fragments/outlets.ts";
-import { conditionOf, requireRevivable, restoreMainsAndLeaveOff, whileBmcIsSilent, whileItHangs } from "./fragments/revival.ts";
 import { cordon, noteBefore, orBackInService, proveReturned, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
 import { restoreIfAsleep } from "./fragments/sleeper.ts";
 import { halt } from "./fragments/switch-off.ts";
 import { switchOn, untilBmcAnswers } from "./fragments/switch-on.ts";
 import { revivalFailed } from "./probes/mains.ts";
+import { conditionOf, requireRevivable, restoreMainsAndLeaveOff, whileBmcIsSilent, whileItHangs } from "./recovery/steps/revival.ts";
 
 /**
  * After a person has agreed, revive a silent BMC: switch the machine's outlets off and on again, once. A machine that runs is drained and

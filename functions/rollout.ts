@@ -1,13 +1,13 @@
 import { listed, rolloutRequested } from "#events";
 import { defineFunction } from "./define.ts";
-import { runningAnywhere } from "./fragments/moved.ts";
-import { rollOut } from "./fragments/rollout.ts";
 import { canariesText, cycleText, paceText, planRollout } from "./fragments/rollout-plan.ts";
-import { rolloutUses } from "./fragments/rollout-room.ts";
 import { changesText } from "./fragments/system-question.ts";
-import { examineForRollout } from "./fragments/upgrade-plan.ts";
 import { notStartedCold } from "./rules/journals.ts";
-import { type RolloutPlan, subjects } from "./rules/rollout-plan.ts";
+import { type RolloutPlan, subjects } from "./upgrade/rules/rollout-plan.ts";
+import { runningAnywhere } from "./upgrade/steps/moved.ts";
+import { rollOut } from "./upgrade/steps/rollout.ts";
+import { rolloutUses } from "./upgrade/steps/rollout-room.ts";
+import { examineForRollout } from "./upgrade/steps/upgrade-plan.ts";
 
 const subject = subjects.rollout;
 

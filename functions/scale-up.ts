@@ -1,8 +1,8 @@
 import { listed, milliseconds, RefusedError, scaleUpRequested, wakeRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { airingCause, requestCause } from "./fleet/records.ts";
-import { cancelTimedWakes, orderTimedWake } from "./fragments/timed-wake.ts";
 import { wakeStep } from "./scaling/planner.ts";
+import { cancelTimedWakes, orderTimedWake } from "./scaling/steps/timed-wake.ts";
 import type { Wake } from "./scaling/up.ts";
 
 const orderFor = ({ causes, machine, why }: Wake) => ({

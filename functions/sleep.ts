@@ -3,12 +3,21 @@ import { defineFunction, type Ports } from "./define.ts";
 import { staysAwake } from "./fleet/fleet.ts";
 import { completeCut } from "./fragments/bring-back.ts";
 import { untilDetached } from "./fragments/detached.ts";
-import { evict, finishSleep, noteOff, orStayAwake, requireMaySleep, requireUnneeded, save, shutDown } from "./fragments/falling-asleep.ts";
 import { cutMains } from "./fragments/mains.ts";
 import { cordon, uncordon } from "./fragments/service.ts";
-import { untilItAnswers } from "./fragments/steps.ts";
+import { outageAttempts } from "./fragments/steps.ts";
 import { shutdownTime } from "./fragments/switch-off.ts";
 import { hasOnlyOutlets } from "./rules/mains.ts";
+import {
+  evict,
+  finishSleep,
+  noteOff,
+  orStayAwake,
+  requireMaySleep,
+  requireUnneeded,
+  save,
+  shutDown,
+} from "./scaling/steps/falling-asleep.ts";
 
 const isAsleep = async (machine: string, { capacity }: Pick<Ports, "capacity">): Promise<boolean> =>
   (await capacity.of(machine)).entry.asleep === true;
@@ -84,7 +93,7 @@ export default defineFunction(
     await step.run("note that it is off", (signal) => noteOff(machine, ports, signal));
     if (ports.policy.scale.get(ports.inventory.machine(machine).pool)?.node === "keep") return undefined;
     if (began.keepsNode !== undefined) return `its Node is kept, because ${began.keepsNode}`;
-    await step.run("delete its Node", (signal) => ports.scheduling.deleteNode(machine, node, signal), { attempts: untilItAnswers });
+    await step.run("delete its Node", (signal) => ports.scheduling.deleteNode(machine, node, signal), { attempts: outageAttempts });
     return undefined;
   },
 );

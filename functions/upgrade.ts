@@ -4,17 +4,17 @@ import { clearNextStart } from "./fragments/boot.ts";
 import { checkBeforeChange, checkWhenDrained, returnChecked } from "./fragments/checks.ts";
 import { cordonAndDrain } from "./fragments/drain.ts";
 import { forfeitLeadership } from "./fragments/etcd.ts";
-import { finishUpgrade } from "./fragments/finish-upgrade.ts";
-import { cycledText } from "./fragments/hung-reboot.ts";
-import { movedText } from "./fragments/moved.ts";
-import { startNewSystem } from "./fragments/new-system.ts";
 import { uncordon, untaint } from "./fragments/service.ts";
-import { renewSnapshot, snapshotIfIndispensable } from "./fragments/small-cluster.ts";
 import { failIfMisconfigured } from "./fragments/talos-health.ts";
-import { requireServing, requireUpgraded, waitForOutcome } from "./fragments/upgrade.ts";
-import { wakeAndPlan } from "./fragments/upgrade-plan.ts";
 import { changingPorts } from "./fragments/wake-first.ts";
 import { notStartedCold } from "./rules/journals.ts";
+import { finishUpgrade } from "./upgrade/steps/finish-upgrade.ts";
+import { cycledText } from "./upgrade/steps/hung-reboot.ts";
+import { movedText } from "./upgrade/steps/moved.ts";
+import { startNewSystem } from "./upgrade/steps/new-system.ts";
+import { renewSnapshot, snapshotIfIndispensable } from "./upgrade/steps/small-cluster.ts";
+import { requireServing, requireUpgraded, waitForOutcome } from "./upgrade/steps/upgrade.ts";
+import { wakeAndPlan } from "./upgrade/steps/upgrade-plan.ts";
 
 /**
  * Bring one machine to a version of Talos: drain it, install the new system beside the running one, restart it, and check what runs then.

@@ -4,8 +4,8 @@ import { beginningAnew } from "./fragments/bring-back.ts";
 import { isColdStart } from "./fragments/cold-start.ts";
 import { uncordon } from "./fragments/service.ts";
 import { requireTalosRunning } from "./fragments/talos-health.ts";
-import { certifyKubelet, sleepOf, untilPodsArrive, wakeSleeper } from "./fragments/waking.ts";
 import { unneeded } from "./rules/journals.ts";
+import { certifyKubelet, sleepOf, untilPodsArrive, wakeSleeper } from "./scaling/steps/waking.ts";
 
 /**
  * Wake a sleeping machine: restore its Node, switch it on, check that its system and GPUs are unchanged, and uncordon it. A machine that

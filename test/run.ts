@@ -16,8 +16,10 @@ const core = Object.entries({
   events: "attention desired-power identity mirror runs settings",
   "events/runtime": "approvals claims ends gate guards incidents intake journal ownership permits waiting",
   functions:
-    "approvals bootstrap devices drain drift. drill etcd good-path guards holds identity install kube lost never-backwards orders " +
-    "placement precedence preflight quorum. rebuild. restore-fails scaling/limits switch-off talos-answers upgrade without-",
+    "approvals devices drain drift/drift. drill/ etcd good-path guards holds identity kube orders precedence preflight quorum. " +
+    "recovery/lost scaling/limits scaling/placement switch-off talos-answers without-",
+  "functions/install": "bootstrap install rebuild. restore-fails",
+  "functions/upgrade": "kubernetes never-backwards upgrade",
   "adapters/http": "events machines sessions",
 }).flatMap(([folder, names]) => names.split(" ").map((name) => `test/${folder}/${name}`));
 const positionals = values.quick ? [...core, "--maxWorkers=2"] : named;

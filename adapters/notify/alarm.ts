@@ -1,6 +1,6 @@
 import { traitsOf } from "#events";
 import { groupingMs, type Item, maxMachines } from "./grouping.ts";
-import { isWithin, type Matter } from "./matter.ts";
+import { isWithin, type Notification } from "./notification.ts";
 
 /** Something that people must be told, unless `Matter.known` has its name or one of `follows`. */
 interface Problem {
@@ -20,7 +20,7 @@ export const leftAlone = (machine: string): string => `left alone ${machine}`;
 export const approvedFor = (machine: string): string => `approved ${machine}`;
 
 /** Decides whether these items start a new alarm, and updates the problems that people know of. */
-export function alarmFor(matter: Matter, items: readonly Item[], now: number): Pick<Matter, "alarm" | "known"> {
+export function alarmFor(matter: Notification, items: readonly Item[], now: number): Pick<Notification, "alarm" | "known"> {
   const before = new Map(Object.entries(matter.known).filter(([, goneAt]) => goneAt === null || isWithin(forgetAfterMs, goneAt, now)));
   const problems = items.flatMap(problemsOf).slice(0, maxKnown);
   const fresh = problems.filter(({ follows, name }) => ![name, ...follows].some((one) => before.has(one)));

@@ -1,6 +1,6 @@
 import type { Chat } from "../chat/port.ts";
 import type { NotifyPolicy } from "./context.ts";
-import { isWithin, type Matter } from "./matter.ts";
+import { isWithin, type Notification } from "./notification.ts";
 
 /** One person on one service. */
 export interface Recipient {
@@ -23,7 +23,12 @@ export interface Audience {
 }
 
 /** With which severity the recipient must have been told of the matter's alarm by now; `undefined` if not yet, or not at all. */
-export function dueAs(matter: Matter, { chat, person }: Recipient, audience: Audience, now: number): Matter["severity"] | undefined {
+export function dueAs(
+  matter: Notification,
+  { chat, person }: Recipient,
+  audience: Audience,
+  now: number,
+): Notification["severity"] | undefined {
   const { alarm, asked, severity, state } = matter;
   const { policy } = audience;
   if (state !== "open" || alarm.count === 0) return undefined;
@@ -49,7 +54,7 @@ function upTo(people: readonly string[], isLast: (person: string) => boolean): r
 }
 
 /** The people of `urgent` whose turn has come. The next is added when the last has not answered in time, or cannot be reached. */
-function urgentRecipients({ alarm, sent }: Matter, { isUnreachable, policy, recipients }: Audience, now: number): readonly string[] {
+function urgentRecipients({ alarm, sent }: Notification, { isUnreachable, policy, recipients }: Audience, now: number): readonly string[] {
   const waitsFor = (person: string) => {
     const addresses = recipients.filter((one) => one.person === person);
     const told = addresses.flatMap(({ chat, name }) => {

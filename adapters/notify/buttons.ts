@@ -1,7 +1,7 @@
 import { approvalDecided, cut, explain, LightsoutError, stableId } from "#events";
 import { type Caller, freeze, hold, type Send } from "./commands.ts";
 import type { NotifierContext } from "./context.ts";
-import { type AskedQuestion, isWithin, type Matter, type Matters, type Offer } from "./matter.ts";
+import { type AskedQuestion, isWithin, type Matters, type Notification, type Offer } from "./notification.ts";
 import { withResponses } from "./transitions.ts";
 
 /** An edit can arrive between a person's reading and pressing. So a button that has changed approves nothing for this long. */
@@ -34,7 +34,7 @@ export async function press(nonce: string, caller: Caller, context: NotifierCont
   return reply;
 }
 
-async function perform({ action, nonce }: Offer, matter: Matter, caller: Caller, context: NotifierContext): Promise<string[]> {
+async function perform({ action, nonce }: Offer, matter: Notification, caller: Caller, context: NotifierContext): Promise<string[]> {
   const once =
     (part: string): Send =>
     (event, data) =>

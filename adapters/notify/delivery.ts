@@ -2,7 +2,7 @@ import { explain, stableId } from "#events";
 import type { Message } from "../chat/port.ts";
 import { type Audience, dueAs, type Recipient } from "./audience.ts";
 import type { NotifierContext } from "./context.ts";
-import type { Matter, Matters, Sent } from "./matter.ts";
+import type { Matters, Notification, Sent } from "./notification.ts";
 import { messageOf, plainMessage } from "./wording.ts";
 
 /** How long a service may take for one request. */
@@ -14,7 +14,7 @@ const severityRank = { news: 0, normal: 1, urgent: 2 };
 /** Keeps the messages of one recipient up to date. Each recipient has its own, so that a slow service delays no other. */
 export interface Delivery {
   /** Sends and edits what is due, urgent matters first. If that is under way, it continues with these matters. */
-  deliver(matters: readonly Matter[]): void;
+  deliver(matters: readonly Notification[]): void;
   /** Why something that is due is not delivered, and since when on the monotonic clock. */
   failure(): Failure | undefined;
   /** Resolves when no request is under way. */
@@ -84,7 +84,7 @@ export function createDelivery(to: Recipient, context: NotifierContext, audience
 }
 
 /** The next request that the recipient's message about this matter needs, if any. */
-function requestFor(matter: Matter, to: Recipient, audience: Audience, now: number): ServiceRequest | undefined {
+function requestFor(matter: Notification, to: Recipient, audience: Audience, now: number): ServiceRequest | undefined {
   const { chat, person } = to;
   const { policy } = audience;
   const sent = matter.sent[to.name];
@@ -106,7 +106,7 @@ function requestFor(matter: Matter, to: Recipient, audience: Audience, now: numb
 }
 
 /** The next edit that is due: first of the messages that were replaced, then of the present one. */
-function editFor(matter: Matter, sent: Sent, message: Message, { chat, person }: Recipient, now: number): ServiceRequest | undefined {
+function editFor(matter: Notification, sent: Sent, message: Message, { chat, person }: Recipient, now: number): ServiceRequest | undefined {
   const [old, ...replaces] = sent.replaces;
   if (old) {
     const replaced = { ...plainMessage(old.id, "news", "A newer message replaces this."), over: true };
@@ -121,7 +121,7 @@ function editFor(matter: Matter, sent: Sent, message: Message, { chat, person }:
 }
 
 /** What is stored of a message to find out later whether it needs an edit. */
-const versionOf = (message: Message, { notes, severity, state }: Matter, now: number) => ({
+const versionOf = (message: Message, { notes, severity, state }: Notification, now: number) => ({
   editedAt: now,
   over: message.over,
   whole: stableId(JSON.stringify(message)),

@@ -1,13 +1,13 @@
 import { cut, listed, outcomeOfRun, type RunSummary } from "#events";
 import type { NotifierContext } from "./context.ts";
-import { type Matter, type Matters, newMatter } from "./matter.ts";
+import { type Matters, type Notification, newMatter } from "./notification.ts";
 
 /** The digest is stored as a matter that never ends, and that has a new alarm each morning. */
 export const digestId = "digest";
 const maxRuns = 20_000;
 
 /** Writes the digest if a morning has come since the last one. The first call only notes where the first digest begins. */
-export async function writeDigest(context: NotifierContext, last: Matter | undefined, change: Matters["change"]): Promise<void> {
+export async function writeDigest(context: NotifierContext, last: Notification | undefined, change: Matters["change"]): Promise<void> {
   const { operator, policy, runtime } = context;
   if (policy.news.length === 0) return;
   const now = runtime.clock.now();

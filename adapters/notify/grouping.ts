@@ -1,7 +1,7 @@
 import { type AttentionEntry, kindOfEntry, problemId, type RunSummary, runOfSource, stableId } from "#events";
 import type { Question } from "../operator/port.ts";
 import type { NotifierContext } from "./context.ts";
-import { isWithin, type Matter, newMatter } from "./matter.ts";
+import { isWithin, type Notification, newMatter } from "./notification.ts";
 
 /** An entry of the attention list, with what it shares with others. */
 export interface Item extends AttentionEntry {
@@ -59,11 +59,11 @@ export async function readItems({ operator, placeOf, runtime }: NotifierContext,
 }
 
 /** Assigns each item to a matter, and creates matters as needed. The result has every matter that is not over, also those without items. */
-export function group(items: readonly Item[], matters: readonly Matter[], now: number): ReadonlyMap<Matter, readonly Item[]> {
+export function group(items: readonly Item[], matters: readonly Notification[], now: number): ReadonlyMap<Notification, readonly Item[]> {
   const current = matters.filter(({ state }) => state !== "over");
   const ended = new Set(matters.flatMap(({ keys, state }) => (state === "over" ? keys : [])));
-  const begin = ({ id }: Item): Matter => ({ ...newMatter(stableId(id, now), now), recurs: ended.has(`entry ${id}`) });
-  const groups = new Map<Matter, Item[]>(current.map((matter) => [matter, []]));
+  const begin = ({ id }: Item): Notification => ({ ...newMatter(stableId(id, now), now), recurs: ended.has(`entry ${id}`) });
+  const groups = new Map<Notification, Item[]>(current.map((matter) => [matter, []]));
   const oldestFirst = current.toSorted((one, other) => one.openedAt - other.openedAt);
   const byKey = new Map(oldestFirst.flatMap((matter) => matter.keys.map((key) => [key, matter] as const)));
   const recent = oldestFirst.filter(({ openedAt }) => isWithin(groupingMs, openedAt, now));

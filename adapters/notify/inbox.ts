@@ -4,7 +4,7 @@ import { hasRole, submitEvent } from "../operator/submit.ts";
 import { press } from "./buttons.ts";
 import { type Caller, runCommand } from "./commands.ts";
 import type { NotifierContext } from "./context.ts";
-import type { Matters } from "./matter.ts";
+import type { Matters } from "./notification.ts";
 import { testNonce } from "./test-messages.ts";
 import { truncateLines } from "./wording.ts";
 

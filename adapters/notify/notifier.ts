@@ -4,7 +4,7 @@ import type { NotifierContext } from "./context.ts";
 import { createDelivery, type Delivery } from "./delivery.ts";
 import { updateTask } from "./grouping.ts";
 import { createInboxes } from "./inbox.ts";
-import { createMatters, type Matters } from "./matter.ts";
+import { createMatters, type Matters } from "./notification.ts";
 import { createUpdate, settleMs } from "./update.ts";
 import { startWatchdog, type UpdateStatus } from "./watchdog.ts";
 

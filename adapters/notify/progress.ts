@@ -13,7 +13,7 @@ import {
 import { approvedFor, leftAlone } from "./alarm.ts";
 import type { NotifierContext } from "./context.ts";
 import type { Item } from "./grouping.ts";
-import type { AskedQuestion, Matter } from "./matter.ts";
+import type { AskedQuestion, Notification } from "./notification.ts";
 import type { PersonResponse } from "./transitions.ts";
 import { isInService, statesOf, subjectOf } from "./wording.ts";
 
@@ -25,7 +25,7 @@ export interface Restrictions {
 
 /** Reads what people have done about a matter: in chat, on the dashboard or with the CLI. */
 export async function readResponses(
-  matter: Matter,
+  matter: Notification,
   items: readonly Item[],
   active: Restrictions,
   context: NotifierContext,
@@ -80,7 +80,7 @@ async function readDecision(
 }
 
 /** The unfinished runs that a matter follows to their end: those that have asked, and the recoveries of its machines. */
-export function runsOf(matter: Matter, unfinished: Iterable<RunSummary>): RunSummary[] {
+export function runsOf(matter: Notification, unfinished: Iterable<RunSummary>): RunSummary[] {
   const [runs, machines] = [new Set(matter.runs), new Set(matter.machines)];
   return [...unfinished].filter(({ event, key, run }) => runs.has(run) || (isRecovery(builtinTypeOf(event)) && machines.has(key)));
 }
@@ -90,20 +90,20 @@ export const workingText = (runs: readonly RunSummary[]): string =>
   `Lightsout is at work: ${listed(runs.map((run) => `${run.function} of ${run.key}`))}.`;
 
 /** The newest run that a matter has followed, and whether it has succeeded. */
-async function readLastRun({ runs }: Matter, operator: NotifierContext["operator"]) {
+async function readLastRun({ runs }: Notification, operator: NotifierContext["operator"]) {
   const last = runs.at(-1);
   const { journal = [], summary } = (last === undefined ? undefined : await operator.run(last)) ?? {};
   const end = journal.at(-1);
   return { summary, isOk: end?.is === "finished" && end.status === "ok" };
 }
 
-interface Ending extends Pick<Matter, "text" | "lines"> {
+interface Ending extends Pick<Notification, "text" | "lines"> {
   /** The run has succeeded, but a machine is not shown in service. The watch of the cluster may be behind. */
   readonly isUnconfirmed: boolean;
 }
 
 /** The final text of a message. It says "back in service" only of machines that are Ready after a run that has succeeded. */
-export async function readEnding(matter: Matter, { operator, placeOf }: NotifierContext): Promise<Ending> {
+export async function readEnding(matter: Notification, { operator, placeOf }: NotifierContext): Promise<Ending> {
   const names = matter.machines.filter((name) => placeOf(name));
   const rows = names.length === 0 ? [] : (await operator.machines({ names })).machines;
   const { isOk, summary } = await readLastRun(matter, operator);

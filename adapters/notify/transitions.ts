@@ -3,7 +3,7 @@ import { isSameJson } from "#events";
 import { alarmFor, leftAlone } from "./alarm.ts";
 import type { NotifyPolicy } from "./context.ts";
 import { type Item, maxMachines } from "./grouping.ts";
-import type { Action, AskedQuestion, Matter, Offer } from "./matter.ts";
+import type { Action, AskedQuestion, Notification, Offer } from "./notification.ts";
 import { describe } from "./wording.ts";
 
 /** The outcome of a question, or a person's response to a matter through any interface. */
@@ -23,7 +23,7 @@ const maxHeld = 50;
 const joined = (before: readonly string[], added: readonly string[], most = maxKept) => [...new Set([...before, ...added])].slice(-most);
 
 /** Records responses. One that is already recorded changes nothing. */
-export function withResponses(matter: Matter, responses: readonly PersonResponse[]): Matter {
+export function withResponses(matter: Notification, responses: readonly PersonResponse[]): Notification {
   const fresh = responses.filter(({ note }) => !matter.notes.includes(note));
   const notes = fresh.map(({ note }) => note);
   const knows = responses.flatMap((response) => response.knows.map((name) => [name, null]));
@@ -36,7 +36,7 @@ export function withResponses(matter: Matter, responses: readonly PersonResponse
 }
 
 /** Updates a matter with the items that need a person. */
-export function withItems(matter: Matter, items: readonly Item[], now: number, policy: NotifyPolicy): Matter {
+export function withItems(matter: Notification, items: readonly Item[], now: number, policy: NotifyPolicy): Notification {
   const severity = items.some((item) => item.severity === "urgent") ? "urgent" : "normal";
   const asked = items.flatMap(({ question }): AskedQuestion[] => {
     if (!question) return [];
@@ -63,7 +63,11 @@ export function withItems(matter: Matter, items: readonly Item[], now: number, p
 }
 
 /** Updates a matter that no longer needs a person. */
-export const withoutItems = (matter: Matter, progress: Pick<Matter, "state" | "text" | "lines">, now: number): Matter => ({
+export const withoutItems = (
+  matter: Notification,
+  progress: Pick<Notification, "state" | "text" | "lines">,
+  now: number,
+): Notification => ({
   ...inState(matter, progress.state, now),
   ...progress,
   ...alarmFor(matter, [], now),
@@ -71,11 +75,11 @@ export const withoutItems = (matter: Matter, progress: Pick<Matter, "state" | "t
   offers: [],
 });
 
-const inState = (matter: Matter, state: Matter["state"], now: number): Matter =>
+const inState = (matter: Notification, state: Notification["state"], now: number): Notification =>
   matter.state === state ? matter : { ...matter, state, stateSince: now };
 
 /** What the buttons of a message do, the most important first. */
-function actionsFor(matter: Pick<Matter, "alarm" | "asked" | "machines" | "severity">, canApprove: boolean): Action[] {
+function actionsFor(matter: Pick<Notification, "alarm" | "asked" | "machines" | "severity">, canApprove: boolean): Action[] {
   const { alarm, asked, machines, severity } = matter;
   const actions: Action[] = [];
   if (canApprove) actions.push({ does: "approve", questions: asked });

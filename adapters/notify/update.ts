@@ -2,7 +2,7 @@ import { activeSettings, type RunSummary } from "#events";
 import type { NotifierContext } from "./context.ts";
 import { digestId, writeDigest } from "./digest.ts";
 import { group, groupingMs, readItems } from "./grouping.ts";
-import { isWithin, type Matter, type Matters } from "./matter.ts";
+import { isWithin, type Matters, type Notification } from "./notification.ts";
 import { readEnding, readResponses, runsOf, workingText } from "./progress.ts";
 import { withItems, withoutItems, withResponses } from "./transitions.ts";
 
@@ -14,19 +14,19 @@ const confirmMs = 3 * 60_000;
 const keptMs = 24 * 3_600_000;
 
 /** Returns a function that brings the stored matters in line with the attention list, and returns them. It sends nothing. */
-export function createUpdate(context: NotifierContext, matters: Matters): () => Promise<Matter[]> {
+export function createUpdate(context: NotifierContext, matters: Matters): () => Promise<Notification[]> {
   const { clock, picture } = context.runtime;
   /** Since when a matter has had neither entries nor runs. */
   const idleSince = new Map<string, number>();
   /** How long that has lasted. The first call starts the count. */
-  const idleMs = ({ id }: Matter) => {
+  const idleMs = ({ id }: Notification) => {
     const since = idleSince.get(id) ?? clock.mono();
     idleSince.set(id, since);
     return clock.mono() - since;
   };
 
   /** Returns the change for a matter without entries: it follows its runs, waits a moment, and then ends. */
-  async function follow(matter: Matter, runs: readonly RunSummary[], now: number): Promise<(matter: Matter) => Matter> {
+  async function follow(matter: Notification, runs: readonly RunSummary[], now: number): Promise<(matter: Notification) => Notification> {
     if (runs.length > 0) {
       idleSince.delete(matter.id);
       const followed = [...new Set([...matter.runs, ...runs.map(({ run }) => run)])];
@@ -61,7 +61,7 @@ export function createUpdate(context: NotifierContext, matters: Matters): () => 
       if (items.length > 0) idleSince.delete(matter.id);
       const next =
         items.length > 0
-          ? (stored: Matter) => withItems(stored, items, now, context.policy)
+          ? (stored: Notification) => withItems(stored, items, now, context.policy)
           : await follow(matter, runsOf(matter, runs.values()), now);
       await change(matter.id, (stored) => (stored.state === "over" ? stored : next(withResponses(stored, responses))), matter);
     }
@@ -72,7 +72,7 @@ export function createUpdate(context: NotifierContext, matters: Matters): () => 
 }
 
 /** Whether a matter can be deleted. It stays for some minutes after its end: a message may be on its way, and the problem may return. */
-function isDone({ sent, state, stateSince }: Matter, now: number): boolean {
+function isDone({ sent, state, stateSince }: Notification, now: number): boolean {
   const allKnow = Object.values(sent).every(({ over, replaces }) => over && replaces.length === 0);
   return state === "over" && !isWithin(allKnow ? groupingMs : keptMs, stateSince, now);
 }

@@ -4,14 +4,17 @@ import type { MachineRow } from "../operator/port.ts";
 import { type Words, wordFor } from "../operator/status.ts";
 import type { NotifyPolicy } from "./context.ts";
 import type { Item } from "./grouping.ts";
-import type { Action, Matter } from "./matter.ts";
+import type { Action, Notification } from "./notification.ts";
 
 /** Questions are approved from a message only if it shows each of them whole. Together they may be this long. */
 const longestAsk = 800;
 const maxShown = 5;
 
 /** What a message says about its items, and whether that is enough to approve their questions. */
-export function describe(items: readonly Item[], policy: NotifyPolicy): Pick<Matter, "text" | "lines"> & { readonly canApprove: boolean } {
+export function describe(
+  items: readonly Item[],
+  policy: NotifyPolicy,
+): Pick<Notification, "text" | "lines"> & { readonly canApprove: boolean } {
   const questions = items.flatMap(({ question }) => question ?? []);
   const wipes = questions.some((question) => question.wipes);
   const fits = questions.length <= maxShown && questions.map(({ ask }) => ask).join("\n").length <= longestAsk;
@@ -48,7 +51,7 @@ function headingOf(items: readonly Item[]): string {
 
 /** The message of a matter. Only those who may answer get its buttons. */
 export function messageOf(
-  matter: Matter,
+  matter: Notification,
   to: Pick<Message, "id" | "severity"> & { readonly answers: boolean },
   { url: base }: NotifyPolicy,
 ): Message {
@@ -67,7 +70,7 @@ export const plainMessage = (id: string, severity: Message["severity"], text: st
   ...{ over: false, lines: [], machines: [], buttons: [] },
 });
 
-function pageOf({ asked: [question, ...more], machines: [machine, ...others] }: Matter): string {
+function pageOf({ asked: [question, ...more], machines: [machine, ...others] }: Notification): string {
   if (question && more.length === 0) return `runs/${question.run}`;
   return machine !== undefined && others.length === 0 ? `machines/${encodeURIComponent(machine)}` : "";
 }

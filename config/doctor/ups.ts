@@ -1,8 +1,8 @@
 import type { UpsReading } from "#adapters/ups/port.ts";
 import { listed, milliseconds } from "#events";
 import type { Supply } from "#functions/fleet/supplies.ts";
-import { readingText } from "#functions/rules/battery.ts";
-import { dischargeRemedy, dischargesOnMains, doubtOf, supplyOf } from "#functions/rules/ups-status.ts";
+import { readingText } from "#functions/ups/rules/battery.ts";
+import { dischargeRemedy, dischargesOnMains, doubtOf, supplyOf } from "#functions/ups/rules/ups-status.ts";
 import type { Config, MachineConfig } from "../schema/schema.ts";
 import { openSupplies } from "../wire/powers.ts";
 import { broken, type Finding, failure, ok, warning } from "./check.ts";

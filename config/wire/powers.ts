@@ -7,7 +7,7 @@ import { createDisplayPower } from "#adapters/power/reads.ts";
 import type { Clock } from "#events";
 import { type FunctionSpec, UnsupportedError } from "#events";
 import type { Supply } from "#functions/fleet/supplies.ts";
-import { fedBy } from "#functions/rules/battery.ts";
+import { fedBy } from "#functions/ups/rules/battery.ts";
 import type { Config, MachineConfig } from "../schema/schema.ts";
 
 /**

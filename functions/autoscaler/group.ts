@@ -3,8 +3,8 @@ import { milliseconds } from "#events";
 import type { Ports } from "../define.ts";
 import { type Fleet, isSleep, type Member, neverSleeps, type Pool, waitsForPerson, whyNotWoken } from "../fleet/fleet.ts";
 import { bootTimeout } from "../probes/lost.ts";
-import { place } from "../rules/placement.ts";
 import { idleMs } from "../scaling/down.ts";
+import { place } from "../scaling/rules/placement.ts";
 import { asHost, asSleeper, cheapestFirst, wattsBudgetOf } from "../scaling/up.ts";
 
 /** A wake or a sleep that cluster-autoscaler has asked for. It is kept until the picture shows its result. */

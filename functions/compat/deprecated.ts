@@ -34,7 +34,7 @@ import {
 import type { ChildRuns } from "../fleet/child-runs.ts";
 import type { Drills } from "../fleet/drills.ts";
 import type { MachineRestrictions } from "../fleet/restrictions.ts";
-import { spareCapacity } from "../rules/placement.ts";
+import { spareCapacity } from "../scaling/rules/placement.ts";
 
 /** @deprecated Use `CloudEvent`. */
 export type StoredEventOf<Data = Json> = CloudEvent<Data>;

@@ -4,8 +4,8 @@ import type { KubernetesComponent } from "#adapters/machineconfig/port.ts";
 import { type Command, isOlder, minorOf, program } from "#events";
 import type { Ports } from "../define.ts";
 import { tried } from "../diagnosis/examine.ts";
-import { serverComponents } from "../rules/kubernetes-path.ts";
 import { hideArgumentValues } from "../rules/talos-health.ts";
+import { serverComponents } from "../upgrade/rules/kubernetes-path.ts";
 import { talosctl } from "./talosctl.ts";
 
 type ComponentPorts = Pick<Ports, "cluster" | "configs" | "talos">;

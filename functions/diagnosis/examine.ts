@@ -6,8 +6,8 @@ import { compareIdentity, type Hardware, messageOf } from "#events";
 import type { Ports } from "../define.ts";
 import { readTalosHealth } from "../probes/talos-health.ts";
 import { otherAddresses } from "../rules/addresses.ts";
-import type { BmcReading, OsReading } from "../rules/diagnosis-facts.ts";
 import { isTalosSick, misconfigurationOf } from "../rules/talos-health.ts";
+import type { BmcReading, OsReading } from "./rules/diagnosis-facts.ts";
 
 // What is asked of a machine that does not serve. Nothing here changes it, and what does not answer is left out.
 

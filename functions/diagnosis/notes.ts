@@ -12,8 +12,8 @@ import {
   uuidByteOrders,
 } from "#events";
 import type { MachineFacts } from "../fleet/status.ts";
-import type { HealthRecord } from "../rules/diagnosis-facts.ts";
-import { isWorthKeeping } from "../rules/diagnosis-history.ts";
+import type { HealthRecord } from "./rules/diagnosis-facts.ts";
+import { isWorthKeeping } from "./rules/diagnosis-history.ts";
 
 export type Change = (record: HealthRecord) => HealthRecord;
 

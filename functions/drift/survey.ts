@@ -4,8 +4,8 @@ import type { Build } from "#adapters/os/port.ts";
 import { completeKey, encodeToken, type RunSummary, type RuntimeContext } from "#events";
 import type { Ports } from "../define.ts";
 import { readVersions } from "../operator/machine-versions.ts";
-import { type Difference, differencesOf, type LastSeen } from "../rules/differences.ts";
 import { followReports } from "./reports.ts";
+import { type Difference, differencesOf, type LastSeen } from "./rules/differences.ts";
 
 export type Surveying = Pick<Ports, "inventory" | "cluster" | "configs" | "policy">;
 

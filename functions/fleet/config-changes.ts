@@ -1,5 +1,5 @@
 import { createBus, createRuns, driftCheckRequested, type EventStore, hasActed, readJournal } from "#events";
-import type { ConfigChange } from "../rules/diagnosis-facts.ts";
+import type { ConfigChange } from "../diagnosis/rules/diagnosis-facts.ts";
 
 /** The Talos watcher also detects the changes that runs make, at most this much later. */
 const detectionMs = 15 * 60_000;

@@ -14,9 +14,9 @@ import {
   readJournal,
   upgradeRolledBack,
 } from "#events";
-import type { ConfigChange } from "../rules/diagnosis-facts.ts";
+import type { ConfigChange } from "../diagnosis/rules/diagnosis-facts.ts";
+import { longestBoot } from "../recovery/rules/patience.ts";
 import { targetIn } from "../rules/journals.ts";
-import { longestBoot } from "../rules/patience.ts";
 import { readBoots, recentColdBoots } from "./boots.ts";
 import { readLastConfigChange } from "./config-changes.ts";
 

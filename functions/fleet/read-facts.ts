@@ -21,9 +21,9 @@ import {
   settingsOf,
 } from "#events";
 import type { Ports } from "../define.ts";
-import type { HealthRecord } from "../rules/diagnosis-facts.ts";
+import type { HealthRecord } from "../diagnosis/rules/diagnosis-facts.ts";
+import { type RepairRecord, repairKey } from "../repair/rules/repair.ts";
 import { annotationText } from "../rules/holds.ts";
-import { type RepairRecord, repairKey } from "../rules/repair.ts";
 import { waitsForPerson } from "./fleet.ts";
 import { readPhases } from "./read-fleet.ts";
 import { type MachineFacts, marksLeft } from "./status.ts";

@@ -25,7 +25,7 @@ import {
   wakeRequested,
   wattsKey,
 } from "#events";
-import { setAside } from "../rules/gpu-repair.ts";
+import { setAside } from "../gpus/rules/gpu-repair.ts";
 import { annotationText } from "../rules/holds.ts";
 import type { Policy, Scale } from "../rules/policy.ts";
 import { type Fleet, isSleep, type MachineState, type Member, type Pool, takesPods, waitsForPerson } from "./fleet.ts";

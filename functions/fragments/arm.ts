@@ -1,7 +1,7 @@
 import { type Arm, type BootProfile, isArmOf } from "#adapters/netboot/port.ts";
 import { type Duration, explain, type Step } from "#events";
 import type { Ports } from "../define.ts";
-import { untilItAnswers } from "./steps.ts";
+import { outageAttempts } from "./steps.ts";
 
 type Arming = Pick<Ports, "netboot">;
 
@@ -31,7 +31,7 @@ export async function whileArmed<Result>(
     });
     return await work();
   } catch (error) {
-    await step.run(`disarm${purpose}`, () => disarm(machine, explain(error), step, ports), { clears: "arm", attempts: untilItAnswers });
+    await step.run(`disarm${purpose}`, () => disarm(machine, explain(error), step, ports), { clears: "arm", attempts: outageAttempts });
     throw error;
   }
 }
@@ -48,7 +48,7 @@ export async function disarmEarlier(machine: string, step: Step, ports: Arming):
     if (found && step.self.inherited.includes(found.run))
       await ports.netboot.arms.disarm(machine, { run: found.run, why: "its run has ended" });
   };
-  await step.run("take the arm of an earlier run back", take, { clears: "arm", attempts: untilItAnswers });
+  await step.run("take the arm of an earlier run back", take, { clears: "arm", attempts: outageAttempts });
 }
 
 /** Marks the arm as used, because the machine has booted with it. */
@@ -56,7 +56,7 @@ export async function endArm(machine: string, purpose: string, step: Step, ports
   const end = async () => {
     await ports.netboot.arms.consume(machine, step.self.run, `it has booted${purpose}`);
   };
-  await step.run(`end its arm${purpose}`, end, { clears: "arm", attempts: untilItAnswers });
+  await step.run(`end its arm${purpose}`, end, { clears: "arm", attempts: outageAttempts });
 }
 
 /** The current arm of this run, or `undefined` if it was disarmed. */

@@ -7,7 +7,7 @@ import { hasOnlyOutlets, isCutByOutlets } from "../rules/mains.ts";
 import { probeWhileOff, proveAlive, type WhileOff } from "./alive.ts";
 import { clearNextStart } from "./boot.ts";
 import { finishFence } from "./fence.ts";
-import { type Cutting, cutMains } from "./mains.ts";
+import { cutMains, type PowerCutPorts } from "./mains.ts";
 import { proveReturned, uncordon, untilTheClusterAnswers } from "./service.ts";
 import { shutdownTime } from "./switch-off.ts";
 import { switchOn, untilBmcAnswers } from "./switch-on.ts";
@@ -15,7 +15,7 @@ import { switchOn, untilBmcAnswers } from "./switch-on.ts";
 // What an interrupted run does with a machine that it has taken down in order to restart it. It never takes the machine down again.
 
 /** An interrupted run with the ports that bring its machine back. */
-export type Restarting = Unfinished<
+export type RestartPorts = Unfinished<
   "inventory" | "power" | "cluster" | "os" | "talos" | "netboot" | "mains" | "drills" | "restrictions"
 > & {
   /** It has cut the mains because the BMC was silent. */
@@ -36,11 +36,11 @@ const leastOffMs = 30_000;
 const bmcStart: Duration = "10m";
 
 /** Records that the mains were cut for a silent BMC, so that no other run cuts them until the BMC has answered. */
-export const noteRevival = ({ machine, ports, step }: Restarting): Promise<void> =>
+export const noteRevival = ({ machine, ports, step }: RestartPorts): Promise<void> =>
   step.run("note that its mains were cut for its BMC", () => ports.restrictions.setRevival(machine, step.self.run));
 
 /** Switches the machine on if the run has left it off. Returns what its sign of life showed while it was off. */
-async function switchBackOn(run: Restarting): Promise<WhileOff> {
+async function switchBackOn(run: RestartPorts): Promise<WhileOff> {
   const { acts, machine, ports, step } = run;
   const last = lastSwitch(acts);
   const facts = ports.inventory.machine(machine);
@@ -58,7 +58,7 @@ async function switchBackOn(run: Restarting): Promise<WhileOff> {
 }
 
 /** A machine that no BMC can start starts only if all its outlets were off. So a cut that has begun is completed: it is the same restart. */
-export async function completeCut({ acts, machine, ports, step }: Unfinished<keyof Cutting>): Promise<void> {
+export async function completeCut({ acts, machine, ports, step }: Unfinished<keyof PowerCutPorts>): Promise<void> {
   const [facts, last] = [ports.inventory.machine(machine), lastSwitch(acts)];
   if (!facts.mains || !last || !switchesOff(last.verb) || (last.verb !== "mains-off" && !hasOnlyOutlets(facts))) return;
   const cut = acts.slice(acts.findLastIndex(({ verb }) => switchesOn(verb)) + 1).filter(({ verb }) => verb === "mains-off").length;
@@ -76,7 +76,7 @@ export async function completeCut({ acts, machine, ports, step }: Unfinished<key
 }
 
 /** Switches the machine on if need be, and checks that it has returned. It stays cordoned. Returns what is proven without a cluster. */
-export async function bringBack(run: Restarting): Promise<string | undefined> {
+export async function bringBack(run: RestartPorts): Promise<string | undefined> {
   const { acts, entries, machine, ports, step } = run;
   const whileOff = await switchBackOn(run);
   if (ports.cluster.absent) return await proveAlive(machine, whileOff, step, ports);
@@ -88,20 +88,20 @@ export async function bringBack(run: Restarting): Promise<string | undefined> {
 }
 
 /** Brings the machine back into service. */
-export async function finishRestart(run: Restarting): Promise<string | undefined> {
+export async function finishRestart(run: RestartPorts): Promise<string | undefined> {
   const proof = await bringBack(run);
   await uncordon(run.machine, run.step, run.ports);
   return proof;
 }
 
 /** For a function whose work is done when its machine is back. */
-export const finishingRestart: IfInterrupted<Restarting> = {
+export const finishingRestart: IfInterrupted<RestartPorts> = {
   after: switching,
   finish: async (run) => ({ is: "done", reason: await finishRestart(run) }),
 };
 
 /** For a recovery: a machine that is off is fenced to the end before it comes on. */
-export const finishingRecovery: IfInterrupted<Restarting> = {
+export const finishingRecovery: IfInterrupted<RestartPorts> = {
   after: switching,
   async finish(run) {
     const { acts, entries, machine, ports, step } = run;
@@ -118,7 +118,7 @@ export const finishingRecovery: IfInterrupted<Restarting> = {
 export const beginningAnew = { after: [] } as const;
 
 /** Lets the run begin anew when its machine is back from its restart. */
-export async function untilBackThenAnew(run: Restarting): Promise<Sequel> {
+export async function untilBackThenAnew(run: RestartPorts): Promise<Sequel> {
   const { acts, entries, machine, ports, step } = run;
   await switchBackOn(run);
   const down = acts.findLast(({ verb }) => takingDown.includes(verb));
@@ -137,4 +137,4 @@ export async function untilBackThenAnew(run: Restarting): Promise<Sequel> {
 }
 
 /** For a function that records each restart before it sends it, and so never repeats one when it begins anew. */
-export const anewWhenBack: IfInterrupted<Restarting> = { after: takingDown, finish: untilBackThenAnew };
+export const restartRunAfterBoot: IfInterrupted<RestartPorts> = { after: takingDown, finish: untilBackThenAnew };

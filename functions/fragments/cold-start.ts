@@ -53,9 +53,9 @@ export async function planColdStart(ports: ColdStartPorts, signal: AbortSignal):
   };
 }
 
-type Found = { readonly is: "off" | "on" | "left"; readonly why: string };
+type PowerAtStart = { readonly is: "off" | "on" | "left"; readonly why: string };
 
-async function stateOf(machine: string, ports: ColdStartPorts, signal: AbortSignal): Promise<Found> {
+async function stateOf(machine: string, ports: ColdStartPorts, signal: AbortSignal): Promise<PowerAtStart> {
   const against = await ports.restrictions.whyLeftAlone(machine);
   if (against !== undefined) return { is: "left", why: against };
   try {

@@ -14,13 +14,13 @@ import { servingNodes } from "../probes/cut.ts";
 import { answerOrReason } from "../probes/lost.ts";
 import { askBmc, bmcAnswers, hasNoMains, requireOutlets } from "../probes/mains.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
-import { agreeToCut, type Cutting, cutMains } from "./mains.ts";
+import { agreeToCut, cutMains, type PowerCutPorts } from "./mains.ts";
 import { mustBeOff, offUnlessUnproven } from "./off.ts";
 import { leasesOf, onlyItWentSilent } from "./other-nodes.ts";
 import { forceOff } from "./power.ts";
 import { nodeIfReachable } from "./restarted.ts";
 import { cordon, uncordon } from "./service.ts";
-import { untilItAnswers } from "./steps.ts";
+import { outageAttempts } from "./steps.ts";
 
 /** How long a BMC has to cut the power before a person is asked to allow the use of the outlets. A BMC that restarts is back sooner. */
 const bmcPatience: Duration = "3m";
@@ -46,15 +46,15 @@ type ForOutlets = "mains" | "drills" | "restrictions";
 export async function fence(
   machine: string,
   step: Step,
-  given: Omit<Cutting, ForOutlets> & Partial<Pick<Cutting, ForOutlets>>,
+  given: Omit<PowerCutPorts, ForOutlets> & Partial<Pick<PowerCutPorts, ForOutlets>>,
   foundOff: () => Promise<void>,
 ): Promise<{ readonly isRevival: boolean }> {
-  const ports = given as Cutting;
+  const ports = given as PowerCutPorts;
   await cordon(machine, step, ports);
   const others = await step.read("note which other nodes serve", (signal) => servingNodes(machine, ports, signal), {
-    attempts: untilItAnswers,
+    attempts: outageAttempts,
   });
-  const cut = await orUncordoned(machine, step, ports, async () => {
+  const cut = await uncordonIfRefused(machine, step, ports, async () => {
     const cut = await cutPower(machine, step, ports);
     if (cut.by === "nobody") await foundOff();
     return cut;
@@ -72,7 +72,7 @@ export async function fence(
  *
  * @param served the nodes that served before the cut, as far as they are known
  */
-export async function finishFence(cut: PastAct, served: ReadonlySet<unknown>, step: Step, ports: Cutting): Promise<void> {
+export async function finishFence(cut: PastAct, served: ReadonlySet<unknown>, step: Step, ports: PowerCutPorts): Promise<void> {
   const { machine } = cut;
   const look = async (signal: AbortSignal) => {
     const [{ state }, nodes] = await Promise.all([ports.power.of(machine).state(signal), ports.cluster.nodes(signal)]);
@@ -91,7 +91,7 @@ export async function finishFence(cut: PastAct, served: ReadonlySet<unknown>, st
 }
 
 /** If a guard or a person refuses, the machine stays as it was, and may serve again. */
-async function orUncordoned<Result>(machine: string, step: Step, ports: Cutting, work: () => Promise<Result>): Promise<Result> {
+async function uncordonIfRefused<Result>(machine: string, step: Step, ports: PowerCutPorts, work: () => Promise<Result>): Promise<Result> {
   try {
     return await work();
   } catch (error) {
@@ -107,7 +107,7 @@ type PowerCut =
   | { readonly by: "outlets"; readonly isProof: boolean };
 
 /** Cuts the power through the BMC. Outlets do it if the machine has no BMC that can, or if that fails and a person agrees. */
-async function cutPower(machine: string, step: Step, ports: Cutting): Promise<PowerCut> {
+async function cutPower(machine: string, step: Step, ports: PowerCutPorts): Promise<PowerCut> {
   const facts = ports.inventory.machine(machine);
   if (isCutByOutlets(facts)) return await byOutlets(machine, step, ports);
   const { cut, hasFailed } = await byBmc("power off", machine, step, ports, facts.mains && bmcPatience);
@@ -116,13 +116,13 @@ async function cutPower(machine: string, step: Step, ports: Cutting): Promise<Po
   return (await byBmc("power off again", machine, step, ports)).cut;
 }
 
-async function byOutlets(machine: string, step: Step, ports: Cutting): Promise<PowerCut> {
+async function byOutlets(machine: string, step: Step, ports: PowerCutPorts): Promise<PowerCut> {
   const { isProof, result } = await cutMains(machine, step, ports);
   return result === "already" ? { by: "nobody" } : { by: "outlets", isProof };
 }
 
 /** Without `within`, a BMC that fails parks the run. */
-async function byBmc(name: string, machine: string, step: Step, ports: Cutting, within?: Duration) {
+async function byBmc(name: string, machine: string, step: Step, ports: PowerCutPorts, within?: Duration) {
   let serving: string[] | undefined;
   const off = forceOff(machine, ports);
   const before: Act["observe"] = async (signal) => {
@@ -140,7 +140,7 @@ async function byBmc(name: string, machine: string, step: Step, ports: Cutting, 
  *
  * @param others the nodes that served before the BMC cut the power; `undefined` if the machine was already off
  */
-async function staysOff(machine: string, others: readonly string[] | undefined, step: Step, ports: Cutting): Promise<boolean> {
+async function staysOff(machine: string, others: readonly string[] | undefined, step: Step, ports: PowerCutPorts): Promise<boolean> {
   const renewals =
     others &&
     (await step.until("note their leases", (signal) => leasesOf(others, ports, signal), {
@@ -152,7 +152,7 @@ async function staysOff(machine: string, others: readonly string[] | undefined, 
   // Some BMCs report Off seconds before the power is gone. The taint detaches storage by force, so it must not come before that.
   await step.sleep("let it be off for a moment", ports.inventory.machine(machine).offFor);
   const reading = await step.read("read Off a second time", (signal) => offUnlessUnproven(machine, ports, signal), {
-    attempts: untilItAnswers,
+    attempts: outageAttempts,
     assumed: true,
   });
   if (others && !(renewals && (await onlyItWentSilent(machine, renewals, step, ports)))) return false;
@@ -167,7 +167,7 @@ async function staysOff(machine: string, others: readonly string[] | undefined, 
   return await step.read("see that no unproven outlets say so", isProven);
 }
 
-async function releaseStorage(machine: string, step: Step, ports: Cutting): Promise<void> {
+async function releaseStorage(machine: string, step: Step, ports: PowerCutPorts): Promise<void> {
   const { result } = await step.act("taint it out of service", outOfService(machine, ports));
   if (result === "left-undone") return;
   const gone = await step.until("its pods and volumes are gone", (signal) => detached(machine, ports, signal), {
@@ -182,7 +182,7 @@ async function releaseStorage(machine: string, step: Step, ports: Cutting): Prom
  * Asks a person whether to switch off the outlets of a lost machine whose BMC has failed. Returns false if the outlets cannot be used, or
  * if the BMC recovers before anybody answers.
  */
-async function mayCutMains(machine: string, step: Step, ports: Cutting): Promise<boolean> {
+async function mayCutMains(machine: string, step: Step, ports: PowerCutPorts): Promise<boolean> {
   const found = await step.read("see whether its outlets can cut it", async (signal) => {
     const [bmc, outlets] = await Promise.all([
       askBmc(machine, ports, signal),
@@ -205,13 +205,13 @@ async function mayCutMains(machine: string, step: Step, ports: Cutting): Promise
  * The machine is on although it should stay off. The taint detaches storage from a running machine, so it is removed, however long the API
  * takes.
  */
-async function takeTaintBack(machine: string, step: Step, ports: Cutting): Promise<never> {
+async function takeTaintBack(machine: string, step: Step, ports: PowerCutPorts): Promise<never> {
   const { node } = ports.inventory.machine(machine);
   const what = `${machine} is on although it should stay off: somebody else is switching its power`;
   try {
     await step.run("take the taint back at once", (signal) => ports.cluster.untaintOutOfService(machine, signal), {
       clears: "out-of-service-taint",
-      attempts: untilItAnswers,
+      attempts: outageAttempts,
     });
   } catch (error) {
     const hint = `Its storage is being detached while it runs. Remove the taint: kubectl taint node ${node} node.kubernetes.io/out-of-service-`;
@@ -223,7 +223,7 @@ async function takeTaintBack(machine: string, step: Step, ports: Cutting): Promi
 }
 
 /** Sets the out-of-service taint as an act: guards are asked, and the machine must still read Off immediately before the write. */
-const outOfService = (machine: string, ports: Cutting) => ({
+const outOfService = (machine: string, ports: PowerCutPorts) => ({
   machine,
   verb: "taint-out-of-service" as const,
   observe: async (signal: AbortSignal) => {
@@ -246,7 +246,7 @@ const outOfService = (machine: string, ports: Cutting) => ({
 });
 
 /** Whether the machine's pods and volumes are gone, or the machine reads On. `undefined`: not yet. */
-async function detached(machine: string, ports: Cutting, signal: AbortSignal): Promise<"gone" | "reads on" | undefined> {
+async function detached(machine: string, ports: PowerCutPorts, signal: AbortSignal): Promise<"gone" | "reads on" | undefined> {
   if ((await ports.power.of(machine).state(signal)).state === "on") return "reads on";
   const pods = await ports.cluster.pods(machine, signal);
   const holding = pods.filter((pod) => !pod.mirror && !pod.daemonSet && !pod.toleratesOutOfService);

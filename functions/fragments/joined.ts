@@ -3,7 +3,7 @@ import type { Ports } from "../define.ts";
 import { bootTimeout } from "../probes/lost.ts";
 import { approveServing } from "./kubelet-certificates.ts";
 import { proveReturned } from "./service.ts";
-import { untilItAnswers } from "./steps.ts";
+import { outageAttempts } from "./steps.ts";
 
 type Joining = Pick<Ports, "inventory" | "cluster" | "talos" | "configs" | "policy">;
 
@@ -29,7 +29,7 @@ export async function proveJoined(machine: string, step: Step, ports: Joining, b
     "labels and taints",
     async (signal) => [...(await ports.cluster.settle(machine, await settingsOf(machine, ports), signal))],
     {
-      attempts: untilItAnswers,
+      attempts: outageAttempts,
     },
   );
   await proveReturned(machine, step, ports, bootBefore);

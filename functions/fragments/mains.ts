@@ -10,7 +10,7 @@ import { type HowToCut, restoreMains, switchOutletsOff } from "./outlets.ts";
 // A cut goes one way down: `cutMains` orders and checks it, outlets.ts switches, and probes/ reads.
 
 /** The ports that are needed to switch outlets off. */
-export type Cutting = Pick<Ports, "inventory" | "power" | "mains" | "drills" | "os" | "cluster" | "restrictions">;
+export type PowerCutPorts = Pick<Ports, "inventory" | "power" | "mains" | "drills" | "os" | "cluster" | "restrictions">;
 
 /** A power supply keeps a BMC alive for many seconds, and Intel AMT needs half a minute without mains. */
 const bmcDrainedMs = 30_000;
@@ -19,7 +19,7 @@ const bmcDrainedMs = 30_000;
  * Asks a person whether the machine's outlets may be switched off. The question names the outlets and any doubts about them, so the guard
  * `mains` does not ask again. Returns the plugs and PDUs that were agreed to.
  */
-export async function agreeToCut(machine: string, ask: string, step: Step, ports: Cutting, more: Partial<Approval> = {}) {
+export async function agreeToCut(machine: string, ask: string, step: Step, ports: PowerCutPorts, more: Partial<Approval> = {}) {
   const { concerns, outlets, staysOff } = await step.read("what is known of its outlets", async (signal) => {
     const [drill, outlets] = await Promise.all([ports.drills.of(machine), outletIds(machine, ports, signal)]);
     const staysOff = drill?.outlets !== undefined && !drill.startsWithMains;
@@ -49,7 +49,12 @@ export interface Cut extends ActOutcome {
  * outlet fails, a guard refuses or a check does not hold, the outlets are switched on again and the run ends. Otherwise they stay off until
  * `restoreMains`, and the mark `no-mains` says so.
  */
-export async function cutMains(machine: string, step: Step, ports: Cutting, { first = (act) => act, ...how }: HowToCut = {}): Promise<Cut> {
+export async function cutMains(
+  machine: string,
+  step: Step,
+  ports: PowerCutPorts,
+  { first = (act) => act, ...how }: HowToCut = {},
+): Promise<Cut> {
   const isBmcSilent = async (signal: AbortSignal) => {
     await requireOutlets(machine, ports, signal);
     return !isCutByOutlets(ports.inventory.machine(machine)) && typeof (await askBmc(machine, ports, signal)) === "string";
@@ -86,7 +91,7 @@ export async function cutMains(machine: string, step: Step, ports: Cutting, { fi
 }
 
 /** @param hadBmc its BMC answered before the cut, so its silence confirms the cut */
-async function checkCut(machine: string, before: BeforeCut | null, hadBmc: boolean, step: Step, ports: Cutting) {
+async function checkCut(machine: string, before: BeforeCut | null, hadBmc: boolean, step: Step, ports: PowerCutPorts) {
   const { draws, hadCluster, renewals } = await step.read("note the leases of the others", async (signal) => {
     // A Node stays Ready for some seconds without its machine, so a late look may still find one that has lost its mains.
     const others = before?.others ?? (await servingNodes(machine, ports, signal).catch(() => null));

@@ -20,7 +20,7 @@ import { clearNextStart } from "./boot.ts";
 import { bringBack, lastSwitch, takingDown } from "./bring-back.ts";
 import { observePast } from "./past-acts.ts";
 import { proveReturned, uncordon } from "./service.ts";
-import { prefixed, untilItAnswers } from "./steps.ts";
+import { outageAttempts, prefixed } from "./steps.ts";
 
 type Run = Omit<Interrupted, "ports"> & { readonly ports: Ports };
 
@@ -161,7 +161,7 @@ async function tidy({ machine, ports, spec, step }: Run): Promise<void> {
     await proveReturned(machine, step, ports, null);
     // A restored journal lacks a cordon from after the backup, but the Node names the run that has set it.
     const release = (signal: AbortSignal) => ports.cluster.uncordon(machine, step.self, signal);
-    await step.run("uncordon", release, { attempts: untilItAnswers, ...(step.self.marks.includes("cordon") && { clears: "cordon" }) });
+    await step.run("uncordon", release, { attempts: outageAttempts, ...(step.self.marks.includes("cordon") && { clears: "cordon" }) });
   }
   for (const clears of ["half-installed", "pending-upgrade"] as const) await step.run(`it is not ${clears}`, () => undefined, { clears });
 }

@@ -6,7 +6,7 @@ import { needsAgent } from "../rules/ways.ts";
 import { clearNextStart } from "./boot.ts";
 import { actWhenDrained } from "./drained.ts";
 import { forfeitLeadership } from "./etcd.ts";
-import { type Cutting, cutMains } from "./mains.ts";
+import { cutMains, type PowerCutPorts } from "./mains.ts";
 import { forceOff, powerOn } from "./power.ts";
 import { startedSince } from "./restarted.ts";
 import { cordoning } from "./service.ts";
@@ -16,7 +16,7 @@ import { switchOn } from "./switch-on.ts";
 import { type KnownBoot, rebootThroughFirmware } from "./talos-role.ts";
 
 /** The ports that are needed to restart a machine at any level. */
-export type Restarting = Cutting & Pick<Ports, "talos" | "netboot" | "history" | "storage">;
+export type RestartPorts = PowerCutPorts & Pick<Ports, "talos" | "netboot" | "history" | "storage">;
 
 /** One restart of a drained machine. If somebody else ends its boot first, nothing is sent. */
 interface Restart extends KnownBoot {
@@ -44,19 +44,19 @@ export async function cordonUnless(
 }
 
 /** Records an attempt before its request is sent, so that no later run repeats it, however this one ends. */
-export const notedFirst =
+export const recordBeforeSend =
   (note: Restart["note"]): Adapt =>
   (act) => ({ ...act, perform: (permit) => note().then(() => act.perform(permit)) });
 
 /** Restarts a machine in one way, and notes that. Nothing is sent or noted if somebody else has restarted it. */
-export async function restart(how: RestartLevel, order: Restart, step: Step, ports: Restarting): Promise<void> {
+export async function restart(how: RestartLevel, order: Restart, step: Step, ports: RestartPorts): Promise<void> {
   const { machine, note } = order;
   await clearNextStart(machine, step, ports);
-  if (await ways[how](order, notedFirst(note), step, ports)) await step.run("note the attempt", async () => void (await note()));
+  if (await ways[how](order, recordBeforeSend(note), step, ports)) await step.run("note the attempt", async () => void (await note()));
 }
 
 /** Returns false if somebody else has restarted the machine first. */
-type Way = (order: Restart, noted: Adapt, step: Step, ports: Restarting) => Promise<boolean>;
+type Way = (order: Restart, noted: Adapt, step: Step, ports: RestartPorts) => Promise<boolean>;
 
 const ways: Readonly<Record<RestartLevel, Way>> = {
   // Talos reboots by kexec unless it is told otherwise, and a kexec does not reset the PCIe bus.
@@ -90,7 +90,7 @@ const ways: Readonly<Record<RestartLevel, Way>> = {
 };
 
 const firstAct =
-  ({ bootId, machine }: Restart, noted: Adapt, ports: Restarting): Adapt =>
+  ({ bootId, machine }: Restart, noted: Adapt, ports: RestartPorts): Adapt =>
   (act) =>
     noted(unlessStarted(act, startedSince(machine, { position: Number.POSITIVE_INFINITY, bootId }, ports)));
 

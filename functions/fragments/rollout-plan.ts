@@ -3,8 +3,8 @@ import type { Diagnosis } from "#adapters/operator/port.ts";
 import { explain, forEachConcurrently, listed, RefusedError } from "#events";
 import type { Ports } from "../define.ts";
 import { controlPlanesOf } from "../probes/etcd-picture.ts";
-import { countOf, groupOf, otherPools, type Planned, type RolloutPlan } from "../rules/rollout-plan.ts";
-import { wavesOf } from "../rules/waves.ts";
+import { countOf, groupOf, otherPools, type Planned, type RolloutPlan } from "../upgrade/rules/rollout-plan.ts";
+import { wavesOf } from "../upgrade/rules/waves.ts";
 import { tryJobs } from "./checks.ts";
 
 type Planning = Pick<Ports, "inventory" | "cluster" | "configs" | "history" | "restrictions" | "policy" | "storage" | "diagnoses">;
@@ -24,7 +24,7 @@ export function machinesIn(scope: Scope, { inventory }: Pick<Ports, "inventory">
 }
 
 /** What a look at one machine has found. */
-export type Finding =
+export type MachinePlan =
   | { readonly is: "left"; readonly why: string; readonly isBroken?: true }
   | { readonly is: "there"; readonly runs: string }
   | Due;
@@ -45,20 +45,20 @@ const readAtOnce = 64;
  */
 export async function planRollout(
   scope: Scope,
-  examine: (machine: string) => Promise<Finding>,
+  examine: (machine: string) => Promise<MachinePlan>,
   ports: Planning,
   signal: AbortSignal,
 ): Promise<RolloutPlan> {
   const { configs, policy, restrictions } = ports;
   const machines = machinesIn(scope, ports);
-  const findings = new Map<string, Finding>();
+  const findings = new Map<string, MachinePlan>();
   const unfit = new Map<string, string>();
   const look = async ({ name }: Machine) => {
     const why = (await runsTalos(name, ports))
       ? await restrictions.whyLeftAlone(name, { isCorrection: scope.mayCorrect })
       : "its Talos is not declared";
     try {
-      const found: Finding = why === undefined ? await examine(name) : { is: "left", why };
+      const found: MachinePlan = why === undefined ? await examine(name) : { is: "left", why };
       if (found.is === "due" && !found.planned.corrects) await tryJobs(name, ports, signal);
       findings.set(name, found);
     } catch (error) {
@@ -73,10 +73,10 @@ export async function planRollout(
       hint: "Fix this, or leave the machine out with `lightsout hold`",
     });
   }
-  const all = <Is extends Finding["is"]>(is: Is) =>
+  const all = <Is extends MachinePlan["is"]>(is: Is) =>
     machines.flatMap(({ name, pool, role }) => {
       const found = findings.get(name);
-      return found?.is === is ? { ...(found as Extract<Finding, { is: Is }>), machine: name, role, group: groupOf(pool, policy) } : [];
+      return found?.is === is ? { ...(found as Extract<MachinePlan, { is: Is }>), machine: name, role, group: groupOf(pool, policy) } : [];
     });
   // Machines under different limits are never away together, so those of one limit follow each other.
   const due = [...Map.groupBy(all("due"), ({ group }) => group).values()].flat();

@@ -7,7 +7,7 @@ import { outletStates } from "../probes/mains.ts";
 import { readySteps } from "../rules/journals.ts";
 import { clearNextStart } from "./boot.ts";
 import { nodeIfReachable } from "./restarted.ts";
-import { untilItAnswers } from "./steps.ts";
+import { outageAttempts } from "./steps.ts";
 import { failIfMisconfigured, hasTalosAccess, requireTalosRunning, type TalosHealthPorts } from "./talos-health.ts";
 
 type Serving = Pick<Ports, "inventory" | "cluster">;
@@ -76,7 +76,7 @@ export function cordoning(machine: string, step: Step, ports: Serving, options: 
 export async function uncordon(machine: string, step: Step, ports: Serving): Promise<void> {
   await step.run("uncordon", (signal) => ports.cluster.uncordon(machine, step.self, signal), {
     clears: "cordon",
-    attempts: untilItAnswers,
+    attempts: outageAttempts,
   });
 }
 
@@ -192,7 +192,7 @@ export async function proveReturned(
 export async function untaint(machine: string, step: Step, ports: Serving): Promise<void> {
   await step.run("untaint", (signal) => ports.cluster.untaintOutOfService(machine, signal), {
     clears: "out-of-service-taint",
-    attempts: untilItAnswers,
+    attempts: outageAttempts,
   });
 }
 
@@ -220,7 +220,7 @@ export async function returnToService(
  */
 async function requireSameSystem(machine: string, step: Step, ports: Returning, before: string): Promise<void> {
   const read = async (signal: AbortSignal) => (await ports.cluster.node(machine, signal))?.osImage ?? null;
-  const now = await step.read("what it runs now", read, { attempts: untilItAnswers });
+  const now = await step.read("what it runs now", read, { attempts: outageAttempts });
   if (now === before) return;
   const { inherited } = step.self;
   const isIntended = async () => (await ports.history?.unfinishedUpgrades?.(machine, inherited))?.some((to) => now?.includes(`(${to})`));

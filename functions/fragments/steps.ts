@@ -2,7 +2,7 @@ import { type Act, DeviceError, explain, RefusedError, type Step } from "#events
 import { notNeeded } from "../rules/journals.ts";
 
 /** Retries for more than an hour. In the middle of a recovery, the run waits for an API that does not answer instead of failing. */
-export const untilItAnswers = 200;
+export const outageAttempts = 200;
 
 /** The same steps under other names. A run may use a name only once, and it may switch its machine more than once. */
 export const prefixed = (step: Step, prefix: string): Step => ({

@@ -7,7 +7,7 @@ import { hasOnlyOutlets, isCutByOutlets } from "../rules/mains.ts";
 import { needsAgent } from "../rules/ways.ts";
 import { actWhenDrained } from "./drained.ts";
 import { forfeitLeadership } from "./etcd.ts";
-import { type Cutting, cutMains } from "./mains.ts";
+import { cutMains, type PowerCutPorts } from "./mains.ts";
 import type { HowToCut } from "./outlets.ts";
 import { forceOff, gracefulOff } from "./power.ts";
 import type { StartedSince } from "./restarted.ts";
@@ -16,7 +16,7 @@ import { type Adapt, type Condition, onlyIf } from "./steps.ts";
 import { shutdownOs } from "./talos.ts";
 
 type Asking = Pick<Ports, "inventory" | "power" | "talos">;
-type Switching = Asking & Cutting & Pick<Ports, "storage">;
+type Switching = Asking & PowerCutPorts & Pick<Ports, "storage">;
 
 /**
  * How long to wait after Talos has stopped answering. It closes its port before it unmounts its disks, and only a BMC could show when it

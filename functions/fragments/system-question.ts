@@ -1,10 +1,10 @@
 import { type Build, readBuild } from "#adapters/os/port.ts";
 import { listed, RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
-import { type RolloutPlan, subjects } from "../rules/rollout-plan.ts";
 import { beyond, changesOf, type SystemTarget } from "../rules/system-changes.ts";
 import { planSystem, type SystemPlan } from "../rules/system-target.ts";
-import { upgradeWarnings } from "../rules/upgrade-path.ts";
+import { type RolloutPlan, subjects } from "../upgrade/rules/rollout-plan.ts";
+import { upgradeWarnings } from "../upgrade/rules/upgrade-path.ts";
 import { agreedTo } from "./agreed.ts";
 import type { Running } from "./talos.ts";
 

@@ -1,8 +1,8 @@
 import { type PodView, workloadOf } from "#adapters/cluster/port.ts";
 import { type Duration, type Entry, explain, listed, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
+import { startupTaint } from "../diagnosis/rules/diagnosis-facts.ts";
 import { bootTimeout } from "../probes/lost.ts";
-import { startupTaint } from "../rules/diagnosis-facts.ts";
 
 type Reading = Pick<Ports, "inventory" | "cluster">;
 

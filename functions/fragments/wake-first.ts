@@ -1,9 +1,9 @@
 import type { Step } from "#events";
 import type { Sleep } from "../fleet/records.ts";
 import { wakePrefix } from "../rules/journals.ts";
+import { disturbedQuestion, type Waking, wakeSleeper } from "../scaling/steps/waking.ts";
 import { uncordon } from "./service.ts";
 import { prefixed } from "./steps.ts";
-import { disturbedQuestion, type Waking, wakeSleeper } from "./waking.ts";
 
 /** The ports of a function that wakes a machine to change what it runs. */
 export const changingPorts = [

@@ -1,12 +1,12 @@
 import type { Talos } from "#adapters/os/port.ts";
 import { type Clock, createGpuRecords, DeviceError, type EventStore, isSameJson, type MachineGpus, openFaults } from "#events";
 import type { Ports } from "../define.ts";
-import { isRecoveryAction, judgeFault, judgeSign } from "../rules/gpu-verdict.ts";
 import { addSign, changeFaults, endByThemselves, lastAtOf, rememberGpus, withNames, withReports } from "./faults.ts";
 import { type LoggedSign, marksOf, readKernelLog, signsAfter } from "./kernel-log.ts";
 import { withOffered } from "./offered.ts";
 import type { Gpus } from "./port.ts";
 import { bmcMs, countSigns, hintedSign, readBmc, readCluster } from "./reports.ts";
+import { isRecoveryAction, judgeFault, judgeSign } from "./rules/gpu-verdict.ts";
 
 export type InspectPorts = Pick<Ports, "cluster" | "inventory" | "power" | "talos">;
 

@@ -1,8 +1,8 @@
 import { keepsGpuPodsOff, type NodeView } from "#adapters/cluster/port.ts";
 import { type MachineGpus, openFaults } from "#events";
 import type { Ports } from "../define.ts";
-import { seriousFaults } from "../rules/gpu-storms.ts";
-import { hasFailedToStart } from "../rules/gpu-verdict.ts";
+import { seriousFaults } from "./rules/gpu-storms.ts";
+import { hasFailedToStart } from "./rules/gpu-verdict.ts";
 
 // How many GPUs a Node offers, and whether those are all.
 

@@ -10,10 +10,10 @@ import {
   rebootLabelled,
 } from "#events";
 import type { Ports } from "../define.ts";
-import type { Need } from "../repair/need.ts";
-import { faultsText, setAside } from "../rules/gpu-repair.ts";
-import { seriousFaults } from "../rules/gpu-storms.ts";
+import type { DueRepair } from "../repair/need.ts";
 import type { RebootRequest } from "./repairs.ts";
+import { faultsText, setAside } from "./rules/gpu-repair.ts";
+import { seriousFaults } from "./rules/gpu-storms.ts";
 
 type Watching = Pick<Ports, "inventory" | "cluster" | "gpus" | "gpuRepairs" | "policy">;
 
@@ -41,11 +41,11 @@ export function gpuNeedOf(
   node: NodeView,
   known: { record: MachineGpus | undefined; entry: LedgerEntry | undefined; request: RebootRequest | undefined },
   { inventory }: Watching,
-): Need | undefined {
+): DueRepair | undefined {
   const { entry, record, request } = known;
   const isFulfilled = request?.bootId !== node.bootID;
   const source = "gpus";
-  const reboot: Need | undefined = request && {
+  const reboot: DueRepair | undefined = request && {
     event: rebootLabelled as EventDefinition,
     data: { machine },
     source,
@@ -55,7 +55,7 @@ export function gpuNeedOf(
   if (!inventory.machine(machine).gpuFaults) return reboot;
   // This run restarts nothing. It only removes the label, which would hide every later request.
   const unlabel = isFulfilled ? reboot : undefined;
-  const repair = (reason: string, since: number): Need => ({
+  const repair = (reason: string, since: number): DueRepair => ({
     event: gpuRepairDue as EventDefinition,
     order: gpuRepairRequested as EventDefinition,
     data: { machine, reason },

@@ -2,9 +2,9 @@ import type { Inventory } from "#adapters/inventory/port.ts";
 import { type ActIntent, batteryBackRequested, cached, type Guard, type RuntimeContext, switchesOn } from "#events";
 import { onBattery, type Supply, upsSeen } from "../fleet/supplies.ts";
 import { isNameConfirmed, isShedding, obeysQuietHours } from "../rules/acts.ts";
-import { dueSince } from "../rules/battery.ts";
-import { supplyOf } from "../rules/ups-status.ts";
 import { type Answer, allow, held, refuse, wait } from "../rules/verdict.ts";
+import { dueSince } from "../ups/rules/battery.ts";
+import { supplyOf } from "../ups/rules/ups-status.ts";
 
 const isReturn = ({ function: { on } }: ActIntent): boolean => on === batteryBackRequested;
 /**

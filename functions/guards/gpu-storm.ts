@@ -1,6 +1,6 @@
 import { builtinTypeOf, type Clock, cached, type Guard, isGpuRepair } from "#events";
 import type { Ports } from "../define.ts";
-import { gpuStormText, inGpuSeries, inGpuStorms, type Trouble, troublesNow } from "../rules/gpu-storms.ts";
+import { gpuStormText, inGpuSeries, inGpuStorms, type Trouble, troublesNow } from "../gpus/rules/gpu-storms.ts";
 import { allow, wait } from "../rules/verdict.ts";
 
 /**

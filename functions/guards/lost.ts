@@ -10,7 +10,7 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 import { isOnTrial } from "../fleet/trials.ts";
-import { confirmLost, type Finding, findingOfNode } from "../probes/lost.ts";
+import { confirmLost, findingOfNode, type LossEvidence } from "../probes/lost.ts";
 import { recovers } from "../rules/acts.ts";
 import { lastFinding } from "../rules/journals.ts";
 import { allow, ask, refuse, wait } from "../rules/verdict.ts";
@@ -33,10 +33,10 @@ const freshMs = 5000;
 /** Returns a function that finds out whether a run has only just found its machine lost. Probing it again would take seconds. */
 export const createJustFound =
   (runs: Runs, store: EventStore, now: () => number) =>
-  async ({ machine, run }: ActIntent): Promise<Finding | undefined> => {
+  async ({ machine, run }: ActIntent): Promise<LossEvidence | undefined> => {
     const summary = await runs.get(run, machine);
     const last = summary && lastFinding((await readJournal(store, summary.subject)).entries);
-    const found = last && Math.abs(now() - last.at) <= freshMs ? (last.result as Finding | undefined) : undefined;
+    const found = last && Math.abs(now() - last.at) <= freshMs ? (last.result as LossEvidence | undefined) : undefined;
     return found?.is === "lost" ? found : undefined;
   };
 
@@ -51,7 +51,7 @@ const gateMs = 700;
 export function lostGuard(
   ports: Pick<Ports, "inventory" | "power" | "cluster" | "os" | "history" | "restrictions">,
   incident: (machine: string) => Promise<Incident | undefined>,
-  justFound: (intent: ActIntent) => Promise<Finding | undefined>,
+  justFound: (intent: ActIntent) => Promise<LossEvidence | undefined>,
 ): Guard {
   return {
     name: "lost",

@@ -12,8 +12,8 @@ import {
   type RuntimeContext,
 } from "#events";
 import type { Ports } from "../define.ts";
-import { causeCodeOf, judgeFault, needsRepair } from "../rules/gpu-verdict.ts";
-import { xidSource } from "../rules/xids.ts";
+import { causeCodeOf, judgeFault, needsRepair } from "../gpus/rules/gpu-verdict.ts";
+import { xidSource } from "../gpus/rules/xids.ts";
 
 const iso = (ms: number) => new Date(ms).toISOString();
 

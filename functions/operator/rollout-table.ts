@@ -1,6 +1,6 @@
 import type { RolloutRow, RolloutTable } from "#adapters/operator/port.ts";
 import { humanDuration } from "#events";
-import { limitOf, otherPools, type Planned, type RolloutPlan, type Subject } from "../rules/rollout-plan.ts";
+import { limitOf, otherPools, type Planned, type RolloutPlan, type Subject } from "../upgrade/rules/rollout-plan.ts";
 
 /** What is known of a machine whose turn has come. */
 export interface Turn extends Pick<RolloutRow, "state" | "note" | "run"> {

@@ -2,7 +2,7 @@ import type { OperatorApi, PlannedRun, Queued, RolloutTable } from "#adapters/op
 import { type Entry, isObject, milliseconds, type RunSummary, type Runs, type RuntimeContext } from "#events";
 import type { Ports } from "../define.ts";
 import type { Ended } from "../fleet/child-runs.ts";
-import { type Planned, type RolloutPlan, rolloutSteps, type Subject, subjects } from "../rules/rollout-plan.ts";
+import { type Planned, type RolloutPlan, rolloutSteps, type Subject, subjects } from "../upgrade/rules/rollout-plan.ts";
 import { type Course, type Turn, tableOf } from "./rollout-table.ts";
 
 interface Sources {

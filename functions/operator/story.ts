@@ -14,7 +14,7 @@ import {
   type RuntimeContext,
   runOfSource,
 } from "#events";
-import { subjects } from "../rules/rollout-plan.ts";
+import { subjects } from "../upgrade/rules/rollout-plan.ts";
 
 type Phrases = readonly [doing: string, done: string, notDone: string];
 

@@ -140,14 +140,14 @@ async function runsAbout(name: string, holder: Claim | undefined, { runtime, run
   );
 }
 
-type Found = Omit<Why, "answer">;
+type WhyFacts = Omit<Why, "answer">;
 
 function foreignCordon(node: NodeView | undefined, site: string): string | undefined {
   if (node?.ready !== "true" || !node.unschedulable || cordonedByUs(node, site) !== undefined) return undefined;
   return `Someone else has cordoned its Node, so it takes no new pods. To undo that: ${commandText(program("kubectl", "uncordon", node.name))}`;
 }
 
-function answerTo(found: Found, status: MachineStatus, cordon: string | undefined): string {
+function answerTo(found: WhyFacts, status: MachineStatus, cordon: string | undefined): string {
   const [waiting] = found.attention;
   if (waiting) {
     // Leaves out `lightsout why`, which the reader has just typed.
@@ -163,7 +163,7 @@ function answerTo(found: Found, status: MachineStatus, cordon: string | undefine
   return wordFor(status, answers)?.(found) ?? sickness(status) ?? blockedRecovery(found) ?? cordon ?? lastNews(found);
 }
 
-const blockedRecovery = ({ incident, readiness }: Found): string | undefined =>
+const blockedRecovery = ({ incident, readiness }: WhyFacts): string | undefined =>
   readiness?.state === "blocked" && isFault(readiness) && incident?.state !== "open"
     ? `It cannot be recovered if it hangs: ${readiness.reason}`
     : undefined;
@@ -174,16 +174,16 @@ function sickness({ diagnosis, states }: MachineStatus): string | undefined {
   return `It does not serve: ${causeText(diagnosis)}. ${diagnosis.lasting ? `Next: ${nextText(diagnosis.next)}` : "That may still pass"}`;
 }
 
-const asleep = ({ ledger, machine, timedWakes: [next] = [] }: Found): string =>
+const asleep = ({ ledger, machine, timedWakes: [next] = [] }: WhyFacts): string =>
   `It sleeps (${personText(ledger.by)}: ${ledger.why}). ${next ? `It ${next}. ` : ""}To wake it now: lightsout wake ${machine}`;
 
-const meantOff = ({ ledger: { by = "somebody", why = "no reason given", shed }, machine }: Found): string =>
+const meantOff = ({ ledger: { by = "somebody", why = "no reason given", shed }, machine }: WhyFacts): string =>
   shed
     ? `It was shut down during a power failure (${why}). Lightsout starts it again when mains is stable and the battery has recharged`
     : `It is meant to be off (${personText(by)}: ${why}). It stays off until somebody runs: lightsout power on ${machine}`;
 
 /** The states that explain why Lightsout leaves a machine as it is. */
-const answers: Words<(found: Found) => string | undefined> = {
+const answers: Words<(found: WhyFacts) => string | undefined> = {
   quarantined: ({ ledger, machine }) => `It is quarantined: ${ledger.quarantine?.reason}. When it is safe: lightsout release ${machine}`,
   held: ({ holds }) => `It is on hold: ${holds.join("; ") || "its Node was last seen with the annotation lightsout.dev/hold"}`,
   lost: ({ incident, machine }) =>
@@ -195,7 +195,7 @@ const answers: Words<(found: Found) => string | undefined> = {
   "out-of-service": meantOff,
 };
 
-function lastNews({ incident, left, now, runs, trust }: Found): string {
+function lastNews({ incident, left, now, runs, trust }: WhyFacts): string {
   const [latest] = runs;
   if (left.length > 0) return `An earlier run left this on it: ${left.join("; ")}`;
   if (trust === "observe") return "Its trust is observe: Lightsout shows what it would do, but does nothing";

@@ -9,7 +9,7 @@ export type ProbePorts = Pick<Ports, "inventory" | "power" | "cluster" | "os">;
  * `lost`: nothing answers. `returned`: the Node is Ready. `alive`: something still answers. `silent`: nothing answers, not even the BMC, so
  * the machine cannot be fenced.
  */
-export type Finding = {
+export type LossEvidence = {
   readonly is: "lost" | "returned" | "alive" | "silent";
   readonly why: string;
   /** It is lost, but refuses connections, so its operating system may still hear the power button. */
@@ -23,7 +23,7 @@ export type Finding = {
  *
  * @param seenToGo whether Lightsout saw the machine disappear: then it still counts as lost if somebody deletes its Node
  */
-export async function confirmLost(machine: string, ports: ProbePorts, signal?: AbortSignal, seenToGo = false): Promise<Finding> {
+export async function confirmLost(machine: string, ports: ProbePorts, signal?: AbortSignal, seenToGo = false): Promise<LossEvidence> {
   const node = await ports.cluster.node(machine, signal);
   const reported = findingOfNode(node, seenToGo);
   if (reported) return reported;
@@ -49,7 +49,7 @@ export async function confirmLost(machine: string, ports: ProbePorts, signal?: A
 }
 
 /** What a machine's Node alone shows; `undefined` if the machine may be lost. */
-export function findingOfNode(node: NodeView | undefined, seenToGo: boolean): Finding | undefined {
+export function findingOfNode(node: NodeView | undefined, seenToGo: boolean): LossEvidence | undefined {
   if (node?.ready === "true") return { is: "returned", why: `Node ${node.name} is Ready` };
   if (node?.ready === "false")
     return { is: "alive", why: `Node ${node.name} reports itself not ready (${node.readyReason ?? "no reason"}): sick, not lost` };

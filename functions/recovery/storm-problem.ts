@@ -1,5 +1,5 @@
 import { healthKey, lightsout, type Problem, type RuntimeContext, type Storm } from "#events";
-import type { HealthRecord } from "../rules/diagnosis-facts.ts";
+import type { HealthRecord } from "../diagnosis/rules/diagnosis-facts.ts";
 import { fleet, inCommon, type Outage, type StormLimits } from "../rules/storms.ts";
 
 /** Describes a storm, with what its machines have in common. Machines whose Talos still answers have lost neither power nor network. */

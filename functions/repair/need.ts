@@ -16,7 +16,7 @@ import type { Ports } from "../define.ts";
 import { trustNow } from "../fleet/restrictions.ts";
 
 /** A run that a machine needs. */
-export interface Need {
+export interface DueRepair {
   readonly event: EventDefinition;
   /** The event with which a person orders the same. */
   readonly order?: EventDefinition;
@@ -32,7 +32,7 @@ export interface Need {
   /** When Lightsout first saw the machine's present boot. */
   readonly bootAt?: number | undefined;
   /** What the machine needs while this run may not begin. */
-  readonly otherwise?: Need | undefined;
+  readonly otherwise?: DueRepair | undefined;
 }
 
 const minuteMs = 60_000;
@@ -42,7 +42,7 @@ const dayMs = 24 * 60 * minuteMs;
  * Publishes the event of a need, unless a repair works on the machine, a person has said no, a run has given up, or the last has only just
  * ended. Returns whether it did.
  */
-export async function begin(need: Need, runtime: RuntimeContext, { inventory }: Pick<Ports, "inventory">): Promise<boolean> {
+export async function publishIfDue(need: DueRepair, runtime: RuntimeContext, { inventory }: Pick<Ports, "inventory">): Promise<boolean> {
   const { bootAt = 0, data, event, isFault, isFulfilled, order, since, source } = need;
   const { bus, clock, settings, site, store } = runtime;
   const { machine } = data;

@@ -11,7 +11,7 @@ import {
   readJournal,
   switchesOff,
 } from "#events";
-import { type Attempt, attemptsFor, type RepairRecord, repairKey } from "../rules/repair.ts";
+import { type Attempt, attemptsFor, type RepairRecord, repairKey } from "./rules/repair.ts";
 
 /** What the store keeps for the repairs of sick machines. Each change may be repeated. */
 export interface Repairs {

@@ -16,9 +16,9 @@ import {
   servingRequested,
   waitsFor,
 } from "#events";
+import { decidedIn } from "../repair/rules/repair.ts";
 import { incidentOf, isCorrection, isPlanned, obeysQuietHours } from "./acts.ts";
 import { foundOff, installerStep, isInTrial } from "./journals.ts";
-import { decidedIn } from "./repair.ts";
 
 /**
  * These functions only change what the cluster stores about a machine. Runs that work on the machine itself may take it over from them at

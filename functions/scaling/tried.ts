@@ -2,8 +2,8 @@ import type { Load, PendingPod, Pod, Room, Scheduling, Shape, Template } from "#
 import { canonical, isSameJson, stableId } from "#events";
 import { type Fleet, type Member, takesPods } from "../fleet/fleet.ts";
 import { type Demand, isAboutAsMuch, type Tried } from "../fleet/records.ts";
-import { nodeName, whyNot } from "../rules/fit.ts";
-import { whyNotBeside } from "../rules/neighbours.ts";
+import { nodeName, whyNot } from "./rules/fit.ts";
+import { whyNotBeside } from "./rules/neighbours.ts";
 
 /** A person is told when so many kinds of machine have not helped a workload. */
 const maxTried = 3;

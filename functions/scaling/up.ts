@@ -4,8 +4,8 @@ import { humanDuration, milliseconds } from "#events";
 import { type Fleet, isAwake, isSwitchedOn, type Member, neverSleeps, takesPods, waitsForPerson, whyNotWoken } from "../fleet/fleet.ts";
 import type { ScalingSources } from "../fleet/read-fleet.ts";
 import { airingCause, isAlike, minimumCause, openRequests } from "../fleet/records.ts";
-import { byCost, type Host, type Placement, type Placing, place, type Sleeper } from "../rules/placement.ts";
 import { createWattsBudget, peakWatts } from "../rules/watts.ts";
+import { byCost, type Host, type Placement, type Placing, place, type Sleeper } from "./rules/placement.ts";
 import { keepingOff, withoutTried } from "./tried.ts";
 
 export type Wake = { readonly machine: string; readonly causes: readonly string[]; readonly why: string };

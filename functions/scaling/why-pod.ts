@@ -2,10 +2,10 @@ import type { WhyPod } from "#adapters/operator/port.ts";
 import type { Load, PendingPod } from "#adapters/scheduling/port.ts";
 import { humanDuration, listed, type RunSummary, shellWord } from "#events";
 import { type Fleet, isAwake, type Member, otherScaler, waitsForPerson, whyNotWoken } from "../fleet/fleet.ts";
-import { whyNot } from "../rules/fit.ts";
-import { whyNotBeside } from "../rules/neighbours.ts";
-import { whyNotOthers } from "../rules/placement.ts";
 import { arrivalText, readyAt } from "./arrival.ts";
+import { whyNot } from "./rules/fit.ts";
+import { whyNotBeside } from "./rules/neighbours.ts";
+import { whyNotOthers } from "./rules/placement.ts";
 import { triedLike } from "./tried.ts";
 import { asSleeper, heldCauses, type Plan } from "./up.ts";
 

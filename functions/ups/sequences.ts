@@ -12,9 +12,9 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 import { bootTimeout } from "../probes/lost.ts";
-import { batteryReason, dueSince, type UpsSeen } from "../rules/battery.ts";
 import { stagesOf } from "../rules/stages.ts";
 import { createOrders, endedAs, hasEnded, isFrozen, type Order, obstacle, type Stuck, stuckOf } from "./orders.ts";
+import { batteryReason, dueSince, type UpsSeen } from "./rules/battery.ts";
 
 /** What is known in one round of the watcher. */
 export interface Round {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { createSerialsOf } from "#config/wire/serials.ts";
 import { powerKey } from "#events";
-import { mustBe } from "#functions/fragments/disks.ts";
+import { mustBe } from "#functions/install/steps/disks.ts";
 import { createRig } from "#test/adapters/os/talos/rig.ts";
 
 const machine = { name: "m1", serial: "BOARD", bmc: {} };

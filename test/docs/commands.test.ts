@@ -46,7 +46,7 @@ const checked: Record<string, string[]> = {
   "config/serve/heap.ts": ["factor"],
   "events/runtime/run/interrupt.ts": ["name.key"],
   "functions/etcd-bootstrap.ts": ["other"],
-  "functions/fragments/component.ts": ["component"],
+  "functions/upgrade/steps/component.ts": ["component"],
   "functions/fragments/talos-role.ts": ["role"],
   "functions/guards/quorum.ts": ["holder", "command"],
 };

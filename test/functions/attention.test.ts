@@ -2,7 +2,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { powerController } from "#adapters/power/watcher.ts";
 import { type AttentionEntry, createMemoryStore, createWorker, keepAttention, type NewEntry, runController } from "#events";
 import { createFakeTime } from "#events/testing/mod.ts";
-import { findInCluster } from "#functions/recovery/attention.ts";
+import { findInCluster } from "#functions/recovery/problems.ts";
 import { lost, rack, startRig } from "./rig.ts";
 
 const minutes = 60_000;

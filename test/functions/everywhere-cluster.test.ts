@@ -3,7 +3,7 @@ import etcdBootstrap from "#functions/etcd-bootstrap.ts";
 import etcdRestore from "#functions/etcd-restore.ts";
 import etcdSnapshot from "#functions/etcd-snapshot.ts";
 import install from "#functions/install.ts";
-import { controlPlane, gentle, losing, type Story, tellInstalled } from "./everywhere-install.ts";
+import { controlPlane, gentle, losing, type Story, tellInstalled } from "./install/everywhere-install.ts";
 
 const installed: Story = {
   spec: install,

@@ -5,7 +5,7 @@ import cycles from "#functions/power-cycle.ts";
 import switchesOff from "#functions/power-off.ts";
 import switchesOn from "#functions/power-on.ts";
 import rebuild from "#functions/rebuild.ts";
-import { findInCluster } from "#functions/recovery/attention.ts";
+import { findInCluster } from "#functions/recovery/problems.ts";
 import upgrade from "#functions/upgrade.ts";
 import { cluster, inService, story } from "./clusters.ts";
 import { lastOf, lost, type Rig, rack, startRig } from "./rig.ts";

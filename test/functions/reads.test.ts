@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from "vitest";
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { createMemoryStore, createStorms, type EventStore, powerKey, recordsIn, runController } from "#events";
-import { followLosses } from "#functions/guards/repeat.ts";
+import { followLosses } from "#functions/guards/suspect-workload.ts";
 import { readLosses } from "#functions/operator/losses.ts";
 import { readCutOff, readStorms } from "#functions/recovery/outage.ts";
 import { stormsController } from "#functions/recovery/storms.ts";

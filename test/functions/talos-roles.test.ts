@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import etcdRestore from "#functions/etcd-restore.ts";
-import { startEtcd } from "#functions/fragments/start-etcd.ts";
+import { startEtcd } from "#functions/install/steps/start-etcd.ts";
 import repair from "#functions/repair.ts";
 import type { FakeWorld } from "#functions/testing/mod.ts";
 import { createRig } from "#test/adapters/os/talos/rig.ts";

@@ -1,5 +1,5 @@
 import { type Entry, isObject } from "#events";
-import { patienceFor } from "#functions/rules/patience.ts";
+import { patienceFor } from "#functions/recovery/rules/patience.ts";
 
 /** What the benchmark has seen. Times are in milliseconds of one wall clock. */
 export interface Measured {

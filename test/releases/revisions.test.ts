@@ -46,7 +46,7 @@ describe("a fingerprint", { timeout: 60_000 }, () => {
       ["config-apply", "etcd-snapshot", "rebuild", "upgrade"],
     ],
     ["a function that another calls", "functions/node-lost.ts", '"collect evidence"', '"collect"', ["node-lost", "recover"]],
-    ["a constant", "functions/fragments/cluster-plan.ts", '"make the cluster"', '"create it"', ["bootstrap", "install"]],
+    ["a constant", "functions/install/steps/cluster-plan.ts", '"make the cluster"', '"create it"', ["bootstrap", "install"]],
   ])("changes with %s", (_, file, from, to, changed) => {
     expect(changedBy(file, from, to)).toEqual(changed);
   });

@@ -23,7 +23,7 @@ import { createOperatorApi } from "#functions/operator/operator.ts";
 import { createIncarnation, type FakeTime, type Incarnation } from "#functions/testing/mod.ts";
 import { withChecks } from "./proof.ts";
 // Loaded now, because fake time would run on while a process loads it.
-import "#functions/ups/watcher.ts";
+import "#functions/ups/controller.ts";
 import { alertmanager } from "./alerts.ts";
 import { gpuFaultsYaml, nvsentinelYaml } from "./gpus.ts";
 import { fed, mainsYaml } from "./outlets.ts";

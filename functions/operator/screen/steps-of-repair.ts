@@ -1,7 +1,7 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { StepToCome } from "#adapters/operator/port.ts";
 import { type Entry, hasActed, type RepairLevel, repairDue, repairLevels } from "#events";
-import { allowsRepair, decidedIn, meansOf } from "../../rules/repair.ts";
+import { allowsRepair, decidedIn, meansOf } from "../../repair/rules/repair.ts";
 import { checksDue, checksToCome } from "./steps-of-checks.ts";
 
 /** A repair tries the level that its diagnosis needs, and stronger ones only until one helps. */

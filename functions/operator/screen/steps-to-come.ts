@@ -16,10 +16,10 @@ import {
 import type { Ports } from "../../define.ts";
 import type { Member } from "../../fleet/fleet.ts";
 import { isIndispensable } from "../../probes/etcd-picture.ts";
+import { allowsRepair } from "../../repair/rules/repair.ts";
 import { cutQuestion, hungPrefix, isOfWake, sawReady, snapshotStep, storeStep, wentOff } from "../../rules/journals.ts";
 import { allowedLevels, hasBmcThatCuts, type RestartLevel, restartLevels } from "../../rules/ladder.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../../rules/mains.ts";
-import { allowsRepair } from "../../rules/repair.ts";
 import { wakesOnly } from "../../rules/ways.ts";
 import { fieldsOf, probeIn } from "./question.ts";
 import { checksDue, checksToCome } from "./steps-of-checks.ts";

@@ -3,7 +3,7 @@ import { type Lamp, type MachineStatus, type Tile, type Words, wordFor } from "#
 import { personText, powerFailureText } from "#events";
 import type { Member } from "../../fleet/fleet.ts";
 import { expectedGpus, gpuFaultOf, hasGpuDevices, type MachineFacts, missingGpus, statusOf } from "../../fleet/status.ts";
-import { judgeFault } from "../../rules/gpu-verdict.ts";
+import { judgeFault } from "../../gpus/rules/gpu-verdict.ts";
 import { drawOf } from "../capacity.ts";
 import type { VersionsOf } from "../machine-versions.ts";
 

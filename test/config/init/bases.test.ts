@@ -8,7 +8,7 @@ import { saveBases } from "#config/init/cluster/bases.ts";
 import { parseConfig } from "#config/load.ts";
 import { compose } from "#config/wire/compose.ts";
 import { scaledClock, systemClock } from "#events";
-import { readChange } from "#functions/fragments/config-change.ts";
+import { readChange } from "#functions/upgrade/steps/config-change.ts";
 import { createRig } from "#test/adapters/cli/rig.ts";
 import { generated } from "#test/lab/generated-config.ts";
 import { createHost } from "#test/lab/host.ts";

@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { gpuFaultsDismissed, isHealthKey, runController } from "#events";
-import { diagnosisController } from "#functions/diagnosis/watcher.ts";
+import { diagnosisController } from "#functions/diagnosis/controller.ts";
 import gpuDismiss from "#functions/gpu-dismiss.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import { startSite } from "./site.ts";

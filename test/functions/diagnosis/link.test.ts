@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { losesLink, withSilence } from "#functions/rules/diagnosis-history.ts";
+import { losesLink, withSilence } from "#functions/diagnosis/rules/diagnosis-history.ts";
 import { untouched } from "../rig.ts";
 import { startSite } from "./site.ts";
 

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { isBuiltin, loadFunctions } from "#config/wire/functions.ts";
 import { type Entry, type FunctionSpec, rebootLabelled, runOfSource } from "#events";
-import { digestOf, readChange } from "#functions/fragments/config-change.ts";
 import { actWords, stepsToCome } from "#functions/operator/screen/steps-to-come.ts";
 import { hungPrefix, isOfWake, sawReady, snapshotStep } from "#functions/rules/journals.ts";
 import type { Cure, FakeMachineOptions, SicknessKind } from "#functions/testing/mod.ts";
+import { digestOf, readChange } from "#functions/upgrade/steps/config-change.ts";
 import { database, load } from "../checks.ts";
 import { type Rig, seenToGo, startRig } from "../rig.ts";
 import { minutes, scaleOf } from "../scaling/site.ts";

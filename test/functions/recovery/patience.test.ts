@@ -4,7 +4,7 @@ import drill from "#functions/drill.ts";
 import nodeLost from "#functions/node-lost.ts";
 import { explainMachine } from "#functions/operator/why.ts";
 import powerCycle from "#functions/power-cycle.ts";
-import { learnPatience } from "#functions/rules/patience.ts";
+import { learnPatience } from "#functions/recovery/rules/patience.ts";
 import { rack, startRig, untouched } from "../rig.ts";
 
 const name = "gpu-02";

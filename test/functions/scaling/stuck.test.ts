@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { createScaleRecords } from "#functions/fleet/records.ts";
+import { scalingController } from "#functions/scaling/controller.ts";
 import { createPlanner } from "#functions/scaling/planner.ts";
-import { scalingController } from "#functions/scaling/scaler.ts";
 import { planWakes } from "#functions/scaling/up.ts";
 import { podsOf, shapeOf } from "../shapes.ts";
 import { alike, minutes, startAsleep, startSite } from "./site.ts";

@@ -8,9 +8,9 @@ import { createShed } from "#functions/fleet/shed.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import powerOff from "#functions/power-off.ts";
 import powerOn from "#functions/power-on.ts";
-import { fedBy, type UpsPolicy } from "#functions/rules/battery.ts";
 import { precedence } from "#functions/rules/precedence.ts";
 import { createFakeTime, createFakeUps, createFakeWorld, type FakeMachineOptions } from "#functions/testing/mod.ts";
+import { fedBy, type UpsPolicy } from "#functions/ups/rules/battery.ts";
 import { only, startControllers } from "../controllers.ts";
 import { guardsOf } from "../rig.ts";
 

@@ -4,8 +4,8 @@ import batteryBack from "#functions/battery-back.ts";
 import batteryOff from "#functions/battery-off.ts";
 import { createShed } from "#functions/fleet/shed.ts";
 import { upsKey } from "#functions/fleet/supplies.ts";
-import { nextSeen } from "#functions/rules/battery.ts";
 import { crashEverywhere, createFakeUps, createFakeWorld, type FakeClock, type Scenario } from "#functions/testing/mod.ts";
+import { nextSeen } from "#functions/ups/rules/battery.ts";
 import { guardsOf } from "../rig.ts";
 import { policy } from "./closet.ts";
 

@@ -1,0 +1,126 @@
+import type { Cluster, NodeView, Picture } from "#adapters/cluster/port.ts";
+import { type Controller, type ControllerContext, createPause, isHealthKey, type Round, type RuntimeContext, type Stop } from "#events";
+import type { Ports } from "../define.ts";
+import { waitsForPerson } from "../fleet/fleet.ts";
+import { readFacts } from "../fleet/read-facts.ts";
+import { type MachineFacts, shouldServe, symptomsOf } from "../fleet/status.ts";
+import { nodesSeen } from "../operator/fleet-view.ts";
+import { createExaminations, type ExaminationOptions } from "./examinations.ts";
+import { createNotes, isAttended, twinFinder } from "./notes.ts";
+import { type HealthRecord, isDown } from "./rules/diagnosis-facts.ts";
+import { whileAsleep, withBoot, withGpus, withoutTrouble, withService, withSilence } from "./rules/diagnosis-history.ts";
+
+/** How soon the fleet is looked at after a Node has changed, while a machine does not serve, and otherwise. */
+const paceMs = { changed: 5000, troubled: 15_000, quiet: 120_000 };
+/** Between two looks that are further apart, outages may have been missed. */
+const breakMs = 5 * 60_000;
+/** How many records are written at the same time. */
+const atOnce = 16;
+/** A look at so many machines takes long enough to keep timers and sockets waiting. */
+const largeFleet = 1000;
+
+interface Options extends Partial<Pick<ExaminationOptions, "withLowPriority">> {
+  /** Default: a watch of its own. */
+  readonly cluster?: Pick<Cluster, "watch">;
+  readonly slowerBy?: number;
+}
+
+/**
+ * Notes when machines stop serving, restart or lose GPUs, and asks Talos and the BMC about those that do not serve. Diagnoses are derived
+ * from these notes. Only the leader does this, and it finds its work in the fleet picture. A simulation looks `slowerBy` times as seldom.
+ */
+export function diagnosisController(
+  runtime: RuntimeContext,
+  ports: Ports,
+  { cluster = ports.cluster, slowerBy = 1, withLowPriority = (work) => work() }: Options = {},
+): Controller {
+  const { clock, picture } = runtime;
+  const notes = createNotes(runtime);
+  let examinations: ReturnType<typeof createExaminations> | undefined;
+  /** The machines that served or were Ready at the last look. Only they can have an outage. */
+  const served = new Set<string>();
+  const looks = new Map<string, NodeView>();
+  const watched = { since: 0, until: Number.NEGATIVE_INFINITY };
+
+  const note = async (facts: MachineFacts, twin: string | undefined) => {
+    const { machine, node, now, run } = facts;
+    const hasServed = served.delete(machine.name);
+    if (facts.entry.asleep) return await notes.change(facts, (record) => whileAsleep(record, facts.repairs));
+    if (!shouldServe(facts)) return await notes.change(facts, withoutTrouble);
+    const symptoms = symptomsOf(facts);
+    const bootId = node?.bootID;
+    const isNewBoot = bootId && !notes.of(facts).boots?.ids.includes(bootId);
+    const isUnaskedBoot = isNewBoot ? await notes.isUnasked(facts, bootId) : false;
+    const isRunning = run !== undefined && run.guard === undefined && !waitsForPerson(run);
+    // Every silence starts a recovery, which at first only waits.
+    const isAtWork = isRunning && hasServed && isDown(symptoms) && (await notes.hasActed(run));
+    const isUnasked = hasServed && facts.cluster === "answers" && !isAttended(facts) && !isAtWork;
+    await notes.change(facts, (before) => {
+      const record = withGpus(isNewBoot ? withBoot(before, bootId, now, isUnaskedBoot) : before, symptoms);
+      return withSilence(withService(symptoms, record, { isUnasked, twin, watchedMs: watched.until - watched.since }), symptoms);
+    });
+    if (symptoms.seen.node === "ready" || !isDown(symptoms)) served.add(machine.name);
+  };
+
+  /** Returns whether a machine does not serve. */
+  const look = async ({ each }: Round): Promise<boolean> => {
+    const nodes = nodesSeen(ports.cluster);
+    if (!nodes && !ports.cluster.absent) {
+      served.clear();
+      return false;
+    }
+    const [factsOf, pause] = [await readFacts({ runtime, ports }, { nodes }), createPause()];
+    if (clock.now() - watched.until > breakMs) watched.since = clock.now();
+    watched.until = clock.now();
+    const twinOf = twinFinder(ports.cluster.seen()?.nodes ?? []);
+    const machines = ports.inventory.machines();
+    await each(machines, atOnce, async (machine) => {
+      const facts = factsOf(machine);
+      await note(facts, twinOf(facts));
+      if (machines.length >= largeFleet) await pause();
+    });
+    const records = [...(await picture.records<HealthRecord>("seen")).values()].filter(({ key }) => isHealthKey(key));
+    for (const { value } of records) if (!ports.inventory.has(value.machine)) await notes.remove(value.machine);
+    // The records that were just written.
+    if (nodes) examinations?.begin(machines.map(factsOf).filter(shouldServe));
+    return records.some(({ value }) => value.trouble?.downSince !== undefined);
+  };
+
+  let count: number | undefined;
+  const saw = ({ changed, nodes, reachable }: Picture, lookSoon: () => void) => {
+    const now = reachable ? nodes.length : undefined;
+    if (now !== count) {
+      looks.clear();
+      lookSoon();
+    }
+    count = now;
+    for (const node of changed) {
+      if (!isAlike(node, looks.get(node.name))) lookSoon();
+      looks.set(node.name, node);
+    }
+  };
+  return {
+    name: "diagnosis",
+    task: "record the health of machines",
+    runsOn: "leader",
+    isCritical: true,
+    everyMs: paceMs.quiet,
+    retryMs: slowerBy * paceMs.troubled,
+    minPauseMs: () => slowerBy * paceMs.changed,
+    watch({ signal, track, wake }: ControllerContext): Promise<Stop> {
+      examinations = createExaminations({ runtime, ports, notes, withLowPriority, onAnswers: wake, track, signal });
+      return cluster.watch((seen) => saw(seen, wake));
+    },
+    lead: () => () => served.clear(),
+    reconcile: async (round) => ((await look(round)) ? Math.min(paceMs.quiet, slowerBy * paceMs.troubled) : paceMs.quiet),
+  };
+}
+
+/** Most changes only renew a lease. What this misses is noted at the next regular look. */
+const isAlike = (node: NodeView, before: NodeView | undefined): boolean =>
+  node.ready === before?.ready &&
+  node.bootID === before.bootID &&
+  node.gpus.allocatable === before.gpus.allocatable &&
+  node.taints.length === before.taints.length &&
+  node.conditions?.length === before.conditions?.length &&
+  node.addresses[0] === before.addresses[0];

@@ -1,0 +1,90 @@
+import { causeText, type DiagnosisCode } from "#adapters/operator/port.ts";
+import { type Advice, type DiagnosedMachine, lightsout, program } from "#events";
+import { isRecovering, type MachineFacts } from "../fleet/status.ts";
+import { attemptsFor } from "../repair/rules/repair.ts";
+import { type Diagnosed, type DiagnosisSources, readDiagnosed } from "./diagnoses.ts";
+import { isBeyondRecovery } from "./rules/diagnosis.ts";
+
+/** A machine that has not served for this long is listed, whatever works on it. The list is up to three minutes behind. */
+const overdueMs = 12 * 60_000;
+/** These say no more than that a machine is down. */
+const plain: readonly DiagnosisCode[] = ["silent", "off", "no-node"];
+const classOf: Readonly<Partial<Record<DiagnosisCode, DiagnosedMachine["is"]>>> = {
+  off: "off",
+  "gpus-missing": "missing-gpus",
+  "configuration-failed": "misconfigured",
+  "etcd-unhealthy": "etcd",
+  flapping: "intermittent",
+  restarting: "intermittent",
+};
+
+const isOverdue = ({ health, now }: MachineFacts): boolean => now - (health?.trouble?.downSince ?? now) >= overdueMs;
+
+/** Returns a function that reads the diagnoses for the attention list, by machine. */
+export function findSick(sources: DiagnosisSources): () => Promise<ReadonlyMap<string, DiagnosedMachine> | undefined> {
+  return async () => {
+    const { cluster } = sources.ports;
+    // While the cluster does not answer, nothing is known to be over.
+    if (!cluster.absent && !cluster.seen()?.reachable) return undefined;
+    return new Map([...(await readDiagnosed(sources))].map(([machine, one]) => [machine, describe(one)]));
+  };
+}
+
+function describe(one: Diagnosed): DiagnosedMachine {
+  const { diagnosis, facts } = one;
+  const { code, evidence, lasting, since, subject, summary } = diagnosis;
+  const readiness = facts.node?.ready === "true" ? "ready" : "not-ready";
+  return {
+    machine: facts.machine.name,
+    kind: plain.includes(code) ? "down" : "sick",
+    subject: subject === undefined ? code : `${code}/${subject}`,
+    is: classOf[code],
+    summary,
+    cause: causeText(diagnosis),
+    evidence,
+    since,
+    advice: adviceFor(one),
+    fix: fixOf(one),
+    node: facts.node ? readiness : "absent",
+    isLasting: lasting,
+    isExamined: facts.health?.os !== undefined,
+    isOverdue: isOverdue(facts),
+    isUrgent: code === "etcd-unhealthy" || subject === "etcd",
+    isHeld: Boolean(facts.hold),
+    isQuarantined: facts.entry.quarantine !== undefined,
+    needsPerson: needsPerson(one),
+  };
+}
+
+function fixOf({ diagnosis: { next, remedy } }: Diagnosed): DiagnosedMachine["fix"] {
+  if (!remedy) return undefined;
+  if (remedy.level === "hands") return "manual";
+  return next.action ? "repair" : "repair-blocked";
+}
+
+function needsPerson({ diagnosis, facts }: Diagnosed): boolean {
+  if (facts.hold) return false;
+  // A sick machine whose run a guard holds back is not being helped.
+  const isHeldBack = facts.run?.guard !== undefined && !plain.includes(diagnosis.code);
+  const mayBeHelped = facts.run !== undefined && !isHeldBack && !(isRecovering(facts) && isBeyondRecovery(diagnosis.code));
+  return classOf[diagnosis.code] === "intermittent" || isOverdue(facts) || (diagnosis.lasting && !mayBeHelped);
+}
+
+/** The diagnosis's next step comes first. Then come the ways to restart the machine without a repair. */
+function adviceFor({ diagnosis: { cause, code, next, remedy }, facts }: Diagnosed): Advice {
+  const { address, bmc, mains, name, node } = facts.machine;
+  const why = lightsout("why", name);
+  const hands = next.hands === undefined ? {} : { hands: next.hands };
+  if (code === "configuration-failed" && facts.health?.os?.misconfiguration?.isDeclared)
+    return { ...hands, commands: [why, lightsout("config apply", name)] };
+  if (!next.action) return { ...hands, commands: [why] };
+  const wasRestarted = attemptsFor(facts.repairs, cause).some(({ level }) => level === "restart");
+  const hard = facts.node?.ready === "true" ? [] : ["--hard"];
+  const others = [
+    ...(remedy?.level === "restart" && !wasRestarted && facts.health?.os?.status
+      ? [program("talosctl", "-n", address ?? node, "service", remedy.service, "restart")]
+      : []),
+    ...(remedy && (bmc ?? mains) ? [lightsout("power cycle", name, ...hard)] : []),
+  ];
+  return { ...hands, commands: [next.action, why, ...others] };
+}

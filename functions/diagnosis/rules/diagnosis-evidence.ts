@@ -1,0 +1,95 @@
+import type { NodeCondition } from "#adapters/cluster/port.ts";
+import type { Clue } from "#adapters/operator/port.ts";
+import type { TalosService } from "#adapters/os/port.ts";
+import { cut, harmless, type PartFault } from "#events";
+import { bootErrorText, serviceText } from "../../rules/talos-health.ts";
+import { lackOfGpus, problemsOf, type Symptoms } from "./diagnosis-facts.ts";
+
+// What was observed, in words. No text holds a duration, so that it changes only with the facts.
+
+const maxLength = 300;
+
+/** One piece of evidence, with a text that is safe to print. Without a valid time, it has that of the outage. */
+export function noted(source: Clue["source"], text: string, { now, record }: Symptoms, when?: number | string): Clue {
+  const given = typeof when === "string" ? Date.parse(when) : when;
+  const at = given !== undefined && Number.isFinite(given) ? given : (record?.trouble?.downSince ?? now);
+  return { source, at: new Date(at).toISOString(), text: cut(harmless(text), maxLength) };
+}
+
+/** Why the kubelet calls its Node not Ready; empty otherwise. */
+export const kubeletSays = ({ node }: Symptoms): string => (node?.ready === "false" ? (node.readyMessage ?? node.readyReason ?? "") : "");
+
+/** The Ready condition, unless it is True. */
+export function ofReadiness(symptoms: Symptoms): Clue[] {
+  const { cluster, machine, node, record, seen } = symptoms;
+  if (cluster !== "answers" || seen.node === "ready") return [];
+  if (!node) return [noted("node", `the cluster has no Node ${machine.node}`, symptoms)];
+  if (node.ready !== "false") return [noted("node", "its kubelet does not report", symptoms, node.readySince)];
+  const [said, first] = [kubeletSays(symptoms), record?.trouble?.said?.text];
+  const isSame = first?.replace(/[\d.hms]+/g, "") === said.replace(/[\d.hms]+/g, "");
+  return [noted("node", `NotReady: ${(isSame ? first : said) || "its kubelet gives no reason"}`, symptoms, node.readySince)];
+}
+
+export const ofCondition = ({ message, reason, since, type }: NodeCondition, symptoms: Symptoms): Clue =>
+  noted("node", `${type}: ${message ?? reason ?? "True"}`, symptoms, since);
+
+export const ofService = (service: TalosService, symptoms: Symptoms): Clue => ofTalos(serviceText(service), symptoms);
+
+/** What has stopped an unfinished boot, or else the services that it waits for. */
+export function ofBoot(symptoms: Symptoms): Clue[] {
+  const { bootErrors, pending = [] } = symptoms.record?.os ?? {};
+  return (bootErrors?.map(bootErrorText) ?? pending.map(serviceText)).map((text) => ofTalos(text, symptoms));
+}
+
+export const ofTalos = (text: string, symptoms: Symptoms): Clue => noted("talos", text, symptoms, symptoms.record?.os?.at);
+
+export const ofUnmet = ({ name, reason }: { name: string; reason: string }, symptoms: Symptoms): Clue =>
+  ofTalos(`Talos waits for ${name}: ${reason}`, symptoms);
+
+export const partText = ({ kind, name, serial }: PartFault): string =>
+  [kind, name, serial && `(serial ${serial})`].filter(Boolean).join(" ");
+
+export const ofPart = (fault: PartFault, symptoms: Symptoms): Clue =>
+  noted(
+    "bmc",
+    `${partText(fault)} ${fault.health === "failed" ? "has failed" : "is degraded"}: ${fault.raw}`,
+    symptoms,
+    symptoms.record?.trouble?.bmc?.at,
+  );
+
+export function ofGpus(symptoms: Symptoms): Clue[] {
+  const lack = lackOfGpus(symptoms);
+  return lack ? [noted("node", `its Node offers ${lack.offered} of ${lack.expected} GPUs`, symptoms)] : [];
+}
+
+/** Which ports of a machine answer while its kubelet does not report. */
+function ofPorts(symptoms: Symptoms): Clue[] {
+  const { answering, at } = symptoms.record?.os ?? {};
+  if (!answering || symptoms.node?.ready === "true" || symptoms.node?.ready === "false") return [];
+  const text =
+    answering.length === 0
+      ? "neither the kubelet's port nor that of Talos answers"
+      : `it answers on the port of ${answering.join(" and ")}`;
+  return [noted("network", text, symptoms, at)];
+}
+
+/** All that is known to be wrong, whatever the cause. */
+export function allEvidence(symptoms: Symptoms): Clue[] {
+  const { os, trouble } = symptoms.record ?? {};
+  const isListed = (part: string) => os?.services?.some(({ name }) => part.startsWith(`${name} `));
+  const repeats = ({ name, reason }: { name: string; reason: string }) =>
+    name === "nodeReady" || (name === "services" && reason.split(", ").every(isListed));
+  return [
+    ...ofReadiness(symptoms),
+    ...(os?.talos === "foreign" ? [ofTalos("another machine, or Talos of another cluster, answers at its address", symptoms)] : []),
+    ...problemsOf(symptoms.node).map((condition) => ofCondition(condition, symptoms)),
+    ...ofGpus(symptoms),
+    ...(os?.services ?? []).map((service) => ofService(service, symptoms)),
+    ...(os?.status?.unmet ?? []).filter((unmet) => !repeats(unmet)).map((unmet) => ofUnmet(unmet, symptoms)),
+    ...ofBoot(symptoms),
+    ...(os?.unread ? [ofTalos(`Talos cannot be read: ${os.unread.why}`, symptoms)] : []),
+    ...ofPorts(symptoms),
+    ...(trouble?.bmc?.faults ?? []).map((fault) => ofPart(fault, symptoms)),
+    ...(trouble?.bmc?.log ?? []).map(({ at, message }) => noted("bmc", `its BMC logged: ${message}`, symptoms, at ?? trouble?.bmc?.at)),
+  ];
+}

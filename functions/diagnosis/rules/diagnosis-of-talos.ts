@@ -1,0 +1,54 @@
+import type { Clue } from "#adapters/operator/port.ts";
+import { correctionAdvice, isStarted } from "../../rules/talos-health.ts";
+import { noted, ofBoot, ofService, ofTalos } from "./diagnosis-evidence.ts";
+import { type ConfigChange, isRetryingBoot, type Symptoms } from "./diagnosis-facts.ts";
+import { hands, type Rule, talosctl } from "./diagnosis-rule.ts";
+import { isReady, serviceOf } from "./diagnosis-signs.ts";
+
+// Causes that only Talos shows. `causes` has their order.
+
+function ofChange(change: ConfigChange | undefined, symptoms: Symptoms): Clue {
+  if (!change) return noted("history", "Lightsout has no record of a configuration change", symptoms);
+  const at = new Date(change.at).toISOString();
+  const how = change.run === undefined ? `was detected at ${at}` : `was made by run ${change.run} at ${at}`;
+  return noted("history", `the last configuration change ${how}`, symptoms, change.at);
+}
+
+export const misconfigured: Rule = (symptoms) => {
+  const { machine, record } = symptoms;
+  const os = record?.os;
+  if (!os?.misconfiguration || !(isStarted(os) || isRetryingBoot(symptoms))) return undefined;
+  const { error, isDeclared, subject } = os.misconfiguration;
+  return {
+    code: "configuration-failed",
+    subject,
+    summary: `the machine configuration stops ${os.status?.stage === "running" ? `the service ${subject}` : "the boot"}`,
+    evidence: [ofTalos(error, symptoms), ofChange(os.lastChange, symptoms)],
+    remedy: hands,
+    hands: correctionAdvice(machine.name, isDeclared),
+  };
+};
+
+export const sickEtcd: Rule = (symptoms) => {
+  const { etcdFault, lastChange } = symptoms.record?.os ?? {};
+  if (etcdFault === undefined || !isReady(symptoms)) return undefined;
+  const service = serviceOf(symptoms, "etcd");
+  return {
+    code: "etcd-unhealthy",
+    summary: "the etcd member is not healthy",
+    evidence: [ofTalos(etcdFault, symptoms), ...(service ? [ofService(service, symptoms)] : []), ofChange(lastChange, symptoms)],
+    remedy: hands,
+    hands: `Find the cause in the log of etcd (${talosctl(symptoms)} logs etcd)`,
+  };
+};
+
+/** The Node is Ready and runs pods, so Lightsout does not restart the machine on a guess. */
+export const unfinishedBoot: Rule = (symptoms) =>
+  symptoms.record?.os?.status?.stage === "booting" && {
+    code: "talos-waits",
+    subject: "services",
+    summary: "the Node is Ready, but Talos is still booting",
+    evidence: [...ofBoot(symptoms), ofChange(symptoms.record.os.lastChange, symptoms)],
+    remedy: hands,
+    hands: `Fix the service that Talos waits for (${talosctl(symptoms)} services). After 70 minutes, Talos reboots without a drain`,
+  };

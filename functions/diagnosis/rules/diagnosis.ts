@@ -1,0 +1,113 @@
+import type { Clue, Diagnosis, DiagnosisCode, NextStep } from "#adapters/operator/port.ts";
+import { type Action, commandText, lightsout } from "#events";
+import { attemptsFor } from "../../repair/rules/repair.ts";
+import { causes } from "./diagnosis-causes.ts";
+import { allEvidence, noted } from "./diagnosis-evidence.ts";
+import { causeOf, isDown, type Symptoms } from "./diagnosis-facts.ts";
+import { isChronic, signsSince } from "./diagnosis-history.ts";
+import type { Rule, RuleMatch } from "./diagnosis-rule.ts";
+import { isLongDown } from "./diagnosis-signs.ts";
+import { cluesOfRepair, insteadOfRepair } from "./repair-advice.ts";
+
+/** A trouble lasts when the machine has not served for this long, counted at the earliest from its last boot and its newest sign. */
+const lastingMs = 5 * 60_000;
+const maxEvidence = 10;
+
+/** With these causes pods hang in Terminating, even if the kubelet reports. */
+const keepPods: readonly DiagnosisCode[] = ["runtime-down", "kubelet-down", "shutdown-stuck", "drive-failed"];
+
+/** With these causes the cluster has lost a machine that still answers. Its recovery only waits for it to fall silent. */
+export const isBeyondRecovery = (code: DiagnosisCode): boolean => ["kubelet-down", "not-reporting", "configuration-failed"].includes(code);
+
+/** Why a machine that should serve does not; `undefined` if it serves, or nothing can be known. Reads nothing. */
+export function diagnose(symptoms: Symptoms): Diagnosis | undefined {
+  const { cluster, machine, node, now, record, seen } = symptoms;
+  const trouble = record?.trouble;
+  if (!trouble || cluster === "silent") return undefined;
+  const [down, chronic] = [isDown(symptoms), isChronic(record, now)];
+  const finding = down || chronic ? firstCause(symptoms) : undefined;
+  if (!finding) return undefined;
+  const { code, remedy, subject, summary, earlySummary = summary } = finding;
+  const repeats = code === "flapping" || code === "restarting" || !down;
+  const downSince = trouble.downSince ?? now;
+  // The record may not have the boot yet that the Node already shows.
+  const isNewBoot = node?.bootID && record.boots && !record.boots.ids.includes(node.bootID);
+  const bootedAt = isNewBoot ? now : (trouble.bootedAt ?? 0);
+  const signs = Object.values(signsSince(trouble, symptoms));
+  const isExamined = record.os !== undefined || seen.power === "off";
+  const cause = causeOf(machine.name, trouble);
+  const lasting = repeats || (isExamined && now - Math.max(downSince, bootedAt, ...signs) >= lastingMs);
+  const state = {
+    ...(remedy && { remedy }),
+    podsCanEnd: (seen.node === "ready" || seen.node === "not-ready") && !keepPods.includes(code) && subject !== "KernelDeadlock",
+    ...(!down && { failedLastAt: new Date(Math.max(...(record.outages ?? []), ...(record.restarts ?? []))).toISOString() }),
+  };
+  const repair = {
+    machine,
+    hasTalos: symptoms.hasTalos !== false,
+    diagnosis: { ...state, code },
+    attempts: attemptsFor(symptoms.repairs, cause),
+  };
+  // Whether an attempt has helped is known only when its run has ended.
+  const isBeingTried = repair.attempts.some(({ run }) => run === symptoms.run);
+  return {
+    code,
+    ...(subject !== undefined && { subject }),
+    summary: lasting ? summary : earlySummary,
+    cause,
+    causeSince: new Date(trouble.since).toISOString(),
+    since: new Date(repeats ? trouble.since : downSince).toISOString(),
+    lasting,
+    evidence: distinct([...finding.evidence, ...allEvidence(symptoms), ...cluesOfRepair(repair.attempts)]).slice(0, maxEvidence),
+    next: (isBeingTried ? undefined : insteadOfRepair(repair, finding.hands)) ?? nextStep(finding, symptoms),
+    ...state,
+  };
+}
+
+function firstCause(symptoms: Symptoms, rules: readonly Rule[] = causes): RuleMatch | undefined {
+  for (const [at, rule] of rules.entries()) {
+    const finding = rule(symptoms);
+    if (finding) return finding.code === "restarting" ? withNextCause(finding, symptoms, rules.slice(at + 1)) : finding;
+  }
+  return undefined;
+}
+
+/** Restarts do not explain why a machine never serves between them. */
+function withNextCause(finding: RuleMatch, symptoms: Symptoms, rules: readonly Rule[]): RuleMatch {
+  const next = isLongDown(symptoms) ? firstCause(symptoms, rules) : undefined;
+  if (!next || next.code === "silent") return finding;
+  const [clue] = next.evidence;
+  const text = `between its restarts, ${next.summary}${clue ? `: ${clue.text}` : ""}`;
+  return { ...finding, evidence: [noted(clue?.source ?? "history", text, symptoms), ...finding.evidence] };
+}
+
+const distinct = (all: readonly Clue[]): Clue[] => all.filter((one, at) => all.findIndex(({ text }) => text === one.text) === at);
+
+function nextStep(finding: RuleMatch, symptoms: Symptoms): NextStep {
+  const { barred, isRecovering, machine, run } = symptoms;
+  const command = orderFor(finding, symptoms);
+  if (command === undefined) return { hands: finding.hands };
+  if (barred) return { hands: `${unbar[barred](machine.name)}, and then order ${commandText(command)}` };
+  // Only a hard power cycle takes a machine from a run that has taken it down.
+  const isUnderWay = run !== undefined && finding.code !== "shutdown-stuck" && !(isRecovering && isBeyondRecovery(finding.code));
+  const action = isUnderWay ? lightsout("show", run) : command;
+  return { command: commandText(action), action };
+}
+
+const unbar: Readonly<Record<NonNullable<Symptoms["barred"]>, (machine: string) => string>> = {
+  quarantined: (machine) => `It is quarantined. When it is safe, release it (lightsout release ${machine})`,
+  held: () => "It is on hold. When the work on it is done, end the hold",
+  frozen: () => "Everything is frozen. When it is safe, end that (lightsout unfreeze)",
+  observed: (machine) => `Lightsout only observes it. See to it yourself, or raise its trust (lightsout trust ${machine} ask)`,
+};
+
+/** The order that can bring the machine back. */
+function orderFor({ code, remedy }: RuleMatch, { isLost, machine: { bmc, mains, name }, record }: Symptoms): Action | undefined {
+  const isSwitched = (bmc ?? mains) !== undefined;
+  const canBeCut = mains !== undefined || (isSwitched && bmc?.can?.includes("off") !== false);
+  if (code === "off") return isSwitched ? lightsout("power on", name) : undefined;
+  if (code === "silent") return isLost && canBeCut ? lightsout("recover", name) : undefined;
+  if (code === "shutdown-stuck") return canBeCut ? lightsout("power cycle", name, "--hard") : undefined;
+  const isReached = canBeCut || record?.os?.talos === "ours";
+  return remedy && remedy.level !== "hands" && isReached ? lightsout("repair", name) : undefined;
+}

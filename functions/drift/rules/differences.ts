@@ -1,0 +1,64 @@
+import type { NodeView } from "#adapters/cluster/port.ts";
+import type { Declared } from "#adapters/machineconfig/port.ts";
+import type { Build } from "#adapters/os/port.ts";
+import { isOlder } from "#events";
+import { planSystem } from "../../rules/system-target.ts";
+import { inLabels, inTaints } from "./node-drift.ts";
+
+/** One way in which a machine differs from what is declared. `ahead`: it runs a newer version, which no upgrade changes. */
+export interface Difference {
+  readonly of: "talos" | "talos-ahead" | "image" | "kubernetes" | "kubernetes-ahead" | Reported["of"];
+  readonly declared: string;
+  readonly running: string;
+}
+
+/** A difference that only a comparison with the machine itself finds. */
+interface Reported {
+  readonly of: "version" | "schematic" | "extensions" | "configuration" | "labels" | "taints" | "boot-order" | "kubernetes";
+  readonly declared: string;
+  readonly running: string;
+  readonly onlyVersions?: boolean | undefined;
+}
+
+/** What was last seen of a machine. */
+export interface LastSeen {
+  readonly talos: string | undefined;
+  readonly kubernetes: string | undefined;
+  readonly build: Build | undefined;
+  readonly node: NodeView | undefined;
+  readonly reported: readonly Reported[];
+}
+
+/** How a machine differs, without what follows from another of its differences. What was never seen does not differ. */
+export function differencesOf(declared: Declared, seen: LastSeen): Difference[] {
+  const system = inVersion("talos", declared.version, seen.talos) ?? inImage(declared, seen.build);
+  const versions = [system, inVersion("kubernetes", declared.kubernetes, seen.kubernetes)].filter((one) => one !== undefined);
+  const stillTrue = (one: Reported): Difference[] => {
+    const { of } = one;
+    if (of === "labels" || of === "taints") {
+      const now = seen.node && (of === "labels" ? inLabels : inTaints)(declared, seen.node);
+      return now ? [{ of, ...now }] : [];
+    }
+    // The configuration names the versions too. An upgrade leaves the old installer in it, which a running machine does not use.
+    if (of === "configuration") return versions.length === 0 && !one.onlyVersions ? [one] : [];
+    return of === "boot-order" || (of === "extensions" && !system) ? [one] : [];
+  };
+  return [...versions, ...seen.reported.flatMap(stillTrue)];
+}
+
+function inVersion(of: "talos" | "kubernetes", declared: string | undefined, running: string | undefined): Difference | undefined {
+  if (declared === undefined || running === undefined || declared === running) return undefined;
+  if (isOlder(running, declared)) return { of, declared, running };
+  return isOlder(declared, running) ? { of: `${of}-ahead`, declared, running } : undefined;
+}
+
+function inImage(declared: Declared, build: Build | undefined): Difference | undefined {
+  if (!build) return undefined;
+  const { isOtherPlatform, refusal, target } = planSystem(build, declared);
+  if (refusal) return undefined;
+  if (target.schematic !== build.schematic)
+    return { of: "image", declared: schematicText(target.schematic), running: schematicText(build.schematic) };
+  return isOtherPlatform && { of: "image", declared: `the platform ${target.platform}`, running: `the platform ${build.platform}` };
+}
+
+const schematicText = (id: string | null): string => (id === null ? "an image without a schematic" : `the schematic ${id.slice(0, 12)}`);

@@ -1,0 +1,45 @@
+import type { PodView } from "#adapters/cluster/port.ts";
+import type { Act, Step } from "#events";
+import type { Ports } from "../../define.ts";
+import { evictsMore } from "../../rules/journals.ts";
+import { inTaints } from "../rules/node-drift.ts";
+
+type Reading = Pick<Ports, "cluster" | "configs">;
+
+/** The NoExecute taints and the pods that a person was shown; `null` if nobody had to be asked. */
+type Agreed = { readonly missing: string; readonly pods: readonly string[] } | null;
+
+/** A taint with NoExecute stops every pod that does not tolerate it, so a person decides about it. */
+export async function agreeToEvict(machine: string, again: string, step: Step, ports: Reading): Promise<Agreed> {
+  const found = await step.read(`see which pods a taint would stop${again}`, async (signal) => {
+    const now = await evictionOn(machine, ports, signal);
+    return now && { missing: now.missing, pods: now.pods.map(nameOf) };
+  });
+  if (!found) return null;
+  const { missing, pods } = found;
+  const ask = `Set the taint ${missing} on ${machine}? It stops every pod that does not tolerate it. Pods on it: ${pods.join(", ") || "none"}`;
+  await step.approve(`stop pods by a taint${again}`, { ask, plan: { machine, ...found }, within: "24h" });
+  return found;
+}
+
+/** Ends a repair with `evictsMore` if it would set other NoExecute taints than were shown, or stop a new pod that cannot be replaced. */
+export const unlessItEvictsMore = (repair: Act, agreed: Agreed, ports: Reading): Act => ({
+  ...repair,
+  async before(signal) {
+    const now = await evictionOn(repair.machine, ports, signal);
+    const mayStop = (pod: PodView) => !pod.irreplaceable || agreed?.pods.includes(nameOf(pod));
+    const isAgreed = !now || (now.missing === agreed?.missing && now.pods.every(mayStop));
+    return isAgreed ? repair.observe(signal) : { is: "done", seen: evictsMore };
+  },
+});
+
+/** The declared NoExecute taints that the Node lacks, and the pods that they may stop; `null` if it lacks none. */
+async function evictionOn(machine: string, ports: Reading, signal: AbortSignal) {
+  const node = await ports.cluster.node(machine, signal);
+  const evicting = Object.entries(ports.configs.declared(machine).taints).filter(([, taint]) => taint.endsWith(":NoExecute"));
+  const missing = node && inTaints({ taints: Object.fromEntries(evicting) }, node)?.declared;
+  if (missing === undefined) return null;
+  return { missing, pods: (await ports.cluster.pods(machine, signal)).filter(({ daemonSet, mirror }) => !daemonSet && !mirror) };
+}
+
+const nameOf = ({ name, namespace }: PodView): string => `${namespace}/${name}`;

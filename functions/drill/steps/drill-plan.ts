@@ -1,0 +1,66 @@
+import { explain, forEachConcurrently, listed, RefusedError } from "#events";
+import type { Ports } from "../../define.ts";
+import type { DrillPlan, PlannedDrill } from "../../fleet/drills.ts";
+import { namedOnly } from "../../fragments/rollout-plan.ts";
+import { outletIds, requireOutlets } from "../../probes/mains.ts";
+import { concernsOf } from "../../rules/mains.ts";
+
+type Planning = Pick<Ports, "inventory" | "mains" | "drills" | "restrictions">;
+
+const readAtOnce = 16;
+
+/**
+ * Finds which of these machines are drilled. Those that have never passed come first, so that a repeated order goes on where the last one
+ * stopped. Refuses if no machine is left, or if an outlet does not answer.
+ */
+export async function planDrills(
+  { confirm, machines }: { readonly machines: readonly string[]; readonly confirm?: string | undefined },
+  ports: Planning,
+  signal: AbortSignal,
+): Promise<DrillPlan> {
+  const names = [...new Set(machines)].map((name) => ports.inventory.machine(name).name);
+  const [planned, left, passed] = [new Map<string, PlannedDrill>(), new Map<string, string>(), new Set<string>()];
+  const look = async (machine: string): Promise<void> => {
+    const why = await whyLeftOut(machine, confirm, ports);
+    if (why !== undefined) return void left.set(machine, why);
+    const [facts, drill] = [ports.inventory.machine(machine), await ports.drills.of(machine)];
+    if (drill) passed.add(machine);
+    if (!facts.mains) return void planned.set(machine, { machine });
+    await requireOutlets(machine, ports, signal).catch((error: unknown) => {
+      throw new RefusedError(`No drill starts, because of the outlets of ${machine}: ${explain(error)}`, {
+        hint: `Fix this, or leave it out: lightsout hold ${machine} --reason "its outlets do not answer"`,
+      });
+    });
+    const outlets = await outletIds(machine, ports, signal);
+    planned.set(machine, { machine, outlets, concerns: concernsOf(facts, drill, outlets) });
+  };
+  await forEachConcurrently(names, readAtOnce, look, signal);
+  signal.throwIfAborted();
+  const order = names
+    .toSorted((one, other) => Number(passed.has(one)) - Number(passed.has(other)))
+    .flatMap((name) => planned.get(name) ?? []);
+  const reasons = names.filter((name) => left.has(name)).map((name) => [name, left.get(name) ?? ""] as const);
+  if (order.length > 0) return { order, left: Object.fromEntries(reasons) };
+  const first = reasons.slice(0, 3).map(([name, why]) => `${name}: ${why}`);
+  throw new RefusedError(`None of these machines can be drilled now. ${first.join("; ")}`, { hint: "`lightsout machines` shows them all" });
+}
+
+async function whyLeftOut(machine: string, confirm: string | undefined, ports: Planning): Promise<string | undefined> {
+  const { bmc, mains } = ports.inventory.machine(machine);
+  if (!bmc && !mains) return "it has no BMC and no outlet";
+  const special = confirm === machine ? undefined : namedOnly(machine, ports);
+  return special === undefined
+    ? await ports.restrictions.whyLeftAlone(machine)
+    : `${special}: lightsout drill ${machine} --confirm ${machine}`;
+}
+
+export function drillsQuestion({ left, order }: DrillPlan): string {
+  const names = order.map(({ machine }) => machine);
+  const fed = order.filter(({ outlets }) => outlets).map(({ machine }) => machine);
+  return [
+    `Drill ${names.length} ${names.length === 1 ? "machine" : "machines"} (${listed(names)}), one after the other?`,
+    "Each is drained, and switched off and on again. The first failure ends it.",
+    ...(fed.length > 0 ? [`This also switches off the outlets of ${listed(fed)}, which the plan names.`] : []),
+    ...(Object.keys(left).length > 0 ? [`Left out: ${listed(Object.keys(left))}.`] : []),
+  ].join(" ");
+}

@@ -1,0 +1,98 @@
+import { type Approval, type Drill, isSameJson, runOfSource, type Step, TerminalError } from "#events";
+import type { Ports } from "../../define.ts";
+import { agreedDrill } from "../../fleet/drills.ts";
+import { agreeToCut, type Cut, cutMains, type PowerCutPorts } from "../../fragments/mains.ts";
+import { restoreMains } from "../../fragments/outlets.ts";
+import { halt, switchOff } from "../../fragments/switch-off.ts";
+import { startsByItself, untilBmcAnswers } from "../../fragments/switch-on.ts";
+import { bmcAnswers, outletIds, requireOutlets } from "../../probes/mains.ts";
+import { concernsOf, isCutByOutlets, type OutletIds, whyUnproven } from "../../rules/mains.ts";
+
+/** What a drill has shown of a machine's outlets, or the error with which it ends once the machine serves again. */
+type Shown = Pick<Drill, "outlets" | "startsWithMains"> | TerminalError;
+
+/** The event that orders a drill. */
+interface Order {
+  readonly source: string;
+  readonly id: string;
+  readonly data: { readonly machine: string };
+}
+
+type Asking = PowerCutPorts & Pick<Ports, "childRuns">;
+
+/** What the yes to several drills covers for this machine; `null` if there is none, or if it was for other outlets than it has now. */
+async function agreedWithOthers(event: Order, ports: Asking, signal: AbortSignal): Promise<{ outlets?: OutletIds } | null> {
+  const { machine } = event.data;
+  const [agreed, facts] = [await agreedDrill(event, machine, ports.childRuns), ports.inventory.machine(machine)];
+  if (!agreed || !facts.mains) return agreed ? {} : null;
+  await requireOutlets(machine, ports, signal);
+  const outlets = await outletIds(machine, ports, signal);
+  const concerns = concernsOf(facts, await ports.drills.of(machine), outlets);
+  return isSameJson(outlets, agreed.outlets) && concerns.every((one) => agreed.concerns?.includes(one)) ? { outlets } : null;
+}
+
+/** Asks a person for a drill, unless they have agreed to it with others. Returns the outlets that they have agreed to, if it has any. */
+export async function agreeToDrill(event: Order, question: Approval, step: Step, ports: Asking): Promise<OutletIds | undefined> {
+  const { machine } = event.data;
+  if (runOfSource(ports.inventory.site, event.source) !== undefined) {
+    const agreed = await step.read("see whether it was agreed with others", (signal) => agreedWithOthers(event, ports, signal));
+    if (agreed) return agreed.outlets;
+  }
+  if (!ports.inventory.machine(machine).mains) return void (await step.approve("agree", question));
+  await step.read("see that its outlets can be drilled", (signal) => requireOutlets(machine, ports, signal));
+  return (await agreeToCut(machine, question.ask, step, ports)).outlets;
+}
+
+/**
+ * Shuts a machine down, and cuts its mains if it has outlets. If that fails, the error is returned, because the machine must come back
+ * first.
+ */
+export async function switchOffForDrill(
+  machine: string,
+  step: Step,
+  ports: PowerCutPorts & Pick<Ports, "talos" | "storage">,
+): Promise<Cut | TerminalError | undefined> {
+  const facts = ports.inventory.machine(machine);
+  if (!isCutByOutlets(facts)) await switchOff(machine, false, step, ports);
+  if (!facts.mains) return undefined;
+  const how = isCutByOutlets(facts) ? await halt(machine, step, ports) : { isDown: true };
+  return await cutMains(machine, step, ports, how).catch((error: unknown) => {
+    if (error instanceof TerminalError) return error;
+    throw error;
+  });
+}
+
+/**
+ * Restores the mains of a machine that is off. The outlets are proven if the machine then starts by itself, or if
+ * its BMC was silent meanwhile and answers again. Neither happens if they feed another machine, or if this one has another supply.
+ */
+export async function proveOutlets(
+  machine: string,
+  outlets: OutletIds,
+  cut: Cut | TerminalError | undefined,
+  step: Step,
+  ports: PowerCutPorts,
+): Promise<Shown> {
+  if (cut === undefined || cut instanceof TerminalError) return cut ?? {};
+  const hasBmc = !isCutByOutlets(ports.inventory.machine(machine));
+  // Ask several times, because even a powered BMC misses a request now and then.
+  const asked = (signal: AbortSignal) => bmcAnswers(machine, ports, signal);
+  const wasSilent =
+    hasBmc && !cut.bmcAnswers && !(await step.until("see whether its BMC answers without mains", asked, { every: "15s", within: "30s" }));
+  await restoreMains(machine, step, ports, { as: "back on" });
+  const failed = async (what: string, hint: string) => {
+    await step.run("forget what an earlier drill has shown", () => ports.drills.forgetOutlets(machine));
+    return new TerminalError(`The drill has not verified the outlets of ${machine}: ${what}`, { hint });
+  };
+  if (cut.result === "already") return failed("they were off before it went down", "Compare its cords with mains: in lightsout.yaml");
+  if (whyUnproven(ports.inventory.machine(machine), { outlets }) !== undefined)
+    return failed("mains: has named other outlets since you agreed", `lightsout drill ${machine}`);
+  if (cut.lostCluster) return failed("the cluster stopped answering when they went off", "Check what else is plugged into them");
+  if (hasBmc && !(await untilBmcAnswers(machine, step, ports))) return failed("its BMC has not answered since", "Check its BMC");
+  if (await startsByItself(machine, hasBmc, step, ports)) return { outlets, startsWithMains: true };
+  if (wasSilent) return { outlets };
+  return failed(
+    `${hasBmc ? "its BMC kept answering without them, and " : ""}it did not start when they came on`,
+    "Check that all its cords are in these outlets, and set its firmware to power on when mains return",
+  );
+}

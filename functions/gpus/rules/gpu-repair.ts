@@ -1,0 +1,118 @@
+import type { Inventory } from "#adapters/inventory/port.ts";
+import { faultsOfGpu, type GpuFault, listed, type MachineGpus, parseRate, type Rate } from "#events";
+import { levelNames, nextLevel, type RestartLevel, restartLevels } from "../../rules/ladder.ts";
+import type { Policy } from "../../rules/policy.ts";
+import { seriousFaults } from "./gpu-storms.ts";
+import { isSerious, judgeFault } from "./gpu-verdict.ts";
+
+/** Whether the site lets Lightsout restart any machine for its GPUs. */
+export const repairsGpus = ({ inventory, policy }: { readonly inventory: Inventory; readonly policy: Policy }): boolean =>
+  policy.rebootLabel !== undefined || inventory.machines().some(({ gpuFaults }) => gpuFaults);
+
+/** What a repair does next, and what it has found. */
+export type GpuDecision = {
+  /** `prove`: the machine was restarted, and no fault has shown since. `stay-aside`: a GPU was set aside earlier. */
+  readonly next: "nothing" | "stay-aside" | "prove" | "set-aside" | RestartLevel;
+  readonly why: string;
+  /** The ids of the open faults that need a repair. */
+  readonly faults: readonly string[];
+  /** The PCI addresses of the GPUs that `next` is about. */
+  readonly culprits: readonly string[];
+  /** The PCI addresses of the GPUs that the machine must have after the repair. */
+  readonly gpus: readonly string[];
+  readonly bootId: string;
+};
+
+/** The facts on which a repair decides. */
+interface Case {
+  readonly record: MachineGpus;
+  readonly now: number;
+  /** The levels that `gpuFaults` allows and the machine has the means for. */
+  readonly allowed: readonly RestartLevel[];
+  /** Absent if a person has ordered the repair. */
+  readonly lemon: Rate | undefined;
+  /** The ids of faults that belonged to a storm. They say nothing about the card. */
+  readonly excused: ReadonlySet<string>;
+  /** Why the proof has just failed. */
+  readonly flaw: string | undefined;
+}
+
+/** Such as `Xid 79 (fallen off the bus) on GPU 0000:3b:00.0`. */
+export const faultsText = (faults: readonly GpuFault[]): string =>
+  listed(faults.map((fault) => `${judgeFault(fault).cause}${fault.gpu === undefined ? "" : ` on GPU ${fault.gpu}`}`));
+
+/** The GPUs of a machine that are set aside. */
+export const setAside = (record: Pick<MachineGpus, "gpus"> | undefined) => record?.gpus.filter(({ lemon }) => lemon) ?? [];
+
+/** Whether no job on the machine can be relied on, or none has a healthy GPU. */
+export function isFatalToAll(record: MachineGpus): boolean {
+  const faults = seriousFaults(record);
+  const isHit = ({ address, missing }: MachineGpus["gpus"][number]) => missing || faults.some(({ gpu }) => gpu === address);
+  return faults.some((fault) => judgeFault(fault).fatalToAll) || (record.gpus.length > 0 && record.gpus.every(isHit));
+}
+
+/** Decides the next step of a repair. */
+export function nextStep(given: Case): GpuDecision {
+  const { flaw, record } = given;
+  const faults = seriousFaults(record);
+  const bootId = record.boot?.id ?? "";
+  const gpus = record.gpus.filter(({ address, missing }) => !missing || faults.some(({ gpu }) => gpu === address));
+  const finding = (next: GpuDecision["next"], why: string, about: readonly GpuFault[] = []): GpuDecision => {
+    const named = record.gpus.filter(({ address }) => about.some(({ gpu }) => gpu === address));
+    // A fault of an NVSwitch, or one that names no GPU, concerns them all.
+    const culprits = (named.length > 0 ? named : gpus).map(({ address }) => address);
+    return { next, why, bootId, culprits, faults: faults.map(({ id }) => id), gpus: gpus.map(({ address }) => address) };
+  };
+  const [aside] = setAside(record);
+  if (aside) return finding("stay-aside", `GPU ${aside.address} is set aside: ${aside.lemon?.why}`);
+  if (faults.length === 0) return finding("nothing", "no GPU has a fault that needs a repair");
+  for (const fault of faults) {
+    const why = whyLemon(fault, given);
+    if (why !== undefined) return finding("set-aside", why, [fault]);
+  }
+
+  const shown = faults.filter((fault) => fault.bootId === bootId);
+  if (shown.length === 0 && flaw === undefined) return finding("prove", faultsText(faults));
+  const isMissing = (fault: GpuFault) => record.gpus.some(({ address, missing }) => missing && address === fault.gpu);
+  const certain = faults.filter((fault) => shown.includes(fault) || isMissing(fault));
+  const unresolved = certain.length > 0 ? certain : faults;
+  const wanted = unresolved.map((fault) => levelFor(fault, faults, given.allowed));
+  const hopeless = unresolved.filter((_, index) => wanted[index] === undefined);
+  const level = restartLevels.findLast((one) => wanted.includes(one));
+  if (hopeless.length > 0 || !level)
+    return finding("set-aside", whyHopeless(hopeless, faults, shown.length > 0 ? undefined : flaw), hopeless);
+  return finding(level, faultsText(unresolved), unresolved);
+}
+
+function whyLemon(fault: GpuFault, { excused, lemon, now, record }: Case): string | undefined {
+  const card = record.gpus.find(({ address }) => address === fault.gpu);
+  if (!card || !lemon) return undefined;
+  const { count, windowMs } = parseRate(lemon);
+  const counted = faultsOfGpu(record, card).filter((one) => one.openedAt > now - windowMs && isSerious(one) && !excused.has(one.id));
+  // A GPU that fails logs one code after the other. Faults that are open together, or have ended together, are one failure.
+  const { size } = new Set(counted.map(({ ended }) => ended?.at));
+  if (size < count || !counted.includes(fault)) return undefined;
+  return `it had ${size} ${size === 1 ? "fault" : "faults"} in ${lemon.split("/")[1]}, the last ${judgeFault(fault).cause}`;
+}
+
+/** What was tried for any open fault of the same GPU: a fault that changes its code is not a reason to try again. */
+const triedFor = (fault: GpuFault, open: readonly GpuFault[]): RestartLevel[] =>
+  restartLevels.filter((level) => open.some(({ gpu, repairs }) => gpu === fault.gpu && repairs.some(({ how }) => how === level)));
+
+/** The weakest level that is stronger than all that were tried, and as strong as the verdict asks, if that is allowed. */
+function levelFor(fault: GpuFault, open: readonly GpuFault[], allowed: readonly RestartLevel[]): RestartLevel | undefined {
+  const { remedy } = judgeFault(fault);
+  if (remedy === "replace") return undefined;
+  const tried = triedFor(fault, open);
+  const least = remedy === "cold-cycle" ? remedy : "reboot";
+  return nextLevel(restartLevels, { allowed, tried, least }) ?? nextLevel(restartLevels, { allowed, tried });
+}
+
+function whyHopeless(faults: readonly GpuFault[], open: readonly GpuFault[], flaw: string | undefined): string {
+  const causes = listed([...new Set(faults.map((fault) => judgeFault(fault).cause))]);
+  const tried = restartLevels
+    .filter((level) => faults.some((fault) => triedFor(fault, open).includes(level)))
+    .map((level) => levelNames[level]);
+  if (tried.length > 0) return `${causes}, and ${tried.join(" and ")} did not help${flaw === undefined ? "" : ` (${flaw})`}`;
+  return `${causes}, and no restart that is allowed and possible repairs that`;
+}

@@ -1,0 +1,118 @@
+import type { Machine } from "#adapters/inventory/port.ts";
+import { type GpuFault, type MachineGpus, openFaults } from "#events";
+import { fleet, maxLost, type StormLimits } from "../../rules/storms.ts";
+import { isSerious, judgeFault } from "./gpu-verdict.ts";
+
+/** A fault, or a request for a reboot, as the storm rule sees it. */
+export interface Trouble extends Pick<GpuFault, "id" | "openedAt" | "driver" | "workloads"> {
+  readonly machine: string;
+  readonly cause: string;
+}
+
+/** The machines with GPUs, and what is known of them. */
+export interface GpuFleet {
+  readonly machines: readonly Machine[];
+  readonly records: readonly MachineGpus[];
+}
+
+/** A bad driver reaches the machines one by one, so faults count together if they begin within this time. */
+const togetherMs = 6 * 3_600_000;
+/** Two machines with the same workload, or with the same fault one after the other, are a coincidence. */
+const maxByChance = 2;
+
+const troubleOf = (machine: string, fault: GpuFault): Trouble => ({ ...fault, machine, cause: judgeFault(fault).cause });
+
+/** The open faults that need a repair. */
+export const seriousFaults = (record: Pick<MachineGpus, "faults"> | undefined): GpuFault[] => openFaults(record).filter(isSerious);
+
+/** The serious faults of the machines' present boots. A machine that was restarted, perhaps with another driver, no longer counts. */
+export const troublesNow = (records: readonly MachineGpus[]): Trouble[] =>
+  records.flatMap((record) =>
+    seriousFaults(record).flatMap((fault) => (fault.bootId === record.boot?.id ? troubleOf(record.machine, fault) : [])),
+  );
+
+/** All serious faults that are remembered. */
+export const troublesEver = (records: readonly MachineGpus[]): Trouble[] =>
+  records.flatMap(({ faults, machine }) => faults.filter(isSerious).map((fault) => troubleOf(machine, fault)));
+
+/** The troubles that belong to a storm: too many at once in the fleet, in a failure domain, with one driver or under one workload. */
+export function inGpuStorms(troubles: readonly Trouble[], { machines, records }: GpuFleet, limits: StormLimits): Trouble[] {
+  if (troubles.length < 2) return [];
+  const groupsOf = groupsIn(machines);
+  const drivers = new Map(records.map(({ driver, machine }) => [machine, driver]));
+  const members = machines.flatMap(({ name }) => groupsOf({ machine: name, driver: drivers.get(name) }));
+  const sizes = Map.groupBy(members, (group) => group);
+  const stormy = new Set<Trouble>();
+  for (const [group, its] of byTrait(troubles, groupsOf)) {
+    const size = sizes.get(group)?.length ?? machines.length;
+    for (const one of crowded(its, maxLost(group, size, limits), togetherMs)) stormy.add(one);
+  }
+  // A large job runs on most machines, so only faults that begin within the storm's window count against it.
+  for (const its of byTrait(troubles, ({ workloads = [] }) => workloads).values()) {
+    for (const one of crowded(its, maxByChance, limits.windowMs)) stormy.add(one);
+  }
+  return [...stormy];
+}
+
+/**
+ * The faults, also ended ones, that too many machines with one driver have had within hours. A bad driver or workload may reach the
+ * machines so slowly that each is repaired or set aside before the next one fails.
+ *
+ * @param since series that have ended before this time are left out
+ */
+export function inGpuSeries({ machines, records }: GpuFleet, limits: StormLimits, since = 0): Trouble[] {
+  const recent = troublesEver(records).filter(({ openedAt }) => openedAt >= since - togetherMs);
+  const sizes = Map.groupBy(records, ({ driver }) => driver);
+  return [...Map.groupBy(recent, ({ cause, driver }) => `${driver} ${cause}`).values()].flatMap((its) => {
+    const size = sizes.get(its[0]?.driver)?.length ?? machines.length;
+    return crowded(its, Math.max(maxByChance, maxLost(fleet, size, limits)), togetherMs);
+  });
+}
+
+/** Such as `60 machines have GPU faults at once (60 with driver 580.95.05, 58 with Xid 119)`. */
+export function gpuStormText(stormy: readonly Trouble[], { machines }: GpuFleet): string {
+  const groupsOf = groupsIn(machines);
+  const count = (some: readonly Trouble[]) => new Set(some.map(({ machine }) => machine)).size;
+  const shared = [...byTrait(stormy, (one) => [...groupsOf(one), ...(one.workloads ?? []), one.cause])]
+    .map(([trait, its]) => ({ trait, count: count(its) }))
+    .filter((one) => one.trait !== fleet && one.count > 1)
+    .toSorted((a, b) => b.count - a.count)
+    .slice(0, 4)
+    .map((one) => `${one.count} with ${one.trait}`);
+  return `${count(stormy)} machines have GPU faults at once${shared.length > 0 ? ` (${shared.join(", ")})` : ""}`;
+}
+
+function groupsIn(machines: readonly Machine[]) {
+  const domains = new Map(machines.map(({ domains, name }) => [name, domains]));
+  return ({ driver, machine }: { readonly machine: string; readonly driver?: string | undefined }): string[] => [
+    fleet,
+    ...(driver === undefined ? [] : [`driver ${driver}`]),
+    ...(domains.get(machine) ?? []),
+  ];
+}
+
+function byTrait(troubles: readonly Trouble[], traitsOf: (trouble: Trouble) => readonly string[]): Map<string, Trouble[]> {
+  const pairs = troubles.flatMap((trouble) => traitsOf(trouble).map((trait) => ({ trait, trouble })));
+  return new Map([...Map.groupBy(pairs, ({ trait }) => trait)].map(([trait, its]) => [trait, its.map(({ trouble }) => trouble)]));
+}
+
+/** The troubles in any span of `withinMs` in which more than `most` machines have one. */
+function crowded(troubles: readonly Trouble[], most: number, withinMs: number): Trouble[] {
+  const sorted = troubles.toSorted((a, b) => a.openedAt - b.openedAt);
+  const found: Trouble[] = [];
+  /** When each machine of the present span had its last trouble, the oldest first. */
+  const lastAt = new Map<string, number>();
+  let from = 0;
+  for (const [index, { machine, openedAt }] of sorted.entries()) {
+    lastAt.delete(machine);
+    lastAt.set(machine, openedAt);
+    for (const [other, at] of lastAt) {
+      if (openedAt - at <= withinMs) break;
+      lastAt.delete(other);
+    }
+    if (lastAt.size <= most) continue;
+    found.push(...sorted.slice(from, index + 1).filter((one) => openedAt - one.openedAt <= withinMs));
+    from = index + 1;
+  }
+  return found;
+}

@@ -1,0 +1,92 @@
+import { keepsAllPodsOff, keepsGpuPodsOff, keepsGpuPodsOffForUs, noGpuPods, type PodView } from "#adapters/cluster/port.ts";
+import { type Duration, milliseconds, type Step } from "#events";
+import type { Ports } from "../../define.ts";
+import { outageAttempts } from "../../fragments/steps.ts";
+import { isFatalToAll } from "../rules/gpu-repair.ts";
+import { seriousFaults } from "../rules/gpu-storms.ts";
+
+type Serving = Pick<Ports, "cluster">;
+
+/** Keeps new GPU pods off a machine. Running pods stay. A label that a person has set is left alone. */
+export async function keepGpuPodsOff(machine: string, step: Step, { cluster }: Serving): Promise<void> {
+  const undo = `lightsout gpus release ${machine}`;
+  const [open, closed] = [
+    { is: "not-done", seen: "it takes GPU pods" },
+    { is: "done", seen: `labelled ${noGpuPods}` },
+  ] as const;
+  await step.act("keep new GPU pods off", {
+    machine,
+    verb: "settle-node",
+    observe: async (signal) => (keepsGpuPodsOff(await cluster.node(machine, signal)) ? closed : open),
+    async perform(permit) {
+      await cluster.keepGpuPodsOff(machine, () => permit.gate(), permit.signal);
+      return "labelled";
+    },
+    settle: "30s",
+    patient: true,
+    undo,
+    leaves: { kind: "no-gpu-pods", machine, undo },
+  });
+  if (step.self.marks.includes("no-gpu-pods")) await taintAgain(machine, step, { cluster });
+}
+
+/** Sets the taint beside our label again, in a cluster that needs it. */
+async function taintAgain(machine: string, step: Step, { cluster }: Serving): Promise<void> {
+  const renew = async (signal: AbortSignal) => {
+    if (keepsGpuPodsOffForUs(await cluster.node(machine, signal))) await cluster.keepGpuPodsOff(machine, async () => undefined, signal);
+  };
+  await step.run("still keep GPU pods off", renew, { attempts: outageAttempts });
+}
+
+/** Runs `work` without our taint. After a restart it keeps the new pod of the device plugin away, and then the Node offers no GPU. */
+export async function withoutTaint<Result>(
+  machine: string,
+  step: Step,
+  { cluster }: Serving,
+  work: () => Promise<Result>,
+): Promise<Result> {
+  const isTainted = async (signal: AbortSignal) => keepsAllPodsOff(await cluster.node(machine, signal));
+  if (!(await step.read("see whether it is tainted", isTainted, { attempts: outageAttempts }))) return await work();
+  await step.run("let its device plugin start", (signal) => cluster.liftGpuTaint(machine, signal), { attempts: outageAttempts });
+  const result = await work();
+  await taintAgain(machine, step, { cluster });
+  return result;
+}
+
+/** Lets GPU pods go to the machine again, if it is our label that keeps them off. */
+export async function allowGpuPods(machine: string, step: Step, { cluster }: Serving): Promise<void> {
+  const allow = async (signal: AbortSignal) => {
+    if (keepsGpuPodsOffForUs(await cluster.node(machine, signal))) await cluster.unlabel(machine, noGpuPods, signal);
+  };
+  await step.run("allow GPU pods", allow, { attempts: outageAttempts });
+  await endGpuMark(step);
+}
+
+/** Clears the run's obligation to remove the label: either it is gone, or it stays for as long as a GPU is set aside. */
+export const endGpuMark = (step: Step): Promise<void> =>
+  step.run("the label needs no more care", () => undefined, { clears: "no-gpu-pods" });
+
+/** Whether the pod is worth waiting for. The pods of a Deployment are not: they never finish, and the drain moves them. */
+const isGpuJob = ({ daemonSet, mirror, owner = "", phase, risk }: PodView): boolean =>
+  risk === "gpu" && !daemonSet && !mirror && phase === "Running" && !/^(ReplicaSet|Deployment)\//.test(owner);
+
+/** The longest wait for jobs when no GPU of the machine can be relied on. */
+const shortWait: Duration = "2m";
+
+/** Gives the GPU jobs of a machine time to reach a checkpoint and end. The wait ends if the machine restarts, or its faults end. */
+export async function waitForJobs(machine: string, wait: Duration, step: Step, ports: Pick<Ports, "cluster" | "gpus">): Promise<void> {
+  const look = async (signal: AbortSignal) => {
+    const [pods, record] = await Promise.all([ports.cluster.pods(machine, signal), ports.gpus.of(machine)]);
+    const jobs = pods.filter(isGpuJob).map(({ name, namespace }) => `${namespace}/${name}`);
+    return { jobs, fatalToAll: isFatalToAll(record), bootId: record.boot?.id ?? "", isFaulty: seriousFaults(record).length > 0 };
+  };
+  const first = await step.read("find its GPU jobs", look, { attempts: outageAttempts });
+  if (first.jobs.length === 0) return;
+  const ended = async (signal: AbortSignal) => {
+    const { bootId, fatalToAll, isFaulty, jobs } = await look(signal);
+    return jobs.length === 0 || !isFaulty || bootId !== first.bootId ? "ended" : fatalToAll && "no GPU can be relied on";
+  };
+  if ((await step.until("its GPU jobs have ended", ended, { every: "15s", within: wait })) !== "no GPU can be relied on") return;
+  const within = milliseconds(wait) < milliseconds(shortWait) ? wait : shortWait;
+  await step.until("its GPU jobs have saved what they can", async (signal) => (await ended(signal)) === "ended", { every: "15s", within });
+}

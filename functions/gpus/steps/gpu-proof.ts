@@ -1,0 +1,80 @@
+import type { NodeView } from "#adapters/cluster/port.ts";
+import { type Duration, listed, type Step } from "#events";
+import type { Ports } from "../../define.ts";
+import { untaint } from "../../fragments/service.ts";
+import { failIfMisconfigured, requireTalosRunning } from "../../fragments/talos-health.ts";
+import { bootTimeout } from "../../probes/lost.ts";
+import { nodeWithGpus } from "../offered.ts";
+import type { GpusNow } from "../port.ts";
+import { faultsText } from "../rules/gpu-repair.ts";
+import { seriousFaults } from "../rules/gpu-storms.ts";
+import { withoutTaint } from "./gpu-pods.ts";
+
+type Proving = Pick<Ports, "inventory" | "cluster" | "gpus" | "talos">;
+
+/** The result of checking a repair. It has succeeded if there is no `flaw`. */
+type Proof = {
+  readonly flaw?: string;
+  /** The machine does not answer. */
+  readonly isDown?: true;
+  /** The machine was restarted during the check, so the result does not count. */
+  readonly isVoid?: true;
+};
+
+/**
+ * Waits until the machine's Node is Ready in a boot other than this one. Returns the new boot id, or `undefined` if that takes too long.
+ */
+export async function untilBack(machine: string, bootBefore: string | null, step: Step, ports: Proving): Promise<string | undefined> {
+  const isBack = async (signal: AbortSignal) => {
+    const node = await ports.cluster.node(machine, signal);
+    return node?.ready === "true" && node.bootID !== bootBefore && node.bootID;
+  };
+  const bootId = await step.until("a new boot id, and Node Ready", isBack, { every: "2s", within: bootTimeout(machine, ports) });
+  if (bootId && step.self.marks.includes("out-of-service-taint")) await untaint(machine, step, ports);
+  if (!bootId) await failIfMisconfigured(machine, step, ports);
+  return bootId;
+}
+
+/** Whether the Node offers all its GPUs. One that offered none before hands them out in another way, such as passthrough. */
+const offersAll = ({ gpus: { allocatable, capacity }, ready }: NodeView, { offered = 0 }: GpusNow, expected: number): boolean =>
+  ready === "true" && ((offered === 0 && capacity === 0) || allocatable >= Math.max(capacity, offered, expected));
+
+/**
+ * Proves a repair: the machine has a new boot id, it has the GPUs that it had before, its Node offers them, and none has a serious fault
+ * during the soak. Cards are identified by uuid. A missing card counts as replaced only if a new one has its PCI address.
+ *
+ * @param before.bootId `null` if the present boot is the one to prove
+ */
+export async function proveGpus(
+  machine: string,
+  before: { readonly bootId: string | null; readonly gpus: readonly string[]; readonly soak: Duration },
+  step: Step,
+  ports: Proving,
+): Promise<Proof> {
+  const orDown = async (flaw: string): Promise<Proof> => {
+    const isUp = await step.read("see whether it answers", async (signal) => (await ports.cluster.node(machine, signal))?.ready === "true");
+    return isUp ? { flaw } : { flaw: "it has not come back", isDown: true };
+  };
+  const bootId = await untilBack(machine, before.bootId, step, ports);
+  if (!bootId) return await orDown("it has not restarted");
+  const expected = ports.inventory.machine(machine).gpus;
+  const findFlaw = (now: GpusNow): Proof | undefined => {
+    if (now.bootId !== bootId) return { flaw: "it was restarted again", isVoid: true };
+    const missing = now.missing.filter(({ address }) => before.gpus.includes(address)).map(({ address, uuid }) => uuid ?? address);
+    if (missing.length > 0) return { flaw: `${listed(missing)} is missing` };
+    const shown = seriousFaults(now).filter((fault) => fault.bootId === bootId);
+    return shown.length > 0 ? { flaw: `${faultsText(shown)} has shown since` } : undefined;
+  };
+  const judge = async (signal: AbortSignal): Promise<Proof | undefined> => {
+    const [now, node] = await Promise.all([ports.gpus.inspect(machine, signal), nodeWithGpus(machine, ports, signal)]);
+    return findFlaw(now) ?? (node && offersAll(node, now, expected) ? {} : undefined);
+  };
+  const patiently = { every: "10s", within: bootTimeout(machine, ports), planned: {} } as const;
+  const early = await withoutTaint(machine, step, ports, () => step.until<Proof>("the same GPUs as before", judge, patiently));
+  if (early?.flaw) return early;
+  if (early) await step.sleep("soak", before.soak);
+  const late = early && (await step.until<Proof>("still the same GPUs, and no fault", judge, patiently));
+  // Only now: the extension of the driver waits for missing GPUs, which the next level may bring back.
+  if (late && !late.flaw) await requireTalosRunning(machine, step, ports);
+  return late ?? (await orDown("its Node does not offer all its GPUs, or they cannot be read"));
+}

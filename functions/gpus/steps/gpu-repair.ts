@@ -1,0 +1,159 @@
+import type { GpuFaults } from "#adapters/inventory/port.ts";
+import { DeniedError, type Step, TerminalError } from "#events";
+import type { Ports } from "../../define.ts";
+import { returnRepaired } from "../../fragments/checks.ts";
+import { agreeToCut, type PowerCutPorts } from "../../fragments/mains.ts";
+import { uncordon } from "../../fragments/service.ts";
+import { prefixed } from "../../fragments/steps.ts";
+import { allowedLevels, type RestartLevel } from "../../rules/ladder.ts";
+import { type Reporting, writeReport } from "../report.ts";
+import { type GpuDecision, nextStep } from "../rules/gpu-repair.ts";
+import { inGpuSeries, inGpuStorms, seriousFaults, troublesEver } from "../rules/gpu-storms.ts";
+import { allowGpuPods, endGpuMark } from "./gpu-pods.ts";
+import { proveGpus } from "./gpu-proof.ts";
+
+/** The ports of a run that restarts a machine for its GPUs. */
+export const repairPorts = [
+  ...(["inventory", "gpus", "gpuRepairs", "cluster", "storage", "history", "policy"] as const),
+  ...(["power", "mains", "drills", "restrictions", "os", "talos", "netboot"] as const),
+];
+
+type Repairing = Reporting & Pick<Ports, "policy" | "talos">;
+
+/** One run that repairs the GPUs of a machine. */
+interface Repair extends GpuFaults {
+  readonly machine: string;
+  /** A person has ordered it, so even a GPU that fails often is repaired. */
+  readonly isOrdered: boolean;
+}
+
+/** A finding, or the result of a proof that ends the repair. */
+export type State = Omit<GpuDecision, "next"> & { readonly next: GpuDecision["next"] | "repaired"; readonly isDown?: true };
+
+/** Decides the next step from the stored record. A power cycle that another run has done since a fault began counts as tried. */
+async function decide({ isOrdered, lemon, machine, upTo }: Repair, flaw: string | undefined, ports: Repairing): Promise<GpuDecision> {
+  const { gpuRepairs, gpus, history, inventory, policy } = ports;
+  const { boot, ...known } = await gpus.of(machine);
+  for (const { id, openedAt } of seriousFaults(known).filter((fault) => boot && boot.at > fault.openedAt)) {
+    for (const cycle of await gpuRepairs.cycledSince(machine, openedAt)) await gpus.noteRepair(machine, [id], { ...cycle, bootId: "" });
+  }
+  const allowed = allowedLevels(inventory.machine(machine), upTo, !ports.talos.absent);
+  const given = { record: await gpus.of(machine), now: history.now(), lemon: isOrdered ? undefined : lemon, allowed, flaw };
+  const found = nextStep({ ...given, excused: new Set() });
+  if (found.next !== "set-aside") return found;
+  // Only now is the history of the whole fleet needed.
+  const fleet = { machines: inventory.machines().filter((one) => one.gpus > 0), records: await gpus.all() };
+  const stormy = [...inGpuStorms(troublesEver(fleet.records), fleet, policy.storm), ...inGpuSeries(fleet, policy.storm)];
+  return nextStep({ ...given, excused: new Set(stormy.map(({ id }) => id)) });
+}
+
+/** Reads the machine's GPUs, and decides what comes next. A recovery takes over if the machine is lost meanwhile. */
+export async function examine(name: string, repair: Repair, step: Step, ports: Repairing, planned?: GpuDecision): Promise<GpuDecision> {
+  const look = async (signal: AbortSignal) => {
+    await ports.gpus.inspect(repair.machine, signal);
+    return await decide(repair, undefined, ports);
+  };
+  const found = await step.until(name, look, { every: "20s", within: "1h", ...(planned && { planned }) });
+  if (found) return found;
+  await uncordon(repair.machine, step, ports);
+  throw new TerminalError(`The GPUs of ${repair.machine} could not be read for an hour`, { hint: "`lightsout doctor` checks its Talos" });
+}
+
+/** Examines the machine again after a wait, and proves the repair if somebody else has restarted it. */
+export async function examineAgain(when: string, repair: Repair, before: GpuDecision, step: Step, ports: Repairing): Promise<State> {
+  const found = await examine(`look again ${when}`, repair, step, ports, before);
+  if (found.next !== "prove") return found;
+  // This run has not taken the machine down, so it does not cut its power for being silent.
+  const { isDown: _, ...state } = await prove(repair, found, null, prefixed(step, `${when}: `), ports);
+  return state;
+}
+
+/** Why a decision to restart the machine no longer holds; `null` if it does. */
+export async function whyOutdated(machine: string, { bootId }: State, { gpus }: Pick<Ports, "gpus">): Promise<string | null> {
+  const record = await gpus.of(machine);
+  if (seriousFaults(record).length === 0) return "its faults have ended";
+  return record.boot && record.boot.id !== bootId ? "it was restarted" : null;
+}
+
+/** Notes a restart on the faults that it is for. */
+export const notedOn =
+  (
+    machine: string,
+    { bootId, faults }: Pick<GpuDecision, "bootId" | "faults">,
+    how: RestartLevel,
+    step: Step,
+    { gpus }: Pick<Ports, "gpus">,
+  ) =>
+  async (): Promise<unknown> =>
+    faults.length > 0 && gpus.noteRepair(machine, faults, { how, bootId, run: step.self.run });
+
+/** Asks a person whether the machine's outlets may be switched off. No answer in a day counts as no. */
+export async function mayCutMains(machine: string, why: string, step: Step, ports: PowerCutPorts): Promise<boolean> {
+  try {
+    await agreeToCut(machine, `${machine} still has ${why}. Cut its mains? If not, the GPU is set aside.`, step, ports);
+    return true;
+  } catch (error) {
+    if (error instanceof DeniedError) return false;
+    throw error;
+  }
+}
+
+/** Proves the repair after a restart. If the proof fails, decides what comes next. */
+export async function prove(repair: Repair, before: State, bootId: string | null, step: Step, ports: Repairing): Promise<State> {
+  const { flaw, isDown, isVoid } = await proveGpus(repair.machine, { ...before, bootId, soak: repair.soak }, step, ports);
+  const { isDown: _, ...found } = before;
+  if (flaw === undefined) return { ...found, next: "repaired" };
+  if (isVoid) return { ...found, next: "prove" };
+  const next = await step.read("decide what is left to try", () => decide(repair, flaw, ports));
+  return { ...next, gpus: before.gpus, ...(isDown && { isDown }) };
+}
+
+/** Finishes a repair according to its last state, and returns a summary. Throws if the GPUs are not fit for work. */
+export async function conclude({ machine, soak }: Repair, state: State, step: Step, ports: Repairing): Promise<string> {
+  const { faults, gpus, isDown, next, why } = state;
+  const hint = `The report for the vendor: lightsout gpus report ${machine}`;
+  if (isDown) {
+    await keepReport(machine, `${machine} has not come back: ${why}`, step, ports);
+    step.endsAs("not-booted");
+    throw new TerminalError(`${machine} has not come back from its restart, and is not restarted again`, { hint });
+  }
+  if (next === "set-aside") {
+    const message = await putAside(machine, state, step, ports);
+    if (state.culprits.length === 0) step.endsAs("unknown-gpu");
+    throw new TerminalError(message, { hint });
+  }
+  const proven = `${gpus.length > 1 ? `${gpus.length} GPUs` : "its GPUs"} as before, a new boot id, and no fault for ${soak}`;
+  if (next === "repaired") await step.run("end its faults", () => ports.gpus.end(machine, faults, { how: "repaired", why: proven }));
+  if (next === "repaired" || next === "nothing") await allowGpuPods(machine, step, ports);
+  if (next === "stay-aside") await endGpuMark(step);
+  await (next === "repaired" ? returnRepaired : uncordon)(machine, step, ports);
+  if (next === "nothing" || next === "stay-aside") return why;
+  // Another GPU has failed, or somebody has restarted the machine. That takes a run of its own, with its own use of the budget.
+  if (next !== "repaired") return `GPU pods stay off until the next repair: ${why}`;
+  const message = `repaired ${why}: ${proven}`;
+  await step.run("report", () => ports.cluster.report(machine, { reason: "LightsoutGpuRepaired", message, type: "Normal" }));
+  return message;
+}
+
+/** Sets GPUs aside. The label stays, and other pods may go to the machine again. */
+async function putAside(machine: string, { culprits, faults, why }: State, step: Step, ports: Repairing): Promise<string> {
+  const message = `${culprits.length > 0 ? `GPU ${culprits.join(", ")}` : "A GPU"} of ${machine} is set aside: ${why}`;
+  // Without Talos no card is known. Then its faults stay open, and the label stays a mark that people are told of.
+  if (culprits.length > 0) {
+    await step.run("set the GPU aside", async () => {
+      for (const address of culprits) await ports.gpus.setLemon(machine, address, why);
+      await ports.gpus.end(machine, faults, { how: "given-up", why });
+    });
+    await endGpuMark(step);
+  }
+  await keepReport(machine, message, step, ports);
+  await uncordon(machine, step, ports);
+  await step.run("report", () => ports.cluster.report(machine, { reason: "LightsoutGpuSetAside", message, type: "Warning" }));
+  return message;
+}
+
+async function keepReport(machine: string, summary: string, step: Step, ports: Repairing): Promise<void> {
+  await step.run("write the report for the vendor", async () => {
+    await ports.gpuRepairs.keepReport(machine, { ...(await writeReport(machine, summary, ports)), run: step.self.run });
+  });
+}

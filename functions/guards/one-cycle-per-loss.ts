@@ -1,0 +1,111 @@
+import type { Inventory } from "#adapters/inventory/port.ts";
+import {
+  builtinTypeOf,
+  configApplyRequested,
+  type Entry,
+  type EventStore,
+  type Guard,
+  type Incident,
+  isRecovery,
+  lastAct,
+  maxClockSkewMs,
+  milliseconds,
+  outcomeOf,
+  outcomeOfRun,
+  type RunSummary,
+  type Runs,
+  readJournal,
+  recoveryRequested,
+  switchesOff,
+  switchesOn,
+  upgradeRequested,
+} from "#events";
+import { bootTimeout } from "../probes/lost.ts";
+import type { Attempt } from "../repair/rules/repair.ts";
+import { incidentOf, recovers } from "../rules/acts.ts";
+import { bootIdIn } from "../rules/journals.ts";
+import { allow, ask, wait } from "../rules/verdict.ts";
+
+/**
+ * A lost machine is power-cycled only once per loss. If any earlier run has switched its power since the loss and it did not come back, a
+ * person decides whether it is cycled again. A recovery that a person requests after that counts as this decision, but the machine first
+ * gets its time to boot. The cut of a repair counts too, until the machine has served for a while, and so does
+ * that of an upgrade or a change of configuration whose reboot hung.
+ */
+export function againGuard(options: {
+  incident: (machine: string) => Promise<Incident | undefined>;
+  /** What repairs have tried for the trouble that the machine has now. */
+  repairs?: (machine: string) => Promise<readonly Attempt[]>;
+  runs: Runs;
+  store: EventStore;
+  inventory: Inventory;
+  now: () => number;
+}): Guard {
+  return {
+    name: "again",
+    concerns: recovers,
+    async check(intent) {
+      const { machine, run, event } = intent;
+      if (!recovers(intent) || !(intent.verb === "cordon" || switchesOff(intent.verb))) return allow("no new recovery");
+      const now = await options.incident(machine);
+      const open = now?.state === "open" ? now : undefined;
+      const ids = [incidentOf(event), open?.id].filter((id) => id !== undefined);
+      if (ids.length === 0) return allow("it has no open incident");
+      const since = ids.length === 1 && now !== undefined && ids[0] === now.id ? now.openedAt - maxClockSkewMs : 0;
+      const others = (await options.runs.since(since, machine)).filter((other) => {
+        if (other.run === run) return false;
+        return isRecovery(builtinTypeOf(other.event)) || (open !== undefined && Date.parse(other.updatedAt) >= open.openedAt);
+      });
+      const cuts = (await options.repairs?.(machine))?.filter(({ byOther, level }) => level === "power-cycle" && !byOther) ?? [];
+      const repairs = (await Promise.all(cuts.map((cut) => options.runs.get(cut.run, machine)))).filter((other) => other !== undefined);
+      // While such a change has the machine, no incident is opened for its silence.
+      const changes = open?.bootID === undefined ? [] : (await options.runs.since(0, machine)).filter(isUnfinishedChange);
+      for (const other of [...others, ...repairs, ...changes]) {
+        const { entries } = await readJournal(options.store, other.subject);
+        const at = switchedAt(entries);
+        const hasHung = changes.includes(other) && bootEndedByCut(entries) === open?.bootID;
+        if (
+          at === undefined ||
+          !(repairs.includes(other) || hasHung || workedOn(entries, ids) || (open !== undefined && at >= open.openedAt))
+        )
+          continue;
+        if (intent.function.on === recoveryRequested) {
+          // The machine may still be booting. After that time, a recovery that was requested after the switch counts as the person's
+          // decision.
+          const until = at + milliseconds(bootTimeout(machine, options));
+          if (options.now() < until)
+            return wait(`run ${other.run} switched its power: it has until ${new Date(until).toISOString()} to come back`, other.run);
+          if (Date.parse((await options.runs.get(run, machine))?.startedAt ?? "") > at) continue;
+        }
+        const when = new Date(at).toISOString();
+        return switchesOff(lastSwitch(entries)?.verb ?? "power-on")
+          ? ask(
+              `Run ${other.run} cut its power for this incident at ${when}, and ended before it switched the power on again. Switch it on?`,
+            )
+          : ask(`Run ${other.run} already power-cycled it for this incident at ${when}. Power-cycle it again?`);
+      }
+      return allow("not switched for this incident before");
+    },
+  };
+}
+
+const isUnfinishedChange = (run: RunSummary): boolean =>
+  [upgradeRequested, configApplyRequested].some(({ type }) => type === builtinTypeOf(run.event)) && outcomeOfRun(run)?.status !== "ok";
+
+/** The boot in which the run has cut the power; `null` if it has not. */
+function bootEndedByCut(entries: readonly Entry[]): string | null {
+  const cut = entries.findIndex((entry) => entry.is === "intent" && switchesOff(entry.verb));
+  return cut < 0 ? null : bootIdIn(entries.slice(0, cut));
+}
+
+function workedOn(entries: readonly Entry[], incidents: readonly string[]): boolean {
+  return entries.some((entry) => entry.is === "started" && incidents.includes(incidentOf(entry.event) ?? ""));
+}
+
+const lastSwitch = (entries: readonly Entry[]) => lastAct(entries, (verb) => switchesOff(verb) || switchesOn(verb));
+
+/** When the run last switched the power of its machine, or may have: an act without an outcome, or with an unknown outcome, counts too. */
+function switchedAt(entries: readonly Entry[]): number | undefined {
+  const act = lastSwitch(entries);
+  return act && (outcomeOf(entries, act) ?? act).at;
+}

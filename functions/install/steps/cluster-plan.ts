@@ -1,0 +1,106 @@
+import type { Declared } from "#adapters/machineconfig/port.ts";
+import { explain, type Json, RefusedError } from "#events";
+import type { Ports } from "../../define.ts";
+import { etcdAnywhere } from "../../fragments/etcd.ts";
+import { type DiskPlan, identityOf, installsOf } from "./disks.ts";
+import { whatItDoes } from "./unused.ts";
+
+/** The cluster to create, as shown to a person. */
+export type ClusterPlan = {
+  /** In installation order: control planes first. etcd starts on the first machine. */
+  readonly machines: readonly PlannedMachine[];
+  readonly network: string;
+  readonly kubeconfig: string;
+} & { readonly [key: string]: Json | undefined };
+
+type PlannedMachine = {
+  readonly machine: string;
+  readonly role: "control-plane" | "worker";
+  readonly found: "off" | "maintenance" | "installed";
+  /** Its uuid and serial in the inventory. */
+  readonly identity: string;
+  readonly disk: string;
+  readonly talos: string;
+  readonly kubernetes: string;
+} & { readonly [key: string]: Json | undefined };
+
+type Planning = Pick<Ports, "inventory" | "power" | "cluster" | "talos" | "configs" | "cni" | "kubeconfig" | "restrictions">;
+
+/**
+ * Looks at every machine that has Talos declared. Refuses if the cluster already exists, and otherwise names everything that prevents its
+ * creation, such as machines that run something and wrong configurations.
+ *
+ * @param isOurs this run has started the cluster's etcd, and was interrupted
+ */
+export async function planCluster(ports: Planning, signal?: AbortSignal, isOurs = false): Promise<ClusterPlan> {
+  if (!isOurs) await requireNoCluster(ports, signal);
+  const declared = ports.inventory.machines().filter(({ name }) => ports.configs.has(name));
+  const ordered = [...declared.filter(({ role }) => role === "control-plane"), ...declared.filter(({ role }) => role === "worker")];
+  const looked = await Promise.all(ordered.map(({ name, role }) => planMachine(name, role, ports, signal)));
+  const wrong = looked.filter((one) => typeof one === "string");
+  if (ordered[0]?.role !== "control-plane") wrong.unshift("no control plane is declared");
+  if (wrong.length > 0)
+    throw new RefusedError(`The cluster cannot be created: ${wrong.join("; ")}`, { hint: "Nothing was done. Correct this first" });
+  const machines = looked.filter((one) => typeof one !== "string");
+  return { machines, network: ports.cni.describe(), kubeconfig: ports.kubeconfig.where() };
+}
+
+async function requireNoCluster(ports: Planning, signal?: AbortSignal): Promise<void> {
+  const exists = (why: string) =>
+    new RefusedError(`This cluster already exists: ${why}`, {
+      hint: "Nothing was done. To add a machine: lightsout install <machine>",
+    });
+  const { is, why } = await etcdAnywhere(ports, signal);
+  if (is === "somewhere") throw exists(why);
+  if (is === "cannot-tell") throw new RefusedError(`It is unknown whether this cluster already exists: ${why}`);
+  const version = await ports.cluster.version(signal).catch(() => undefined);
+  if (version !== undefined) throw exists(`its API answers (${version})`);
+}
+
+/** The machine's part of the plan, or what is wrong with it. */
+async function planMachine(
+  machine: string,
+  role: "control-plane" | "worker",
+  ports: Planning,
+  signal?: AbortSignal,
+): Promise<PlannedMachine | string> {
+  try {
+    const against = await ports.restrictions.whyLeftAlone(machine);
+    if (against !== undefined) return `${machine}: ${against}`;
+    const { is: found, seen } = await whatItDoes(machine, ports, signal);
+    if (found === "busy") return `${machine} is on and runs something: ${seen}`;
+    const error = (await ports.configs.problems(machine)).find(({ level }) => level === "error");
+    if (error) return `${machine}: ${error.path}: ${error.message}`;
+    const { disk, version, kubernetes = "as configured" } = ports.configs.declared(machine);
+    if (!disk) return `${machine}: its disk is not declared by serial or WWID`;
+    return { machine, role, found, identity: identityOf(ports.inventory.machine(machine)), disk: nameOf(disk), talos: version, kubernetes };
+  } catch (error) {
+    return `${machine}: ${explain(error)}`;
+  }
+}
+
+const nameOf = (disk: NonNullable<Declared["disk"]>) => ("serial" in disk ? `serial ${disk.serial}` : `WWID ${disk.wwid}`);
+
+/**
+ * The question that `bootstrap` asks, and the step that starts an installation. Neither may be renamed: `install` looks them up in the
+ * journal of that run.
+ */
+export const agreement = { function: "bootstrap", asked: "make the cluster", emitted: (machine: string) => `install ${machine}` };
+
+/**
+ * Whether this event comes from a bootstrap that is still running, and a person has agreed to exactly this machine, disk, role and version
+ * in its plan.
+ */
+export async function isAgreed(
+  machine: string,
+  found: DiskPlan,
+  event: { readonly source: string; readonly id: string },
+  ports: Pick<Ports, "childRuns">,
+): Promise<boolean> {
+  const plan = await ports.childRuns.agreed(event, { ...agreement, emitted: agreement.emitted(machine) });
+  const planned = (plan as ClusterPlan | undefined)?.machines.find((one) => one.machine === machine);
+  if (!planned) return false;
+  // Plans of earlier versions do not name the machine's identity.
+  const { disk, identity = found.machine, role, talos } = planned;
+  return found.declared === `the disk with ${disk}` && found.installs === installsOf(talos, role) && found.machine === identity;
+}

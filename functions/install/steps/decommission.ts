@@ -1,0 +1,210 @@
+import type { BootProfile } from "#adapters/netboot/port.ts";
+import { type Act, RefusedError, type Step } from "#events";
+import type { Ports } from "../../define.ts";
+import { disarmEarlier } from "../../fragments/arm.ts";
+import { cordonAndDrain, drain, takeOutOfService } from "../../fragments/drain.ts";
+import { cannotReturn, podsSinceDrain } from "../../fragments/drained.ts";
+import { forfeitLeadership, leaveEtcd, removeDeadMember, requireNoMember } from "../../fragments/etcd.ts";
+import { forceOff, stayOff } from "../../fragments/power.ts";
+import { orBackInService } from "../../fragments/service.ts";
+import { isOld, type Taken, takeSnapshot } from "../../fragments/snapshot.ts";
+import { onlyIf, prefixed } from "../../fragments/steps.ts";
+import { requireTalosRole } from "../../fragments/talos-role.ts";
+import { spareCapacity } from "../../scaling/rules/placement.ts";
+import { requireAgreed } from "./disks.ts";
+import { type Checked, requireAccepted, requireNoNewRisk } from "./dry-run.ts";
+import { requireValidConfig } from "./install.ts";
+import { halfInstalled } from "./netboot.ts";
+import { requireKept } from "./rebuilt-system.ts";
+import { readSilentDisks } from "./silent-disks.ts";
+import { agreeAgain, lookBeforeWiping, reports, type WipeFacts } from "./wipe-question.ts";
+
+type Wiping = Pick<
+  Ports,
+  | "inventory"
+  | "power"
+  | "cluster"
+  | "os"
+  | "talos"
+  | "configs"
+  | "history"
+  | "netboot"
+  | "snapshots"
+  | "storage"
+  | "restrictions"
+  | "policy"
+  | "capacity"
+>;
+
+/** Refuses a rebuild with a wrong configuration, or with a role that may not remove the etcd member or reset the machine. */
+export async function requireRebuildable(machine: string, ports: Wiping): Promise<void> {
+  await requireValidConfig(machine, ports);
+  const needsAdmin = ports.inventory.machine(machine).role === "control-plane" || ports.netboot.way(machine).by === "media";
+  if (needsAdmin) requireTalosRole("os:admin", `Rebuilding ${machine}`, ports);
+}
+
+/**
+ * Checks that the cluster can do without the machine. Storage must be healthy. If its pods do not fit elsewhere, a person may decide to go
+ * on.
+ */
+export async function requireDispensable(machine: string, { serves, answers }: WipeFacts, step: Step, ports: Wiping): Promise<void> {
+  // If the machine is already away, storage loses nothing more.
+  if (serves || answers) await step.read("storage can do without it", (signal) => healthyStorage(machine, ports, signal));
+  if (!serves) return;
+  const room = await step.read("find room for its pods", async (signal) =>
+    spareCapacity(await ports.cluster.load(signal), ports.inventory.machine(machine).node),
+  );
+  if (room.fits) return;
+  const ask = `The pods of ${machine} do not fit on other Nodes: ${room.why}. Stop them and continue?`;
+  await step.approve("go on without room", { ask, plan: { machine, room }, within: "24h" });
+}
+
+async function healthyStorage(machine: string, ports: Wiping, signal: AbortSignal): Promise<string> {
+  const { healthy, why } = await ports.storage.health(signal);
+  if (healthy) return why;
+  throw new RefusedError(`${machine} cannot be taken down while storage is not healthy: ${why}`, {
+    hint: "Nothing was done. Try again later",
+  });
+}
+
+/**
+ * Takes a machine out of service, removes it from etcd and switches it off. A working etcd member leaves by itself. If the machine does not
+ * answer or its etcd is broken, its member is removed once the machine is proven off. Returns the check that was last agreed to.
+ */
+export async function decommission(
+  machine: string,
+  { found, profile, snapshot }: { readonly found: WipeFacts; readonly profile: BootProfile; readonly snapshot: Taken | undefined },
+  step: Step,
+  ports: Wiping,
+): Promise<Checked> {
+  const { disks, system } = found;
+  let isDrained = found.serves;
+  let drains = found.serves ? 1 : 0;
+  const drainIfItServes = async ({ serves }: WipeFacts) => {
+    if (!serves || isDrained) return;
+    await (isCordoned ? drain : cordonAndDrain)(machine, step, ports);
+    isDrained = true;
+    drains = 1;
+  };
+  const hasNewPods = async (signal: AbortSignal) =>
+    drains > 0 &&
+    !step.self.isPlan &&
+    (await podsSinceDrain(machine, step, ports, signal)).some((pod) => drains === 1 || cannotReturn(pod));
+  const mayTakeDown = async (signal: AbortSignal) => {
+    const read = await requireAgreed(machine, disks, ports, signal);
+    await requireValidConfig(machine, ports);
+    if (again.answers) await requireKept(machine, system, ports, signal);
+    requireNoNewRisk(machine, again, await requireAccepted(machine, read, ports, signal));
+    const node = await ports.cluster.node(machine, signal);
+    if (!reports(node) || (isDrained && node?.unschedulable && !(await hasNewPods(signal)))) return;
+    const changed = node?.unschedulable ? "runs pods that have started since its drain" : "is not cordoned, and may have new pods";
+    const why = isDrained ? changed : "was dead when a person agreed to wipe it, and serves again";
+    throw new RefusedError(`${machine} ${why}`, { hint: "Nothing was wiped. Request it again" });
+  };
+
+  const { isCordoned } = await takeOutOfService(machine, step, ports, !found.serves);
+  await disarmEarlier(machine, step, ports);
+  const again = await orBackInService(machine, step, ports, async () => {
+    await step.read("see that it may still be wiped", () => requireValidConfig(machine, ports));
+    return agreeAgain(machine, found, step, ports);
+  });
+  await drainIfItServes(again);
+  if (disks.unread !== undefined && again.disks.unread !== undefined) {
+    await readSilentDisks(machine, { agreed: disks, mayCut: mayTakeDown, profile, system }, step, ports);
+    // Now that it runs, it registers a Node and joins etcd if it can. It must not be switched off in the middle of that.
+    const joinsEtcd = again.member === null && ports.inventory.machine(machine).role === "control-plane";
+    if (joinsEtcd || !isCordoned) await step.sleep("give it the time to join", "2m");
+  }
+  const now = await step.read("see whether it serves, and its etcd member", async (signal) => {
+    const seen = await lookBeforeWiping(machine, ports, signal, disks);
+    return { ...seen, ...(seen.serves && (await hasNewPods(signal)) && { hasNewPods: true }) };
+  });
+  if (now.hasNewPods) {
+    await drain(machine, prefixed(step, "once more: "), ports);
+    drains += 1;
+  }
+  await drainIfItServes(now);
+  // A machine that this run has started may report a moment after its Talos answers. It is cordoned, and was dead until now.
+  isDrained ||= !again.answers && now.answers;
+
+  const { member } = now;
+  const able = await step.read("see what it can do by itself", (signal) => abilities(machine, ports, signal));
+  const staysMember = member !== null && !able.leave;
+  const maySwitchOff = async (signal: AbortSignal) => {
+    await mayTakeDown(signal);
+    if (!staysMember) await requireNoMember(machine, ports, signal);
+  };
+  if (member && able.leave) {
+    await forfeitLeadership(machine, step, ports);
+    await orBackInService(machine, step, ports, () =>
+      leaveWithFreshSnapshot(snapshot, "leave etcd", onlyIf(mayTakeDown, leaveEtcd(machine, member, ports)), step, ports),
+    );
+  }
+  const [name, off] = able.wipe ? ["wipe its system disk", wipeBySelf(machine, ports)] : ["power off", forceOff(machine, ports)];
+  const switchOff = () => step.act(name, onlyIf(maySwitchOff, off));
+  // A control plane that has left etcd must not look healthy.
+  await (member ? switchOff() : orBackInService(machine, step, ports, switchOff));
+  await stayOff(machine, step, ports, name);
+  if (!staysMember) return again;
+  const remove = { ...removeDeadMember(machine, member, ports), leaves: halfInstalled(machine) };
+  await leaveWithFreshSnapshot(
+    snapshot,
+    "take its dead member out of etcd",
+    onlyIf((signal) => requireAgreed(machine, disks, ports, signal), remove),
+    step,
+    ports,
+  );
+  return again;
+}
+
+/** Takes a member out of etcd. Guards may hold the act back until the snapshot is old. Then another one is taken first. */
+async function leaveWithFreshSnapshot(snapshot: Taken | undefined, name: string, leave: Act, step: Step, ports: Wiping): Promise<void> {
+  let at = snapshot?.at;
+  for (let times = 1; ; times += 1) {
+    const again = times === 1 ? "" : ` (${times})`;
+    const old = "the snapshot has become too old";
+    const { seen } = await step.act(`${name}${again}`, {
+      ...leave,
+      async before(signal) {
+        if (isOld(at, ports)) return { is: "done", seen: old };
+        return (leave.before ?? leave.observe)(signal);
+      },
+    });
+    if (seen !== old) return;
+    at = (await takeSnapshot(step, ports, ` (${times + 1})`)).at;
+  }
+}
+
+/**
+ * Whether the machine's etcd can leave by itself, and whether its Talos can and must wipe the disk. It must if the machine boots from an
+ * image.
+ */
+async function abilities(machine: string, ports: Wiping, signal: AbortSignal): Promise<{ leave: boolean; wipe: boolean }> {
+  const talos = ports.talos.of(machine);
+  if ((await talos.presence(signal)).is !== "ours") return { leave: false, wipe: false };
+  const isHealthy = async () => {
+    const { errors, leader } = await talos.etcd.status(signal);
+    return errors.length === 0 && leader !== undefined;
+  };
+  return { leave: await isHealthy().catch(() => false), wipe: ports.netboot.way(machine).by === "media" };
+}
+
+/** The image does not start if Talos is installed on the disk. So the machine wipes itself first, and switches itself off. */
+const wipeBySelf = (machine: string, ports: Pick<Ports, "power" | "talos">): Act => ({
+  machine,
+  verb: "os-reset",
+  async before(signal) {
+    const { state, raw } = await ports.power.of(machine).state(signal);
+    return { is: state === "on" ? "not-done" : "cannot-tell", seen: `power ${raw}` };
+  },
+  async observe(signal) {
+    const { state, raw } = await ports.power.of(machine).state(signal);
+    return { is: state === "off" ? "done" : "cannot-tell", seen: `power ${raw}` };
+  },
+  perform: async (permit) =>
+    (await ports.talos.of(machine).reset(permit, { graceful: false, reboot: false, wipe: { what: "system-disk" } })).answer,
+  settle: "10m",
+  every: "5s",
+  undo: `lightsout power on ${machine}`,
+  leaves: halfInstalled(machine),
+});

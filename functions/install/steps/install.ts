@@ -1,0 +1,265 @@
+import type { BootProfile } from "#adapters/netboot/port.ts";
+import {
+  type Act,
+  DeviceError,
+  explain,
+  factoryInstallerIn,
+  type Json,
+  type Observation,
+  present,
+  RefusedError,
+  type Step,
+  TerminalError,
+} from "#events";
+import type { Ports } from "../../define.ts";
+import { endArm, whileArmed } from "../../fragments/arm.ts";
+import { clearOverride, requireBootOnce } from "../../fragments/boot.ts";
+import { requireNoMember } from "../../fragments/etcd.ts";
+import { asRefusal, onlyIf } from "../../fragments/steps.ts";
+import { bootTimeout } from "../../probes/lost.ts";
+import { isDisk } from "../../rules/disks.ts";
+import { type DiskPlan, mustBe, requireAgreed, targetOf } from "./disks.ts";
+import { type Checked, requireAccepted, requireNoNewRisk } from "./dry-run.ts";
+import { bootFromNetwork, startFromNetwork } from "./netboot.ts";
+import type { RebuiltSystem } from "./rebuilt-system.ts";
+
+export type Installing = Pick<Ports, "inventory" | "power" | "talos" | "configs" | "netboot">;
+
+/** The state of a machine before its installation: off, with what it will load, or on and waiting for its first configuration. */
+export type BeforeInstall =
+  | { readonly is: "off"; readonly profile: BootProfile; readonly checked?: Checked }
+  | { readonly is: "maintenance" };
+
+/** Timeout from the configuration to the installed system. It includes the download of the installer's image. */
+const installTimeout = "30m";
+
+/** Refuses a machine without a declared configuration, or with errors in it. */
+export async function requireValidConfig(machine: string, ports: Pick<Ports, "configs">): Promise<void> {
+  const errors = (await ports.configs.problems(machine)).filter(({ level }) => level === "error");
+  const [first] = errors;
+  if (!first) return;
+  const more = errors.length > 1 ? ` (and ${errors.length - 1} more)` : "";
+  throw new RefusedError(`The configuration of ${machine} is wrong: ${first.path}: ${first.message}${more}`, {
+    code: "LO_MACHINE_CONFIG",
+    hint: `${first.fix}. Nothing was installed`,
+  });
+}
+
+/**
+ * Makes sure that the machine can be booted into its installation: its BMC can set the next boot device, and everything the machine loads
+ * is in the cache, so that the boot depends on no other server.
+ */
+export async function prepareBoot(
+  machine: string,
+  wipe: boolean,
+  step: Step,
+  ports: Pick<Ports, "inventory" | "netboot" | "power">,
+  system?: RebuiltSystem,
+): Promise<BootProfile> {
+  const { by } = ports.netboot.way(machine);
+  const { address, macs } = ports.inventory.machine(machine);
+  if (by !== "media" && macs.length === 0 && address === undefined) {
+    throw new RefusedError(
+      `${machine} could not be recognized when it boots from the network: neither its macs nor its address is declared`,
+      {
+        hint: `Add the macs of its network cards in lightsout.yaml. Nothing was done`,
+      },
+    );
+  }
+  const sent = by !== "first";
+  if (sent) await step.read("its BMC can send it to the network", (signal) => requireBootOnce(machine, ports, signal));
+  const kept = present({ schematic: system?.target.schematic ?? undefined, arch: system?.arch, secureBoot: system?.target.secureBoot });
+  return step.run("cache what it boots", async (signal) => plain(await ports.netboot.prepare(machine, { wipe, ...kept }, signal)), {
+    timeout: "20m",
+    planned: { kernel: "", initramfs: "", args: [], wipe },
+  });
+}
+
+const plain = ({ kernel, initramfs, args, wipe = false }: BootProfile) => ({ kernel, initramfs, args: [...args], wipe });
+
+/**
+ * Installs a machine that is off or in maintenance on its declared disk, once, and follows the installation until the machine runs from
+ * that disk as declared. The machine gets its configuration over its own API, however it was started, after it has shown its identity and
+ * its disks. It always ends disarmed.
+ *
+ * @param agreed the disks that a person agreed to, or those that were found if nobody had to be asked
+ */
+export async function installMachine(
+  machine: string,
+  found: BeforeInstall,
+  agreed: DiskPlan,
+  step: Step,
+  ports: Installing,
+): Promise<void> {
+  const way = ports.netboot.way(machine);
+  const condition = async (signal: AbortSignal) => {
+    const read = await requireAgreed(machine, agreed, ports, signal);
+    await requireValidConfig(machine, ports);
+    const checked = await requireAccepted(machine, read, ports, signal);
+    if (found.is === "off" && found.checked) requireNoNewRisk(machine, found.checked, checked);
+    if (found.is === "off" && found.profile.wipe === true) await requireNoMember(machine, ports, signal);
+  };
+  if (found.is === "off" && way.by !== "media") {
+    await whileArmed(machine, "", step, ports, async () => {
+      const at = await bootFromNetwork(machine, found.profile, condition, step, ports);
+      await waitsInMaintenance(machine, at, step, ports);
+      await configure(machine, agreed, at, step, ports);
+      await endArm(machine, "", step, ports);
+    });
+  } else {
+    if (found.is === "off") {
+      await startFromNetwork(machine, { condition }, step, ports);
+      await waitsInMaintenance(machine, undefined, step, ports);
+    }
+    await configure(machine, agreed, undefined, step, ports);
+  }
+  await answersAsOurs(machine, step, ports);
+  const sent = found.is === "off" && way.by !== "first";
+  if (sent || step.self.marks.includes("boot-override")) await clearOverride(machine, step, ports);
+  await runsAsDeclared(machine, agreed, step, ports);
+  await step.run("it is installed", () => undefined, { clears: "half-installed" });
+}
+
+/** @param at the address that its Talos has reported, if it has */
+async function waitsInMaintenance(machine: string, at: string | undefined, step: Step, ports: Installing): Promise<void> {
+  const within = at === undefined ? bootTimeout(machine, ports) : "5m";
+  const look = (signal: AbortSignal) => inMaintenance(machine, at, ports, signal);
+  if (await step.until("it waits in maintenance", look, { every: "5s", within })) return;
+  const [what, hint] =
+    at === undefined
+      ? ["was set to boot the image", "The image stops if Talos is already installed on a disk: then rebuild the machine over the network"]
+      : [`has started Talos in memory at ${at}`, `Lightsout must reach port 50000 of ${at}`];
+  throw new TerminalError(`${machine} ${what}, but does not wait for a configuration after ${within}`, {
+    hint: `Look at its console. ${hint}`,
+  });
+}
+
+/**
+ * Whether this machine, and no other one with its address, waits for a configuration. With `at`, the identity is not checked here: the next
+ * step reads the disks, and refuses a wrong machine.
+ */
+async function inMaintenance(machine: string, at: string | undefined, ports: Installing, signal: AbortSignal): Promise<boolean> {
+  const talos = ports.talos.of(machine, at);
+  if ((await talos.presence(signal)).is !== "maintenance") return false;
+  if (at === undefined) mustBe(ports.inventory.machine(machine), await talos.maintenance.system(signal));
+  return true;
+}
+
+/** Gives a machine in maintenance its configuration, after its disks were read there and the declared disk carries nothing foreign. */
+async function configure(machine: string, agreed: DiskPlan, at: string | undefined, step: Step, ports: Installing): Promise<void> {
+  await step.read("read its disks in maintenance", (signal) => requireReadableDisks(machine, agreed, at, ports, signal));
+  await step.act("hand it its configuration", firstConfiguration(machine, agreed, at, ports));
+}
+
+async function requireReadableDisks(
+  machine: string,
+  agreed: DiskPlan,
+  at: string | undefined,
+  ports: Installing,
+  signal: AbortSignal,
+): Promise<Json> {
+  const plan = await requireAgreed(machine, agreed, ports, signal, at);
+  if (plan.unread !== undefined) {
+    const about = { target: machine, operation: "read its disks in maintenance", effect: "none" } as const;
+    throw new DeviceError("LO_TALOS_UNREACHABLE", about, plan.unread);
+  }
+  return plan;
+}
+
+function firstConfiguration(machine: string, agreed: DiskPlan, at: string | undefined, ports: Installing): Act {
+  /** Composed right before the guards are asked: people and guards may have taken hours since the disks were read. */
+  let configuration = "";
+  const look = async (signal: AbortSignal): Promise<Observation> => {
+    // Once the machine has its configuration, it answers at its usual address.
+    const usual = ports.talos.of(machine).presence(signal);
+    const [{ is, seen }, now] = await Promise.all([at === undefined ? usual : ports.talos.of(machine, at).presence(signal), usual]);
+    if (now.is === "ours") return { is: "done", seen: now.seen };
+    return { is: is === "maintenance" ? "not-done" : "cannot-tell", seen };
+  };
+  const compose = async (signal: AbortSignal) => {
+    await requireReadableDisks(machine, agreed, at, ports, signal);
+    await requireValidConfig(machine, ports);
+    configuration = (await ports.configs.render(machine, targetOf(agreed))).text;
+  };
+  return onlyIf(compose, {
+    machine,
+    verb: "configure",
+    observe: look,
+    async perform(permit) {
+      // From here on every start must boot from the disk, or the machine could be installed twice.
+      await ports.netboot.arms.consume(machine, permit.run, "it is given its configuration");
+      const arm = at === undefined ? undefined : await ports.netboot.arms.of(machine);
+      if (arm && (arm.run !== permit.run || arm.state === "disarmed")) {
+        const hint = `Its configuration was not sent. The machine that waits at ${at} may be another one`;
+        throw new RefusedError(`${machine} was disarmed before it was given its configuration`, { hint });
+      }
+      try {
+        // Only the mode is kept: the other details may quote secrets of the configuration.
+        const { mode } = await ports.talos.of(machine, at).maintenance.applyConfiguration(permit, configuration);
+        return `taken, ${mode}`;
+      } catch (error) {
+        // Talos refused the configuration, and would refuse the same one again.
+        throw asRefusal(error);
+      }
+    },
+    // The machine does not answer while it installs and restarts.
+    settle: "10m",
+    every: "5s",
+    undo: `lightsout power off ${machine} --hard`,
+  });
+}
+
+/** Waits until the machine proves that it has its configuration: it answers with our cluster's certificate, and it is the right machine. */
+async function answersAsOurs(machine: string, step: Step, ports: Installing): Promise<void> {
+  const ours = async (signal: AbortSignal) => {
+    const talos = ports.talos.of(machine);
+    if ((await talos.presence(signal)).is !== "ours") return false;
+    mustBe(ports.inventory.machine(machine), await talos.system(signal));
+    return true;
+  };
+  if (await step.until("it answers as ours", ours, { every: "5s", within: installTimeout })) return;
+  throw new TerminalError(
+    `${machine} accepted its configuration, but has not answered as a member of the cluster within ${installTimeout}. It is left disarmed`,
+    {
+      hint: "Look at its console: the configuration may not fit the machine, or its network may not work",
+    },
+  );
+}
+
+async function runsAsDeclared(machine: string, agreed: DiskPlan, step: Step, ports: Installing): Promise<void> {
+  const declared = (signal: AbortSignal) => asDeclared(machine, agreed, ports, signal);
+  if (await step.until("it runs from its disk as declared", declared, { every: "10s", within: installTimeout })) return;
+  const seen = await step.read("what it runs instead", (signal) => describeRunning(machine, ports, signal).catch(explain));
+  throw new TerminalError(`${machine} is not installed as declared within ${installTimeout}: ${seen}`, {
+    hint: `Look at its console; \`lightsout config diff ${machine}\` compares what is declared with what runs`,
+  });
+}
+
+type Running = { readonly version: string; readonly schematic: string | null };
+
+/** What the machine runs, if it has booted from its declared disk with the version and the schematic that were to be installed. */
+async function asDeclared(machine: string, agreed: DiskPlan, ports: Installing, signal: AbortSignal): Promise<Running | undefined> {
+  const talos = ports.talos.of(machine);
+  const { disk, image, installer, schematic, version } = { ...ports.configs.declared(machine), ...targetOf(agreed) };
+  const { stage } = await talos.status(signal);
+  if (stage !== "running" && stage !== "booting") return undefined;
+  const installed = (await talos.disks(signal)).find(({ system }) => system);
+  const there = disk && installed && isDisk(installed, disk);
+  const { tag } = await talos.version(signal);
+  const runs = (await talos.schematic(signal)) ?? null;
+  // The name of a site's own installer does not say what is in it.
+  const isOwn = !factoryInstallerIn(image ?? installer);
+  if (!there || tag !== version || (runs !== schematic && !isOwn)) return undefined;
+  // Read last: the system disk appears as soon as the installer has partitioned it, and the system in memory has the same version.
+  if (await talos.unfinishedInstall?.(signal)) return undefined;
+  return { version, schematic: runs };
+}
+
+async function describeRunning(machine: string, ports: Installing, signal: AbortSignal): Promise<string> {
+  const talos = ports.talos.of(machine);
+  const install = await talos.unfinishedInstall?.(signal);
+  if (install) return `its installation is in the phase ${install.phase}${install.error ? `: ${install.error}` : ""}`;
+  const installed = (await talos.disks(signal)).find(({ system }) => system);
+  const schematic = (await talos.schematic(signal)) ?? "none";
+  return `${(await talos.version(signal)).tag}, schematic ${schematic.slice(0, 12)}, ${(await talos.status(signal)).stage}, ${installed ? `from ${installed.device}` : "not from a disk"}`;
+}

@@ -1,0 +1,147 @@
+import type { Arm, BootProfile, BootWay, Evidence } from "#adapters/netboot/port.ts";
+import { type Act, type Duration, type Obligation, RefusedError, type Step, TerminalError } from "#events";
+import type { Ports } from "../../define.ts";
+import { arm, armOf } from "../../fragments/arm.ts";
+import { bootOnce, type NextBoot } from "../../fragments/boot.ts";
+import { powerOn } from "../../fragments/power.ts";
+import { type Condition, onlyIf } from "../../fragments/steps.ts";
+import { bootTimeout } from "../../probes/lost.ts";
+
+type Booting = Pick<Ports, "inventory" | "power" | "netboot">;
+
+/**
+ * Arms and starts a machine that is off, and follows what it loads until its Talos runs in memory. Returns the address of that Talos. Each
+ * stage has a deadline. If a stage is not reached in time, the error says what that means.
+ */
+export async function bootFromNetwork(
+  machine: string,
+  profile: BootProfile,
+  condition: Condition,
+  step: Step,
+  ports: Booting,
+): Promise<string> {
+  const next = nextBoot(ports.netboot.way(machine));
+  const asks = bootTimeout(machine, ports);
+  await startFromNetwork(machine, { profile, condition }, step, ports);
+  if (profile.wipe === true) {
+    await reach(machine, { ...stages.asks, name: "it asks what to boot, to be wiped", within: asks, seen: asked }, step, ports);
+    await reach(machine, { ...stages.loads, name: "it has loaded what wipes it", within: "10m", seen: wipes }, step, ports);
+    // After the wipe the machine restarts through its firmware, which finds nothing on the disk.
+    const used = async () => toInstall(await armOf(machine, step, ports))?.detail;
+    if (next) await step.act("send it to the network again", bootOnce(machine, { ...next, used }, ports));
+  }
+  await reach(machine, { ...stages.asks, name: "it asks what to boot, to be installed", within: asks, seen: toInstall }, step, ports);
+  await reach(machine, { ...stages.loads, name: "it has loaded what installs it", within: "10m", seen: loaded }, step, ports);
+  const starts = { ...stages.starts, name: "its Talos has started in memory", within: "10m", seen: started } as const;
+  return (await reach(machine, starts, step, ports)).talos;
+}
+
+/** The boot override that the machine needs; `undefined` if it boots from the network by itself. */
+function nextBoot(way: BootWay): NextBoot | undefined {
+  if (way.by === "first") return undefined;
+  if (way.by === "pxe") return { target: "pxe" };
+  return { target: way.by === "http" ? "http" : "cd", uri: way.uri };
+}
+
+/** The old system is gone and the new one is not installed yet: if the machine is switched off now, it stays that way. */
+export const halfInstalled = (machine: string): Obligation => ({ kind: "half-installed", machine, undo: `lightsout rebuild ${machine}` });
+
+interface Start {
+  /** What the machine is armed for; absent if it boots an image. */
+  readonly profile?: BootProfile;
+  readonly condition: Condition;
+  /** Is added to the names of the steps. */
+  readonly purpose?: string;
+}
+
+/**
+ * Sends a machine that is off to the network or to its image, and switches it on. It is armed only in that moment: if somebody starts it
+ * while the run waits, it boots from its disk, and the run ends.
+ */
+export async function startFromNetwork(
+  machine: string,
+  { condition, profile, purpose = "" }: Start,
+  step: Step,
+  ports: Booting,
+): Promise<void> {
+  const startedByOthers = () =>
+    new RefusedError(`Somebody switched ${machine} on while this run waited, and it may be in use again`, {
+      hint: "Look at the machine, and request it again",
+    });
+  const whileOff = async (signal: AbortSignal) => {
+    if ((await ports.power.of(machine).state(signal)).state === "on") throw startedByOthers();
+    await condition(signal);
+  };
+  const next = nextBoot(ports.netboot.way(machine));
+  if (next) await step.act(`send it to the ${profile ? "network" : "image"}${purpose}`, onlyIf(whileOff, bootOnce(machine, next, ports)));
+  const on = powerOn(machine, ports);
+  const armed: Act = {
+    ...on,
+    ...(profile?.wipe === true && { leaves: halfInstalled(machine) }),
+    async perform(permit) {
+      if (profile) await arm(machine, profile, step, ports);
+      return on.perform(permit);
+    },
+  };
+  const { result } = await step.act(`power on${purpose}`, onlyIf(condition, armed));
+  if (result === "already") throw startedByOthers();
+}
+
+interface Stage {
+  readonly name: string;
+  readonly within: Duration;
+  /** Returns the evidence that the stage was reached. */
+  readonly seen: (arm: Arm | undefined) => Evidence | undefined;
+  readonly missing: string;
+  readonly hint: string;
+}
+
+const stages = {
+  asks: {
+    missing: "was set to boot from the network, but did not ask for its boot script",
+    hint: "Look at its console: does the firmware boot from the network, and does DHCP point it to the boot server?",
+  },
+  loads: {
+    missing: "got its boot script, but did not load the kernel and initramfs",
+    hint: "Look at its console, and check the network between it and the boot server",
+  },
+  starts: {
+    missing: "loaded its kernel, but its Talos did not ask for a configuration",
+    hint: "Look at its console. If there is still a configuration on its disk, Talos uses that one: then use lightsout rebuild",
+  },
+} as const;
+
+/** The evidence of the boot that installs. If the machine is wiped first, that boot begins after the initramfs that wipes. */
+function installing({ evidence, profile }: Arm): readonly Evidence[] {
+  return profile.wipe === true ? evidence.slice(evidence.findIndex(({ stage }) => stage === "initramfs-sent") + 1) : evidence;
+}
+
+const asked = (arm: Arm | undefined) => arm?.evidence.find(({ stage }) => stage === "script-fetched");
+const wipes = (arm: Arm | undefined) => (arm?.wiping ? undefined : arm?.evidence.find(({ stage }) => stage === "initramfs-sent"));
+const toInstall = (arm: Arm | undefined) =>
+  !arm || arm.wiping ? undefined : installing(arm).find(({ stage }) => stage === "script-fetched");
+const started = (arm: Arm | undefined) => arm && installing(arm).find(({ stage }) => stage === "talos-started");
+const loaded = (arm: Arm | undefined) =>
+  arm ? (started(arm) ?? installing(arm).find(({ stage }) => stage === "initramfs-sent")) : undefined;
+
+async function reach(machine: string, stage: Stage, step: Step, ports: Booting): Promise<{ talos: string }> {
+  const { name, within, seen } = stage;
+  const look = async () => {
+    const now = await armOf(machine, step, ports);
+    if (!now) return { disarmed: true, talos: "" };
+    const found = seen(now);
+    return found && { disarmed: false, talos: now.talos ?? "", detail: found.detail, at: new Date(found.at).toISOString() };
+  };
+  const reached = await step.until(name, look, { every: "2s", within });
+  if (reached?.disarmed) {
+    throw new TerminalError(`Somebody else disarmed ${machine} during the step "${name}"`, {
+      hint: "When that is settled, request it again",
+    });
+  }
+  if (!reached) {
+    const refused = (await armOf(machine, step, ports))?.refused.at(-1);
+    const hint = refused ? `${refused.address} asked to boot as ${machine} and was refused: ${refused.why}` : stage.hint;
+    throw new TerminalError(`${machine} ${stage.missing} within ${within}. It is left disarmed`, { hint });
+  }
+  return reached;
+}

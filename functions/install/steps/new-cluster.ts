@@ -1,0 +1,96 @@
+import { installRequested, type Step, servingRequested, TerminalError } from "#events";
+import type { Ports } from "../../define.ts";
+import { type ChildRun, dispatch, untilEnded } from "../../fragments/dispatch.ts";
+import { agreement, type ClusterPlan } from "./cluster-plan.ts";
+
+/** The question that a person is asked before a cluster is created. */
+export const questionOf = ({ machines, network, kubeconfig }: ClusterPlan) =>
+  `Create a cluster from ${machines.map(({ machine }) => machine).join(", ")}? Their declared disks will be overwritten. etcd starts on ${machines[0]?.machine}. Pod network: ${network}. The kubeconfig will be stored in ${kubeconfig}`;
+
+/** The child run that installs the machine, as part of the approved plan. */
+export const installation = (machine: string, reason: string): ChildRun<{ machine: string; reason?: string | undefined }> => ({
+  name: agreement.emitted(machine),
+  event: installRequested,
+  data: { machine, reason },
+  within: "24h",
+});
+
+/** Stores the kubeconfig, and waits until the cluster's API answers. From then on Lightsout and people can reach the cluster. */
+export async function keepKubeconfig(machine: string, step: Step, ports: Pick<Ports, "talos" | "kubeconfig" | "cluster">): Promise<void> {
+  const keep = async (signal: AbortSignal) => ports.kubeconfig.keep(await ports.talos.of(machine).kubeconfig(signal));
+  await step.run("keep the kubeconfig", keep, { attempts: 10, planned: "" });
+  await apiAnswers(machine, step, ports);
+}
+
+/** Waits for the API of a cluster whose etcd has just started on this machine. */
+export async function apiAnswers(machine: string, step: Step, ports: Pick<Ports, "cluster">): Promise<void> {
+  const within = "20m";
+  const answers = (signal: AbortSignal) => ports.cluster.version(signal);
+  if (await step.until("the cluster's API answers", answers, { every: "5s", within, countsOutages: true, planned: "answers" })) return;
+  throw new TerminalError(`etcd runs on ${machine}, but the cluster's API has not answered within ${within}`, {
+    hint: `talosctl -n ${machine} logs kubelet, and check that the cluster's endpoint points to it`,
+  });
+}
+
+/** How many workers are installed at the same time: enough to make progress, few enough for one boot server and one registry. */
+const together = 8;
+
+/** Installs all workers, a few at a time. A failure does not stop the others, but fails this run in the end. */
+export async function installWorkers(
+  { machines }: ClusterPlan,
+  reason: string,
+  step: Step,
+  ports: Pick<Ports, "childRuns">,
+): Promise<void> {
+  const children = machines
+    .filter(({ role, found }) => role === "worker" && found !== "installed")
+    .map(({ machine }) => installation(machine, reason));
+  const failed: string[] = [];
+  while (children.length > 0) {
+    const wave = children.splice(0, together);
+    for (const { name, event, data } of wave) await step.emit(name, event, data);
+    for (const child of wave) {
+      const { status, reason: why, run } = await untilEnded(child, step, ports);
+      if (status !== "ok") failed.push(`${child.data.machine} (${status}: ${why}; run ${run})`);
+    }
+  }
+  if (failed.length === 0) return;
+  throw new TerminalError(`The cluster runs, but not every machine could be installed: ${failed.join("; ")}`, {
+    hint: "Fix each of them, then: lightsout install <machine>",
+  });
+}
+
+/** Checks that the whole cluster is up: every Node of the plan is Ready. */
+export async function allReady({ machines }: ClusterPlan, step: Step, ports: Pick<Ports, "cluster">): Promise<void> {
+  const within = "30m";
+  const missing = async (signal: AbortSignal) => {
+    const states = await Promise.all(machines.map(async ({ machine }) => ({ machine, node: await ports.cluster.node(machine, signal) })));
+    return states.filter(({ node }) => node?.ready !== "true").map(({ machine }) => machine);
+  };
+  const ready = async (signal: AbortSignal) => (await missing(signal)).length === 0;
+  if (await step.until("every Node is Ready", ready, { every: "5s", within, planned: true })) return;
+  const left = await step.read("see which are not", missing);
+  throw new TerminalError(`Not Ready within ${within}: ${left.join(", ")}`, {
+    hint: "kubectl describe node. Without a pod network, no Node becomes Ready",
+  });
+}
+
+/**
+ * Has the serving certificates of kubelets approved, if the policy is to approve those that their machines confirm. Requests that are left
+ * alone are reported on their Nodes.
+ */
+export async function certifyKubelets(plan: ClusterPlan, step: Step, ports: Pick<Ports, "cluster" | "inventory" | "policy" | "childRuns">) {
+  if (ports.policy.serving !== "approve") return;
+  const asking = await step.read("which kubelets ask for certificates", (signal) => askingKubelets(plan, ports, signal), { planned: [] });
+  for (const data of asking) {
+    await dispatch({ name: `certify ${data.machine}: ${data.request}`, event: servingRequested, data, within: "1h" }, step, ports);
+  }
+}
+
+async function askingKubelets({ machines }: ClusterPlan, ports: Pick<Ports, "cluster" | "inventory">, signal: AbortSignal) {
+  const requests = await ports.cluster.servingRequests(signal);
+  return machines.flatMap(({ machine }) => {
+    const { node } = ports.inventory.machine(machine);
+    return requests.filter(({ username }) => username === `system:node:${node}`).map(({ name, uid }) => ({ machine, request: name, uid }));
+  });
+}

@@ -1,0 +1,69 @@
+import { type Build, readBuild } from "#adapters/os/port.ts";
+import { DeviceError, RefusedError } from "#events";
+import type { Ports } from "../../define.ts";
+import { requireNoOtherChange, toAgreeTo } from "../../fragments/system-question.ts";
+import type { SystemTarget } from "../../rules/system-changes.ts";
+import { planSystem, statedIn } from "../../rules/system-target.ts";
+
+/** The system that a rebuild installs, and what the machine loses or gains by it. */
+export type RebuiltSystem = {
+  readonly target: SystemTarget;
+  readonly changes: readonly string[];
+  readonly arch?: string;
+  /** Its Talos does not answer, so this rests on what was last seen of it. */
+  readonly isLastSeen?: true;
+};
+
+/** Chooses the system for a rebuild by what the machine runs, or else by what was last seen of it. */
+export async function planRebuild(
+  machine: string,
+  ports: Pick<Ports, "configs" | "history" | "talos">,
+  signal: AbortSignal,
+): Promise<RebuiltSystem> {
+  const declared = ports.configs.declared(machine);
+  const live = await buildIfItAnswers(machine, ports, signal);
+  const running = live ?? (await ports.history.lastBuild?.(machine));
+  const plan = planSystem(running, declared);
+  const [arch, stated] = [running?.arch, statedIn(declared).arch];
+  const refuse = (why: string, hint: string) =>
+    new RefusedError(`${machine} is not rebuilt: ${why}`, { hint: `${hint}. Nothing was done` });
+  if (plan.refusal) throw refuse(plan.refusal.why, plan.refusal.hint);
+  // A dead machine may have a new board.
+  if (live && arch !== undefined && arch !== (stated ?? arch))
+    throw refuse(`it is ${arch}, and ${stated} is declared`, `Write talos.arch: ${arch}`);
+  return {
+    target: plan.target,
+    changes: toAgreeTo(plan),
+    ...(stated === undefined && arch !== undefined && { arch }),
+    ...(running && !live && { isLastSeen: true }),
+  };
+}
+
+async function buildIfItAnswers(machine: string, { talos }: Pick<Ports, "talos">, signal: AbortSignal): Promise<Build | undefined> {
+  if ((await talos.of(machine).presence(signal)).is !== "ours") return undefined;
+  try {
+    return await readBuild(talos.of(machine), signal);
+  } catch (error) {
+    if (error instanceof DeviceError) return undefined;
+    throw error;
+  }
+}
+
+/** Refuses if the machine answers, and would lose more than was agreed to. Call it only while the machine runs from its disk. */
+export async function requireKept(
+  machine: string,
+  system: RebuiltSystem | undefined,
+  ports: Pick<Ports, "talos">,
+  signal: AbortSignal,
+): Promise<void> {
+  const running = system && (await buildIfItAnswers(machine, ports, signal));
+  if (system && running) requireNoOtherChange(machine, running, system);
+}
+
+/** What the question about a wipe says of the system. */
+export function systemSentences({ changes, isLastSeen, target }: RebuiltSystem): string[] {
+  return [
+    ...(isLastSeen ? [`Its system could not be read, so ${target.image} is chosen by what was last seen of it.`] : []),
+    ...changes.map((change) => `${change.replace(/^./, (first) => first.toUpperCase())}.`),
+  ];
+}

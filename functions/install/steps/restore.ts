@@ -1,0 +1,106 @@
+import { createHash } from "node:crypto";
+import { filterAsync, type Json, RefusedError, type Step } from "#events";
+import type { Ports } from "../../define.ts";
+import { etcdAnywhere } from "../../fragments/etcd.ts";
+import { requireTalosRole } from "../../fragments/talos-role.ts";
+import { controlPlanesOf } from "../../probes/etcd-picture.ts";
+import { identityOf } from "./disks.ts";
+
+type Restoring = Pick<Ports, "inventory" | "power" | "talos" | "snapshots" | "cluster" | "restrictions">;
+
+/** A restore, as shown to a person. */
+export type RestorePlan = {
+  readonly identity: string;
+  readonly sha256: string;
+  readonly taken: string;
+  readonly bytes: number;
+  /** The other control planes that are off. */
+  readonly off: readonly string[];
+} & { readonly [key: string]: Json | undefined };
+
+/** Looks at the snapshot and at the control planes. Refuses a restore that must not be done. */
+export async function planRestore(machine: string, snapshot: string, ports: Restoring, signal: AbortSignal): Promise<RestorePlan> {
+  if (ports.inventory.machine(machine).role !== "control-plane") throw new RefusedError(`${machine} is not a control plane`);
+  requireTalosRole("os:admin", "Restoring etcd", ports);
+  const kept = await ports.snapshots.list(signal);
+  const found = kept.find(({ name }) => name === snapshot);
+  if (!found) {
+    const known = kept.map(({ name }) => name).slice(0, 5);
+    throw new RefusedError(`There is no snapshot called ${snapshot}`, { hint: `The newest snapshots: ${known.join(", ") || "none"}` });
+  }
+  const off = await requireDeadCluster(ports, signal);
+  if (off.includes(machine))
+    throw new RefusedError(`${machine} is off`, { hint: "Restore etcd on a control plane that runs: docs/restore.md" });
+  const { bytes, sha256, where, at } = found;
+  const identity = identityOf(ports.inventory.machine(machine));
+  return { machine, identity, snapshot, taken: new Date(at).toISOString(), bytes, sha256, where, off };
+}
+
+/** The question that a person is asked before a restore. */
+export function questionOf({ bytes, machine, off, snapshot, taken }: RestorePlan): string {
+  const keptOff = off.length === 0 ? "" : `. ${off.join(", ")} may have the old data and will be kept off until a rebuild`;
+  return `Restore etcd on ${machine} from ${snapshot} (${taken}, ${bytes} bytes)? All changes to the cluster since then will be lost${keptOff}`;
+}
+
+/** Refuses unless etcd runs nowhere and the cluster's API does not answer. Returns the control planes that are off. */
+export async function requireDeadCluster(ports: Restoring, signal: AbortSignal): Promise<string[]> {
+  const [{ is, why }, version, off] = await Promise.all([
+    etcdAnywhere(ports, signal),
+    ports.cluster.version(signal).catch(() => undefined),
+    filterAsync(controlPlanesOf(ports), async (name) => (await ports.talos.of(name).presence(signal)).is === "silent"),
+  ]);
+  if (is === "somewhere")
+    throw new RefusedError(`etcd must be stopped everywhere first: ${why}`, {
+      hint: "Nothing was done. To clear the control planes first: docs/restore.md",
+    });
+  if (is === "cannot-tell")
+    throw new RefusedError(`It is unknown whether etcd still runs: ${why}`, { hint: "Switch that machine off first" });
+  if (version !== undefined)
+    throw new RefusedError(`The cluster's API answers (${version}), so its etcd lives`, { hint: "Nothing was done" });
+  return off;
+}
+
+/** Refuses unless the machine is the one that was shown, the cluster is still dead, and the same control planes are off and kept off. */
+export async function requireRestorable(
+  machine: string,
+  agreed: { readonly identity: string; readonly off?: readonly string[] | undefined },
+  ports: Restoring,
+  signal: AbortSignal,
+): Promise<void> {
+  const { identity } = agreed;
+  const now = identityOf(ports.inventory.machine(machine));
+  if (now !== identity) throw changed(`A person agreed to restore etcd on ${identity}, but ${machine} is ${now} now`);
+  const off = await requireDeadCluster(ports, signal);
+  // Talos answers some time before it starts etcd.
+  const started = agreed.off?.find((name) => !off.includes(name));
+  if (started !== undefined) throw changed(`${started} was switched on, and may be about to start etcd with the old data`);
+  const [mayStart] = await filterAsync(
+    off,
+    async (name) => agreed.off?.includes(name) === false || !(await ports.restrictions.hasOldEtcd(name)),
+  );
+  if (mayStart !== undefined) throw changed(`${mayStart} is off and may have the old data, but nothing keeps it from starting`);
+}
+
+/** Sends a snapshot to the machine. Refuses to go on if what was sent is not what a person has agreed to. */
+export async function uploadSnapshot(
+  machine: string,
+  snapshot: string,
+  sha256: string | undefined,
+  step: Step,
+  ports: Restoring,
+): Promise<void> {
+  const upload = async (signal: AbortSignal) => {
+    const hash = createHash("sha256");
+    async function* hashed() {
+      for await (const chunk of ports.snapshots.read(snapshot, signal)) {
+        hash.update(chunk);
+        yield chunk;
+      }
+    }
+    await ports.talos.of(machine).etcd.upload(hashed(), signal);
+    if (sha256 !== undefined && hash.digest("hex") !== sha256) throw changed(`${snapshot} is no longer the snapshot that was shown`);
+  };
+  await step.run("hand the snapshot over", upload, { timeout: "30m" });
+}
+
+const changed = (what: string) => new RefusedError(what, { hint: "etcd was not restored. Request it again" });

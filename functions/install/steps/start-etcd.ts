@@ -1,0 +1,60 @@
+import { type Act, DeviceError, type Observation } from "#events";
+import type { Ports } from "../../define.ts";
+import { etcdAnywhere } from "../../fragments/etcd.ts";
+import { requireTalosRole } from "../../fragments/talos-role.ts";
+import { failedToStart, notOurs } from "../../rules/journals.ts";
+
+type Starting = Pick<Ports, "inventory" | "power" | "talos">;
+
+/** Timeout for the last check before etcd is started. */
+const lookMs = 2000;
+
+/**
+ * Starts etcd on its first member. Talos acknowledges the request before it downloads etcd and reads the snapshot. If etcd neither appears
+ * nor fails, that proves nothing: the request is never repeated, and a person has to look.
+ */
+export function startEtcd(machine: string, recover: boolean, ports: Starting): Act {
+  const look = async (signal: AbortSignal, none: Observation["is"]): Promise<Observation> => {
+    const { is, why } = await etcdAnywhere(ports, signal);
+    return { is: is === "somewhere" ? "done" : is === "nowhere" ? none : "cannot-tell", seen: why };
+  };
+  const failure = (signal: AbortSignal) =>
+    ports.talos
+      .of(machine)
+      .etcd.failure(signal)
+      .catch(() => undefined);
+  // Talos refuses the request while it is not ready. Nothing has started then, so the act is tried again a moment later.
+  let pause = 0;
+  let earlierFailure: string | undefined;
+  return {
+    machine,
+    verb: "bootstrap",
+    async before(signal) {
+      if (pause-- > 0) return { is: "cannot-tell", seen: "it was not ready" };
+      const { is, seen } = await look(signal, "not-done");
+      if (is === "not-done") earlierFailure = await failure(signal);
+      return { is, seen: is === "done" ? `${seen}${notOurs}` : seen };
+    },
+    async observe(signal) {
+      const why = await failure(signal);
+      if (why === undefined || why === earlierFailure) return look(signal, "cannot-tell");
+      return { is: "done", seen: `${failedToStart} on ${machine}: ${why}` };
+    },
+    async perform(permit) {
+      requireTalosRole("os:admin", "Starting etcd", ports);
+      pause = 2;
+      // Check again, now that no other run can start etcd: another run may have started it after this run's first check. A machine that
+      // runs etcd answers at once. One that is off would delay the check for longer than the gate stays open, hence the timeout.
+      const now = await etcdAnywhere(ports, AbortSignal.any([permit.signal, AbortSignal.timeout(lookMs)]));
+      const about = { target: machine, operation: "bootstrap", effect: "none" } as const;
+      if (now.is === "somewhere") throw new DeviceError("LO_TALOS_REFUSED", about, now.why);
+      return (await ports.talos.of(machine).bootstrap(permit, { recover })).answer;
+    },
+    // Machines that are off and an API that is down answer only by their timeouts.
+    timeout: "60s",
+    settle: "15m",
+    every: "5s",
+    patient: true,
+    undo: `talosctl -n ${machine} reset --graceful=false --reboot --system-labels-to-wipe=EPHEMERAL,ETCD # before Talos 1.14 without ETCD`,
+  };
+}

@@ -1,0 +1,54 @@
+import { DeviceError, explain, RefusedError, UnsupportedError } from "#events";
+import type { Ports } from "../../define.ts";
+import { etcdAnywhere } from "../../fragments/etcd.ts";
+
+type Looking = Pick<Ports, "inventory" | "power" | "talos">;
+
+/** `installed`: its Talos answers as a member of our cluster. `busy`: it runs something, or nobody can tell what it does. */
+export interface Doing {
+  readonly is: "off" | "maintenance" | "installed" | "busy";
+  readonly seen: string;
+}
+
+/** What a machine is doing, before it is installed. */
+export async function whatItDoes(machine: string, ports: Looking, signal?: AbortSignal): Promise<Doing> {
+  const { is, seen } = await ports.talos.of(machine).presence(signal);
+  if (is === "maintenance") return { is, seen };
+  if (is === "ours") return { is: "installed", seen };
+  if (is === "foreign") return { is: "busy", seen };
+  try {
+    const { state, seems = state, raw } = await ports.power.of(machine, "bmc-only").state(signal);
+    return seems === "off" ? { is: "off", seen: `power ${raw}` } : { is: "busy", seen: `power ${raw}, and its Talos does not answer` };
+  } catch (error) {
+    if (error instanceof UnsupportedError) return { is: "busy", seen: explain(error) };
+    throw error;
+  }
+}
+
+/** A machine that runs nothing, and whether there is a cluster for it to join. */
+export type UnusedMachine = { readonly is: "off" | "maintenance"; readonly joins: boolean };
+
+/**
+ * Demands a machine that is off or in maintenance and has no Node. A machine that runs something is refused. If the cluster does not
+ * answer, it might know the machine, so this throws. The exception is a control plane while etcd runs nowhere: then there is no cluster
+ * yet.
+ */
+export async function requireUnused(
+  machine: string,
+  ports: Looking & Pick<Ports, "cluster">,
+  signal?: AbortSignal,
+): Promise<UnusedMachine> {
+  const { is, seen } = await whatItDoes(machine, ports, signal);
+  const refused = (why: string) =>
+    new RefusedError(`${machine} ${why}`, { hint: `Nothing was done. To wipe and reinstall it: lightsout rebuild ${machine}` });
+  if (is === "installed" || is === "busy") throw refused(`is neither off nor waiting for a configuration: ${seen}`);
+  try {
+    const node = await ports.cluster.node(machine, signal);
+    if (node) throw refused(`is already in the cluster as Node ${node.name}`);
+    return { is, joins: true };
+  } catch (error) {
+    const first = error instanceof DeviceError && ports.inventory.machine(machine).role === "control-plane";
+    if (first && (await etcdAnywhere(ports, signal)).is === "nowhere") return { is, joins: false };
+    throw error;
+  }
+}

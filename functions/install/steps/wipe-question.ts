@@ -1,0 +1,141 @@
+import type { NodeView, PodView } from "#adapters/cluster/port.ts";
+import type { KubernetesComponent } from "#adapters/machineconfig/port.ts";
+import { isOlder, type Json, present, RefusedError, type Step, talosVersionIn } from "#events";
+import type { Ports } from "../../define.ts";
+import { agreedTo, type Question } from "../../fragments/agreed.ts";
+import { findMember, type OwnMember } from "../../fragments/etcd.ts";
+import { savedSleepOf } from "../../fragments/sleeper.ts";
+import { beyond } from "../../rules/system-changes.ts";
+import { wakesOnly } from "../../rules/ways.ts";
+import { type DiskPlan, isAsShown, planDisks, requireAgreed } from "./disks.ts";
+import { type Checked, hasNoNewRisk, requireAccepted } from "./dry-run.ts";
+import { planRebuild, type RebuiltSystem, systemSentences } from "./rebuilt-system.ts";
+
+type Looking = Pick<Ports, "inventory" | "power" | "cluster" | "talos" | "configs" | "restrictions" | "policy" | "capacity" | "history">;
+
+/** What was found on a machine that is to be wiped. */
+export type WipeFacts = Checked & {
+  /** Its kubelet reports, so the machine can be drained. */
+  readonly serves: boolean;
+  /** Its Talos answers as a member of our cluster. */
+  readonly answers: boolean;
+  readonly disks: DiskPlan;
+  /** Absent once a person has agreed: from then on the system is fixed. */
+  readonly system?: RebuiltSystem;
+  /** Its pods, without DaemonSet and mirror pods. Pods that cannot be replaced elsewhere say why. */
+  readonly pods: readonly string[];
+  readonly member: OwnMember;
+  /** The version of Talos that it runs, if that is newer than the one to be installed. */
+  readonly newer?: string;
+  /** It was off during a restore of etcd. */
+  readonly oldEtcd?: true;
+} & { readonly [key: string]: Json | undefined };
+
+/** Asks a person to approve a wipe, and returns what is on the machine after the approval. */
+export const agreeToWipe = (machine: string, step: Step, ports: Looking): Promise<WipeFacts> =>
+  agreedTo({ ...questionOf(machine, step, ports), steps: { read: "look at what would be wiped", ask: "wipe it" } }, step);
+
+/** Looks at a machine that is out of service by now, and asks again if it is not what was shown: guards may have taken hours. */
+export async function agreeAgain(machine: string, shown: WipeFacts, step: Step, ports: Looking): Promise<WipeFacts> {
+  const steps = { read: "look at it again, out of service", ask: "wipe it as it is now" };
+  const question = { ...questionOf(machine, step, ports, shown.disks), steps };
+  const now = await step.read(steps.read, question.read);
+  return question.covers(shown, now) ? now : agreedTo(question, step, now);
+}
+
+const questionOf = (machine: string, step: Step, ports: Looking, agreed?: DiskPlan): Omit<Question<WipeFacts>, "steps"> => ({
+  read: (signal) => lookBeforeWiping(machine, ports, signal, agreed),
+  ask: (found, name) => askToWipe(machine, found, name, step, ports),
+  covers: (shown, now) =>
+    isAsShown(shown.disks, now.disks) &&
+    // An approval to wipe a dead machine does not cover workloads that it has started since.
+    (shown.serves || !now.serves) &&
+    (now.member === null || now.member.id === shown.member?.id) &&
+    (shown.oldEtcd === true || !now.oldEtcd) &&
+    hasNoNewRisk(shown, now) &&
+    beyond(shown.system?.changes ?? [], now.system?.changes ?? []).length === 0 &&
+    (now.newer === undefined || now.newer === shown.newer),
+});
+
+/** Whether the kubelet reports. */
+export const reports = (node: NodeView | undefined): boolean => node?.ready === "true" || node?.ready === "false";
+
+/** Looks at a machine. Refuses a machine that must not be wiped, or that is no longer declared as it was `agreed`. */
+export async function lookBeforeWiping(machine: string, ports: Looking, signal: AbortSignal, agreed?: DiskPlan): Promise<WipeFacts> {
+  if (wakesOnly(ports.inventory.machine(machine)))
+    throw new RefusedError(`${machine} cannot be rebuilt: that needs a BMC which can cut its power`, { hint: "Reinstall it by hand" });
+  // If the BMC does not answer, the machine could be taken down but not brought back.
+  await ports.power.of(machine, ports.inventory.machine(machine).mains && "bmc-only").state(signal);
+  const declared = await (agreed ? requireAgreed(machine, agreed, ports, signal) : planDisks(machine, ports, signal));
+  const system = agreed ? undefined : await planRebuild(machine, ports, signal);
+  const disks = { ...declared, ...present({ image: system?.target.image, schematic: system?.target.schematic ?? undefined }) };
+  const node = await ports.cluster.node(machine, signal);
+  const saved = await savedSleepOf(machine, ports);
+  if (saved && !agreed) await requireNoOlderKubernetes(machine, [{ component: "kubelet", version: saved.kubelet }], ports);
+  else if (node && !agreed) await requireNoOlderKubernetes(machine, await ports.cluster.components(machine, signal), ports);
+  const pods = await ports.cluster.pods(machine, signal);
+  // People delete the Node of a dead machine.
+  const runs = talosVersionIn(node?.osImage || saved?.osImage) ?? (await ports.history.lastVersion?.(machine));
+  return {
+    serves: reports(node),
+    answers: (await ports.talos.of(machine).presence(signal)).is === "ours",
+    disks,
+    ...(system && { system }),
+    pods: lossFirst(pods.filter((pod) => !pod.daemonSet && !pod.mirror)).map(podLine),
+    member: await findMember(machine, ports, signal),
+    ...(runs !== undefined && isOlder(disks.version ?? runs, runs) && { newer: runs }),
+    ...((await ports.restrictions.hasOldEtcd(machine)) && { oldEtcd: true }),
+    ...(await requireAccepted(machine, disks, ports, signal)),
+  };
+}
+
+const lossOf = ({ hostPath, irreplaceable }: PodView) => irreplaceable ?? (hostPath && "local-volume");
+const podLine = (pod: PodView) => `${pod.namespace}/${pod.name}${lossOf(pod) ? ` (${lossOf(pod)})` : ""}`;
+const byLoss = (a: PodView, b: PodView) => Number(!a.irreplaceable) - Number(!b.irreplaceable) || Number(!a.hostPath) - Number(!b.hostPath);
+/** If the question cannot name all pods, it names those that may lose something. */
+const lossFirst = (pods: readonly PodView[]) => (pods.length > podsNamed ? pods.toSorted(byLoss) : pods);
+
+/** An upgrade of Kubernetes changes the running configuration, and people forget to declare its version too. */
+async function requireNoOlderKubernetes(
+  machine: string,
+  running: readonly { component: KubernetesComponent; version: string }[],
+  { configs }: Looking,
+): Promise<void> {
+  const { text } = await configs.render(machine);
+  for (const { component, version } of running) {
+    const declared = configs.kubernetesVersion(text, component);
+    if (declared === undefined || !isOlder(declared, version)) continue;
+    throw new RefusedError(`${machine} runs ${component} ${version}, and a rebuild would install the older ${declared}`, {
+      hint: `Declare Kubernetes ${version} in lightsout.yaml. Nothing was done`,
+    });
+  }
+}
+
+/** How many pods the question names. The plan names all. */
+const podsNamed = 8;
+
+/**
+ * Asks a person to agree to exactly this wipe. For a machine that is declared disposable nobody is asked, unless the site demands a second
+ * person, the machine would get an older Talos or another system, it has old etcd data, or no machine could check its configuration.
+ */
+async function askToWipe(machine: string, found: WipeFacts, name: string, step: Step, ports: Looking): Promise<void> {
+  const { disposable, role } = ports.inventory.machine(machine);
+  const { disks, member, newer, objection, oldEtcd, pods, system, unchecked } = found;
+  const more = pods.length > podsNamed ? ` and ${pods.length - podsNamed} more` : "";
+  const sentences = [
+    `Wipe ${machine} (${role}) and install Talos ${disks.version} on ${disks.wiped}?`,
+    newer !== undefined && `This version is older than ${newer}, which it runs now.`,
+    disks.unread !== undefined && `Its disks could not be read: ${disks.unread}.`,
+    ...(system ? systemSentences(system) : []),
+    unchecked !== undefined && `No machine with Talos ${unchecked} could check its new configuration.`,
+    objection !== undefined && `${objection}.`,
+    oldEtcd && "It runs with its old etcd data while its disks are read. Say no if it was the only member of that etcd: docs/restore.md.",
+    member && `Its etcd member ${member.id} will be removed.`,
+    pods.length > 0 && `Pods on it: ${pods.slice(0, podsNamed).join(", ")}${more}.`,
+  ];
+  const ask = sentences.filter(Boolean).join(" ");
+  const changes = system?.changes ?? [];
+  const plan = { machine, role, version: disks.version, disks, pods, ...(member && { member }), ...(changes.length > 0 && { changes }) };
+  const needed = !disposable || changes.length > 0 || newer !== undefined || oldEtcd === true || unchecked !== undefined;
+  await step.approve(name, { ask, plan, within: "24h", kinds: ["wipes"], needed });
+}

@@ -1,0 +1,64 @@
+import { explain, type Json, type Step, withTimeout } from "#events";
+import type { Ports } from "../../define.ts";
+import { answerOrReason, type ProbePorts } from "../../probes/lost.ts";
+
+/** Timeout for collecting the evidence. */
+const evidenceMs = 8000;
+
+/** Collects the evidence that is lost when the power is cut. A part that cannot be read says so. */
+export async function collectEvidence(machine: string, ports: ProbePorts, signal?: AbortSignal): Promise<Json> {
+  // A dead BMC must not use up the step's time, so slow parts are skipped.
+  const soon = withTimeout(signal, evidenceMs);
+  const power = () => ports.power.of(machine);
+  const readPart = async (read: () => Promise<Json>): Promise<Json> => {
+    try {
+      return await read();
+    } catch (error) {
+      return `not read: ${explain(error)}`;
+    }
+  };
+  const parts: Record<string, () => Promise<Json>> = {
+    state: async () => (await power().state(soon)).raw,
+    firmware: async () => (await power().activity(soon)).raw,
+    watts: async () => power().powerReading(soon),
+    log: async () => (await power().eventLog({ limit: 8 }, soon)).map((entry) => `${entry.at ?? "?"} ${entry.message}`),
+    pods: async () =>
+      (await ports.cluster.pods(machine, soon)).filter((pod) => !pod.daemonSet).map((pod) => `${pod.namespace}/${pod.name}`),
+    bootID: async () => (await ports.cluster.node(machine, soon))?.bootID ?? null,
+  };
+  const evidence = await Promise.all(Object.entries(parts).map(async ([name, read]) => [name, await readPart(read)] as const));
+  return Object.fromEntries(evidence);
+}
+
+/** How much older than the loss a power failure in the log may be: losses are noticed late, and the BMC's clock may be slow. */
+const evidenceAgeMs = 15 * 60_000;
+
+/**
+ * Whether the machine went off in a power failure, and its owner allows it to be switched on again after one. The newest entry about power
+ * in the BMC's log must show the failure, and be from the time of the loss. An entry without a date proves nothing, nor does a log that
+ * cannot be read.
+ */
+async function offByPowerLoss(machine: string, lostAt: string | undefined, ports: ProbePorts, signal?: AbortSignal): Promise<boolean> {
+  if (ports.inventory.machine(machine).foundOff !== "power-on") return false;
+  const log = await answerOrReason(() => ports.power.of(machine).eventLog({ limit: 16 }, signal));
+  const last = typeof log === "string" ? undefined : log.findLast((entry) => entry.power !== undefined);
+  if (!last?.at || !lostAt || !(Date.parse(last.at) >= Date.parse(lostAt) - evidenceAgeMs)) return false;
+  return last.power === "ac-lost" || last.power === "ac-restored";
+}
+
+/**
+ * Asks a person about a machine that was found off and that this run did not switch off. Nobody is asked if an earlier run of ours did it,
+ * or if it was a power failure and the owner allows us to switch the machine on again.
+ */
+export async function askIfFoundOff(
+  machine: string,
+  lostAt: string | undefined,
+  evidence: Json,
+  step: Step,
+  ports: ProbePorts & Pick<Ports, "restrictions">,
+): Promise<void> {
+  if (await step.read("was it a run of ours", async () => (await ports.restrictions.switchedOffBy(machine)) !== undefined)) return;
+  if (await step.read("was it a power loss", (signal) => offByPowerLoss(machine, lostAt, ports, signal))) return;
+  const ask = `${machine} is off, but this run did not switch it off: somebody may be working on it. Bring it back?`;
+  await step.approve("bring it back", { ask, plan: { machine, evidence }, within: "24h" });
+}

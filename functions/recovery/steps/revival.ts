@@ -1,0 +1,130 @@
+import { type Act, DeviceError, explain, RefusedError, type Step, withTimeout } from "#events";
+import type { PowerCutPorts } from "../../fragments/mains.ts";
+import { restoreMains } from "../../fragments/outlets.ts";
+import { nodeIfReachable } from "../../fragments/restarted.ts";
+import { orBackInService } from "../../fragments/service.ts";
+import { disturbancesOf, lineOf, savedSleepOf } from "../../fragments/sleeper.ts";
+import { type Adapt, onlyIf, prefixed } from "../../fragments/steps.ts";
+import { halt, switchOff } from "../../fragments/switch-off.ts";
+import { startsByItself, untilBmcAnswers } from "../../fragments/switch-on.ts";
+import { bootTimeout } from "../../probes/lost.ts";
+import { bmcAnswers, requireOutlets, revivalFailed, whatAnswersOn } from "../../probes/mains.ts";
+import { otherAddresses } from "../../rules/addresses.ts";
+import { isCutByOutlets } from "../../rules/mains.ts";
+import { finishSleep } from "../../scaling/steps/falling-asleep.ts";
+
+type Resting = PowerCutPorts & Parameters<typeof finishSleep>[1];
+
+/**
+ * Refuses unless the machine's BMC is silent, its outlets answer, and no revival was tried since the BMC last answered. Returns how the BMC
+ * fails.
+ */
+export async function requireRevivable(machine: string, ports: PowerCutPorts, signal: AbortSignal): Promise<string> {
+  const facts = ports.inventory.machine(machine);
+  if (!facts.mains)
+    throw new RefusedError(`${machine} has no outlets that Lightsout can switch`, {
+      hint: "Pull its cords for half a minute, or name its outlets under mains: in lightsout.yaml",
+    });
+  if (isCutByOutlets(facts)) throw new RefusedError(`${machine} has no BMC to revive`, { hint: `lightsout power cycle ${machine}` });
+  const [silence, tried] = await Promise.all([silenceOf(machine, ports, signal), ports.restrictions.failedRevivalOf(machine)]);
+  if (tried) throw revivalFailed(machine, tried.run);
+  await requireOutlets(machine, ports, signal);
+  return silence;
+}
+
+/** The errors of a BMC that answers, and that a restart does not cure. */
+const misconfigured = ["LO_BMC_AUTH", "LO_BMC_CERTIFICATE", "LO_BMC_IDENTITY"];
+
+async function silenceOf(machine: string, { power }: PowerCutPorts, signal: AbortSignal): Promise<string> {
+  try {
+    const { raw } = await power.of(machine, "bmc-only").state(signal);
+    throw new RefusedError(`The BMC of ${machine} answers (power ${raw}), so there is nothing to revive`);
+  } catch (error) {
+    if (!(error instanceof DeviceError)) throw error;
+    if (!misconfigured.includes(error.code)) return error.message;
+    throw new RefusedError(`The BMC of ${machine} is not silent, so a cut would not help: ${explain(error)}`);
+  }
+}
+
+/** How long an act waits for the BMC in each of its observations, which have little time. */
+const glanceMs = 5000;
+
+/**
+ * The same steps, for the time before the machine goes down: an act or a question ends the run as soon as the BMC answers again. A budget
+ * may hold an act back for days.
+ */
+export function whileBmcIsSilent(machine: string, step: Step, ports: PowerCutPorts): Step {
+  if (step.self.isPlan) return step;
+  const cured = `The BMC of ${machine} answers again, so there is nothing to revive`;
+  const answers = (signal: AbortSignal) => bmcAnswers(machine, ports, signal).catch(() => false);
+  return {
+    ...step,
+    async act(name, act, options) {
+      const before: Act["observe"] = async (signal) => {
+        // Once an outlet is off, the cut is completed.
+        const isCured = step.left("no-mains") === undefined && answers(withTimeout(signal, glanceMs));
+        const [now] = await Promise.allSettled([(act.before ?? act.observe)(signal), isCured]);
+        if (await isCured) return { is: "done", seen: cured, isNeedless: true };
+        if (now.status === "rejected") throw now.reason;
+        return now.value;
+      };
+      const outcome = await step.act(name, { ...act, before }, options);
+      if (outcome.seen !== cured) return outcome;
+      return orBackInService(machine, prefixed(step, "its BMC answers: "), ports, () => Promise.reject(new RefusedError(cured)));
+    },
+    approve: (name, question) =>
+      step.approve(name, { ...question, needless: answers }).catch((error: unknown) => {
+        throw error instanceof RefusedError ? new RefusedError(cured, { cause: error }) : error;
+      }),
+  };
+}
+
+/**
+ * `runs`: something on it answers, or its kubelet reports to the cluster, or it is meant to be off and has left its address. `rests`: it is
+ * silent, and meant to be off. `hangs`: it is silent otherwise.
+ */
+export async function conditionOf(machine: string, ports: PowerCutPorts, signal: AbortSignal): Promise<"runs" | "rests" | "hangs"> {
+  if ((await whatAnswersOn(machine, ports, signal)) !== undefined) return "runs";
+  const [isMeantToBeOff, node] = await Promise.all([ports.restrictions.isMeantToBeOff(machine), nodeIfReachable(machine, ports, signal)]);
+  // A Node stays Ready for a while after its machine was shut down, but it was cordoned before.
+  if ((node?.ready === "true" || node?.ready === "false") && !(isMeantToBeOff && node.unschedulable)) return "runs";
+  if (!isMeantToBeOff) return "hangs";
+  // Silence at an address that the machine has left does not show that it has shut down.
+  const last = node ?? ports.cluster.seen()?.nodes.find((one) => one.machine === machine);
+  return otherAddresses(ports.inventory.machine(machine), last) ? "runs" : "rests";
+}
+
+/** Makes a cut without a drain end its run if the machine has come back. */
+export const whileItHangs =
+  (machine: string, ports: PowerCutPorts): Adapt =>
+  (act) =>
+    onlyIf(async (signal) => {
+      if ((await conditionOf(machine, ports, signal)) === "runs") throw new RefusedError(`${machine} runs again, so it keeps its mains`);
+    }, act);
+
+/**
+ * Restores the mains of a machine that is meant to be off or asleep. If its firmware then starts it, it is shut down again, after a drain
+ * if its Node takes pods by then. Returns whether its BMC answers.
+ */
+export async function restoreMainsAndLeaveOff(machine: string, step: Step, ports: Resting): Promise<boolean> {
+  await restoreMains(machine, step, ports);
+  const answers = await untilBmcAnswers(machine, step, ports);
+  if (await startsByItself(machine, answers, step, ports)) {
+    const runs = async (signal: AbortSignal) => (await ports.os.signsOfLife(machine, signal)).every(({ answered }) => answered);
+    await step.until("it has booted", runs, { every: "5s", within: bootTimeout(machine, ports) });
+    const again = prefixed(step, "again: ");
+    await (answers ? switchOff(machine, false, again, ports) : halt(machine, again, ports));
+  }
+  if (answers) await step.run("let it sleep on", (signal) => sleepOn(machine, ports, signal));
+  return answers;
+}
+
+/** Notes that the lost mains and the start were Lightsout's own, so that the next wake does not ask about them. */
+async function sleepOn(machine: string, ports: Resting, signal: AbortSignal): Promise<void> {
+  if (!(await savedSleepOf(machine, ports))) return;
+  const log = await disturbancesOf(machine, ports, signal);
+  await ports.capacity.excuse(machine, log.filter(({ opened, power }) => !opened && power !== "button").map(lineOf));
+  await ports.capacity.noteOff(machine, null);
+  await ports.capacity.noteOffAgain(machine);
+  await finishSleep(machine, ports, signal);
+}

@@ -1,0 +1,135 @@
+import { milliseconds, nodeReady, type Step, TerminalError } from "#events";
+import type { Ports } from "../../define.ts";
+import { answerOrReason, confirmLost, type LossEvidence, type ProbePorts } from "../../probes/lost.ts";
+import { chanceToReturn, nothingAnswers } from "../../rules/journals.ts";
+import { shutdownMs } from "../rules/patience.ts";
+
+type Waiting = ProbePorts & Pick<Ports, "diagnoses" | "history">;
+type Look = (signal: AbortSignal) => Promise<LossEvidence>;
+
+/** A machine that has shown life this often without returning is in a boot loop, and waiting again would not end that. */
+const chances = 5;
+const every = "15s";
+/** An incident that is older says nothing about what the machine has done since. */
+const justOpenedMs = 30_000;
+
+/**
+ * Waits until a machine has been silent for its whole patience, or has come back. Every sign of life starts that time again. If something
+ * answers for half an hour, or the machine cannot be checked, a person has to look. The power is not touched.
+ *
+ * @param incident the incident, if Lightsout itself saw the machine disappear
+ */
+export async function verifyLoss(
+  machine: string,
+  incident: string | undefined,
+  step: Step,
+  ports: Waiting,
+): Promise<"lost" | "reachable" | "returned"> {
+  let hasAnswered = false;
+  for (let chance = 1; ; chance += 1) {
+    const named = (name: string) => (chance === 1 ? name : `${name} (${chance})`);
+    const isLast = chance >= chances;
+    const wait = await step.read(named("how long it may take to return"), () => timeToReturn(machine, hasAnswered, ports));
+    const look: Look = async (signal) =>
+      unlessMisconfigured(machine, await confirmLost(machine, ports, signal, incident !== undefined), ports);
+    const watch = createWatch(machine, wait.isMissed || incident !== undefined, look, ports);
+    const options = { every, within: `${wait.leftMs}ms`, wakeOn: nodeReady, countsOutages: true, expectsTimeout: true } as const;
+    const news = await step.until(named(chanceToReturn), watch.news, options);
+    if (news?.is === "returned") return "returned";
+    if (news?.is === "lost" && !isLast) continue;
+
+    const takesSign = !news && !isLast;
+    const found = await untilSilent(machine, named(nothingAnswers), { look: takesSign ? watch.look : look, takesSign }, step, ports);
+    if (found.is === "returned") return "returned";
+    if (found.is !== "alive" && (!news || isLast)) return found.isReachable ? "reachable" : "lost";
+    hasAnswered = true;
+  }
+}
+
+/** Talos reboots a machine whose configuration stops its boot. The silence during that reboot is no reason for a power cycle. */
+async function unlessMisconfigured(machine: string, found: LossEvidence, { diagnoses }: Waiting): Promise<LossEvidence> {
+  const diagnosis = found.is === "lost" || found.is === "silent" ? await diagnoses.of(machine) : undefined;
+  return diagnosis?.code === "configuration-failed" ? { is: "alive", why: diagnosis.summary } : found;
+}
+
+/** What is left of the machine's patience, and whether Lightsout misses the machine. */
+async function timeToReturn(machine: string, hasAnswered: boolean, { history, inventory }: Waiting) {
+  const [isLearned, silence] = await Promise.all([inventory.learnPatience?.(machine), history.silence?.(machine)]);
+  const patienceMs = milliseconds(inventory.patience(machine)) + (isLearned && silence?.isAnnounced ? shutdownMs : 0);
+  // Both times are from the clock of the worker that opened the incident, which may differ from ours.
+  const isNew = silence !== undefined && !hasAnswered && Math.abs(history.now() - silence.openedAt) <= justOpenedMs;
+  const overMs = isNew ? silence.openedAt - silence.since : 0;
+  return { patienceMs, leftMs: Math.max(1, Math.round(patienceMs - overMs)), isMissed: silence !== undefined };
+}
+
+/** The probes of one chance to return. They remember what they saw last. */
+function createWatch(machine: string, isMissed: boolean, look: Look, ports: ProbePorts) {
+  let last: LossEvidence | undefined;
+  let mark: string | undefined;
+  let wasReady = false;
+  let wasDown = isMissed;
+  const lookForStart: Look = async (signal) => {
+    const found = await look(signal);
+    const now = await markOf(machine, found, ports, signal);
+    const hasStarted = now?.isOn && mark !== undefined && now.mark !== mark;
+    mark = now?.mark ?? mark;
+    return hasStarted ? { is: "alive", why: "it may have begun a new start" } : found;
+  };
+  return {
+    /** `alive`: it has shown life. `lost`: it has only now fallen silent, because another program reported it before Kubernetes did. */
+    async news(signal: AbortSignal): Promise<LossEvidence | undefined> {
+      last = undefined;
+      const found = await lookForStart(signal);
+      if (found.is === "alive" || (found.is === "returned" && wasDown)) return found;
+      if (found.is !== "returned" && wasReady) return { is: "lost", why: "its Node was Ready a moment ago" };
+      wasReady = found.is === "returned";
+      wasDown = !wasReady;
+      last = found;
+      return undefined;
+    },
+    /** The probe with which the chance ended is not repeated at once. */
+    async look(signal: AbortSignal): Promise<LossEvidence> {
+      const known = last;
+      last = undefined;
+      return known ?? lookForStart(signal);
+    },
+  };
+}
+
+/** A mark that changes when a silent machine starts anew, as after a watchdog's reset, or a loss of power that its BMC shares. */
+async function markOf(machine: string, { is, isReachable }: LossEvidence, { power }: ProbePorts, signal: AbortSignal) {
+  if (is !== "lost") return is === "silent" ? { isOn: false, mark: is } : undefined;
+  const read = await answerOrReason(async () => {
+    const bmc = power.of(machine);
+    const tellsResets = (await bmc.capabilities(signal)).has("last-reset");
+    return Promise.all([bmc.state(signal), tellsResets ? bmc.lastReset(signal) : undefined]);
+  });
+  if (typeof read === "string") return undefined;
+  const [{ state }, reset] = read;
+  return { isOn: state === "on", mark: [state, reset, isReachable].join() };
+}
+
+/** Waits until nothing on the machine answers, or it has come back. With `takesSign`, a sign of life ends the wait too. */
+async function untilSilent(
+  machine: string,
+  name: string,
+  { look, takesSign }: { readonly look: Look; readonly takesSign: boolean },
+  step: Step,
+  ports: ProbePorts,
+): Promise<LossEvidence> {
+  const { bmc, mains } = ports.inventory.machine(machine);
+  const hasBmcAndOutlets = bmc !== undefined && mains !== undefined;
+  const probe = async (signal: AbortSignal) => {
+    const finding = await look(signal);
+    if (finding.is === "lost" || finding.is === "returned" || (finding.is === "alive" && takesSign)) return finding;
+    // Its outlets can cut a machine whose BMC is silent.
+    if (finding.is === "silent" && hasBmcAndOutlets) return finding;
+    // The message is shown as the reason in lists.
+    throw new Error(finding.why);
+  };
+  const sure = await step.until(name, probe, { every, within: "30m", wakeOn: nodeReady });
+  if (sure) return sure;
+  const found = await step.read(name.replace(nothingAnswers, "what stands in the way"), look);
+  if (found.is === "alive") throw new TerminalError(`The cluster has lost ${machine}, but ${found.why}. Its power was not touched`);
+  return found;
+}

@@ -1,0 +1,118 @@
+import type { NodeView } from "#adapters/cluster/port.ts";
+import { causeText, type Diagnosis } from "#adapters/operator/port.ts";
+import {
+  type Claim,
+  type Controller,
+  type EventDefinition,
+  encodeToken,
+  gpusKey,
+  type LedgerEntry,
+  type MachineGpus,
+  type Round,
+  type RunSummary,
+  type RuntimeContext,
+  repairDue,
+  repairRequested,
+} from "#events";
+import type { Ports } from "../define.ts";
+import { isOnTrial, type Trial, trialKey } from "../fleet/trials.ts";
+import { gpuNeedOf, trackRequest } from "../gpus/repair-needs.ts";
+import { type RebootRequest, requestKey } from "../gpus/repairs.ts";
+import { repairsGpus } from "../gpus/rules/gpu-repair.ts";
+import { seriousFaults } from "../gpus/rules/gpu-storms.ts";
+import { isClusterOnly } from "../rules/precedence.ts";
+import { type DueRepair, publishIfDue } from "./need.ts";
+import { attemptsFor, decideRepair, type RepairRecord, repairKey, repairsSick } from "./rules/repair.ts";
+import { keepSickStorms } from "./storms.ts";
+
+type Watching = Pick<Ports, "inventory" | "cluster" | "talos" | "diagnoses" | "gpus" | "gpuRepairs" | "policy">;
+
+const minuteMs = 60_000;
+/** The functions from which the repair of a sick machine takes over, unless they have begun to restart it. */
+const yielding = ["node-lost", "gpu-repair", "reboot-request"];
+
+/**
+ * Starts the repairs that machines need, one at a time for each: for a diagnosis that lasts, for a serious fault of a GPU, for a label that
+ * is missing or left over, and for a request of NVSentinel. It decides by the fleet picture and not by events, so a repair that another
+ * run has interrupted begins again. Nothing is started unless `repair`, `gpuFaults` or `nvsentinel` asks for it.
+ */
+export function repairController(runtime: RuntimeContext, ports: Watching, everyMs = 5000): Controller | undefined {
+  if (!repairsGpus(ports) && !repairsSick(ports)) return undefined;
+  return { name: "repair", task: "start repairs", runsOn: "leader", isCritical: true, everyMs, reconcile: createRound(runtime, ports) };
+}
+
+function createRound(runtime: RuntimeContext, ports: Watching) {
+  const { clock, picture } = runtime;
+  const clusterOnly = runtime.specs.filter(isClusterOnly).map(({ id }) => id);
+  const [watchesGpus, watchesSick] = [repairsGpus(ports), repairsSick(ports)];
+  /** A need that lasts is judged once a minute, because that asks the store and the cluster. */
+  const judged = new Map<string, { readonly about: string; readonly at: number }>();
+  let mayHoldStorms = watchesSick;
+  return async ({ each, signal }: Round): Promise<void> => {
+    const { nodes = [], reachable } = ports.cluster.seen() ?? {};
+    if (!reachable) return;
+    const [seen, ledger, claims, runs, diagnoses] = await Promise.all([
+      picture.records("seen"),
+      picture.records<LedgerEntry>("ledger"),
+      picture.records<Claim>("claims"),
+      picture.records<RunSummary>("runs"),
+      watchesSick ? ports.diagnoses.all() : new Map<string, Diagnosis>(),
+    ]);
+    if (mayHoldStorms || diagnoses.size > 1) mayHoldStorms = (await keepSickStorms(diagnoses, runtime, ports)).length > 0;
+    /** A repair that queued behind another run would start from stale facts. */
+    const isBusy = (holder: Claim | undefined) =>
+      holder && !clusterOnly.includes(holder.function) && runs.get(holder.run)?.value.guard !== "quiet";
+
+    const look = async ([machine, node]: readonly [string, NodeView | undefined]) => {
+      const key = encodeToken(machine);
+      const [entry, record] = [ledger.get(key)?.value, seen.get(gpusKey(machine))?.value as MachineGpus | undefined];
+      const stored = seen.get(requestKey(machine))?.value as RebootRequest | undefined;
+      // The request of a lost machine is noted all the same, so that its recovery fulfils it.
+      const known = { entry, record, request: node && (await trackRequest(machine, node, stored, clock.now(), ports)) };
+      const diagnosis = diagnoses.get(machine);
+      const tried = diagnosis && (seen.get(repairKey(machine))?.value as RepairRecord | undefined);
+      const holder = claims.get(key)?.value;
+      const trial = seen.get(trialKey(machine))?.value as Trial | undefined;
+      const mayRepair = diagnosis && !isOnTrial(trial, clock.now()) && (!isBusy(holder) || yielding.includes(holder?.function ?? ""));
+      const ofSickness = mayRepair ? sickNeedOf(machine, diagnosis, { tried, gpus: record }, ports) : undefined;
+      const ofGpus = node && node.ready !== "unknown" && !isBusy(holder) ? gpuNeedOf(machine, node, known, ports) : undefined;
+      if (!(ofSickness ?? ofGpus) || entry?.want === "off" || entry?.quarantine) return void judged.delete(machine);
+      const [about, before] = [[ofSickness?.since, ofGpus?.event.type, ofGpus?.since].join(), judged.get(machine)];
+      if (before?.about === about && clock.mono() - before.at < minuteMs) return;
+      // A sick machine comes first: its GPUs cannot be proven before it serves.
+      if (!(ofSickness && (await publishIfDue(ofSickness, runtime, ports))) && ofGpus) {
+        // The picture may still show the labels from before the last run.
+        const live = await ports.cluster.node(machine, signal);
+        const confirmed = live && gpuNeedOf(machine, live, known, ports);
+        if (confirmed && !(await publishIfDue(confirmed, runtime, ports)) && confirmed.otherwise)
+          await publishIfDue(confirmed.otherwise, runtime, ports);
+      }
+      judged.set(machine, { about, at: clock.mono() });
+    };
+
+    const machines = new Map<string, NodeView | undefined>([...diagnoses.keys()].map((machine) => [machine, undefined]));
+    for (const node of watchesGpus ? nodes : []) if (node.machine !== undefined && node.bootID !== "") machines.set(node.machine, node);
+    await each([...machines], 16, look);
+  };
+}
+
+function sickNeedOf(
+  name: string,
+  diagnosis: Diagnosis,
+  { gpus, tried }: { readonly tried: RepairRecord | undefined; readonly gpus: MachineGpus | undefined },
+  { inventory, talos }: Watching,
+): DueRepair | undefined {
+  const machine = inventory.machine(name);
+  // `gpuFaults` says what is done about GPUs that are missing because of a fault.
+  const isOfGpus = diagnosis.code === "gpus-missing" && machine.gpuFaults !== undefined && seriousFaults(gpus).length > 0;
+  if (!diagnosis.lasting || isOfGpus || machine.carriesLightsout) return undefined;
+  if (decideRepair({ machine, hasTalos: !talos.absent, diagnosis, attempts: attemptsFor(tried, diagnosis.cause) }).is !== "try")
+    return undefined;
+  return {
+    event: repairDue as EventDefinition,
+    order: repairRequested as EventDefinition,
+    data: { machine: name, reason: causeText(diagnosis) },
+    source: "repair",
+    since: Date.parse(diagnosis.causeSince),
+  };
+}

@@ -1,0 +1,136 @@
+import { type Act, explain, isDecidedByPerson, RefusedError, type Step, shellWord, switchesOff, UnsupportedError } from "#events";
+import { clearNextStart } from "../../fragments/boot.ts";
+import { detachedOrAgreed } from "../../fragments/detached.ts";
+import { drain } from "../../fragments/drain.ts";
+import { forfeitLeadership } from "../../fragments/etcd.ts";
+import { fence } from "../../fragments/fence.ts";
+import { stayOff } from "../../fragments/power.ts";
+import { buttonFirst } from "../../fragments/power-button.ts";
+import { cordonUnless, type RestartPorts, recordBeforeSend, restart } from "../../fragments/restart.ts";
+import { orBackInService } from "../../fragments/service.ts";
+import { type Condition, onlyIf, outageAttempts, prefixed, unlessNeedless } from "../../fragments/steps.ts";
+import { askIfSwitchedOff } from "../../fragments/switch-off.ts";
+import { switchOn } from "../../fragments/switch-on.ts";
+import { requireTalosRole } from "../../fragments/talos-role.ts";
+import { notNeeded } from "../../rules/journals.ts";
+import { type ApprovalReason, cycleOf, levelText, type Try } from "../rules/repair.ts";
+import { type DiagnosisPorts, type Repair, type Sickness, whyOutdated } from "./repair.ts";
+
+type Repairing = DiagnosisPorts & RestartPorts;
+
+/** One level of a repair. */
+interface Level {
+  readonly machine: string;
+  readonly found: Sickness;
+  readonly course: Try;
+  readonly note: () => Promise<void>;
+  readonly whyNot: (signal: AbortSignal) => Promise<string | null>;
+}
+
+/** Tries one level on a sick machine. Returns false if nothing was sent, because the machine has changed since it was examined. */
+export async function tryLevel(repair: Repair, found: Sickness, course: Try, step: Step, ports: Repairing): Promise<boolean> {
+  const { machine } = repair;
+  const { doubt, level, service } = course;
+  const attempt = { level, run: step.self.run, ...(service !== undefined && { service }) };
+  const note = () => ports.repairs.note(machine, found.cause, { ...attempt, at: ports.history.now() });
+  const whyNot = (signal: AbortSignal) => whyOutdated(repair, found, ports, signal);
+  const given = { machine, found, course, note, whyNot };
+
+  if (level === "reboot") await step.read("check the Talos role", () => requireTalosRole("os:operator", `Rebooting ${machine}`, ports));
+  if (doubt === "mends-nothing" && !(await isAgreed(given, doubt, step, ports))) return false;
+  if (service !== undefined) return await restartService(service, given, step, ports);
+  // The cordon comes before the question, so that nobody is asked about what a storm, a hold or trust does not allow.
+  if ((await cordonUnless(machine, whyNot, step, ports)) !== null) return false;
+  if (doubt !== undefined && doubt !== "mends-nothing" && !(await isAgreed(given, doubt, step, ports))) return false;
+  if (level === "power-cycle" && !found.podsCanEnd) {
+    await fenceAndStart(given, prefixed(step, "fence: "), ports);
+    return true;
+  }
+  if (found.podsCanEnd) {
+    // A Node that flaps is Ready again and again, so only the diagnosis ends a question about its pods.
+    const asking: Step = { ...step, approve: (name, asked) => step.approve(name, { needless: whyNot, ...asked, outlastsEvent: true }) };
+    await drain(machine, asking, ports);
+    await detachedOrAgreed(machine, asking, ports);
+  }
+  const how = level === "reboot" ? level : await step.read("what cycles its power", () => cycleOf(ports.inventory.machine(machine)));
+  if (how) await restart(how, { machine, bootId: found.bootId, bootMarker: found.bootMarker, note }, step, ports);
+  return how !== undefined;
+}
+
+/** Asks a person. Returns false if the question has ended without an answer, or if the machine has changed since it was asked. */
+async function isAgreed({ course, found, machine, whyNot }: Level, doubt: ApprovalReason, step: Step, ports: Repairing): Promise<boolean> {
+  const { advice, podsCanEnd, tried, why } = found;
+  const reasons: Readonly<Record<ApprovalReason, string>> = {
+    "mends-nothing": ` No restart mends that. ${advice}.`,
+    "cut-before": " Its power was cycled for this before.",
+    "cut-not-allowed": tried && ` That is so after ${tried}.`,
+    undrained: "",
+  };
+  const fences = course.level === "power-cycle" ? " Its pods and volumes are released while it is off." : "";
+  const pods = podsCanEnd || course.level === "restart" ? "" : ` Its pods cannot end, so it cannot be drained.${fences}`;
+  const ask = `${machine}: ${why}.${reasons[doubt]}${pods} Try ${levelText(course)}${doubt === "cut-not-allowed" ? "" : " anyway"}?`;
+  const question = { ask, plan: { machine, level: course.level, cause: found.cause }, within: "24h", needless: whyNot } as const;
+  // A Node that flaps is Ready again and again, and still needs its repair.
+  const approve = () => step.approve("agree to it", { ...question, doneWhenOvertaken: true, outlastsEvent: true });
+  const { by } = await orBackInService(machine, step, ports, approve);
+  return isDecidedByPerson({ who: by }) && (await step.read("look again after the answer", whyNot, { attempts: outageAttempts })) === null;
+}
+
+/** Nothing shows afterwards whether a service was restarted. So a request that may have arrived counts, and the proof judges it. */
+async function restartService(service: string, { machine, note, whyNot }: Level, step: Step, ports: Repairing): Promise<boolean> {
+  let answer = "the request may have arrived";
+  const act: Act = {
+    machine,
+    verb: "service-restart",
+    before: async () => ({ is: "not-done", seen: `${service} is not restarted yet` }),
+    observe: async () => ({ is: "done", seen: answer }),
+    async perform(permit) {
+      const talos = ports.talos.of(machine);
+      try {
+        if (!talos.restartService) throw new UnsupportedError(machine, "service restart", "its Talos port lacks that");
+        ({ answer } = await talos.restartService(permit, service));
+        return answer;
+      } catch (error) {
+        answer = explain(error);
+        throw error;
+      }
+    },
+    timeout: "70s",
+    settle: "80s",
+    within: "2m",
+    undo: `talosctl -n ${machine} service ${shellWord(service)} start`,
+  };
+  const { seen } = await step.act(`restart ${service}`, unlessNeedless(whyNot, recordBeforeSend(note)(act)));
+  return !seen.startsWith(notNeeded);
+}
+
+/** Fences a machine whose pods cannot end, as a recovery does, and switches it on again. */
+async function fenceAndStart(level: Level, step: Step, ports: Repairing): Promise<void> {
+  const { machine } = level;
+  await forfeitLeadership(machine, step, ports);
+  await fence(machine, buttonFirst(machine, whileNeeded(level, step, ports), ports), ports, () => askIfSwitchedOff(machine, step));
+  await clearNextStart(machine, step, ports);
+  await stayOff(machine, step, ports);
+  await switchOn(machine, step, ports);
+}
+
+/** The same steps, which note the attempt before they switch the machine off, and do not begin with that once it is mended. */
+function whileNeeded({ machine, note, whyNot }: Level, step: Step, { repairs }: Repairing): Step {
+  const hasBegun = async () =>
+    (await repairs.of(machine))?.attempts.some(({ level, run }) => level === "power-cycle" && run === step.self.run);
+  let acts = 0;
+  return {
+    ...step,
+    act(name, act, options) {
+      if (!switchesOff(act.verb)) return step.act(name, act, options);
+      acts += 1;
+      const isFirst = acts === 1;
+      const isNeeded: Condition = async (signal) => {
+        // A machine that is going down by its button has another diagnosis, and its cut goes on.
+        const why = !isFirst && (await hasBegun()) ? null : await whyNot(signal);
+        if (why !== null) throw new RefusedError(`${machine} keeps its power: ${why}`);
+      };
+      return step.act(name, onlyIf(isNeeded, recordBeforeSend(note)(act)), options);
+    },
+  };
+}

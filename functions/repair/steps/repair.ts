@@ -1,0 +1,205 @@
+import type { NodeView } from "#adapters/cluster/port.ts";
+import { causeText, type Diagnosis } from "#adapters/operator/port.ts";
+import { type Duration, LightsoutError, milliseconds, RefusedError, type RepairLevel, type Step, TerminalError } from "#events";
+import type { Ports } from "../../define.ts";
+import { returnRepaired } from "../../fragments/checks.ts";
+import { uncordon, untaint } from "../../fragments/service.ts";
+import { outageAttempts } from "../../fragments/steps.ts";
+import { requireTalosRunning } from "../../fragments/talos-health.ts";
+import { isServing, nodeWithGpus } from "../../gpus/offered.ts";
+import { readBootMarker } from "../../probes/boot-marker.ts";
+import { answerOrReason, bootTimeout } from "../../probes/lost.ts";
+import { readTalosHealth } from "../../probes/talos-health.ts";
+import { readySteps } from "../../rules/journals.ts";
+import { isTalosSick } from "../../rules/talos-health.ts";
+import {
+  attemptsFor,
+  attemptsText,
+  decideRepair,
+  holds,
+  levelText,
+  type RepairDecision,
+  type RepairFacts,
+  type Try,
+} from "../rules/repair.ts";
+
+/** The ports that are needed to decide about a repair, and to prove it. */
+export type DiagnosisPorts = Pick<Ports, "inventory" | "cluster" | "talos" | "gpus" | "diagnoses" | "repairs" | "history">;
+
+/** One run that repairs a sick machine. */
+export type Repair = Pick<RepairFacts, "order"> & { readonly machine: string; readonly run: string };
+
+/** What is wrong with a machine, and what its repair does next. */
+export type Sickness = {
+  readonly course: RepairDecision;
+  readonly cause: string;
+  /** The cause in words, with its first evidence. */
+  readonly why: string;
+  readonly podsCanEnd: boolean;
+  /** What a person can do, in words. */
+  readonly advice: string;
+  /** What was tried for this cause, in words; empty if nothing. */
+  readonly tried: string;
+  /** Empty if neither Talos nor its kubelet reports it. */
+  readonly bootId: string;
+  /** Identifies the boot also for a role that may not read its id. */
+  readonly bootMarker?: string | null;
+};
+
+/** A kubelet that has just started needs a moment to register, and the agents on its Node need longer. */
+const serviceStart: Duration = "3m";
+/** What fails right after its start is not repaired. */
+const soak: Duration = "1m";
+
+/** Talos knows the boot also while no kubelet reports it. */
+async function bootNow(machine: string, { cluster, talos }: Pick<Ports, "cluster" | "talos">, signal: AbortSignal): Promise<string> {
+  try {
+    return await talos.of(machine).bootId(signal);
+  } catch (error) {
+    if (!(error instanceof LightsoutError)) throw error;
+    const node = await cluster.node(machine, signal);
+    return node && node.ready !== "unknown" ? node.bootID : "";
+  }
+}
+
+/** The fleet picture shows a sick Talos under a Ready Node only after minutes, so Talos is asked before a machine counts as well. */
+async function diagnosisOf(machine: string, ports: DiagnosisPorts, signal: AbortSignal, node?: NodeView): Promise<Diagnosis | undefined> {
+  const known = await ports.diagnoses.of(machine, node);
+  // A machine whose kubelet has just stopped looks silent until the watcher has asked its Talos.
+  if (known?.code === "silent" && !known.lasting) return await ports.diagnoses.examine(machine, signal);
+  if (known || ports.talos.absent) return known;
+  const health = await answerOrReason(() => readTalosHealth(ports.talos.of(machine), ports.inventory.machine(machine).role, signal));
+  return typeof health !== "string" && isTalosSick(health) ? await ports.diagnoses.examine(machine, signal) : undefined;
+}
+
+/**
+ * Reads the diagnosis and what was tried, and decides. `null` if nothing is wrong with the machine.
+ *
+ * @param atHand the level that this run is about to send, and may have noted already
+ */
+async function examine(repair: Repair, ports: DiagnosisPorts, signal: AbortSignal, atHand?: RepairLevel): Promise<Sickness | null> {
+  const { machine, order, run } = repair;
+  // Without the cluster no machine has a diagnosis, so this must throw first.
+  const [bootId, bootMarker, node] = await Promise.all([
+    bootNow(machine, ports, signal),
+    readBootMarker(machine, ports, signal),
+    ports.cluster.node(machine, signal),
+  ]);
+  const diagnosis = await diagnosisOf(machine, ports, signal, node);
+  if (!diagnosis) return null;
+  const attempts = (await ports.repairs.triedFor(machine, diagnosis)).filter((one) => one.run !== run || one.level !== atHand);
+  const given = { machine: ports.inventory.machine(machine), hasTalos: !ports.talos.absent, diagnosis, attempts, order };
+  // An order that names a level is for one attempt, also if its run begins anew.
+  const isCarriedOut = order?.level !== undefined && attempts.some((one) => one.run === run);
+  const course: RepairDecision = isCarriedOut ? { is: holds(diagnosis, attempts) ? "holds" : "used-up" } : decideRepair(given);
+  const { cause, code, next, podsCanEnd, remedy } = diagnosis;
+  // While this run has the machine, the command of its diagnosis only shows this run.
+  const advice = next.hands ?? `lightsout ${remedy ? "repair" : code === "off" ? "power on" : "recover"} ${machine}`;
+  return { course, cause, why: causeText(diagnosis), podsCanEnd, advice, tried: attemptsText(attempts), bootId, bootMarker };
+}
+
+/** Why a decision no longer holds; `null` if it does. Guards and people may take hours, and meanwhile somebody may mend the machine. */
+export async function whyOutdated(repair: Repair, found: Sickness, ports: DiagnosisPorts, signal: AbortSignal): Promise<string | null> {
+  const now = await examine(repair, ports, signal, found.course.is === "try" ? found.course.level : undefined);
+  if (!now) return "it serves again";
+  const hasNewMarker = found.bootMarker && now.bootMarker && now.bootMarker !== found.bootMarker;
+  if (now.bootId !== found.bootId || hasNewMarker) return "it was restarted";
+  const levelOf = ({ course }: Sickness) => (course.is === "try" ? `${levelText(course)} ${course.doubt}` : course.is);
+  return now.cause === found.cause && levelOf(now) === levelOf(found) && now.podsCanEnd === found.podsCanEnd ? null : `now ${now.why}`;
+}
+
+/** Whether the machine's Node serves at this moment, and its cause is gone. */
+async function isWell(machine: string, ports: DiagnosisPorts, signal: AbortSignal): Promise<boolean> {
+  if (!isServing(machine, await nodeWithGpus(machine, ports, signal), ports)) return false;
+  const diagnosis = await diagnosisOf(machine, ports, signal);
+  return !diagnosis || holds(diagnosis, attemptsFor(await ports.repairs.of(machine), diagnosis.cause));
+}
+
+/** Waits until a machine is back from its restart, and lets pods and volumes onto it again. Returns false if it does not come back. */
+export async function untilRestarted(machine: string, before: string, step: Step, ports: DiagnosisPorts): Promise<boolean> {
+  const isNew = async (signal: AbortSignal) => {
+    const [bootId, node] = await Promise.all([bootNow(machine, ports, signal), ports.cluster.node(machine, signal)]);
+    // Until its kubelet reports, the Node shows the boot from before, and may still be Ready.
+    return bootId !== "" && bootId !== before && (node?.ready !== "true" || node.bootID === bootId);
+  };
+  if (!(await step.until("a new boot id", isNew, { every: "2s", within: bootTimeout(machine, ports) }))) return false;
+  await untaint(machine, step, ports);
+  return true;
+}
+
+/** Whether the machine serves in time after a level, without its cause, and goes on doing so. */
+export async function verifyRepair(machine: string, { level }: Try, step: Step, ports: DiagnosisPorts): Promise<boolean> {
+  const look = (signal: AbortSignal) => isWell(machine, ports, signal);
+  const within = level === "restart" ? serviceStart : bootTimeout(machine, ports);
+  if (!(await step.until(readySteps.repaired, look, { every: "5s", within }))) return false;
+  await step.sleep("soak", soak);
+  return await step.read("see that it still serves", look, { attempts: outageAttempts, planned: true });
+}
+
+/**
+ * Examines a machine when its diagnosis is sure. After a boot that takes minutes, and a level that an interrupted run has sent gets its
+ * time: no stronger one is tried on a guess. A person who orders the first level need not wait.
+ */
+export async function examineWhenSure(repair: Repair, step: Step, ports: DiagnosisPorts): Promise<Sickness | null> {
+  const isSure = async (signal: AbortSignal) => {
+    const diagnosis = await ports.diagnoses.of(repair.machine, await ports.cluster.node(repair.machine, signal));
+    const last = diagnosis && (await ports.repairs.triedFor(repair.machine, diagnosis)).at(-1);
+    if (!diagnosis || (repair.order && !last)) return true;
+    return diagnosis.lasting && ports.history.now() - (last?.at ?? 0) >= milliseconds(serviceStart);
+  };
+  await step.until("its diagnosis is sure", isSure, { every: "10s", within: "6m" });
+  return await step.read("decide what to try", (signal) => examine(repair, ports, signal), {
+    attempts: outageAttempts,
+    says: decisionText,
+  });
+}
+
+const decisionText = (found: Sickness | null): string =>
+  !found ? "nothing is wrong with it" : `${found.course.is === "try" ? levelText(found.course) : "nothing"}, for this: ${found.why}`;
+
+/** Lets the machine take pods again, and returns a summary. */
+export async function finishRepaired(machine: string, message: string, step: Step, ports: DiagnosisPorts): Promise<string> {
+  await untaint(machine, step, ports);
+  await requireTalosRunning(machine, step, ports);
+  await returnRepaired(machine, step, ports);
+  await step.run("report", () => ports.cluster.report(machine, { reason: "LightsoutRepaired", message, type: "Normal" }));
+  return message;
+}
+
+/** Ends the repair of a machine that serves without the proof of a level. */
+export async function finishHealthy(
+  machine: string,
+  found: Sickness | null,
+  hasTried: boolean,
+  step: Step,
+  ports: DiagnosisPorts,
+): Promise<string> {
+  await untaint(machine, step, ports);
+  if (hasTried) await requireTalosRunning(machine, step, ports);
+  await (hasTried ? returnRepaired : uncordon)(machine, step, ports);
+  if (!hasTried) step.endsAs("needless");
+  if (found) return `it has served since ${found.tried}`;
+  return hasTried ? "it serves again" : "nothing is wrong with it, so there is nothing to repair";
+}
+
+/**
+ * Ends the repair of a machine that is still sick. Its cordon goes: so it serves as soon as somebody has mended it, and is recovered if it
+ * is silent.
+ *
+ * @param hasTried whether this run has tried a level
+ */
+export async function failRepair(machine: string, found: Sickness, hasTried: boolean, step: Step, ports: DiagnosisPorts): Promise<never> {
+  const { advice: hint, course, tried, why } = found;
+  await uncordon(machine, step, ports);
+  // The runtime adds the diagnosis to the reason of a run that has failed.
+  if (hasTried) throw new TerminalError(`${machine} does not serve after ${tried}`, { hint });
+  const reasons: Readonly<Record<RepairDecision["is"], string>> = {
+    try: "It has changed while its repair waited",
+    holds: `It has served since ${tried}`,
+    "not-sick": "That is no matter for a repair",
+    hands: "No restart mends that",
+    "not-allowed": "The key repair allows nothing that could mend that",
+    "used-up": tried ? `Nothing more is tried after ${tried}` : "That needs Talos, a BMC or an outlet, which it lacks",
+  };
+  throw new RefusedError(`${machine}: ${why}. ${reasons[course.is]}`, { hint });
+}

@@ -1,0 +1,133 @@
+import type { Load } from "#adapters/scheduling/port.ts";
+import {
+  type Bucket,
+  type Controller,
+  type ControllerContext,
+  listed,
+  type RuntimeContext,
+  scaleUpRequested,
+  sleepRequested,
+  stableId,
+} from "#events";
+import type { Ports } from "../define.ts";
+import { type Fleet, isSleepUnfinished, type Member, waitsForPerson } from "../fleet/fleet.ts";
+import { backoffOf, createScaleRecords, isWorkloadCause, type Learned } from "../fleet/records.ts";
+import { createDemandKeeper } from "./demands.ts";
+import { createIdleJudge, sleepsLeft } from "./down.ts";
+import { createLearner } from "./learner.ts";
+import { createPodTeller } from "./pod-events.ts";
+import { findInCapacity } from "./problems.ts";
+import { nextTimedMs } from "./timed-wakes.ts";
+import { type Plan, planWakes } from "./up.ts";
+
+type Scaling = Pick<Ports, "capacity" | "inventory" | "policy" | "scheduling" | "storage">;
+
+/** The time between two rounds if nothing changes while machines are wanted. */
+const busyMs = 10_000;
+/** The shortest pause after a round, because many changes come at once. */
+const gatherMs = 100;
+/** The same event is not published again for this long, so that its run has time to begin. */
+const againMs = 20_000;
+const watched: readonly Bucket[] = ["capacity", "ledger", "runs", "settings"];
+
+/**
+ * Watches pods and Nodes, and publishes `scale-up-requested` when machines are needed and `sleep-requested` when one is idle. Every worker
+ * watches, because any of them may plan. Only the one whose lease comes first publishes. Nothing is watched unless a pool scales or a
+ * machine has not served since it fell asleep.
+ *
+ * @param quietMs the time between two rounds if nothing changes and no machine is wanted
+ */
+export async function scalingController(runtime: RuntimeContext, ports: Scaling, quietMs = 60_000): Promise<Controller | undefined> {
+  const { clock, picture } = runtime;
+  const anySleeps = async () =>
+    (await picture.records<Learned>("capacity")).values().some(({ value }) => value.sleep && ports.inventory.has(value.machine));
+  if (ports.policy.scale.size === 0 && !(await anySleeps())) return undefined;
+  let round: ReturnType<typeof createRound> | undefined;
+  let lastAt = clock.mono();
+  const idleMs = (): number => (ports.scheduling.seen()?.pending.length ? busyMs : quietMs);
+  return {
+    name: "scaling",
+    task: "decide which machines wake or sleep",
+    runsOn: "leader",
+    everyMs: quietMs,
+    retryMs: busyMs,
+    leaderCheckMs: idleMs,
+    // In a large and busy cluster, this limits the scaler to a tenth of the time.
+    minPauseMs: (tookMs) => Math.min(busyMs, Math.max(gatherMs, 9 * tookMs)),
+    watch: ({ wake }) => ports.scheduling.watch(wake),
+    lead({ wake }: ControllerContext): () => void {
+      round = undefined;
+      return picture.onChange((bucket) => round && watched.includes(bucket) && wake());
+    },
+    async reconcile(): Promise<number> {
+      const fleet = await ports.capacity.fleet();
+      // A machine may have been busy while this process did not look, so all times count from the start again.
+      if (!fleet.load || clock.mono() - lastAt > 3 * quietMs) round = undefined;
+      lastAt = clock.mono();
+      if (!fleet.load) return idleMs();
+      round ??= createRound(runtime, ports, quietMs);
+      return await round(fleet, fleet.load);
+    },
+    problems: async () => findInCapacity(await ports.capacity.fleet(), ports),
+  };
+}
+
+/** Returns the work of one round, which returns how soon the next one is due. */
+function createRound(runtime: RuntimeContext, ports: Scaling, quietMs: number) {
+  const { clock, store } = runtime;
+  const records = createScaleRecords(store);
+  const publish = createPublisher(runtime);
+  const keepDemands = createDemandKeeper(records, clock, ports.scheduling);
+  const judgeIdle = createIdleJudge(ports, clock, ports.capacity.needsDrills);
+  const tellPods = createPodTeller(runtime, ports.scheduling);
+  const learn = createLearner(records, clock, ports);
+
+  return async (fleet: Fleet, load: Load): Promise<number> => {
+    const plan = planWakes(fleet, load, ports);
+    if (plan.wakes.length > 0) await publish.scaleUp(plan.wakes);
+    tellPods(fleet, plan);
+    const settlesInMs = await keepDemands(fleet, load, plan);
+
+    const verdicts = judgeIdle(fleet, load);
+    const idle = [...verdicts].flatMap(([machine, verdict]) => ("inMs" in verdict ? { machine, ...verdict } : []));
+    const due = idle.filter(({ inMs, machine }) => inMs === 0 && !fleet.members.get(machine)?.observed);
+    for (const { drain, machine, why } of due.slice(0, sleepsLeft(fleet))) await publish.sleep(machine, why, drain);
+    for (const { name } of sleepsToFinish(fleet)) await publish.sleep(name, "its sleep is not complete");
+
+    await learn(fleet, verdicts);
+    const latestMs = Math.min(intervalMs(fleet, load, plan) ?? quietMs, settlesInMs, nextTimedMs(fleet));
+    return idle.reduce((soonest, { inMs }) => Math.min(soonest, inMs || quietMs), latestMs);
+  };
+}
+
+const sleepsToFinish = ({ members, now }: Fleet): Iterable<Member> =>
+  members.values().filter((one) => isSleepUnfinished(one) && one.state === "asleep" && !one.run && !backoffOf(one.learned, "sleep", now));
+
+/** The time between two rounds while machines are wanted; `undefined` if none is. */
+function intervalMs({ members, wakes }: Fleet, load: Load, plan: Plan): number | undefined {
+  // A question may be open for a day, and its answer starts a round.
+  const isWaking = Object.keys(wakes).some((machine) => !waitsForPerson(members.get(machine)?.run));
+  if (plan.wakes.length > 0 || plan.onServing.size > 0 || isWaking) return busyMs;
+  // Nothing announces that the STOP file is gone, or that a hold has expired.
+  return load.pending.length > 0 ? 4 * busyMs : undefined;
+}
+
+/** Publishes the scaler's events, each at most once in `againMs`. */
+function createPublisher({ bus, clock, site, worker }: Pick<RuntimeContext, "bus" | "clock" | "site" | "worker">) {
+  const published = new Map<string, number>();
+  const once = async (what: string, publish: (about: { id: string; source: string }) => Promise<unknown>) => {
+    for (const [earlier, at] of published) if (clock.mono() - at >= againMs) published.delete(earlier);
+    if (published.has(what)) return;
+    await publish({ id: stableId(what, worker(), clock.now()), source: `lightsout/${site}/scaler` });
+    published.set(what, clock.mono());
+  };
+  return {
+    scaleUp(wakes: Plan["wakes"]) {
+      const causes = new Set(wakes.flatMap(({ causes, machine }) => (causes.length > 0 ? causes : machine)));
+      const reason = listed([...causes].map((cause) => (isWorkloadCause(cause) ? `pending pods of ${cause}` : cause))).slice(0, 500);
+      return once(stableId(...wakes.map(({ machine }) => machine)), (about) => bus.publish(scaleUpRequested, { reason }, about));
+    },
+    sleep: (machine: string, reason: string, drain = false) =>
+      once(`sleep ${machine}`, (about) => bus.publish(sleepRequested, { machine, drain, reason, planned: true }, about)),
+  };
+}

@@ -1,0 +1,144 @@
+import { byHand, groupByPlace, lightsout, type Problem, patienceMs } from "#events";
+import type { Ports } from "../define.ts";
+import { type Fleet, isAwake, whyNotWoken } from "../fleet/fleet.ts";
+import { isRecent, wornBy } from "../fleet/records.ts";
+import { whyNot } from "./rules/fit.ts";
+import { findMissedWakes, findSleptThrough } from "./timed-wakes.ts";
+import { heldCauses, wattsBudgetOf } from "./up.ts";
+
+type Judging = Pick<Ports, "policy" | "scheduling">;
+
+/** What scaling needs a person for. */
+export function findInCapacity(fleet: Fleet, ports: Judging): Problem[] {
+  const { demands, load, members, now, pools } = fleet;
+  if (!load) {
+    const what = "Lightsout cannot read the cluster's pods, so no machine wakes or sleeps";
+    return [{ kind: "capacity", severity: "normal", what, machines: [], commands: [lightsout("doctor")], afterMs: patienceMs }];
+  }
+  const podOf = new Map(load.pending.map(({ name, workload }) => [workload, name]));
+  const stopped = [...demands.values()].flatMap(({ cause, failed = [], stopped }): Problem[] => {
+    const pod = podOf.get(cause);
+    if (!stopped || (stopped.shapes && pod === undefined)) return [];
+    const machines = failed.map(({ machine }) => machine);
+    const explain = stopped.shapes ? [lightsout("why pod", pod)] : machines.map((machine) => lightsout("why", machine));
+    const commands = [...explain, lightsout("scale retry", cause)];
+    const severity = !stopped.shapes && pod !== undefined ? "urgent" : "normal";
+    const hands = stopped.shapes ? "Find out what the scheduler has against the woken machines" : "Mend what has made the wakes fail";
+    return [
+      {
+        kind: "demand",
+        subject: cause,
+        severity,
+        what: `No more machines are woken for ${cause}`,
+        why: stopped.why,
+        hands,
+        machines,
+        commands,
+      },
+    ];
+  });
+  const short = [...pools.values()].flatMap(({ members, name, scale }): Problem[] => {
+    const [awake, minimum] = [members.filter(isAwake).length, scale.minAt(now)];
+    if (awake >= minimum || !members.some(({ state }) => state === "asleep")) return [];
+    const what = `Pool ${name} has ${awake} of ${minimum} machines awake, and its sleepers are not woken`;
+    return [
+      { kind: "minimum", subject: name, severity: "normal", what, machines: [], commands: [lightsout("capacity")], afterMs: patienceMs },
+    ];
+  });
+  const all = [...members.values()];
+  const placeOf = (name: string) => members.get(name)?.machine;
+  const on = all.filter((one) => one.state === "asleep" && !one.run && !one.entry.quarantine && one.power?.state === "on");
+  const switchedOn = groupByPlace(
+    "sleeper-on",
+    "pdu:",
+    on.map(({ bootMs, name }) => ({ machine: name, bootMs })),
+    placeOf,
+  ).map(
+    ({ first: { bootMs, machine }, who, ...found }): Problem => ({
+      ...found,
+      severity: "normal",
+      what: `${who} meant to sleep, but on and not in service: somebody may be working there`,
+      ...byHand(`Find out whether somebody works on ${machine}`, machine, lightsout("power cycle", machine)),
+      afterMs: bootMs + patienceMs,
+    }),
+  );
+  const worn = all.flatMap(({ learned, name, scale, state }) => {
+    const why = state === "serving" ? wornBy(learned, scale, now) : undefined;
+    return why === undefined ? [] : { machine: name, why };
+  });
+  const keptAwake = groupByPlace("worn", "rack", worn, placeOf).map(
+    ({ first: { machine, why }, who, ...found }): Problem => ({
+      ...found,
+      severity: "news",
+      what: `${who} kept awake for a day, because so many starts wear the hardware`,
+      why: `${machine}: ${why}. A longer scale.idle avoids this, and a higher scale.wakesPerDay allows it`,
+      commands: [lightsout("capacity")],
+    }),
+  );
+  return [
+    ...stopped,
+    ...short,
+    ...switchedOn,
+    ...keptAwake,
+    ...stoppedPools(fleet),
+    ...sleepless(fleet),
+    ...findMissedWakes(fleet),
+    ...findSleptThrough(fleet),
+    ...blockedPods(fleet, ports),
+  ];
+}
+
+function stoppedPools({ pools }: Fleet): Problem[] {
+  return [...pools.values()].flatMap(({ members, name }): Problem[] => {
+    const next = members.find(({ entry, poolStopped, state }) => poolStopped && state === "asleep" && !entry.quarantine);
+    if (!next) return [];
+    const [what, why] = [`No more machines of pool ${name} are woken`, `${next.poolStopped}. It goes on when a wake succeeds`];
+    return [{ kind: "wakes", subject: name, severity: "urgent", what, why, machines: [], commands: [lightsout("wake", next.name)] }];
+  });
+}
+
+/** A person is told after this many sleeps in a row that did not succeed. */
+const maxTries = 3;
+
+function sleepless({ members, now }: Fleet): Problem[] {
+  const found = [...members.values()].flatMap(({ learned: { backoff, sleep }, name }) =>
+    backoff?.of === "sleep" && (backoff.times ?? 1) >= maxTries && isRecent(backoff, now) && !sleep?.off
+      ? { machine: name, why: backoff.why }
+      : [],
+  );
+  return groupByPlace("sleepless", "rack", found, (name) => members.get(name)?.machine).map(
+    ({ first: { machine, why }, who, ...rest }) => ({
+      ...rest,
+      severity: "normal",
+      what: `${who} idle, but cannot fall asleep`,
+      why: `${machine}: ${why}`,
+      commands: [lightsout("why", machine), lightsout("sleep", machine)],
+    }),
+  );
+}
+
+/** Each shape is compared with each sleeper, so only this many are. */
+const maxShapes = 50;
+
+/** Finds a pod for which nothing wakes although a sleeper fits. Leaves out causes and sleepers that have an entry of their own. */
+function blockedPods(fleet: Fleet, { policy, scheduling }: Judging): Problem[] {
+  const { demands, load, members, now, wakes } = fleet;
+  const handled = new Set([...heldCauses(fleet).keys(), ...Object.values(wakes).flatMap(({ causes }) => causes)]);
+  const waiting = load?.pending.filter(({ workload }) => demands.has(workload) && !handled.has(workload)) ?? [];
+  if (waiting.length === 0) return [];
+  const pods = [...new Map(waiting.map((pod) => [pod.shape.id, pod])).values().take(maxShapes)];
+  const budget = wattsBudgetOf([...members.values()], policy);
+  for (const member of members.values()) {
+    const { entry, learned, name, poolStopped, power, run, scale, state } = member;
+    const { template } = learned;
+    const isListed = run ?? entry.quarantine ?? poolStopped ?? power?.silent ?? power?.state === "on";
+    if (state !== "asleep" || scale?.by !== "lightsout" || !template || isListed) continue;
+    const pod = pods.find(({ shape }) => whyNot(shape, template, template.room, scheduling.selects) === undefined);
+    const block = pod && (whyNotWoken(member, now) ?? budget(name));
+    if (!pod || !block) continue;
+    const [what, why] = ["Pods wait for a sleeping machine that may not be woken", `${pod.name} fits on ${name}, but ${block}`];
+    const commands = [lightsout("why pod", pod.name)];
+    return [{ kind: "blocked-pods", severity: "normal", what, why, machines: [name], commands, afterMs: patienceMs }];
+  }
+  return [];
+}

@@ -1,0 +1,252 @@
+import { hasEnded, type PodView } from "#adapters/cluster/port.ts";
+import type { SavedNode } from "#adapters/scheduling/port.ts";
+import { explain, isPossibleDraw, LightsoutError, listed, type Obligation, RefusedError, type Step } from "#events";
+import type { Ports } from "../../define.ts";
+import { isSleepUnfinished, neverSleeps, staysAwake } from "../../fleet/fleet.ts";
+import { openRequests } from "../../fleet/records.ts";
+import { stillAttached } from "../../fragments/detached.ts";
+import { budgetName } from "../../fragments/drain.ts";
+import { runningOrPending } from "../../fragments/installer.ts";
+import { uncordon } from "../../fragments/service.ts";
+import { disturbancesOf, lineOf } from "../../fragments/sleeper.ts";
+import type { Condition } from "../../fragments/steps.ts";
+import { channelOf, lacksAgent, shutDownIf } from "../../fragments/switch-off.ts";
+import { isServing, nodeWithGpus } from "../../gpus/offered.ts";
+import { requireOutlets } from "../../probes/mains.ts";
+import { hasOnlyOutlets } from "../../rules/mains.ts";
+import { whyNot } from "../rules/fit.ts";
+import { placeOnServing } from "../up.ts";
+
+type Sleeping = Pick<
+  Ports,
+  "inventory" | "power" | "cluster" | "scheduling" | "talos" | "storage" | "policy" | "history" | "capacity" | "os" | "mains"
+>;
+
+/** `planned`: the scaler has asked for it, not a person. */
+type Order = { readonly machine: string; readonly drain: boolean; readonly planned?: true | undefined };
+
+/** What a sleep has found at its beginning. */
+type Began = {
+  readonly at: number;
+  /** The boot that it ends. */
+  readonly bootId: string;
+  /** It has pods that are `ofMachine`. Only their eviction asks their budgets, and those protect a last replica. */
+  readonly hasOwnPods?: true;
+  /** Why its Node must not be deleted. */
+  readonly keepsNode?: string;
+};
+
+/** Refuses a machine that must not sleep, or that could not be woken. */
+export async function requireMaySleep(
+  order: Order,
+  marks: readonly Obligation["kind"][],
+  ports: Sleeping,
+  signal: AbortSignal,
+): Promise<Began> {
+  const { machine, drain, planned } = order;
+  const facts = ports.inventory.machine(machine);
+  const mark = marks.find((kind) => kind !== "cordon" && kind !== "no-mains");
+  const why =
+    neverSleeps(facts, ports.policy.scale.get(facts.pool)) ??
+    (mark && `an earlier run has left a cleanup pending: ${mark}`) ??
+    (await ports.storage.nodes(signal)).get(facts.node) ??
+    (await ports.capacity.lacksDrill(machine));
+  if (why !== undefined) throw staysAwake(machine, why);
+  const node = await servingNode(machine, ports, signal);
+  if (node.unschedulable && !marks.includes("cordon")) {
+    throw staysAwake(machine, "somebody has cordoned it, so it could take no pods after a wake", `kubectl uncordon ${facts.node}`);
+  }
+  // A sleeper that started while the API was away has a new Node. Saving that one would lose the labels and taints of the old one.
+  if ((await ports.capacity.of(machine)).learned.sleep)
+    throw staysAwake(machine, "its Node may still lack the labels and taints from before its last sleep", "Try again in a minute");
+  if (planned) {
+    // The event may have waited while the machine slept and woke again.
+    const { bootMs = 0, lately } = (await ports.capacity.of(machine)).learned;
+    if (ports.history.now() - (lately?.at(-1)?.at ?? 0) < 3 * bootMs) throw staysAwake(machine, "it was woken a moment ago");
+  }
+  const pods = await ports.cluster.pods(machine, signal);
+  if (!drain) requireEmpty(machine, pods);
+  const own = pods.filter(({ ofMachine }) => ofMachine);
+  const keepsNode = await whyNodeIsKept(machine, own, ports, signal);
+  return { at: ports.history.now(), bootId: node.bootID, ...(own.length > 0 && { hasOwnPods: true }), ...(keepsNode && { keepsNode }) };
+}
+
+/** What the storage would forget with the machine's Node. Refuses if the Node cannot be kept. */
+async function whyNodeIsKept(machine: string, own: readonly PodView[], { inventory, policy, storage }: Sleeping, signal: AbortSignal) {
+  const { node, pool } = inventory.machine(machine);
+  const scale = policy.scale.get(pool);
+  const why = scale?.node === "keep" ? undefined : await storage.lostWithNode?.(node, own, signal);
+  if (why !== undefined && scale?.by === "autoscaler") throw staysAwake(machine, `cluster-autoscaler needs its Node deleted, but ${why}`);
+  return why;
+}
+
+/** Returns the machine's Node, and refuses if it does not serve: somebody may be in its BIOS. */
+async function servingNode(machine: string, ports: Sleeping, signal: AbortSignal) {
+  const [node, loss] = await Promise.all([nodeWithGpus(machine, ports, signal), ports.history.loss(machine)]);
+  if (node && isServing(machine, node, ports) && !loss) return node;
+  throw new RefusedError(`${machine} is left as it is: its Node is not Ready with all its GPUs`, { hint: `lightsout why ${machine}` });
+}
+
+function requireEmpty(machine: string, all: readonly PodView[]): void {
+  const pods = all
+    .filter((pod) => !pod.daemonSet && !pod.mirror && !pod.ofMachine && !pod.expendable && !hasEnded(pod))
+    .map(({ name, namespace }) => `${namespace}/${name}`);
+  if (pods.length > 0) throw staysAwake(machine, `it runs ${listed(pods)}`, `To evict its pods: lightsout sleep ${machine} --drain`);
+}
+
+/** Refuses if the machine has a pod, has restarted, or if something has needed it since its sleep began. */
+export async function requireUnneeded({ machine, planned }: Order, began: Began, ports: Sleeping, signal: AbortSignal): Promise<void> {
+  const [node, pods] = await Promise.all([servingNode(machine, ports, signal), ports.cluster.pods(machine, signal)]);
+  requireEmpty(machine, pods);
+  // Longhorn may have placed a replica until the cordon.
+  const stores = began.hasOwnPods && (await ports.storage.nodes(signal)).get(node.name);
+  if (stores) throw staysAwake(machine, stores);
+  if (!node.unschedulable) throw staysAwake(machine, "somebody has uncordoned it");
+  if (node.bootID !== began.bootId) throw staysAwake(machine, "somebody has restarted it");
+  const [{ learned, planned: wake }, { demands, load, now, members }] = await Promise.all([
+    ports.capacity.of(machine),
+    ports.capacity.fleet(),
+  ]);
+  const never = neverSleeps(ports.inventory.machine(machine), members.get(machine)?.scale);
+  if (never !== undefined) throw staysAwake(machine, never);
+  if (wake && wake.servesSince === undefined) throw staysAwake(machine, `${listed(wake.causes)} needs it`);
+  const request = openRequests(demands, now).find((one) => one.machine === machine);
+  if (request) throw staysAwake(machine, `${request.cause} needs it`);
+  if (!planned) return;
+  if (learned.keptAwake && learned.keptAwake.until > now) throw staysAwake(machine, learned.keptAwake.why);
+  const template = load?.nodes.get(node.name)?.template;
+  if (!load || !template) throw staysAwake(machine, "it is unknown whether pods wait for it");
+  // The scheduler could have put older pods there while the machine was idle.
+  const fresh = load.pending.filter(({ workload }) => (demands.get(workload)?.since ?? now) >= began.at);
+  const pod = fresh.find(({ shape }) => whyNot(shape, template, template.room, ports.scheduling.selects) === undefined);
+  if (pod) throw staysAwake(machine, `${pod.name} is pending, and fits on it`);
+}
+
+/** Shuts the machine down if, at that moment, its storage is detached and it is still `unneeded`. Refuses otherwise. */
+export async function shutDown(machine: string, unneeded: Condition, step: Step, ports: Sleeping): Promise<void> {
+  const { result } = await shutDownIf(machine, step, ports, async (signal) => {
+    // A gate may take seconds to answer, so the pods are read last.
+    const attached = await stillAttached(machine, ports, signal);
+    if (attached !== undefined) throw staysAwake(machine, attached);
+    await unneeded(signal);
+  });
+  if (result === "left-undone") throw staysAwake(machine, "its BMC or the cluster did not answer before the shutdown", "lightsout doctor");
+  if (result !== "done") throw new RefusedError(`somebody else has switched ${machine} off`);
+}
+
+/** Evicts the machine's pods, or without `drain` only its own. Nobody is asked about a pod that stays: the machine stays awake instead. */
+export async function evict({ drain: all, machine, planned }: Order, step: Step, ports: Sleeping): Promise<void> {
+  const drain = async (signal: AbortSignal, onBlocked: (reason: string) => Promise<void>) => {
+    if (planned && all) requireRoom(machine, ports);
+    const request = all ? { deadlineMs: 600_000 } : { deadlineMs: 120_000, onlyOfMachine: true };
+    const { budgets: [kept] = [], evicted, left } = await ports.cluster.drain(machine, { ...request, onBlocked }, signal);
+    if (kept) throw staysAwake(machine, `it still runs ${kept.pod}: ${budgetName(kept)} protects ${kept.protects}`);
+    if (left.length > 0) throw staysAwake(machine, `it still runs ${listed(left.map(({ pod, why }) => `${pod} (${why})`))}`);
+    return evicted;
+  };
+  await step.run("drain", drain, { timeout: "11m", attempts: 2, guarded: true, planned: [] });
+}
+
+/** Refuses unless all its pods fit elsewhere. The machine may have received other pods since the scaler chose it. */
+function requireRoom(machine: string, { inventory, scheduling }: Sleeping): void {
+  const { node } = inventory.machine(machine);
+  const load = scheduling.seen();
+  if (!load) throw staysAwake(machine, "it is unknown whether other machines have room for its pods");
+  const pods = load.nodes.get(node)?.pods ?? [];
+  const placed = placeOnServing(pods, load, new Set([node]), scheduling.selects);
+  const pod = pods.find(({ name, unmovable }) => unmovable !== undefined || !placed.has(name));
+  if (pod) throw staysAwake(machine, `${pod.name} cannot move: ${pod.unmovable ?? "no other machine has room"}`);
+}
+
+/** Runs the work up to the shutdown. If it cannot go on, the machine serves again: nothing is wrong with it, so it is not quarantined. */
+export async function orStayAwake<Result>(machine: string, step: Step, ports: Sleeping, work: () => Promise<Result>): Promise<Result> {
+  try {
+    return await work();
+  } catch (error) {
+    if (!(error instanceof LightsoutError)) throw error;
+    await uncordon(machine, step, ports);
+    throw error instanceof RefusedError ? error : staysAwake(machine, explain(error));
+  }
+}
+
+/**
+ * Refuses unless Talos and the BMC answer. A Node stays Ready for a while after its machine hangs, and *asleep* would hide that loss. With
+ * a silent BMC, the machine would stay cordoned.
+ */
+async function requireAnswers(machine: string, { power, talos }: Sleeping, signal: AbortSignal): Promise<void> {
+  const presence = async () => (await talos.of(machine).presence(signal)).is;
+  // It throws if Talos is not configured, or the machine's address is not known.
+  const [is] = await Promise.all([presence().catch(() => undefined), power.of(machine).state(signal)]);
+  if (is === "silent") throw staysAwake(machine, "its Talos does not answer", "lightsout doctor");
+}
+
+/** Saves what a wake needs, and writes *asleep*. Returns the saved Node. */
+export async function save(
+  machine: string,
+  { keepsNode, ...about }: Record<"run" | "why" | "by", string> & { readonly keepsNode: boolean },
+  ports: Sleeping,
+  signal: AbortSignal,
+): Promise<SavedNode> {
+  const [{ bootID, byDra, gpus, kubeletVersion, osImage }, node, channel, watts] = await Promise.all([
+    servingNode(machine, ports, signal),
+    ports.scheduling.saveNode(machine, signal),
+    channelOf(machine, ports, signal),
+    ports.power
+      .of(machine)
+      .powerReading(signal)
+      .catch(() => undefined),
+    requireAnswers(machine, ports, signal),
+  ]);
+  if (!node) throw staysAwake(machine, "somebody has deleted its Node");
+  const onlyOutlets = hasOnlyOutlets(ports.inventory.machine(machine));
+  if (channel !== "Talos" && (onlyOutlets || (await lacksAgent(machine, ports, signal))))
+    throw staysAwake(machine, "neither Talos nor a BMC can shut it down");
+  if (onlyOutlets) await requireOutlets(machine, ports, signal);
+  const running = channel === "Talos" ? await runningOrPending(machine, ports, signal) : undefined;
+  if (running?.pending) throw staysAwake(machine, "an upgrade is pending, so it would wake with a system that nobody has seen work");
+  const system = running ? { version: running.version, schematic: running.schematic } : null;
+  await ports.capacity.fallAsleep(
+    machine,
+    {
+      run: about.run,
+      node,
+      bootId: bootID,
+      osImage,
+      kubelet: kubeletVersion,
+      gpus: byDra ? 0 : gpus.allocatable,
+      system,
+      ...(keepsNode && { keepsNode }),
+    },
+    { ...about, idleWatts: isPossibleDraw(watts) ? watts : undefined },
+  );
+  return node;
+}
+
+/** Does the last steps of a sleep for a machine that sleeps already. What was saved of its Node stays as it is. */
+export async function finishSleep(machine: string, ports: Sleeping, signal: AbortSignal): Promise<void> {
+  const member = (await ports.capacity.fleet()).members.get(machine);
+  if (!member || !isSleepUnfinished(member)) return;
+  const node = await ports.scheduling.saveNode(machine, signal);
+  const { raw, state, seems = state } = await ports.power.of(machine).state(signal);
+  if (seems !== "off")
+    throw new RefusedError(`${machine} is meant to sleep, but its power is ${raw}`, { hint: `lightsout wake ${machine}` });
+  await ports.capacity.noteOff(machine, null);
+  if (node && member.scale?.node === "delete" && !member.learned.sleep?.keepsNode) await ports.scheduling.deleteNode(machine, node, signal);
+}
+
+/** Notes what the BMC has logged until now, so that a wake can tell what has happened since. */
+export async function noteOff(machine: string, ports: Sleeping, signal: AbortSignal): Promise<void> {
+  const log = await disturbancesOf(machine, ports, signal).catch(() => undefined);
+  await ports.capacity.noteOff(machine, log?.map(lineOf) ?? null);
+}
+
+/**
+ * After a shutdown in the middle of a wake, notes that the start was Lightsout's own. The next wake still asks about mains and the case.
+ */
+export async function noteWakeUndone(machine: string, ports: Pick<Sleeping, "capacity" | "power">, signal: AbortSignal): Promise<void> {
+  const { anew, asleep, cut } = (await ports.capacity.of(machine)).entry;
+  if (!asleep || !anew || !cut || anew.position < cut.position) return;
+  await ports.capacity.noteOffAgain(machine);
+  const log = await disturbancesOf(machine, ports, signal).catch(() => []);
+  await ports.capacity.excuse(machine, log.filter(({ power }) => power === "turned-on" || power === "button").map(lineOf));
+}

@@ -1,0 +1,285 @@
+import { keepsGpuPodsOff } from "#adapters/cluster/port.ts";
+import type { LogEntry } from "#adapters/power/port.ts";
+import {
+  DeviceError,
+  type EventDefinition,
+  isSameJson,
+  listed,
+  milliseconds,
+  nodeReady,
+  personText,
+  RefusedError,
+  type Step,
+  TerminalError,
+} from "#events";
+import type { Ports } from "../../define.ts";
+import type { Sleep } from "../../fleet/records.ts";
+import { clearNextStart } from "../../fragments/boot.ts";
+import { approveServing } from "../../fragments/kubelet-certificates.ts";
+import { stayOffSince } from "../../fragments/power.ts";
+import { disturbancesOf, lineOf } from "../../fragments/sleeper.ts";
+import { type Condition, onlyIf } from "../../fragments/steps.ts";
+import { type Starting, switchOn } from "../../fragments/switch-on.ts";
+import { runningNow } from "../../fragments/talos.ts";
+import { failIfMisconfigured, requireTalosRunning } from "../../fragments/talos-health.ts";
+import { isServing, nodeWithGpus } from "../../gpus/offered.ts";
+import { bootTimeout } from "../../probes/lost.ts";
+import { hasNoMains } from "../../probes/mains.ts";
+import { readySteps, unneeded } from "../../rules/journals.ts";
+import { wakesOnly } from "../../rules/ways.ts";
+import { isTooOld } from "../../upgrade/rules/kubernetes-path.ts";
+import { turnStep } from "../planner.ts";
+
+/** The ports that a wake uses. */
+export type Waking = Pick<
+  Ports,
+  "inventory" | "power" | "cluster" | "scheduling" | "talos" | "capacity" | "history" | "netboot" | "configs" | "policy"
+> &
+  Starting;
+
+/** What was saved when the machine fell asleep; `null` if it is awake. Refuses a machine that is away for another reason. */
+export async function sleepOf(machine: string, ports: Waking, signal: AbortSignal): Promise<Sleep | null> {
+  const { entry, learned } = await ports.capacity.of(machine);
+  const hint = `To switch it on: lightsout power on ${machine}`;
+  if (entry.quarantine) {
+    throw new RefusedError(`${machine} is quarantined: ${entry.quarantine.reason}`, {
+      hint: `When it is safe: lightsout release ${machine}`,
+    });
+  }
+  if (entry.asleep && learned.sleep) return learned.sleep;
+  if (entry.want === "off")
+    throw new RefusedError(`${machine} does not sleep: ${personText(entry.by)} wants it off (${entry.why})`, { hint });
+  if (isServing(machine, await nodeWithGpus(machine, ports, signal), ports)) return null;
+  throw new RefusedError(`${machine} does not sleep, but it does not serve either`, { hint: `lightsout why ${machine}` });
+}
+
+/** What has happened to the machine since it fell asleep. Empty if it is on, because then nothing is switched. */
+async function happenedTo(machine: string, isCold: boolean, ports: Waking, signal: AbortSignal): Promise<string[]> {
+  const { sleep } = (await ports.capacity.of(machine)).learned;
+  if (!sleep || (await ports.power.of(machine).state(signal)).state === "on") return [];
+  const unexcused = (lines: readonly string[]) => [sleep.disturbed ?? [], lines].flat().filter((line) => !sleep.excused?.includes(line));
+  // A BMC without mains shows no log. Only a machine without a `bmc` loses its mains in order to sleep.
+  if (ports.inventory.machine(machine).bmc && (await hasNoMains(machine, ports, signal)))
+    return unexcused(isCold ? [] : ["its outlets were switched off"]);
+  // Entries are compared, not their times: the clocks of BMCs are often wrong.
+  const known = sleep.off?.log && [...sleep.off.log];
+  const isNew = (entry: LogEntry) => {
+    if (!known) return !(Date.parse(entry.at ?? "") < sleep.at);
+    const index = known.indexOf(lineOf(entry));
+    if (index !== -1) known.splice(index, 1);
+    return index === -1;
+  };
+  const isAllowed = ({ power }: LogEntry) =>
+    (isCold || ports.inventory.machine(machine).foundOff === "power-on") && power?.startsWith("ac-");
+  return unexcused((await disturbancesOf(machine, ports, signal)).filter((entry) => isNew(entry) && !isAllowed(entry)).map(lineOf));
+}
+
+/** The step in which a wake asks about a sleeper that was disturbed. */
+export const disturbedQuestion = "wake it all the same";
+
+/**
+ * Asks a person about a sleeper that lost mains, or that somebody switched or opened. Returns a check that nothing more has happened, for
+ * the moment in which it is switched on.
+ *
+ * @param isCold a person has agreed to a cold start of this machine, which covers lost mains
+ */
+async function askIfDisturbed(machine: string, step: Step, ports: Waking, isCold: boolean): Promise<Condition> {
+  const read = (signal: AbortSignal) => happenedTo(machine, isCold, ports, signal);
+  const happened = await step.read("see that nobody has touched it", read);
+  if (happened.length > 0) {
+    const ask = `Somebody may be working on ${machine}. While it slept: ${happened.slice(-3).join("; ")}. Wake it?`;
+    await step.approve(disturbedQuestion, { ask, plan: { machine, happened }, within: "24h" });
+    await step.run("remember the answer", () => ports.capacity.excuse(machine, happened));
+  }
+  const readAt = await step.read("note when it was untouched", () => (happened.length > 0 ? 0 : ports.history.now()));
+  return async (signal) => {
+    // A BMC may take seconds to read its log, and pods are waiting.
+    if (Math.abs(ports.history.now() - readAt) < 5000) return;
+    const [more] = await read(signal);
+    if (more !== undefined) throw new RefusedError(`somebody may be working on ${machine}: ${more}`, { hint: `lightsout wake ${machine}` });
+  };
+}
+
+/** Waits for the machine's turn, so that the inrush currents of many machines do not add up. */
+async function waitForStagger(step: Step, { capacity }: Pick<Ports, "capacity">, planned = false): Promise<void> {
+  const inMs = await step.run("take a turn", () => capacity.takeTurn(planned ? "planned" : "ordered"), { guarded: true, planned: 0 });
+  if (inMs > 0) await step.sleep(turnStep, `${Math.ceil(inMs)}ms`);
+}
+
+/** `planned`: the planner has asked for it, not a person. */
+type Order = { readonly machine: string; readonly planned?: true | undefined };
+type Start = { readonly sleep: Sleep; readonly untouched: Condition; readonly why: string; readonly by: string };
+
+/** Wakes a sleeper and checks it. It stays cordoned. Returns false instead if a planned wake is no longer wanted. */
+export async function wakeSleeper(
+  order: Order,
+  { isCold = false, ...start }: Omit<Start, "untouched"> & { readonly isCold?: boolean },
+  step: Step,
+  ports: Waking,
+): Promise<boolean> {
+  const untouched = await askIfDisturbed(order.machine, step, ports, isCold);
+  await waitForStagger(step, ports, order.planned);
+  if (!(await restoreIfWanted(order, start.sleep, step, ports))) return false;
+  return await startIfWanted(order, { ...start, untouched }, step, ports);
+}
+
+/**
+ * Whether the wake is still wanted after it has waited for its turn, a guard or a person. A person's order always is. So is a wake that
+ * begins anew with its machine on: only a machine that serves falls asleep again.
+ */
+async function isStillWanted({ machine, planned }: Order, step: Step, { capacity, power }: Waking, signal: AbortSignal): Promise<boolean> {
+  if (!planned) return true;
+  const wake = (await capacity.of(machine)).planned;
+  if (wake?.run === step.self.run && (await capacity.isNeeded(machine, wake))) return true;
+  return Boolean(step.self.restarts) && (await power.of(machine).state(signal)).state === "on";
+}
+
+/** Restores a sleeper's Node. Returns false instead if the wake is no longer wanted. */
+async function restoreIfWanted(order: Order, sleep: Sleep, step: Step, ports: Waking): Promise<boolean> {
+  const restore = async (signal: AbortSignal) => {
+    if (!(await isStillWanted(order, step, ports, signal))) return false;
+    await ports.scheduling.restoreNode(order.machine, sleep.node, signal);
+    return true;
+  };
+  // Older journals of upgrades and drills have no result for this step.
+  return (await step.run("restore its Node", restore, { guarded: true, attempts: 8, planned: true })) !== false;
+}
+
+/** Starts a sleeper. Returns false instead if the wake is no longer wanted: a guard may hold the power back for hours. */
+async function startIfWanted(order: Order, start: Start, step: Step, ports: Waking): Promise<boolean> {
+  const mayStart = async (signal: AbortSignal) => {
+    if (!(await isStillWanted(order, step, ports, signal))) throw new RefusedError(unneeded);
+    await start.untouched(signal);
+  };
+  try {
+    await startSleeper(order.machine, { ...start, untouched: mayStart }, step, ports);
+    return true;
+  } catch (error) {
+    if (error instanceof RefusedError && error.message.includes(unneeded)) return false;
+    throw error;
+  }
+}
+
+/** Switches on a sleeper whose Node has been restored, checks it, and ends its sleep. It stays cordoned. */
+async function startSleeper(machine: string, { by, sleep, untouched, why }: Start, step: Step, ports: Waking): Promise<void> {
+  const { capacity, history } = ports;
+  const { run } = step.self;
+  await clearNextStart(machine, step, ports);
+  await stayOffSince(machine, step, ports);
+  const result = await switchOn(machine, step, ports, (act) => ({ ...onlyIf(untouched, act), within: "2m" }));
+  if (result === "left-undone")
+    throw new TerminalError(`${machine} could not be switched on`, { hint: "`lightsout doctor` checks its BMC" });
+  const on = await step.read("note when it was on", () => history.now());
+  await proveAwake(machine, sleep, result === "done", step, ports);
+  await requireTalosRunning(machine, step, ports, "Talos has finished booting");
+  await step.run("it is awake", () => {
+    const tookMs = history.now() - on;
+    // With Wake-on-LAN, a machine is seen on only after its boot, so there is nothing to measure. An implausible time comes from an outage
+    // of the API or of Lightsout, or from a wrong clock.
+    const isBoot =
+      result === "done" &&
+      !wakesOnly(ports.inventory.machine(machine)) &&
+      tookMs > 0 &&
+      tookMs <= 2 * milliseconds(bootTimeout(machine, ports));
+    return capacity.wakeUp(machine, { run, why, by, bootMs: isBoot ? tookMs : undefined });
+  });
+}
+
+/**
+ * Approves the serving certificate that a kubelet requests after a long sleep. The machine serves without it, so the wake does not fail.
+ */
+export async function certifyKubelet(machine: string, step: Step, ports: Waking): Promise<void> {
+  if (ports.policy.serving !== "approve") return;
+  await approveServing(machine, step, ports).catch((error: unknown) => {
+    if (!(error instanceof DeviceError)) throw error;
+  });
+}
+
+/**
+ * Checks that Talos answers with the system that the machine served with, or one that an upgrade has proven on its hardware profile, and
+ * that its Node is Ready with a supported kubelet and all GPUs and devices. It is never switched again if not.
+ *
+ * @param booted this run has switched it on, so its Node must show a new boot
+ */
+async function proveAwake(machine: string, sleep: Sleep, booted: boolean, step: Step, ports: Waking): Promise<void> {
+  const { node: name, gpus: declared } = ports.inventory.machine(machine);
+  const gpus = declared || sleep.gpus;
+  const look = { every: "2s", within: bootTimeout(machine, ports), wakeOn: nodeReady as EventDefinition } as const;
+  // No event reports that the GPUs are allocatable, so they are polled often.
+  const often = { every: "250ms", within: look.within } as const;
+  const failed = (what: string, hint = "Look at its console") =>
+    new TerminalError(`${machine} is on, but ${what}`, {
+      hint: `${hint}. Then: lightsout release ${machine}, and lightsout power on ${machine}`,
+    });
+  const unproven = (now: string, before: string) =>
+    failed(`runs ${now} instead of ${before}`, "Check who upgraded it, or why Talos rolled back");
+  const { system } = sleep;
+  if (system) {
+    const answers = async (signal: AbortSignal) => {
+      const { schematic, stage, version } = await runningNow(machine, ports, signal);
+      const now = { version, schematic };
+      // Early in a boot, Talos may not list its schematic yet. So a difference counts only when the boot is over.
+      return (stage === "running" || (stage === "booting" && isSameJson(now, system))) && now;
+    };
+    const now = await step.until("Talos answers", answers, { ...look, planned: system });
+    if (!now) {
+      await failIfMisconfigured(machine, step, ports);
+      step.endsAs("not-booted");
+      throw failed("its Talos has not started in time");
+    }
+    const { capacity, configs } = ports;
+    const isProven = async () => configs.has(machine) && capacity.isProven({ ...now, profile: configs.declared(machine).profile });
+    if (!isSameJson(now, system) && !(await step.read("see whether an upgrade has proven that system", isProven))) {
+      if (now.version !== system.version) throw unproven(now.version, system.version);
+      throw unproven(`the schematic ${now.schematic}`, `${system.schematic}`);
+    }
+  }
+  const isReady = async (signal: AbortSignal) => {
+    const node = await ports.cluster.node(machine, signal);
+    return (
+      node?.ready === "true" &&
+      !(booted && node.bootID === sleep.bootId) && { bootID: node.bootID, osImage: node.osImage, kubelet: node.kubeletVersion }
+    );
+  };
+  const ready = await step.until(readySteps.woken, isReady, {
+    ...look,
+    planned: { bootID: "plan", osImage: sleep.osImage, kubelet: sleep.kubelet },
+  });
+  if (!ready) {
+    await failIfMisconfigured(machine, step, ports);
+    throw failed("its Node is not Ready in time", `kubectl describe node ${name}`);
+  }
+  if (!system && ready.osImage !== sleep.osImage) throw unproven(ready.osImage, sleep.osImage);
+  const server = await step.read("what the API server runs", (signal) => ports.cluster.version(signal), { attempts: 8 });
+  if (isTooOld(ready.kubelet, server))
+    throw failed(`its kubelet ${ready.kubelet} is too old for the API server ${server}`, "Upgrade its kubelet with talosctl");
+
+  const devices = await step.read(
+    "count its devices",
+    async () => (await ports.capacity.of(machine)).learned.template?.room.devices.length ?? 0,
+  );
+  const isWhole = async (signal: AbortSignal) => {
+    // If the Node had a device plugin, skip the second request, which counts the GPUs of a DRA driver.
+    const node = await (sleep.gpus > 0 ? ports.cluster.node(machine, signal) : nodeWithGpus(machine, ports, signal));
+    const offered = ports.scheduling.seen()?.nodes.get(name)?.template.room.devices.length ?? 0;
+    if (node?.ready !== "true") return false;
+    const hasAll = node.gpus.allocatable >= gpus && offered >= devices;
+    return (hasAll || keepsGpuPodsOff(node)) && { gpus: node.gpus.allocatable, devices: offered };
+  };
+  if (await step.until("GPUs allocatable", isWhole, { ...often, planned: { gpus, devices } })) return;
+  throw failed(`does not offer its ${devices > 0 ? `${devices} devices` : `${gpus} GPUs`} in time`, `kubectl describe node ${name}`);
+}
+
+/** Waits for the pods that the machine was woken for, and says which have come. */
+export async function untilPodsArrive(machine: string, step: Step, ports: Waking): Promise<string | undefined> {
+  const causes = await step.read("what it was woken for", async () => (await ports.capacity.of(machine)).planned?.causes ?? []);
+  const isAwaited = ({ workload }: { readonly workload: string }) => causes.includes(workload);
+  const arrived = async () => {
+    const load = ports.scheduling.seen();
+    const pods = load?.nodes.get(ports.inventory.machine(machine).node)?.pods.filter(isAwaited) ?? [];
+    return (pods.length > 0 || load?.pending.some(isAwaited) === false) && pods.map(({ name }) => name);
+  };
+  const pods = await step.until("its pods are there", arrived, { every: "1s", within: "30s", planned: [] });
+  if (!pods) return "it serves, but the scheduler has put none of the waiting pods on it";
+  return pods.length === 0 ? undefined : `it runs ${listed(pods)}`;
+}

@@ -1,0 +1,87 @@
+import type { ApplyOptions } from "#adapters/os/port.ts";
+import { type Act, type Permit, RefusedError } from "#events";
+import type { Ports } from "../../define.ts";
+import { asRefusal, onlyIf } from "../../fragments/steps.ts";
+import { type Comparing, type ConfigChange, fingerprintOf, wantedFor } from "./config-change.ts";
+
+/**
+ * Sends a machine the configuration that `next` makes of the running one. If `next` returns `undefined`, nothing is sent. Every change of a
+ * running configuration goes through here.
+ */
+export async function sendConfiguration(
+  machine: string,
+  permit: Permit,
+  how: ApplyOptions & { next(running: string, signal: AbortSignal): Promise<string | undefined> | string | undefined },
+  ports: Pick<Ports, "talos">,
+): Promise<string> {
+  const { next, ...options } = how;
+  try {
+    const talos = ports.talos.of(machine);
+    const text = await next(await talos.configuration(permit.signal), permit.signal);
+    if (text === undefined) return "it has that configuration already";
+    return `applied, ${(await talos.applyConfiguration(permit, text, options)).mode}`;
+  } catch (error) {
+    throw asRefusal(error);
+  }
+}
+
+const changedSince = (machine: string) =>
+  new RefusedError(`the configuration of ${machine} has changed since its difference was approved`, {
+    hint: `See the new difference with: lightsout config apply ${machine} --plan`,
+  });
+
+/**
+ * An act that sends the approved configuration. Its secrets are in no journal, so it is composed again. That takes many reads, and happens
+ * before the act, where a timeout is retried.
+ */
+export function withApproved(
+  machine: string,
+  change: ConfigChange,
+  ports: Comparing,
+  actWith: (next: (running: string) => string) => Act,
+): Act {
+  let composed: { readonly running: string; readonly wanted: string } | undefined;
+  const compose = async (signal: AbortSignal): Promise<void> => {
+    const running = await ports.talos.of(machine).configuration(signal);
+    const wanted = await wantedFor(machine, running, ports, signal);
+    const isSame = fingerprintOf(machine, running, ports) === change.from && fingerprintOf(machine, wanted, ports) === change.to;
+    if (!isSame) throw changedSince(machine);
+    composed = { running, wanted };
+  };
+  const next = (running: string): string => {
+    if (composed?.running !== running) throw changedSince(machine);
+    return composed.wanted;
+  };
+  return onlyIf(compose, actWith(next));
+}
+
+/** What all acts that send a configuration share. */
+export const actOn = (machine: string) =>
+  ({ machine, verb: "apply-config", settle: "40s", undo: `talosctl -n ${machine} edit machineconfig` }) as const;
+
+/** Writes a configuration to the disk. That may be repeated, so where Talos does not show its disk, only its answer counts. */
+export function onDisk(
+  machine: string,
+  change: Pick<ConfigChange, "to" | "showsStored">,
+  how: Parameters<typeof sendConfiguration>[2],
+  ports: Comparing,
+): Act {
+  let isAnswered = false;
+  return {
+    ...actOn(machine),
+    async observe(signal) {
+      const stored = await ports.talos.of(machine).storedConfiguration?.(signal);
+      const isStored = change.showsStored ? stored !== undefined && fingerprintOf(machine, stored, ports) === change.to : isAnswered;
+      return isStored ? { is: "done", seen: `its disk has ${change.to}` } : { is: "not-done", seen: `${change.to} is not on its disk` };
+    },
+    async perform(permit) {
+      const answer = await sendConfiguration(machine, permit, how, ports);
+      isAnswered = true;
+      return answer;
+    },
+  };
+}
+
+/** Writes the approved configuration to the disk, for the next boot. */
+export const stage = (machine: string, change: ConfigChange, ports: Comparing): Act =>
+  withApproved(machine, change, ports, (next) => onDisk(machine, change, { mode: "staged", next }, ports));

@@ -1,0 +1,127 @@
+import type { KubernetesComponent, VolumeChange } from "#adapters/machineconfig/port.ts";
+import type { Talos } from "#adapters/os/port.ts";
+import { isOlder, listed, RefusedError, UnsupportedError } from "#events";
+import type { Ports } from "../../define.ts";
+import { keptTarget } from "../../probes/system.ts";
+import { unstoredTrial } from "../../probes/trial.ts";
+
+export type Comparing = Pick<Ports, "configs" | "inventory" | "talos"> & Partial<Pick<Ports, "restrictions">>;
+
+/** How a machine's configuration would change. It has no secret. */
+export type ConfigChange = {
+  /** The fingerprints of what it runs, and of what it would get. */
+  readonly from: string;
+  readonly to: string;
+  /** The differences, in words. */
+  readonly lines: readonly string[];
+  /** Its Talos takes the change only with a reboot, and refuses to try it. */
+  readonly needsReboot: boolean;
+  /** The changed settings that take effect only at boot. */
+  readonly atBoot: readonly string[];
+  /** Its Talos takes every change without a reboot, as from 1.14 on, and `atBoot` may be incomplete. */
+  readonly neverAsks: boolean;
+  /** Talos will show that the change is on its disk. It cannot before 1.10, or if the same was staged before. */
+  readonly showsStored: boolean;
+};
+
+/** Identifies a change, with its hidden values. An approval holds for one digest. */
+export const digestOf = ({ from, to }: Pick<ConfigChange, "from" | "to">): string => `${from}..${to}`;
+
+/** The ports of earlier releases lack what this needs. */
+function given<Value>(value: Value | undefined, machine: string): Value {
+  if (value === undefined) throw new UnsupportedError(machine, "config apply", "this port cannot compare or try configurations");
+  return value;
+}
+
+/** The same for texts that mean the same. */
+export const fingerprintOf = (machine: string, text: string, { configs }: Pick<Ports, "configs">): string =>
+  given(configs.fingerprint?.(text), machine);
+
+/** The fingerprint of the configuration that a machine runs. */
+export const runningFingerprint = async (machine: string, ports: Comparing, signal: AbortSignal): Promise<string> =>
+  fingerprintOf(machine, await ports.talos.of(machine).configuration(signal), ports);
+
+const components: readonly KubernetesComponent[] = ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet"];
+
+/** The declared configuration, with the versions of Kubernetes that run: only an upgrade of Kubernetes changes them in a safe order. */
+export async function wantedFor(machine: string, running: string, ports: Comparing, signal: AbortSignal): Promise<string> {
+  const { text } = await ports.configs.render(machine, await keptTarget(machine, ports, signal), running);
+  return withKubernetesOf(running, text, ports);
+}
+
+/** A configuration with the versions of Kubernetes that `other` has. */
+export function withKubernetesOf(other: string, text: string, { configs }: Pick<Ports, "configs">): string {
+  return components.reduce((wanted, component) => {
+    const version = configs.kubernetesVersion(other, component);
+    return (version === undefined ? undefined : configs.withKubernetes(wanted, component, version)) ?? wanted;
+  }, text);
+}
+
+/**
+ * Compares what a machine runs with its declared configuration, and has the machine check that in a dry run. Returns `null` if they are the
+ * same. Refuses a configuration that has an error, has other secrets of the cluster, or would make a volume unusable.
+ */
+export async function readChange(machine: string, ports: Comparing, signal: AbortSignal): Promise<ConfigChange | null> {
+  const { configs } = ports;
+  const refuse = (why: string, hint: string) =>
+    new RefusedError(`${machine} does not get its declared configuration: ${why}`, { code: "LO_MACHINE_CONFIG", hint });
+  const talos = ports.talos.of(machine);
+  const [running, stored, { tag }] = await Promise.all([
+    talos.configuration(signal),
+    talos.storedConfiguration?.(signal),
+    talos.version(signal),
+  ]);
+  const wanted = await wantedFor(machine, running, ports, signal);
+  const { lines, secrets } = given(configs.compare?.(wanted, running), machine);
+  const [from, to] = [fingerprintOf(machine, running, ports), fingerprintOf(machine, wanted, ports)];
+  // After a boot, Talos shows no stored configuration until another one is written.
+  const trial = await unstoredTrial(machine, running, ports, signal);
+  const onDisk = stored === undefined ? (trial?.from ?? from) : fingerprintOf(machine, stored, ports);
+  if (lines.length === 0 && onDisk === from) return null;
+  if (secrets.length > 0) {
+    const hint = "Make its base from the secrets of this cluster. To replace a CA, use talosctl rotate-ca, and then update the base";
+    throw refuse(`it would change secrets of the cluster (${listed(secrets)})`, hint);
+  }
+  const problem = (await configs.problems(machine)).find(({ level }) => level === "error");
+  if (problem) throw refuse([problem.path, problem.message].filter(Boolean).join(": "), `lightsout config check ${machine}`);
+  const effects = configs.effects?.(wanted, running, tag);
+  const fatal = await fatalChange(effects?.volumes ?? [], talos, signal);
+  if (fatal)
+    throw refuse(`the volume ${fatal.volume} would fail at the next boot: ${volumeLimits[fatal.change]}`, volumeHint(machine, fatal));
+  const { needsReboot, refusal } = given(await talos.dryRun?.(wanted, signal), machine);
+  if (refusal !== undefined) throw refuse(`Talos ${tag} refuses it: ${refusal}`, "Correct its base or its patches");
+  return {
+    from,
+    to,
+    lines: onDisk === from ? lines : [...lines, "Its disk has another configuration than it runs, which is replaced"],
+    needsReboot,
+    atBoot: effects?.atBoot ?? [],
+    neverAsks: !isOlder(tag, "v1.14.0-alpha.0") && !effects?.isComplete,
+    showsStored: talos.storedConfiguration !== undefined && !isOlder(tag, "v1.10.0") && !(stored !== undefined && onDisk === to),
+  };
+}
+
+const volumeLimits: Readonly<Record<VolumeChange["change"], string>> = {
+  encrypt: "Talos cannot encrypt an existing volume",
+  decrypt: "Talos cannot remove the encryption of an existing volume",
+  "replace-keys": "none of its current encryption keys would remain",
+  filesystem: "Talos cannot change the file system of an existing volume",
+};
+
+function volumeHint(machine: string, { change, volume }: VolumeChange): string {
+  if (change === "replace-keys") return "Add the new key in another slot, and apply that with --reboot. Then remove the old key";
+  if (["STATE", "EPHEMERAL"].includes(volume)) return `Undo this change, or wipe and reinstall the machine: lightsout rebuild ${machine}`;
+  return "Undo this change, or remove the volume from the configuration, wipe it with talosctl wipe disk, and add it again";
+}
+
+/** The first change that would break a working volume. Undoing such a change must stay possible, so the volume's real state decides. */
+async function fatalChange(changes: readonly VolumeChange[], talos: Talos, signal: AbortSignal): Promise<VolumeChange | undefined> {
+  if (changes.length === 0) return undefined;
+  const volumes = await talos.volumes?.(signal);
+  return changes.find(({ change, volume }) => {
+    const found = volumes?.find(({ name }) => name === volume);
+    if (!found) return true;
+    if (!found.isReady) return false;
+    return change === "filesystem" || found.isEncrypted !== (change === "encrypt");
+  });
+}

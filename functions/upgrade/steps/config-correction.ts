@@ -1,0 +1,59 @@
+import type { Step } from "#events";
+import type { Ports } from "../../define.ts";
+import { clearNextStart } from "../../fragments/boot.ts";
+import { conditionsOf, noteChecks, uncordonChecked } from "../../fragments/checks.ts";
+import { drain } from "../../fragments/drain.ts";
+import { nodeIfReachable } from "../../fragments/restarted.ts";
+import { cordon, untaint } from "../../fragments/service.ts";
+import { agentsInWords, agentsOn, requireTakingPods } from "../../fragments/takes-pods.ts";
+import { isIndispensable } from "../../probes/etcd-picture.ts";
+import { hasEtcdFailedToStart } from "../../probes/etcd-service.ts";
+import { storeStep } from "../../rules/journals.ts";
+import { stage } from "./apply-config.ts";
+import { type Applying, tryThenKeep } from "./config-trial.ts";
+import { type RestartPorts, restartInto } from "./restart-into.ts";
+import { snapshotIfIndispensable } from "./small-cluster.ts";
+
+type CorrectionPorts = RestartPorts & Pick<Ports, "snapshots">;
+
+/** Gives a broken machine its corrected configuration, and returns it to service. Returns whether its reboot took a power cycle. */
+export async function correct(applying: Applying, reboots: boolean, step: Step, ports: CorrectionPorts): Promise<boolean> {
+  const { change, machine } = applying;
+  const checks = await noteChecks(machine, step, ports);
+  let wasCycled = false;
+  if (reboots) {
+    await prepareReboot(machine, step, ports);
+    // A trial would fail: the machine cannot serve before the reboot.
+    await step.act(storeStep, stage(machine, change, ports));
+    wasCycled = await restartInto(applying, { machine, checks, agents: {} }, step, ports);
+  } else {
+    // Talos answers, so a fenced machine has restarted since. The taint would keep its device plugins away.
+    await untaint(machine, step, ports);
+    await tryThenKeep(applying, step, ports);
+  }
+  const wasCordoned = step.self.marks.includes("cordon");
+  const isCordoned = reboots || wasCordoned;
+  if (isCordoned) {
+    const agents = await step.read("see which DaemonSets it has", (signal) => agentsOn(machine, ports, signal), agentsInWords);
+    await requireTakingPods(machine, agents, step, ports);
+  }
+  // An earlier run may have left the cordon because of any check, so all must pass.
+  await uncordonChecked(machine, isCordoned ? checks : conditionsOf(checks), wasCordoned ? "order" : "after", step, ports);
+  await step.run("end its quarantine", () => ports.restrictions.endCorrectableQuarantine?.(machine));
+  return wasCycled;
+}
+
+/** Takes the usual precautions as far as they are possible: a snapshot needs etcd, and a drain needs the kubelet. */
+async function prepareReboot(machine: string, step: Step, ports: CorrectionPorts): Promise<void> {
+  const { canDrain, canSnapshot } = await step.read("check what still works on it", async (signal) => {
+    const node = await nodeIfReachable(machine, ports, signal);
+    return {
+      canDrain: node?.ready === "true" || node?.ready === "false",
+      canSnapshot: isIndispensable(machine, ports) && !(await hasEtcdFailedToStart(machine, ports, signal)),
+    };
+  });
+  if (canSnapshot) await snapshotIfIndispensable(machine, step, ports);
+  await cordon(machine, step, ports, { unlessAway: true });
+  if (canDrain) await drain(machine, step, ports);
+  await clearNextStart(machine, step, ports);
+}

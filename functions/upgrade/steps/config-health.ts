@@ -1,0 +1,84 @@
+import { DeviceError, explain, listed } from "#events";
+import type { Ports } from "../../define.ts";
+import { etcdNow } from "../../fragments/etcd.ts";
+import { isServing, nodeWithGpus } from "../../gpus/offered.ts";
+import { readTalosHealth } from "../../probes/talos-health.ts";
+import { bootErrorText, serviceText } from "../../rules/talos-health.ts";
+import { type Comparing, runningFingerprint } from "./config-change.ts";
+
+export type HealthPorts = Comparing & Pick<Ports, "cluster" | "capacity">;
+
+const maxReasonLength = 600;
+
+/** Turns a failed optional reading into `undefined`. */
+export function unlessUnreadable(error: unknown): undefined {
+  if (error instanceof DeviceError) return undefined;
+  throw error;
+}
+
+/** Why Talos is not running and ready, in its own words and without configuration values; `null` if it is. */
+export async function talosFlaw(machine: string, ports: Comparing, signal: AbortSignal): Promise<string | null> {
+  const talos = ports.talos.of(machine);
+  const { ready, stage, unmet } = await talos.status(signal);
+  if (stage === "running" && ready) return null;
+  const [{ bootErrors = [], pending = [], services }, running] = await Promise.all([
+    readTalosHealth(talos, ports.inventory.machine(machine).role, signal),
+    talos.configuration(signal),
+  ]);
+  const fromCauseToSymptom = [
+    bootErrors.map(bootErrorText),
+    services.map(serviceText),
+    pending.map(serviceText),
+    unmet.map(({ reason }) => reason),
+  ];
+  const quoted = fromCauseToSymptom.find((some) => some.length > 0)?.join("; ") ?? "";
+  const reasons = ports.configs.redact?.(quoted, running) ?? quoted;
+  return `its Talos is ${stage}${ready ? "" : ", not ready"}${reasons ? ` (${reasons.slice(0, maxReasonLength)})` : ""}`;
+}
+
+/** What is wrong with the machine itself, whatever the other etcd members do; `null` if nothing is. */
+export async function ownFlaw(machine: string, ports: HealthPorts, signal: AbortSignal): Promise<string | null> {
+  const ofTalos = await talosFlaw(machine, ports, signal);
+  if (ofTalos !== null) return ofTalos;
+  const isWorker = ports.inventory.machine(machine).role === "worker";
+  try {
+    if (!isServing(machine, await nodeWithGpus(machine, ports, signal), ports)) return "its Node is not Ready, or lacks GPUs";
+    const failing = isWorker ? undefined : (await ports.cluster.components(machine, signal)).find((one) => !one.ready);
+    return failing ? `${failing.component} is not ready on it` : null;
+  } catch (error) {
+    // A control plane's configuration may be why the Kubernetes API is down.
+    if (isWorker || !(error instanceof DeviceError) || error.code !== "LO_CLUSTER_UNREACHABLE") throw error;
+    return explain(error);
+  }
+}
+
+/** Says so if a machine runs another configuration than this one. */
+export async function otherConfiguration(machine: string, wanted: string, ports: Comparing, signal: AbortSignal): Promise<string | null> {
+  const runs = await runningFingerprint(machine, ports, signal);
+  return runs === wanted ? null : `it runs the configuration ${runs} instead of ${wanted}`;
+}
+
+/** What keeps a machine from serving with this configuration; `null` if nothing does. */
+export async function flawOf(machine: string, fingerprint: string, ports: HealthPorts, signal: AbortSignal): Promise<string | null> {
+  const flaw = (await otherConfiguration(machine, fingerprint, ports, signal)) ?? (await ownFlaw(machine, ports, signal));
+  if (flaw !== null || ports.inventory.machine(machine).role === "worker") return flaw;
+  const etcd = await etcdNow(ports, signal);
+  return etcd.is === "whole" ? null : etcd.why;
+}
+
+/** The kernel parameters and modules that are configured and not in effect. */
+export async function readUnapplied(machine: string, { talos }: Pick<Ports, "talos">, signal: AbortSignal): Promise<string[]> {
+  const { modules = [], parameters = [] } = (await talos.of(machine).unappliedSettings?.(signal)) ?? {};
+  return [...parameters.map((name) => `kernel parameter ${name}`), ...modules.map((name) => `kernel module ${name}`)];
+}
+
+/** Names the settings that are not in effect, except those that were not in effect `before` the change either. */
+export async function newlyUnapplied(
+  machine: string,
+  before: readonly string[],
+  ports: Pick<Ports, "talos">,
+  signal: AbortSignal,
+): Promise<string | null> {
+  const names = (await readUnapplied(machine, ports, signal)).filter((name) => !before.includes(name));
+  return names.length === 0 ? null : `Talos could not apply ${listed(names)}`;
+}

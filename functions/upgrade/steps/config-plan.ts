@@ -1,0 +1,159 @@
+import { compareIdentity, explain, listed, RefusedError } from "#events";
+import type { Ports } from "../../define.ts";
+import { canariesText, cycleText, type MachinePlan, namedOnly, paceText, planRollout, type Scope } from "../../fragments/rollout-plan.ts";
+import { sleepNow } from "../../fragments/sleeper.ts";
+import { controlPlanesOf, etcdOf, pictureOf } from "../../probes/etcd-picture.ts";
+import { hasEtcdFailedToStart } from "../../probes/etcd-service.ts";
+import { judgeQuorum, memberNameOf } from "../../rules/etcd.ts";
+import { type Planned, type RolloutPlan, subjects } from "../rules/rollout-plan.ts";
+import { type ConfigChange, readChange } from "./config-change.ts";
+import { ownFlaw, unlessUnreadable } from "./config-health.ts";
+import { hasOpenTrial } from "./config-trial.ts";
+import { createLookAtNodes, type RolloutPorts, roomFor } from "./rollout-room.ts";
+import { requireSnapshots } from "./small-cluster.ts";
+
+type PlanPorts = RolloutPorts & Pick<Ports, "snapshots">;
+
+/** What `config apply` was asked to do. */
+export interface ConfigRequest extends Scope {
+  readonly reboot?: boolean | undefined;
+  readonly skipBootTest?: boolean | undefined;
+  readonly confirm?: string | undefined;
+}
+
+/** Plans the rollout of the declared configuration. */
+export async function planConfigRollout(request: ConfigRequest, ports: PlanPorts, signal: AbortSignal): Promise<RolloutPlan> {
+  const found = await planRollout(request, (machine) => examine(machine, request, ports, signal), ports, signal);
+  const order = found.order.map((one) => (one.canary && needsBootTest(one, request) ? { ...one, reboots: true } : one));
+  const plan: RolloutPlan = { ...found, order, ...(order.some(({ reboots }) => reboots) && { cycleIfHung: true }) };
+  const obstacle = await obstacleOf(plan, ports, signal);
+  return obstacle === undefined ? plan : { ...plan, obstacle };
+}
+
+/** Whether a canary with this change must be rebooted to test it. */
+export const needsBootTest = ({ atBoot = [] }: Pick<Planned, "atBoot">, { skipBootTest }: ConfigRequest): boolean =>
+  atBoot.length > 0 && !skipBootTest;
+
+/** What the first worker or the first control plane would wait for now. */
+async function obstacleOf(plan: RolloutPlan, ports: PlanPorts, signal: AbortSignal): Promise<string | undefined> {
+  // Corrections go first, and may remove the obstacle.
+  if (plan.order.some(({ corrects }) => corrects)) return undefined;
+  const lookAtNodes = createLookAtNodes(plan, ports);
+  const standing = { subject: subjects["config-rollout"], plan, lookAtNodes, done: new Map(), underWay: new Map() };
+  for (const some of Map.groupBy(plan.order, ({ role }) => role).values()) {
+    const why = await roomFor(some.slice(0, 1), standing, ports, signal).then((room) => room.why, explain);
+    if (why !== undefined) return `${some[0]?.machine} cannot start yet: ${why}`;
+  }
+  return undefined;
+}
+
+const confirmCommand = (machine: string, { reboot }: ConfigRequest): string =>
+  `lightsout config apply ${machine}${reboot ? " --reboot" : ""} --confirm ${machine}`;
+
+const requireSnapshotsFor = (machine: string, request: ConfigRequest, ports: PlanPorts): Promise<void> =>
+  requireSnapshots({ machine, change: "rebooted into another configuration", command: confirmCommand(machine, request) }, ports);
+
+async function examine(machine: string, request: ConfigRequest, ports: PlanPorts, signal: AbortSignal): Promise<MachinePlan> {
+  if (await sleepNow(machine, ports))
+    return { is: "left", why: `it is asleep, so its configuration cannot be read: lightsout wake ${machine}` };
+  if (await hasOpenTrial(machine, ports, signal))
+    return { is: "left", why: `a configuration is on trial. To compare it when that has ended: lightsout config apply ${machine}` };
+  const change = await readChange(machine, ports, signal);
+  // Of all restrictions, only a quarantine that a correction can end lets a machine get here.
+  const quarantine = request.mayCorrect ? await ports.restrictions.whyLeftAlone(machine) : undefined;
+  if (!change) return quarantine === undefined ? { is: "there", runs: "as declared" } : { is: "left", why: quarantine };
+  const flaw = (await ownFlaw(machine, ports, signal)) ?? quarantine;
+  if (flaw !== undefined && request.mayCorrect) return await examineBroken(machine, { change, flaw }, request, ports, signal);
+  if (flaw !== undefined)
+    return { is: "left", isBroken: true, why: `${flaw}. To correct its configuration, name it: lightsout config apply ${machine}` };
+  const reboots = change.needsReboot || request.reboot === true;
+  if (reboots || needsBootTest(change, request)) {
+    const special = request.confirm === machine ? undefined : namedOnly(machine, ports);
+    const purpose = reboots ? "" : ` to test ${listed(change.atBoot)}`;
+    if (special !== undefined)
+      return { is: "left", why: `${special}, and would be rebooted${purpose}: ${confirmCommand(machine, request)}` };
+    await requireSnapshotsFor(machine, request, ports);
+  }
+  return due(change, { reboots });
+}
+
+const unknownEffects = "Its Talos never asks for a reboot, so some changes may wait for the next boot. To reboot it now, add --reboot";
+
+function due({ atBoot, from, lines, neverAsks, to }: ConfigChange, how: Pick<Planned, "reboots" | "corrects" | "sick">): MachinePlan {
+  const notes = [
+    ...(atBoot.length > 0 ? [`Takes effect only at boot: ${atBoot.join(", ")}`] : []),
+    ...(neverAsks && !how.reboots ? [unknownEffects] : []),
+  ];
+  const isDeferred = atBoot.length > 0 && !how.reboots;
+  return { is: "due", planned: { from, to, ...how, ...(isDeferred && { atBoot }) }, changes: [...lines, ...notes] };
+}
+
+async function examineBroken(
+  machine: string,
+  { change, flaw }: { readonly change: ConfigChange; readonly flaw: string },
+  request: ConfigRequest,
+  ports: PlanPorts,
+  signal: AbortSignal,
+): Promise<MachinePlan> {
+  const talos = ports.talos.of(machine);
+  const { differs } = compareIdentity(ports.inventory.machine(machine), await talos.system(signal));
+  if (differs !== undefined) throw new RefusedError(`another machine answers at the address of ${machine}: ${differs}`);
+  // Talos does not run a failed task of its boot again.
+  const hasFailedTask = (await talos.bootErrors?.(signal))?.some(({ source }) => source === "task") === true;
+  const reboots = change.needsReboot || change.atBoot.length > 0 || hasFailedTask || request.reboot === true;
+  const why = reboots ? await whyNotRebooted(machine, request, ports, signal) : undefined;
+  return why === undefined ? due(change, { reboots, corrects: true, sick: flaw }) : { is: "left", isBroken: true, why };
+}
+
+/** Why the guards would not let a broken machine reboot. */
+async function whyNotRebooted(machine: string, request: ConfigRequest, ports: PlanPorts, signal: AbortSignal): Promise<string | undefined> {
+  const facts = ports.inventory.machine(machine);
+  const isControlPlane = facts.role === "control-plane";
+  const hasEtcd = isControlPlane && !(await hasEtcdFailedToStart(machine, ports, signal));
+  const others = isControlPlane ? controlPlanesOf(ports).filter((name) => name !== machine) : [];
+  const picture = others.length > 0 ? await pictureOf(others, etcdOf(ports), signal) : undefined;
+  const quorum = picture && judgeQuorum(picture, memberNameOf(facts, picture.members), { ofTwo: others.length === 1 });
+  const risk = quorum?.safe === false ? quorum.why : undefined;
+  if (hasEtcd && risk !== undefined) return `it needs a reboot, but ${risk}. Fix the other control planes first`;
+  const hasCluster = await ports.cluster.node(machine, signal).then(() => true, unlessUnreadable);
+  const special = namedOnly(machine, ports) ?? risk ?? (hasCluster ? undefined : "the Kubernetes API does not answer");
+  if (special !== undefined && request.confirm !== machine) return `it needs a reboot, and ${special}: ${confirmCommand(machine, request)}`;
+  if (hasEtcd) await requireSnapshotsFor(machine, request, ports);
+  return undefined;
+}
+
+const namesOf = (some: readonly Planned[]): string => listed(some.map(({ machine }) => machine));
+
+/** The question that covers a plan. */
+export function questionOf(plan: RolloutPlan, pool: string | undefined): string {
+  const obstacle = plan.obstacle === undefined ? "" : ` ${plan.obstacle}.`;
+  return [scopeText(plan, pool), correctionText(plan), bootText(plan), obstacle, cycleText(plan)].join("");
+}
+
+function scopeText(plan: RolloutPlan, pool: string | undefined): string {
+  const { order } = plan;
+  const reboots = order.filter((one) => one.reboots).length;
+  if (order.length === 1)
+    return `Apply the declared configuration to ${namesOf(order)}? It is ${reboots ? "drained and" : "not"} rebooted.`;
+  const machines = `${order.length} machines${pool === undefined ? "" : ` of the pool ${pool}`}`;
+  const down = reboots === 0 ? "None is rebooted" : `${reboots} of them ${reboots === 1 ? "is" : "are"} drained and rebooted`;
+  const canaries = order.some(({ corrects }) => corrects) ? "broken machines first" : canariesText(plan);
+  return `Apply the declared configuration to ${machines} in this order, ${canaries}? ${down}.${paceText(plan)}`;
+}
+
+function correctionText({ order }: RolloutPlan): string {
+  const broken = order.filter(({ corrects }) => corrects);
+  if (broken.length === 0) return "";
+  const risk = " A broken machine reboots without a trial, and without a drain if its kubelet or the Kubernetes API is down.";
+  return ` Broken now: ${namesOf(broken)}.${broken.some(({ reboots }) => reboots) ? risk : ""}`;
+}
+
+function bootText({ order }: RolloutPlan): string {
+  const affected = order.filter(({ atBoot }) => atBoot);
+  if (affected.length === 0) return "";
+  const settings = ` Takes effect only at boot: ${listed([...new Set(affected.flatMap(({ atBoot = [] }) => atBoot))])}.`;
+  const canaries = affected.filter(({ reboots }) => reboots);
+  if (canaries.length === 0) return `${settings} No reboot tests this, so a mistake shows only at the next boot.`;
+  const others = canaries.length < affected.length ? " The other machines use it from their next boot." : "";
+  return `${settings} The reboot of ${namesOf(canaries)} tests this; to go without, add --skip-boot-test.${others}`;
+}

@@ -1,0 +1,136 @@
+import {
+  type Act,
+  DeviceError,
+  explain,
+  filterAsync,
+  GateClosedError,
+  listed,
+  type Observation,
+  RefusedError,
+  type Step,
+  TerminalError,
+} from "#events";
+import type { Ports } from "../../define.ts";
+import { isOnTrial, trialMinutes } from "../../fleet/trials.ts";
+import { uncordon } from "../../fragments/service.ts";
+import { storeStep, trialStep } from "../../rules/journals.ts";
+import { actOn, onDisk, sendConfiguration, withApproved } from "./apply-config.ts";
+import { type ConfigChange, fingerprintOf, runningFingerprint } from "./config-change.ts";
+import { flawOf, type HealthPorts, newlyUnapplied, otherConfiguration, ownFlaw, unlessUnreadable } from "./config-health.ts";
+
+type TrialPorts = HealthPorts & Pick<Ports, "history" | "restrictions">;
+
+/** An approved change of one machine. */
+export interface Applying {
+  readonly machine: string;
+  readonly change: ConfigChange;
+  /** The kernel settings that were not in effect before the change. */
+  readonly unapplied: readonly string[];
+  /** The machine was broken before the change. */
+  readonly isCorrection: boolean;
+  /** A person has approved the power cycle that ends a hung reboot. */
+  readonly cycleIfHung: boolean;
+}
+
+/** Whether a trial has time left, and its machine does not serve with its old configuration again. */
+export async function hasOpenTrial(machine: string, ports: TrialPorts, signal: AbortSignal): Promise<boolean> {
+  const trial = await ports.restrictions.trials?.of(machine);
+  if (!trial || !isOnTrial(trial, ports.history.now())) return false;
+  return (await flawOf(machine, trial.from, ports, signal).catch(unlessUnreadable)) !== null;
+}
+
+/** Waits for trials that other runs have started. Until Talos has reverted one, the configuration on the disk cannot be read. */
+export async function untilTrialsEnd(machines: () => readonly string[], step: Step, ports: TrialPorts): Promise<void> {
+  const openOf = (some: readonly string[], signal: AbortSignal): Promise<string[]> =>
+    filterAsync(some, (machine) => hasOpenTrial(machine, ports, signal));
+  const says = (some: readonly string[]): string => listed(some) || "none";
+  const open = await step.read("check for open trials", (signal) => openOf(machines(), signal), { timeout: "5m", brief: true, says });
+  if (open.length === 0) return;
+  const haveEnded = async (signal: AbortSignal): Promise<boolean> => (await openOf(open, signal)).length === 0;
+  await step.until(`the earlier trial on ${listed(open)} ends`, haveEnded, { every: "5s", within: "10m", planned: true });
+}
+
+/** A second trial would make Talos revert to the first, so none is sent while the machine runs the new configuration. */
+function onTrial(machine: string, { from, to }: ConfigChange, approved: (running: string) => string, ports: TrialPorts): Act {
+  const look = async (signal: AbortSignal): Promise<Observation> => {
+    const now = await runningFingerprint(machine, ports, signal);
+    return { is: now === to ? "done" : "not-done", seen: `it runs the configuration ${now}` };
+  };
+  const next = async (running: string, signal: AbortSignal): Promise<string> => {
+    const text = approved(running);
+    const bootId = await ports.talos.of(machine).bootId(signal);
+    // Recorded before the request, so that no crash leaves a trial unknown.
+    await ports.restrictions.trials?.set(machine, { from, to, bootId, startedAt: ports.history.now() }).catch((error: unknown) => {
+      throw new GateClosedError(machine, "apply-config", `the trial cannot be recorded: ${explain(error)}`);
+    });
+    return text;
+  };
+  return {
+    ...actOn(machine),
+    before: look,
+    observe: (signal) =>
+      look(signal).catch((error: unknown) => {
+        if (!(error instanceof DeviceError)) throw error;
+        return { is: "done", seen: "it stopped answering" };
+      }),
+    perform: (permit) => sendConfiguration(machine, permit, { mode: "try", tryMs: trialMinutes * 60_000, next }, ports),
+    undo: `nothing: Talos reverts it after ${trialMinutes} minutes`,
+  };
+}
+
+/** The change itself may be why the cluster does not answer, and Talos's timer does not wait. */
+const polling = { every: "5s", countsOutages: true, planned: true } as const;
+
+const closeTrial = (machine: string, step: Step, { restrictions }: TrialPorts): Promise<void> =>
+  step.run("record the end of the trial", () => restrictions.trials?.set(machine, null));
+
+/** Puts a configuration on trial, and stores it once the machine serves with it. Otherwise waits for Talos's revert, and throws. */
+export async function tryThenKeep(applying: Applying, step: Step, ports: TrialPorts): Promise<void> {
+  const { change, isCorrection, machine, unapplied } = applying;
+  const trial = withApproved(machine, change, ports, (approved) => onTrial(machine, change, approved, ports));
+  await step.act(trialStep, trial);
+  // Kubernetes takes 50 seconds to notice a kubelet that has gone.
+  await step.sleep("let it take effect", "1m", { since: trialStep });
+  const flaw = async (signal: AbortSignal): Promise<string | null> => {
+    // Other control planes may still wait for the same correction.
+    const found = isCorrection
+      ? ((await otherConfiguration(machine, change.to, ports, signal)) ?? (await ownFlaw(machine, ports, signal)))
+      : await flawOf(machine, change.to, ports, signal);
+    return found ?? (await newlyUnapplied(machine, unapplied, ports, signal));
+  };
+  const isWell = async (signal: AbortSignal): Promise<boolean> => (await flaw(signal)) === null;
+  if (!(await step.until("it still answers and serves", isWell, { ...polling, within: "2m" }))) {
+    const why = await step.read("what is wrong with it", (signal) => flaw(signal).catch(explain), { timeout: "2m" });
+    return await failTrial(applying, why ?? "it took too long to serve", step, ports);
+  }
+  const next = (running: string): string => {
+    if (fingerprintOf(machine, running, ports) === change.to) return running;
+    throw new RefusedError(`${machine} no longer runs the configuration that was on trial: its time is over, or somebody has changed it`, {
+      hint: `lightsout config apply ${machine}`,
+    });
+  };
+  await step.act(storeStep, onDisk(machine, change, { mode: "no-reboot", next }, ports));
+  await closeTrial(machine, step, ports);
+}
+
+async function failTrial({ change, isCorrection, machine }: Applying, why: string, step: Step, ports: TrialPorts): Promise<never> {
+  const wait = { ...polling, within: `${trialMinutes}m` } as const;
+  const runsOld = async (signal: AbortSignal): Promise<boolean> => (await runningFingerprint(machine, ports, signal)) === change.from;
+  const serves = async (signal: AbortSignal): Promise<boolean> => (await flawOf(machine, change.from, ports, signal)) === null;
+  const isReverted = await step.until("Talos reverts it", runsOld, wait);
+  const isBack = isReverted && (isCorrection || (await step.until("it serves with its old configuration", serves, wait)));
+  if (isReverted) await closeTrial(machine, step, ports);
+  // A cordon that stayed would quarantine a machine that has died, and so keep it from being recovered.
+  if (!isCorrection) await uncordon(machine, step, ports);
+  if (!isBack) {
+    throw new TerminalError(`${machine} failed with the new configuration (${why}), and has not come back after the trial`, {
+      hint: `The new configuration is not on its disk, so a restart removes it: lightsout why ${machine}`,
+    });
+  }
+  step.endsAs("rolled-back");
+  const message = `${machine} failed with the new configuration: ${why}. Talos has reverted it`;
+  if (!isCorrection) throw new TerminalError(`${message}, and it serves again`, { hint: "Correct its base or its patches" });
+  throw new TerminalError(message, {
+    hint: `Correct its base or its patches. To store it without a trial and reboot: lightsout config apply ${machine} --reboot`,
+  });
+}

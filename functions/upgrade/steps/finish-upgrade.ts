@@ -1,0 +1,69 @@
+import { type Sequel, type Step, upgradeRequested } from "#events";
+import type { Unfinished } from "../../define.ts";
+import { noteChecks, returnChecked } from "../../fragments/checks.ts";
+import { hasFailed, lastInstaller } from "../../fragments/installer.ts";
+import { powerOn, stayOff } from "../../fragments/power.ts";
+import { untaint } from "../../fragments/service.ts";
+import { planUpgrade } from "../../fragments/system-question.ts";
+import { agentsIn, agentsInWords, agentsOn } from "../../fragments/takes-pods.ts";
+import { runningNow } from "../../fragments/talos.ts";
+import { bootIdIn, notStartedCold } from "../../rules/journals.ts";
+import { restartsByItself } from "../rules/upgrade-path.ts";
+import { requireServing, runsTarget } from "./upgrade.ts";
+
+type Upgrading = Unfinished<"inventory" | "cluster" | "talos" | "configs" | "history" | "policy" | "power" | "storage" | "capacity">;
+
+/** Ends an interrupted upgrade that has installed its system, if the machine comes up with it. It only completes a power cycle that it has begun. */
+export async function finishUpgrade({ acts, entries, event, machine, ports, step }: Upgrading): Promise<Sequel> {
+  const { cold, version } = upgradeRequested.schema.parse(event.data);
+  // A run that found its system installed has only requested the reboot.
+  const request = entries.findLastIndex((entry) => entry.is === "intent" && ["upgrade", "os-reboot"].includes(entry.verb));
+  const bootBefore = bootIdIn(entries.slice(0, request));
+  const isRebooted = acts.some(({ verb }) => verb === "os-reboot");
+  const last = acts.at(-1);
+  if (last?.verb === "force-off") {
+    await stayOff(machine, step, ports, last.step);
+    await step.act("power on", powerOn(machine, ports));
+  }
+  const settled = async (signal: AbortSignal) => {
+    const now = await runningNow(machine, ports, signal);
+    return (
+      now.stage === "running" &&
+      now.ready &&
+      (now.bootId === bootBefore ? !isRebooted && !restartsByItself(now.version) : !now.pending) &&
+      now
+    );
+  };
+  const now = await step.until("see what it comes up with", settled, { every: "5s", within: ports.policy.upgrade.within });
+  if (!now) return { is: "park", why: `${machine} has not come up in a new boot` };
+  if (now.bootId === bootBefore) {
+    const installer = await step.read("read the installer's exit code", (signal) => lastInstaller(machine, ports, signal));
+    if (installer && hasFailed(installer)) return { is: "park", why: `The installer failed with exit code ${installer.exitCode}` };
+    return { is: "park", why: `The new system is installed beside ${now.version}, and starts at the next boot` };
+  }
+  await step.run("it has restarted", () => undefined, { clears: "pending-upgrade" });
+  const target = await step.read("what it should run", async (signal) => (await planUpgrade(machine, { version }, ports, signal)).target);
+  if (!runsTarget(now, target))
+    return { is: "park", why: `${machine} has restarted, but runs ${now.version} and not ${target.version} as declared` };
+  await requireServing(machine, step, ports);
+  await untaint(machine, step, ports);
+  await returnChecked({ machine, checks: await noteChecks(machine, step, ports), agents: agentsIn(entries) }, "after", step, ports);
+  const proven = () => ({ profile: ports.configs.declared(machine).profile, version: target.version, schematic: target.schematic });
+  if (ports.policy.scale.size > 0) await step.run("sleepers may wake with this system", () => ports.capacity.noteProven(proven()));
+  step.endsAs(undefined, `it runs Talos ${target.version}`);
+  return { is: "done", reason: cold && !isRebooted ? notStartedCold : undefined };
+}
+
+/**
+ * For a run that finds nothing to change. If it has begun anew, the change may be its own: the machine then still has its marks, and has
+ * yet to pass its checks.
+ */
+export async function finishOwnChange(machine: string, step: Step, ports: Upgrading["ports"]): Promise<void> {
+  const hasOwnMark = () => step.self.marks.map(step.left).some((mark) => mark !== undefined && mark.run === undefined);
+  if (!step.self.restarts || !(await step.read("see whether the change is its own", hasOwnMark))) return;
+  await step.run("it has restarted", () => undefined, { clears: "pending-upgrade" });
+  await requireServing(machine, step, ports);
+  await untaint(machine, step, ports);
+  const agents = await step.read("see which DaemonSets it has", (signal) => agentsOn(machine, ports, signal), agentsInWords);
+  await returnChecked({ machine, checks: await noteChecks(machine, step, ports), agents }, "after", step, ports);
+}

@@ -1,0 +1,155 @@
+import { DeniedError, type Duration, humanDuration, isDecidedByPerson, type Json, milliseconds, type Step } from "#events";
+import type { Ports } from "../../define.ts";
+import { actWhenDrained } from "../../fragments/drained.ts";
+import { forceOff, powerOn, stayOff } from "../../fragments/power.ts";
+import { nodeIfReachable } from "../../fragments/restarted.ts";
+import { prefixed, unlessNeedless } from "../../fragments/steps.ts";
+import { askIfSwitchedOff } from "../../fragments/switch-off.ts";
+import { isSilence, type Running, runningNow } from "../../fragments/talos.ts";
+import { answerOrReason } from "../../probes/lost.ts";
+import { patienceFor, shutdownMs } from "../../recovery/rules/patience.ts";
+import { allowsRepair } from "../../repair/rules/repair.ts";
+import { hungPrefix, notNeeded } from "../../rules/journals.ts";
+import { hasBmcThatCuts } from "../../rules/ladder.ts";
+import { restartsByItself } from "../rules/upgrade-path.ts";
+
+type Cycling = Pick<Ports, "inventory" | "cluster" | "talos" | "power" | "history" | "policy" | "storage">;
+
+/** The restart that ends an upgrade or a change of configuration. */
+export interface Reboot {
+  readonly machine: string;
+  /** The boot that it ends. */
+  readonly bootId: string;
+  /** It goes through the firmware. */
+  readonly cold: boolean;
+  /** A person has approved a plan that names the power cycle. */
+  readonly isAgreed: boolean;
+  /** For an upgrade: what the machine ran, and whether the installer was seen to end. A configuration is on the disk before its reboot. */
+  readonly installer?: { readonly from: Running; readonly hasEnded: boolean };
+}
+
+/** What was done about a reboot that is overdue. */
+interface Rebooted {
+  /** How long the machine may still take until it is ready. */
+  readonly within: Duration;
+  /** Set if its power was cycled. */
+  readonly cycle?: { readonly isInstalled: boolean };
+}
+
+type Hang = { readonly hangs: boolean; readonly seen: string; readonly isInstalled?: boolean };
+
+const seconds = (ms: number): Duration => `${Math.ceil(ms / 1000)}s`;
+
+/** A machine that restarts is silent. Lists must not show that as an error. */
+function unlessSilent(error: unknown): undefined {
+  if (isSilence(error)) return undefined;
+  throw error;
+}
+
+/** Waits until `look` finds the machine in a new boot, and returns what it has found. A reboot that hangs is ended on the way. */
+export async function untilRebooted<Found extends Json>(
+  reboot: Reboot,
+  { look, planned }: { readonly look: (signal: AbortSignal) => Promise<Found | undefined>; readonly planned: Found },
+  step: Step,
+  ports: Cycling,
+): Promise<Pick<Rebooted, "cycle"> & { readonly found: Found | undefined }> {
+  const probe = (signal: AbortSignal) => look(signal).catch(unlessSilent);
+  const wait = (name: string, within: Duration) => step.until<Found>(name, probe, { every: "5s", within, planned });
+  const usual = await step.read("how long its reboot may take", () => rebootTime(reboot.machine, ports));
+  const found = await wait("it runs in a new boot", usual);
+  if (found !== undefined) return { found };
+  const { within, ...done } = await endHungReboot(reboot, usual, step, ports);
+  return { ...done, found: await wait("it runs in a new boot after all", within) };
+}
+
+/** What a run says of its power cycle: in its result, and as the hint of its failure. */
+export const cycledText = "; its reboot hung, and one power cycle ended that";
+export const cycledInVain = "Its reboot hung, and a power cycle has not helped. It is not cycled again: look at its console";
+
+/** How long a reboot may take: a shutdown and the longest cold boot that is known or declared, with the margin that a lost machine gets. */
+async function rebootTime(machine: string, { history, inventory }: Cycling): Promise<Duration> {
+  const bootMs = Math.max((await history.coldBootMs?.(machine)) ?? 0, milliseconds(inventory.machine(machine).bootTime));
+  return seconds(shutdownMs + Math.max(patienceFor(bootMs), milliseconds(inventory.patience(machine))));
+}
+
+/**
+ * For a machine that is not back after its `rebootTime`. If its reboot hangs, one power cycle ends that: at once if the installer has ended
+ * and the site has consented, and otherwise if a person agrees.
+ */
+async function endHungReboot(reboot: Reboot, waited: Duration, step: Step, ports: Cycling): Promise<Rebooted> {
+  const { machine } = reboot;
+  const waitMs = milliseconds(waited);
+  const within = seconds(Math.max(milliseconds(ports.policy.upgrade.within), waitMs));
+  const its = prefixed(step, hungPrefix);
+  const leftAlone = { within: seconds(Math.max(milliseconds(within) - waitMs, 10_000)) };
+  const look = (signal: AbortSignal) => hangOf(reboot, ports, signal);
+  const found = await its.read("see whether it hangs", async (signal) => ({
+    ...(await look(signal)),
+    isAllowed: reboot.isAgreed || allowsRepair(ports.inventory.machine(machine), "power-cycle"),
+  }));
+  if (!found.hangs) return leftAlone;
+  const isInstalled = (reboot.installer?.hasEnded ?? true) || found.isInstalled === true;
+  const whyNot = (signal: AbortSignal) => look(signal).then(({ hangs, seen }) => (hangs ? null : seen));
+  if (!(isInstalled && found.isAllowed)) {
+    const answer = await askAboutCycle(reboot, { ...found, isInstalled, waitMs }, whyNot, its);
+    if (answer !== "yes") return answer === "no" ? leftAlone : { within };
+  }
+  const cut = await actWhenDrained("power off", unlessNeedless(whyNot, forceOff(machine, ports)), its, ports);
+  if (cut.seen.startsWith(notNeeded)) return { within };
+  if (cut.result === "already") await askIfSwitchedOff(machine, its);
+  await stayOff(machine, its, ports, `${hungPrefix}power off`);
+  await its.act("power on", powerOn(machine, ports));
+  return { within, cycle: { isInstalled } };
+}
+
+/** Whether the machine hangs in a way that a power cycle ends. One that is off does not: somebody may have their hands in it. */
+async function hangOf({ bootId, cold, installer, machine }: Reboot, ports: Cycling, signal: AbortSignal): Promise<Hang> {
+  const no = (seen: string): Hang => ({ hangs: false, seen });
+  if (!hasBmcThatCuts(ports.inventory.machine(machine))) return no("no BMC can cut its power");
+  const bmc = ports.power.of(machine);
+  const [now, node, power, activity] = await Promise.all([
+    answerOrReason(() => runningNow(machine, ports, signal)),
+    nodeIfReachable(machine, ports, signal),
+    answerOrReason(() => bmc.state(signal)),
+    answerOrReason(() => bmc.activity(signal)),
+  ]);
+  if (typeof power === "string") return no(power);
+  if (power.state !== "on") return no(`power ${power.raw}`);
+  if (typeof activity !== "string" && (activity.firmwareUpdate || activity.busy !== undefined)) return no(activity.busy ?? activity.raw);
+  if (!node) return no("its Node cannot be read, so the guards cannot judge a cut");
+  if (typeof now !== "string") {
+    if (now.bootId !== bootId) return no("it answers in a new boot");
+    if (now.stage === "running") return no("it is not going down");
+    // Below 1.13 the installer runs after the unmount. It notes the upgrade when it ends, and only then does the reboot begin.
+    const from = installer?.from;
+    const isInstalled =
+      from !== undefined && restartsByItself(from.version) && (now.stage === "rebooting" || (now.pending && !from.pending));
+    return { hangs: true, seen: `Talos is still ${now.stage}`, isInstalled };
+  }
+  if (node.ready !== "unknown" || node.bootID !== bootId) return no("its kubelet reports, or has done so in a new boot");
+  if (typeof activity !== "string" && activity.booting) return no(`it is booting: ${activity.raw}`);
+  // Its firmware has just had its chance, so a cycle would only repeat this boot.
+  return cold ? no("it has not come up from its firmware") : { hangs: true, seen: "it is on, and has not answered since its kexec" };
+}
+
+async function askAboutCycle(
+  { installer, machine }: Reboot,
+  { isInstalled, seen, waitMs }: Required<Hang> & { readonly waitMs: number },
+  needless: (signal: AbortSignal) => Promise<unknown>,
+  step: Step,
+): Promise<"yes" | "no" | "needless"> {
+  const installed = isInstalled
+    ? "The new system is installed."
+    : "Its installer was not seen to end, so it may start its old version, or not at all.";
+  const [state, work] = installer ? [installed, "the upgrade"] : ["The new configuration is on its disk.", "the change"];
+  const ask = `${machine} hangs in its reboot: after ${humanDuration(waitMs)}, ${seen}. ${state} Power-cycle it once through its BMC, as \`lightsout power cycle ${machine} --hard\` would, and go on with ${work}?`;
+  const question = { ask, plan: { machine, seen, isInstalled }, within: "2h", needless, doneWhenOvertaken: true } as const;
+  try {
+    const { by } = await step.approve("agree to a power cycle", question);
+    return isDecidedByPerson({ who: by }) ? "yes" : "needless";
+  } catch (error) {
+    // The run then fails with what it has found, and the machine is quarantined.
+    if (error instanceof DeniedError) return "no";
+    throw error;
+  }
+}

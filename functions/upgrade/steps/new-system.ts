@@ -1,0 +1,87 @@
+import { readBuild } from "#adapters/os/port.ts";
+import { type Act, RefusedError, type Step, TerminalError } from "#events";
+import type { Ports } from "../../define.ts";
+import { actWhenDrained } from "../../fragments/drained.ts";
+import {
+  changedMeanwhile,
+  hasFailed,
+  installAndRestart,
+  installed,
+  installSystem,
+  lastInstaller,
+  runningOrPending,
+} from "../../fragments/installer.ts";
+import { orBackInService, uncordon } from "../../fragments/service.ts";
+import { onlyIf } from "../../fragments/steps.ts";
+import { requireNoOtherChange } from "../../fragments/system-question.ts";
+import { type Running, reboot } from "../../fragments/talos.ts";
+import { answerOrReason } from "../../probes/lost.ts";
+import { installerStep, takenOver } from "../../rules/journals.ts";
+import { restartsByItself, upgradeObstacle } from "../rules/upgrade-path.ts";
+import { runsTarget, type Started, type Target } from "./upgrade.ts";
+
+type Starting = Pick<Ports, "inventory" | "cluster" | "talos" | "storage">;
+
+interface NewSystem {
+  /** What the machine ran when the run began. */
+  readonly before: Running;
+  readonly target: Target;
+  /** What the machine may lose or gain by it. */
+  readonly changes: readonly string[];
+  readonly image: string;
+  readonly cold: boolean;
+}
+
+/** Installs the new system on a drained machine and restarts it. If a person says no, the machine serves again. */
+export const startNewSystem = (machine: string, system: NewSystem, step: Step, ports: Starting): Promise<Started> =>
+  orBackInService(machine, step, ports, async () => {
+    for (let times = 1; ; times += 1) {
+      const started = await unlessChanged(machine, system, times === 1 ? "" : ` (${times})`, step, ports);
+      if (started) return started;
+    }
+  });
+
+/** Sends nothing and returns `undefined` if somebody has restarted or upgraded the machine while the installation waited. */
+async function unlessChanged(machine: string, system: NewSystem, again: string, step: Step, ports: Starting): Promise<Started | undefined> {
+  const { before, cold, image, target } = system;
+  const from = await step.read(`what it runs after the drain${again}`, (signal) => runningOrPending(machine, ports, signal), {
+    attempts: 60,
+    planned: before,
+  });
+  if (runsTarget(from, target) && from.bootId !== before.bootId) return { from: before, restart: "theirs" };
+  const obstacle = upgradeObstacle({ from: from.version, to: target.version, gpus: 0 });
+  if (obstacle !== undefined) {
+    throw new RefusedError(`${machine} got another version while this run waited: ${obstacle}`, { hint: "Nothing was installed" });
+  }
+  const mode = cold ? "power-cycle" : "default";
+  const asAgreed = async (signal: AbortSignal) => requireNoOtherChange(machine, await readBuild(ports.talos.of(machine), signal), system);
+  const readLog = (name: string) => step.read(name, (signal) => lastInstaller(machine, ports, signal), { attempts: 60, planned: null });
+  const act: Act = restartsByItself(from.version)
+    ? installAndRestart({ machine, image, from }, mode, ports)
+    : installSystem({ machine, image, from }, await readLog(`check for an earlier installation${again}`), ports);
+  const install = onlyIf(asAgreed, act);
+  const { seen } = await actWhenDrained(`install beside what runs${again}`, install, step, ports, { attempts: 1 });
+  if (seen === changedMeanwhile.seen) return undefined;
+  if (restartsByItself(from.version)) {
+    // No hard order takes over during this step. A machine that takes longer hangs while it unmounts.
+    const hasEnded = async (signal: AbortSignal) => {
+      const status = await answerOrReason(() => ports.talos.of(machine).status(signal));
+      return typeof status === "string" ? "silent" : status.stage !== "upgrading" && status.stage;
+    };
+    const stage = await step.until<string>(installerStep, hasEnded, { every: "2s", within: "5m", planned: "rebooting" });
+    return { from, restart: "ours", isInstalled: stage === "rebooting" };
+  }
+  const isInstalled = seen === installed.seen;
+  const installer = isInstalled || step.self.isPlan ? null : await readLog("read the installer's exit code");
+  if (installer && hasFailed(installer)) {
+    // An earlier system that waited for the next boot may still do so.
+    if (!before.pending && !from.pending) await step.run("nothing was installed", () => undefined, { clears: "pending-upgrade" });
+    await uncordon(machine, step, ports);
+    throw new TerminalError(`${machine} was not upgraded to ${target.version}, and still runs ${from.version}: ${seen}`, {
+      hint: `Read the installer's output with \`talosctl -n ${machine} logs machined\`, fix the cause, and request the upgrade again`,
+    });
+  }
+  const restart = await actWhenDrained("restart", reboot(machine, from.bootId, mode, ports), step, ports);
+  if (restart.result === "done" && !restart.seen.endsWith(takenOver)) return { from, restart: "ours", isInstalled };
+  return { from, restart: isInstalled ? "theirs" : "early", isInstalled };
+}

@@ -1,0 +1,41 @@
+import { milliseconds, type Step } from "#events";
+import { scales } from "../../fragments/sleeper.ts";
+import { prefixed } from "../../fragments/steps.ts";
+import { noteAgents, whyNoPodsAnyMore } from "../../fragments/takes-pods.ts";
+import { isServing, nodeWithGpus } from "../../gpus/offered.ts";
+import { type Planned, rolloutSteps } from "../rules/rollout-plan.ts";
+import { runningAnywhere } from "./moved.ts";
+import type { RolloutPorts } from "./rollout-room.ts";
+
+/** Whether a canary still has its target. */
+export type Keeps = (planned: Planned, signal: AbortSignal) => Promise<boolean>;
+
+/** Lets a canary soak. Returns `undefined` if it has stayed healthy and still takes pods. */
+export async function flawOfCanary(canary: Planned, keeps: Keeps, step: Step, ports: RolloutPorts): Promise<{ why?: string } | undefined> {
+  const { machine } = canary;
+  const its = prefixed(step, `the canary ${machine}: `);
+  const agents = await noteAgents(machine, its, ports);
+  if (!(await soaked(canary, keeps, step, ports))) return {};
+  const why = await whyNoPodsAnyMore(machine, agents, its, ports);
+  return why ? { why } : undefined;
+}
+
+/** Whether a canary is still healthy, in the same boot, at the end of the soak time. */
+async function soaked(canary: Planned, keeps: Keeps, step: Step, ports: RolloutPorts): Promise<boolean> {
+  const { machine, to } = canary;
+  const healthy = async (signal: AbortSignal, boot?: string) => {
+    const [now, node] = await Promise.all([runningAnywhere(machine, ports, signal), nodeWithGpus(machine, ports, signal)]);
+    const runs = now.stage === "running" && now.ready && !now.pending && (boot ?? now.bootId) === now.bootId;
+    return runs && isServing(machine, node, ports) && (await keeps(canary, signal)) ? { boot: now.bootId } : undefined;
+  };
+  if (scales(machine, ports)) {
+    // The two checks around the soak take up to two minutes each.
+    const forMs = milliseconds(ports.policy.upgrade.soak) + 5 * 60_000;
+    await step.run(`keep ${machine} awake`, () => ports.capacity.keepAwake(machine, forMs, `it is a canary for ${to}`));
+  }
+  const look = { every: "5s", within: "2m", planned: { boot: "plan" } } as const;
+  const before = await step.until<{ boot: string }>(rolloutSteps.healthy(machine), (signal) => healthy(signal), look);
+  if (!before) return false;
+  await step.sleep(`see whether ${machine} stays healthy`, ports.policy.upgrade.soak);
+  return (await step.until(rolloutSteps.healthyStill(machine), (signal) => healthy(signal, before.boot), look)) !== undefined;
+}

@@ -1,0 +1,121 @@
+import { type NodeView, takesNewPods } from "#adapters/cluster/port.ts";
+import { filterAsync, listed } from "#events";
+import type { Ports } from "../../define.ts";
+import { etcdNow } from "../../fragments/etcd.ts";
+import { scales, sleepNow } from "../../fragments/sleeper.ts";
+import { limitOf, type Planned, type RolloutPlan, type Subject } from "../rules/rollout-plan.ts";
+
+/** The ports that every rollout uses. */
+export const rolloutUses = [
+  "inventory",
+  "cluster",
+  "talos",
+  "configs",
+  "storage",
+  "restrictions",
+  "childRuns",
+  "history",
+  "policy",
+  "capacity",
+  "diagnoses",
+] as const;
+export type RolloutPorts = Pick<Ports, (typeof rolloutUses)[number]>;
+
+/** Where a rollout stands. */
+export interface Standing {
+  readonly subject: Subject;
+  readonly plan: RolloutPlan;
+  /** The machines whose runs have succeeded, by name. */
+  readonly done: ReadonlyMap<string, Planned>;
+  /** The machines whose runs have not ended, by name. */
+  readonly underWay: ReadonlyMap<string, Planned>;
+  readonly lookAtNodes: LookAtNodes;
+}
+
+/** The Nodes by machine, and the machines of a rollout that do not serve: those that are not Ready (`down`), and the cordoned ones too. */
+type LookAtNodes = (signal: AbortSignal) => Promise<{
+  readonly nodes: ReadonlyMap<string | undefined, NodeView>;
+  readonly out: readonly string[];
+  readonly down: ReadonlySet<string>;
+}>;
+
+/** While the cluster is watched, only the first look reads every machine of the plan. Later ones read those that do not serve. */
+export function createLookAtNodes({ broken = [], order, there }: RolloutPlan, { cluster }: Pick<Ports, "cluster">): LookAtNodes {
+  const all = [...order.map(({ machine }) => machine), ...there, ...broken];
+  const place = new Map(all.map((machine, at) => [machine, at]));
+  // The index cannot name a machine that has had no Node since its watch began.
+  let neverSeen = all;
+  return async (signal) => {
+    const index = cluster.index?.();
+    const nodes: ReadonlyMap<string | undefined, NodeView> =
+      index?.byMachine ?? new Map((await cluster.nodes(signal)).map((node) => [node.machine, node]));
+    if (index) neverSeen = neverSeen.filter((machine) => !nodes.has(machine));
+    const suspects = index ? [...new Set([...neverSeen, ...index.notServing])] : all;
+    const out = suspects
+      .filter((machine) => place.has(machine) && !takesNewPods(nodes.get(machine)))
+      .sort((a, b) => (place.get(a) ?? 0) - (place.get(b) ?? 0));
+    return { nodes, out, down: new Set(out.filter((machine) => nodes.get(machine)?.ready !== "true")) };
+  };
+}
+
+/** How many machines may begin now, or why none may. */
+export type Room = { readonly count: number; readonly why?: string };
+
+const none = (why: string): Room => ({ count: 0, why });
+
+/**
+ * How many of `upcoming` may begin now. Storage, etcd and the machines that are done must be healthy, and the rollout's machines that are
+ * away for any reason count against its limit. One look serves all of them, so a large rollout looks no more often than a small one.
+ */
+export async function roomFor(upcoming: readonly Planned[], standing: Standing, ports: RolloutPorts, signal: AbortSignal): Promise<Room> {
+  const { done, lookAtNodes, plan, subject, underWay } = standing;
+  const [next] = upcoming;
+  if (!next) return { count: 0 };
+  const storage = await ports.storage.health(signal);
+  if (!storage.healthy) return none(`storage is not healthy: ${storage.why}`);
+  if (next.role === "control-plane") {
+    const etcd = await etcdNow(ports, signal);
+    if (etcd.is !== "whole") return none(etcd.why);
+  }
+  const { down, nodes, out } = await lookAtNodes(signal);
+  const doneAndDown = [...down].filter((machine) => done.has(machine));
+  const broken = await filterAsync(doneAndDown, async (machine) => {
+    // A sleeper that is quarantined has failed to wake since.
+    return !(await sleepNow(machine, ports)) || (await ports.capacity.of(machine)).entry.quarantine !== undefined;
+  });
+  if (broken.length > 0) return none(`already ${subject.done}, but no longer Ready: ${listed(broken)}`);
+
+  const limit = storage.none ? limitOf(plan, next) : 1;
+  const others = out.filter((machine) => machine !== next.machine && !underWay.has(machine));
+  const away = await filterAsync(
+    others,
+    async (machine) => !(await sleepNow(machine, ports)) && (await ports.restrictions.whyLeftAlone(machine)) === undefined,
+  );
+  const notReady = away.filter((machine) => down.has(machine));
+  if (notReady.length >= limit) return none(`not Ready, and upgrade.maxUnavailable is ${limit}: ${listed(notReady)}`);
+  const within = upcoming.slice(0, Math.max(0, limit - underWay.size - away.length));
+  // Cordons and minimums only slow a rollout down. Otherwise a pool that needs all its machines could never be changed.
+  const least = underWay.size === 0 ? 1 : 0;
+  return { count: within.length <= least ? least : Math.max(least, await withinMinimums(within, underWay, nodes, ports)) };
+}
+
+/** How many of these machines may go, in their order, before a pool that scales would have fewer than its minimum in service. */
+async function withinMinimums(
+  machines: readonly Planned[],
+  underWay: Standing["underWay"],
+  nodes: ReadonlyMap<string | undefined, NodeView>,
+  ports: RolloutPorts,
+): Promise<number> {
+  if (!machines.some(({ machine }) => scales(machine, ports))) return machines.length;
+  const { pools } = await ports.capacity.fleet();
+  const inService = (machine: string) => !underWay.has(machine) && takesNewPods(nodes.get(machine));
+  const spare = new Map([...pools].map(([name, pool]) => [name, pool.members.filter((one) => inService(one.name)).length - pool.minimum]));
+  for (const [index, { machine }] of machines.entries()) {
+    const { pool } = ports.inventory.machine(machine);
+    const left = spare.get(pool);
+    if (left === undefined || !inService(machine)) continue;
+    if (left <= 0) return index;
+    spare.set(pool, left - 1);
+  }
+  return machines.length;
+}

@@ -1,0 +1,227 @@
+import { type Duration, explain, runCancelRequested, type Step, TerminalError } from "#events";
+import type { Ended } from "../../fleet/child-runs.ts";
+import { dispatch, quietPause, untilItsTurn, untilQuietHoursEnd } from "../../fragments/dispatch.ts";
+import { limitOf, type Planned, type RolloutPlan, rolloutResult, rolloutSteps, type Subject } from "../rules/rollout-plan.ts";
+import { kindOf } from "../rules/waves.ts";
+import { flawOfCanary, type Keeps } from "./rollout-canary.ts";
+import { createLookAtNodes, type RolloutPorts, roomFor, type Standing } from "./rollout-room.ts";
+
+/** What tells one kind of rollout from another. */
+export interface Rollout {
+  readonly subject: Subject;
+  readonly plan: RolloutPlan;
+  /** It goes on during quiet hours. */
+  readonly now: boolean;
+  /** The data of the event that changes one machine. */
+  dataFor(planned: Planned, isCanary: boolean): object;
+  /** Whether a canary's run has tested what it should. If somebody else has changed the machine, the next one like it is the canary. */
+  hasTested(ended: Ended): boolean;
+  /** Why a machine cannot replace a canary that was skipped. The rollout then stops. */
+  whyNotCanary?(planned: Planned): string | undefined;
+  readonly keeps: Keeps;
+}
+
+/** A rollout at work. All of this follows from the results of its steps, so a replay arrives at the same. */
+interface Progress extends Rollout, Standing {
+  readonly done: Map<string, Planned>;
+  readonly underWay: Map<string, Planned>;
+  /** The kinds of machines whose canary has succeeded. */
+  readonly tested: Set<string>;
+  readonly failures: string[];
+  /** The last machine of each kind. No other waits for it, so it does not soak. */
+  readonly lastOfKind: ReadonlyMap<string, Planned>;
+  /** How many more machines may begin by the last look. */
+  room: number;
+  looks: number;
+}
+
+/** How long one machine may take, including the time in which people are asked. */
+const perMachine: Duration = "26h";
+
+/**
+ * Carries an approved plan out, and returns the result of a run that had nothing to do. Canaries and control planes go alone, other workers
+ * side by side as far as the plan allows. After a failure no machine begins, and those under way end.
+ */
+export async function rollOut(rollout: Rollout, step: Step, ports: RolloutPorts): Promise<string | undefined> {
+  const { plan, subject } = rollout;
+  const progress: Progress = {
+    ...rollout,
+    lookAtNodes: createLookAtNodes(plan, ports),
+    lastOfKind: new Map(plan.order.map((one) => [kindOf(one), one])),
+    done: new Map(),
+    underWay: new Map(),
+    tested: new Set(),
+    failures: [],
+    room: 0,
+    looks: 0,
+  };
+  const reached = await beginEach(progress, step, ports);
+  while (progress.underWay.size > 0) await untilEndOrRoom([], progress, step, ports);
+  const { failures } = progress;
+  const done = [...progress.done.values()];
+  if (failures.length > 0) {
+    const changed = `${subject.done.replace(/^./, (first) => first.toUpperCase())}: ${list(done)}`;
+    const more = failures.length > maxFailures ? `; and ${failures.length - maxFailures} more` : "";
+    throw new TerminalError(
+      `${failures.slice(0, maxFailures).join("; ")}${more}. ${changed}. Not started: ${list(plan.order.slice(reached))}`,
+      {
+        hint: "Fix this, then start the rollout again: it continues from there",
+      },
+    );
+  }
+  const result = rolloutResult(subject, plan, done);
+  if (done.length === 0) step.endsAs("needless");
+  else step.endsAs(undefined, result);
+  return done.length === 0 ? result : undefined;
+}
+
+/** A reason must stay short enough for the journal. The table has every machine. */
+const maxFailures = 3;
+const maxNamed = 20;
+
+function list(machines: readonly Planned[]): string {
+  const names = machines.slice(0, maxNamed).map(({ machine }) => machine);
+  return `${names.join(", ") || "none"}${machines.length > maxNamed ? ` and ${machines.length - maxNamed} more` : ""}`;
+}
+
+/** Begins the machines in their order, until one fails. Returns how many of them it has reached. */
+async function beginEach(progress: Progress, step: Step, ports: RolloutPorts): Promise<number> {
+  const { order } = progress.plan;
+  // Corrections come first and do not queue: the rollout that has the turn may be waiting for their machines.
+  const firstQueued = order.find(({ corrects }) => !corrects);
+  for (const [index, next] of order.entries()) {
+    if (next === firstQueued && progress.failures.length === 0) await untilItsTurn("rollout", step, ports);
+    const turn = await untilTurnOf(next, index, progress, step, ports);
+    if (turn === "stop") return index;
+    progress.room = Math.max(0, progress.room - 1);
+    if (turn === "begin") await begin(next, progress, step, ports);
+  }
+  return order.length;
+}
+
+/** Waits until there is room for the next machine. It is skipped if it must be left alone by then, and a failure stops the rollout. */
+async function untilTurnOf(
+  next: Planned,
+  index: number,
+  progress: Progress,
+  step: Step,
+  ports: RolloutPorts,
+): Promise<"begin" | "skip" | "stop"> {
+  const { failures, now, subject, tested, underWay } = progress;
+  const { corrects, machine } = next;
+  while (progress.room === 0 && underWay.size > 0 && failures.length === 0)
+    progress.room = await untilEndOrRoom(companions(index, progress), progress, step, ports);
+  if (failures.length > 0) return "stop";
+  const isFirst = progress.room === 0;
+  if (isFirst && !now) await untilQuietHoursEnd(`the ${subject.is} of ${machine}`, step, ports);
+  const against = await step.read(
+    rolloutSteps.against(machine),
+    async () => (await ports.restrictions.whyLeftAlone(machine, { isCorrection: corrects })) ?? null,
+  );
+  if (against !== null) return "skip";
+  if (corrects) return "begin";
+  const untested = tested.has(kindOf(next)) ? undefined : progress.whyNotCanary?.(next);
+  if (untested !== undefined) failures.push(`the ${subject.is} of ${machine} was not started: ${untested}`);
+  else if (isFirst) progress.room = await untilFit(index, progress, step, ports);
+  return failures.length > 0 ? "stop" : "begin";
+}
+
+/** Starts the run of a machine. If it goes alone, waits for its end, and for the soak of a canary. */
+async function begin(next: Planned, progress: Progress, step: Step, ports: RolloutPorts): Promise<void> {
+  const { failures, lastOfKind, subject, tested, underWay } = progress;
+  const { machine, to } = next;
+  const isCanary = !next.corrects && !tested.has(kindOf(next));
+  const child = { name: subject.childStep(machine), event: subject.event, data: progress.dataFor(next, isCanary) };
+  if (!goesAlone(next, progress)) {
+    await step.emit(child.name, child.event, child.data);
+    underWay.set(machine, next);
+    return;
+  }
+  const ended = await dispatch({ ...child, within: perMachine, pause: quietPause(step, ports) }, step, ports);
+  noteEnd(next, ended, progress);
+  if (ended.status !== "ok" || !isCanary || !progress.hasTested(ended)) return;
+  tested.add(kindOf(next));
+  if (lastOfKind.get(kindOf(next)) === next) return;
+  const flaw = await flawOfCanary(next, progress.keeps, step, ports);
+  if (flaw) failures.push(`${machine} did not stay healthy after its ${subject.is} to ${to}${flaw.why ? `: ${flaw.why}` : ""}`);
+}
+
+const goesAlone = (one: Planned, { plan, tested }: Progress): boolean => limitOf(plan, one) === 1 || !tested.has(kindOf(one));
+
+/** The machines from `index` on that may be away together with each other, and with those under way. */
+function companions(index: number, progress: Progress): Planned[] {
+  const { plan, underWay } = progress;
+  const first = underWay.values().next().value ?? plan.order[index];
+  const next = first ? plan.order.slice(index, index + limitOf(plan, first) - underWay.size) : [];
+  const other = next.findIndex((one) => one.pool !== first?.pool || goesAlone(one, progress));
+  return other === -1 ? next : next.slice(0, other);
+}
+
+function noteEnd(one: Planned, { reason, run, status }: Ended, { done, failures, underWay }: Progress): void {
+  underWay.delete(one.machine);
+  if (status === "ok") done.set(one.machine, one);
+  else failures.push(`${one.machine}: ${status}: ${reason} (lightsout show ${run})`);
+}
+
+/** While no machine is under way: waits until the next may begin, and returns how many may. Notes a failure if that takes too long. */
+async function untilFit(index: number, progress: Progress, step: Step, ports: RolloutPorts): Promise<number> {
+  const together = companions(index, progress);
+  const upcoming = together.length > 0 ? together : progress.plan.order.slice(index, index + 1);
+  const machine = upcoming[0]?.machine;
+  const look = (signal: AbortSignal) => roomFor(upcoming, progress, ports, signal);
+  const options = { every: "15s", within: "1h", planned: upcoming.length } as const;
+  const countOrThrow = async (signal: AbortSignal): Promise<number | undefined> => {
+    const { count, why } = await look(signal);
+    // Lists show the error as what the run waits for.
+    if (why !== undefined) throw new Error(why);
+    return count || undefined;
+  };
+  const room = await step.until(`all is well before ${machine}`, countOrThrow, options);
+  if (room) return room;
+  const obstacle = await step.read(`what stands before ${machine}`, (signal) => look(signal).then(({ why }) => why ?? null, explain));
+  if (obstacle !== null) progress.failures.push(`the ${progress.subject.is} of ${machine} was not started: ${obstacle}`);
+  return 1;
+}
+
+/** While machines are under way: waits until one of them has ended or some of `upcoming` may join them, and returns how many may. */
+async function untilEndOrRoom(upcoming: readonly Planned[], progress: Progress, step: Step, ports: RolloutPorts): Promise<number> {
+  const { childRuns, history, policy } = ports;
+  const { subject, underWay } = progress;
+  const machines = [...underWay.keys()];
+  const runOf = (machine: string) => childRuns.idOf(step.self.run, subject.childStep(machine), subject.event);
+  const pause = quietPause(step, ports);
+  const look = async (signal: AbortSignal) => {
+    // The ends are read last, so that a failure during the other readings lets no machine begin.
+    const mayBegin = upcoming.length > 0 && (progress.now || policy.quietUntil(history.now()) === undefined);
+    const room = mayBegin
+      ? await roomFor(upcoming, progress, ports, signal).then(
+          ({ count }) => count,
+          () => 0,
+        )
+      : 0;
+    const all = await Promise.all(machines.map((machine) => childRuns.ended(step.self.run, subject.childStep(machine), subject.event)));
+    const ended = machines.flatMap((machine, at) => (all[at] && all[at].status !== "parked" ? { machine, ...all[at] } : []));
+    if (ended.length > 0) return { ended, room: 0 };
+    // A run that is parked may yet turn out to have failed.
+    if (room > 0 && all.every((one) => one === undefined)) return { ended, room };
+    const held = await Promise.all(machines.map((machine) => pause.hasBegun(runOf(machine))));
+    return held.every(Boolean) ? ("paused" as const) : undefined;
+  };
+  progress.looks += 1;
+  const name = `one of ${machines.length} machines ends${upcoming.length > 0 ? ", or more may begin" : ""} (${progress.looks})`;
+  const planned = { ended: machines.map((machine) => ({ machine, run: "plan", status: "ok" as const, reason: "planned" })), room: 0 };
+  const news = await step.until(name, look, { every: "5s", within: perMachine, planned });
+  if (news === "paused") {
+    await pause.untilOver(`${machines[0]} (pause ${progress.looks})`);
+    return 0;
+  }
+  for (const { machine, ...end } of news?.ended ?? []) noteEnd(underWay.get(machine) as Planned, end, progress);
+  if (news) return news.room;
+  // Nobody expects a machine to change days after its rollout has failed.
+  const reason = `it has not ended within ${perMachine}`;
+  for (const one of [...underWay.values()]) {
+    await step.emit(`${subject.childStep(one.machine)}: end it`, runCancelRequested, { run: runOf(one.machine), reason });
+    noteEnd(one, { run: runOf(one.machine), status: "cancelled", reason }, progress);
+  }
+  return 0;
+}

@@ -1,0 +1,47 @@
+import { LightsoutError, RefusedError, type Step } from "#events";
+import type { Ports } from "../../define.ts";
+import { isOld, type Taken, takeSnapshot } from "../../fragments/snapshot.ts";
+import { controlPlanesOf, isIndispensable } from "../../probes/etcd-picture.ts";
+
+type Copying = Pick<Ports, "inventory" | "talos" | "snapshots" | "history">;
+
+const whichOf = (ports: Pick<Ports, "inventory">): string =>
+  controlPlanesOf(ports).length === 1 ? "the only control plane" : "one of only two control planes";
+
+/** Refuses to upgrade one of at most two control planes, unless a person has confirmed its name and a snapshot of etcd can be stored. */
+export async function requireConsent(
+  { confirm, machine, version }: { readonly machine: string; readonly version: string; readonly confirm?: string | undefined },
+  ports: Pick<Ports, "inventory" | "snapshots">,
+): Promise<void> {
+  if (!isIndispensable(machine, ports)) return;
+  const command = `lightsout upgrade ${machine} --to ${version} --confirm ${machine}`;
+  if (confirm !== machine) {
+    throw new RefusedError(`${machine} is ${whichOf(ports)}: etcd and the cluster's API are away while it restarts`, {
+      hint: `To take a snapshot of etcd and upgrade it all the same: ${command}`,
+    });
+  }
+  await requireSnapshots({ machine, change: "upgraded", command }, ports);
+}
+
+/** Refuses to change one of at most two control planes if no snapshot of etcd can be stored. */
+export async function requireSnapshots(
+  { change, command, machine }: { readonly machine: string; readonly change: string; readonly command: string },
+  ports: Pick<Ports, "inventory" | "snapshots">,
+): Promise<void> {
+  if (!isIndispensable(machine, ports)) return;
+  await ports.snapshots.list().catch((error: unknown) => {
+    if (!(error instanceof LightsoutError && error.code === "LO_NOT_CONFIGURED")) throw error;
+    throw new RefusedError(`${machine} is ${whichOf(ports)}, and is ${change} only after a snapshot of etcd. ${error.message}`, {
+      hint: `${error.hint}. Then: ${command}`,
+    });
+  });
+}
+
+/** Takes a snapshot before the drain, so that one that fails costs the cluster no pods. */
+export const snapshotIfIndispensable = async (machine: string, step: Step, ports: Copying): Promise<Taken | undefined> =>
+  isIndispensable(machine, ports) ? await takeSnapshot(step, ports) : undefined;
+
+/** Takes another snapshot if the drain has waited long for guards or people. */
+export async function renewSnapshot(taken: Taken | undefined, step: Step, ports: Copying): Promise<void> {
+  if (taken && (await step.read("see whether the snapshot is old", () => isOld(taken.at, ports)))) await takeSnapshot(step, ports, " (2)");
+}

@@ -1,0 +1,209 @@
+import { DeviceError, explain, isOlder, RefusedError, type Step, TerminalError, upgradeRolledBack } from "#events";
+import type { Ports } from "../../define.ts";
+import type { Sleep } from "../../fleet/records.ts";
+import { nodeIfReachable } from "../../fragments/restarted.ts";
+import { untilItServes } from "../../fragments/service.ts";
+import type { Running } from "../../fragments/talos.ts";
+import type { SystemTarget } from "../../rules/system-changes.ts";
+import type { SystemPlan } from "../../rules/system-target.ts";
+import { gpuObstacle, upgradeObstacle } from "../rules/upgrade-path.ts";
+import { cycledInVain, type Reboot, untilRebooted } from "./hung-reboot.ts";
+import { runningAnywhere } from "./moved.ts";
+
+type Upgrading = Pick<Ports, "inventory" | "cluster" | "talos" | "configs" | "history" | "policy" | "power" | "storage">;
+
+/** What a machine should run. */
+export type Target = SystemTarget;
+
+export const runsTarget = (now: Running, { version, schematic }: Target): boolean =>
+  now.version === version && now.schematic === schematic && !now.pending;
+
+/** Whether an upgrade would install what the machine runs already. */
+export const isNeedless = (now: Running, { target, isOtherPlatform }: SystemPlan): boolean => runsTarget(now, target) && !isOtherPlatform;
+
+interface UpgradeRequest {
+  readonly target: Target;
+  readonly refusal?: SystemPlan["refusal"];
+  /** A person wants this version although the machine did not come up with it before. */
+  readonly again: boolean;
+  /** The schematic that was declared when the upgrade was planned. */
+  readonly schematic?: string | undefined;
+  /** A sleeper is judged by what was saved of it. */
+  readonly sleep?: Sleep | null;
+}
+
+const notUpgraded = (machine: string, { version }: Target, why: string, hint: string): RefusedError =>
+  new RefusedError(`${machine} is not upgraded to ${version}: ${why}`, { hint });
+
+/** Refuses the upgrade if the machine is not fit for it (`requireFit`), or if storage is not healthy. */
+export async function requireUpgradable(
+  machine: string,
+  now: Running,
+  request: UpgradeRequest,
+  ports: Upgrading,
+  signal: AbortSignal,
+): Promise<string> {
+  await requireFit(machine, now, request, ports, signal);
+  const { healthy, why } = await ports.storage.health(signal);
+  if (!healthy) throw notUpgraded(machine, request.target, `storage is not healthy: ${why}`, "Try again when it is");
+  return `${now.version} to ${request.target.version}; ${why}`;
+}
+
+/**
+ * Refuses another schematic than the planned one, an upgrade path that Talos does not support, a version that the machine did not come up
+ * with before, and a machine that is not healthy.
+ */
+export async function requireFit(
+  machine: string,
+  now: Running,
+  { again, refusal, sleep, target, schematic }: UpgradeRequest,
+  ports: Pick<Ports, "inventory" | "cluster" | "configs" | "history">,
+  signal: AbortSignal,
+): Promise<void> {
+  const refuse = (why: string, hint: string): never => {
+    throw notUpgraded(machine, target, why, hint);
+  };
+  if (refusal) refuse(refusal.why, refusal.hint);
+  if (schematic !== undefined && schematic !== target.schematic)
+    refuse("another schematic has been declared since the plan was made, or somebody has installed one", "Request it again");
+  const { gpus } = ports.inventory.machine(machine);
+  const node = sleep ? undefined : await ports.cluster.node(machine, signal);
+  const kubernetes = sleep?.kubelet ?? node?.kubeletVersion;
+  const noDriver = gpuObstacle(gpus, target.extensions);
+  if (noDriver !== undefined) refuse(noDriver, "Add the extension with their driver to its schematic in lightsout.yaml");
+  const obstacle = upgradeObstacle({ from: now.version, to: target.version, kubernetes, gpus: 0 });
+  const next = isOlder(target.version, now.version)
+    ? `Declare ${now.version} or a newer version in lightsout.yaml. Only a rebuild goes back, and it wipes the machine`
+    : "Upgrade Talos through every minor version, always to its latest patch";
+  if (obstacle !== undefined) refuse(obstacle, next);
+  const before = (await ports.history.rolledBack(machine)).findLast(({ version }) => version === target.version);
+  if (before && !again) {
+    const at = new Date(before.at).toISOString();
+    refuse(
+      `it did not come up with this version on ${at} and rolled back`,
+      `Find out why; then: lightsout upgrade ${machine} --to ${target.version} --confirm ${machine}`,
+    );
+  }
+  if (now.stage !== "running" || !now.ready)
+    refuse(`its Talos is ${now.stage}${now.ready ? "" : ", not ready"}`, `lightsout why ${machine}`);
+  if (!sleep && node?.ready !== "true") refuse("its Node is not Ready", `kubectl describe node ${node?.name ?? machine}`);
+}
+
+/** What a machine ran before its restart, and who restarted it. `early`: it restarted before the installation was seen to be complete. */
+export interface Started {
+  readonly from: Running;
+  readonly restart: "ours" | "theirs" | "early";
+  /** Its installer was seen to end. */
+  readonly isInstalled?: boolean;
+}
+
+/** How an upgrade ended, with what the machine ran and its boot id at that time. */
+export type Outcome = {
+  readonly is: "upgraded" | "rolled-back" | "interrupted" | "wrong-image" | "never-restarted" | "moved" | "lost";
+  readonly seen: string;
+  readonly bootId: string | null;
+  /** The address at which it was found, if that is not the declared one. */
+  readonly movedTo?: string;
+  /** Its reboot hung, and this run has cycled its power. */
+  readonly wasCycled?: true;
+};
+
+/** Waits until the machine runs in a new boot, and returns what it runs there. A reboot that hangs is ended on the way. */
+export async function waitForOutcome(
+  machine: string,
+  started: Started & Pick<Reboot, "cold" | "isAgreed">,
+  target: Target,
+  step: Step,
+  ports: Upgrading,
+): Promise<Outcome> {
+  const { from } = started;
+  const planned = { ...from, version: target.version, schematic: target.schematic, bootId: "plan" };
+  const { cold, isAgreed, isInstalled = false } = started;
+  const reboot = { machine, bootId: from.bootId, cold, isAgreed, installer: { from, hasEnded: isInstalled } };
+  const { cycle, found } = await untilRebooted(reboot, { look: (signal) => settledIn(machine, from, ports, signal), planned }, step, ports);
+  // A cut before the installer has ended leaves the old version, which is no rollback.
+  const restart = cycle && !cycle.isInstalled ? "early" : started.restart;
+  const outcome = found
+    ? outcomeOf(found, { from, restart }, target)
+    : await step.read("why it does not", (signal) => whyNot(machine, from, ports, signal));
+  return cycle ? { ...outcome, wasCycled: true } : outcome;
+}
+
+function outcomeOf(came: Running & Pick<Outcome, "movedTo">, { from: before, restart }: Started, target: Target): Outcome {
+  const { version, schematic, bootId, movedTo } = came;
+  const seen = `${version}, schematic ${schematic?.slice(0, 12) ?? "none"}`;
+  // A site's own installer may be made from a Factory's, and then has its schematic.
+  if (version === target.version && schematic === (target.schematic ?? schematic))
+    return { is: "upgraded", seen, bootId, ...(movedTo !== undefined && { movedTo }) };
+  if (version === target.version || version !== before.version) return { is: "wrong-image", seen, bootId };
+  return { is: restart === "early" ? "interrupted" : "rolled-back", seen, bootId };
+}
+
+async function settledIn(machine: string, before: Running, ports: Upgrading, signal: AbortSignal) {
+  const now = await runningAnywhere(machine, ports, signal);
+  return now.bootId !== before.bootId && now.stage === "running" && now.ready && !now.pending ? now : undefined;
+}
+
+async function whyNot(machine: string, before: Running, ports: Upgrading, signal: AbortSignal): Promise<Outcome> {
+  try {
+    const { bootId, stage, version } = await runningAnywhere(machine, ports, signal);
+    const seen = `${version}, ${stage}`;
+    return {
+      is: bootId === before.bootId ? "never-restarted" : "lost",
+      seen: bootId === before.bootId ? seen : `${seen}, not ready`,
+      bootId,
+    };
+  } catch (error) {
+    const power = await ports.power
+      .of(machine)
+      .state(signal)
+      .then(({ raw }) => `power ${raw}`, explain);
+    if (!(error instanceof DeviceError)) throw error;
+    const { address } = ports.inventory.machine(machine);
+    const node = await nodeIfReachable(machine, ports, signal);
+    if (address !== undefined && node?.ready === "true" && node.addresses.length > 0 && !node.addresses.includes(address)) {
+      const seen = `nothing answers at ${address}, but its Node is Ready at ${node.addresses.join(", ")} and runs ${node.osImage}`;
+      return { is: "moved", seen, bootId: node.bootID };
+    }
+    return { is: "lost", seen: `${error.message}; ${power}`, bootId: null };
+  }
+}
+
+/** Throws unless the machine was upgraded. A rollback is also reported as an event; the machine then serves again with its old version. */
+export async function requireUpgraded(machine: string, outcome: Outcome, target: Target, step: Step): Promise<void> {
+  const { is, seen, bootId } = outcome;
+  if (is === "upgraded") return;
+  if (is === "interrupted")
+    throw new TerminalError(`${machine} restarted during the installation, and still runs ${seen}`, { hint: "Request the upgrade again" });
+  if (is === "rolled-back") {
+    await step.emit("tell that it went back", upgradeRolledBack, { machine, running: seen, wanted: target.version, bootId: bootId ?? "" });
+    step.endsAs("rolled-back");
+    throw new TerminalError(
+      `${machine} rolled back: ${target.version} did not come up, so it runs ${seen} again. Lightsout does not try that version again by itself`,
+      {
+        hint: `Look for the cause in \`talosctl -n ${machine} dmesg\` and in the release notes of ${target.version}`,
+      },
+    );
+  }
+  const cycle = `lightsout power cycle ${machine} --hard`;
+  const isDown = is === "never-restarted" || is === "lost";
+  if (isDown) step.endsAs("not-booted");
+  const hints = {
+    "wrong-image": `Compare the schematic in lightsout.yaml with the installer that was pulled: ${target.image}`,
+    "never-restarted": `${target.version} is installed and starts at the next boot. To end a reboot that hangs: ${cycle}`,
+    moved: `Give it its old address again, or write the new one in lightsout.yaml. Then: lightsout release ${machine}`,
+    lost: `To power-cycle it: ${cycle}. If it does not start then, look at its console`,
+  } as const;
+  throw new TerminalError(`${machine} is not upgraded (${is}): ${seen}. It stays cordoned`, {
+    hint: outcome.wasCycled && isDown ? cycledInVain : hints[is],
+  });
+}
+
+/** Waits until the Node is Ready again, with its GPUs. */
+export async function requireServing(machine: string, step: Step, ports: Upgrading): Promise<void> {
+  if (await untilItServes(machine, step, ports, "5s")) return;
+  const { gpus, node } = ports.inventory.machine(machine);
+  throw new TerminalError(`${machine} is up, but its Node is not Ready with ${gpus} GPUs in time. It stays cordoned`, {
+    hint: `kubectl describe node ${node}`,
+  });
+}

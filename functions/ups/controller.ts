@@ -1,0 +1,119 @@
+import {
+  type Controller,
+  createRecords,
+  explain,
+  isSameJson,
+  type LedgerEntry,
+  type Problem,
+  type Round,
+  type RuntimeContext,
+  renderProblem,
+  type Worker,
+} from "#events";
+import type { Ports } from "../define.ts";
+import { feedsOf, type Supply, upsKey } from "../fleet/supplies.ts";
+import { problemsOfStuck, problemsOfUps } from "./problems.ts";
+import { nextSeen, type UpsSeen } from "./rules/battery.ts";
+import { supplyOf } from "./rules/ups-status.ts";
+import { createReturn, createShutdown } from "./sequences.ts";
+
+/** After a longer pause between two readings, nobody knows what happened in between. */
+const gapMs = 60_000;
+/** While only the numbers of a reading change, it is stored this often. */
+const storeEveryMs = 60_000;
+/** How often the cluster is asked which machines hold storage. */
+const askClusterMs = 300_000;
+const storageKey = "ups-storage";
+
+/**
+ * Reads every UPS, stores what it sees, and orders machines off and back. Only the worker whose lease comes first does this. Another one
+ * continues from the store: it has the stages that were reached, and the ledger has the machines that are shed.
+ */
+export function upsController(
+  worker: Worker,
+  ports: Pick<Ports, "inventory" | "policy" | "storage" | "supplies">,
+  everyMs = 5000,
+): Controller {
+  const { runtime } = worker;
+  const { attention, clock, picture } = runtime;
+  const { supplies } = ports;
+  const readers = supplies.map((supply) => createReader(supply, runtime));
+  const [shutDown, bringBack] = [createShutdown(worker, ports), createReturn(worker, ports)];
+  let told: readonly Problem[] | undefined;
+
+  const reconcile = async ({ signal }: Round): Promise<void> => {
+    const seen = await Promise.all(readers.map((read) => read(signal)));
+    const [ledger, capacity] = await Promise.all([picture.records<LedgerEntry>("ledger"), picture.records<string[]>("capacity")]);
+    const storage = new Set(capacity.get(storageKey)?.value);
+    const round = { seen, ledger, storage, feedsOf: (machine: string) => feedsOf(machine, supplies, seen) };
+    const entries = [
+      ...seen.flatMap((one) => problemsOfUps(one, clock.now())),
+      ...problemsOfStuck("off", await shutDown(round)),
+      ...problemsOfStuck("back", await bringBack(round)),
+    ];
+    if (!told || !isSameJson(told, entries)) await attention.sync("ups", entries.map(renderProblem));
+    told = entries;
+  };
+  return {
+    name: "ups",
+    task: "watch the UPS",
+    runsOn: "leader",
+    isCritical: true,
+    everyMs,
+    // A battery leaves no time for a backoff.
+    retryMs: everyMs,
+    lead: () => () => {
+      told = undefined;
+    },
+    reconcile,
+  };
+}
+
+/** Stores which machines hold storage, because the cluster cannot be asked for them when the power returns. */
+export function upsStorageController(
+  { picture, store }: Pick<RuntimeContext, "picture" | "store">,
+  ports: Pick<Ports, "inventory" | "storage">,
+): Controller {
+  const { inventory } = ports;
+  const reconcile = async ({ signal }: Round): Promise<void> => {
+    const found = [...(await ports.storage.nodes(signal)).keys()].flatMap((node) => inventory.byNode(node)?.name ?? []).toSorted();
+    if ([...(await picture.records<LedgerEntry>("ledger")).values()].some(({ value }) => value.shed)) return;
+    await createRecords<string[]>(store.kv, "capacity").change(storageKey, (now = []) => (isSameJson(now, found) ? undefined : found));
+  };
+  return { name: "ups-storage", task: "record which machines hold storage", runsOn: "all", everyMs: askClusterMs, reconcile };
+}
+
+/** Returns a function that reads one UPS and stores its state. Durations are measured on the monotonic clock, and only while it is read. */
+function createReader(
+  supply: Supply,
+  { clock, log, store }: Pick<RuntimeContext, "clock" | "log" | "store">,
+): (signal: AbortSignal) => Promise<UpsSeen> {
+  const { device, name } = supply;
+  const records = createRecords<UpsSeen>(store.kv, "capacity");
+  const unread: UpsSeen = { name, on: "unknown" };
+  const withoutNumbers = ({ at: _, reading, ...rest }: UpsSeen) => ({ ...rest, status: reading?.status ?? [] });
+  let last: { readonly on: UpsSeen["on"]; readonly since: number; readonly at: number } | undefined;
+  let logged: UpsSeen["on"] | undefined;
+  return async (signal) => {
+    const reading = await device.read(signal).catch(explain);
+    signal.throwIfAborted();
+    const on = typeof reading === "string" ? "unknown" : supplyOf(reading);
+    const at = clock.mono();
+    const same = last?.on === on && at - last.at < gapMs ? last : { since: at, at };
+    // A few missed readings do not start the count again.
+    if (on !== "unknown") last = { on, since: same.since, at };
+    const time = { now: clock.now(), sameMs: at - same.since, stepMs: at - same.at };
+    const stored = await records.change(upsKey(name), (before = unread) => {
+      const next = nextSeen(before, reading, supply, time);
+      return isSameJson(withoutNumbers(before), withoutNumbers(next)) && Math.abs((next.at ?? 0) - (before.at ?? 0)) < storeEveryMs
+        ? undefined
+        : next;
+    });
+    const seen = stored ?? unread;
+    if (seen.on !== "unknown" && seen.on !== logged) {
+      log.note(seen.on === "mains" ? "info" : "warn", `UPS ${name} is on ${seen.on}`);
+      logged = seen.on;
+    }
+    return seen;
+  };
+}
