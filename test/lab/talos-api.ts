@@ -11,6 +11,7 @@ import type { Host } from "./host.ts";
 import { createMaintenanceCertificate, type TalosAuthority } from "./talos-cert.ts";
 import type { LabEtcd } from "./talos-etcd.ts";
 import { etcdService } from "./talos-etcd-service.ts";
+import { logMachined } from "./talos-log.ts";
 import { machineService } from "./talos-machine-service.ts";
 import { createMembership, type TalosMembership } from "./talos-member.ts";
 import { createTalosOs, type TalosOs, type TalosOsOptions } from "./talos-os.ts";
@@ -157,7 +158,7 @@ export async function createTalosApi(options: {
     });
     const answer = await next(request);
     // Talos logs every call with its duration, into a ring of 1 MiB (pkg/grpc/middleware/log/log.go).
-    if (os.boot.log.push(`machined OK [/${service}/${name}] 1.${calls.length}ms`) > 5000) os.boot.log.shift();
+    logMachined(os, `machined OK [/${service}/${name}] 1.2ms`);
     if (os.faults.loseAnswer.has(name)) {
       for (const socket of sockets) socket.destroy();
     }

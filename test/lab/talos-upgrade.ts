@@ -4,6 +4,7 @@ import type { ImageService, LifecycleService } from "#adapters/os/talos/gen/imag
 import type { LabScene } from "./talos-api.ts";
 import type { TalosFaults } from "./talos-faults.ts";
 import { installerSlot } from "./talos-installer.ts";
+import { logMachined } from "./talos-log.ts";
 import { refuse } from "./talos-rules.ts";
 import type { TalosSlot } from "./talos-storage.ts";
 
@@ -65,7 +66,10 @@ export function lifecycleService(scene: LabScene): ServiceImpl<typeof LifecycleS
 async function runInstaller({ clock, minor, os }: LabScene, name: string, slot: TalosSlot): Promise<TalosFaults["installer"]> {
   const { boot } = os;
   const log = (plain: string, structured: string): void => {
-    boot.log.push(minor() < 14 ? `[talos] ${plain}` : `${new Date(clock.now()).toISOString()} \u001b[34mINFO\u001b[0m ${structured}`);
+    logMachined(
+      { boot, clock },
+      minor() < 14 ? `[talos] ${plain}` : `${new Date(clock.now()).toISOString()} \u001b[34mINFO\u001b[0m ${structured}`,
+    );
   };
   const disk = `/dev/${os.storage.system}`;
   log(`starting upgrade: installer_image=${name}, disk=${disk}`, `starting upgrade {"installer_image": "${name}", "disk": "${disk}"}`);
@@ -79,6 +83,6 @@ async function runInstaller({ clock, minor, os }: LabScene, name: string, slot: 
     os.upgradePending = true;
     log("upgrade completed successfully: exit_code=0", 'upgrade completed {"exit_code": 0}');
   } else if (typeof end === "number") log(`upgrade failed: exit_code=${end}`, `upgrade failed {"exit_code": ${end}}`);
-  else boot.log.push("machined Internal [/machine.LifecycleService/Upgrade] 100ms stream rpc error: code = Internal");
+  else logMachined({ boot, clock }, "machined Internal [/machine.LifecycleService/Upgrade] 100ms stream rpc error: code = Internal");
   return end;
 }

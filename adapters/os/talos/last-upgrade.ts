@@ -1,4 +1,3 @@
-import { createHash } from "node:crypto";
 import type { InstallerRun } from "../port.ts";
 import type { Client } from "./client.ts";
 import { readServiceLog } from "./logs.ts";
@@ -12,18 +11,18 @@ const ended =
 /** The API's own log line for a call that failed after its checks. */
 const aborted = /^machined Internal \[\/machine\.LifecycleService\/Upgrade\]/;
 
-/** The start has no time in 1.13. The lines before it identify it: they log API calls, with their durations in nanoseconds. */
-const contextLines = 2;
+/** Talos puts the time before every line of this one log (timeStampWriter in runtime/logging/circular.go). */
+const timestamp = /^\d{4}\/\d\d\/\d\d [\d:.]+ /;
 
 /** Finds the last run of the installer in the log of machined. */
 export function findLastUpgrade(lines: readonly string[]): InstallerRun | undefined {
-  const at = lines.findLastIndex((line) => started.test(line));
-  const image = started.exec(lines[at] ?? "")?.[1];
-  // A run that is about to drop out of the log must not get another id. The log's first line may be cut.
-  if (image === undefined || at <= contextLines) return undefined;
-  const context = lines.slice(at - contextLines, at + 1).join("\n");
-  const id = createHash("sha256").update(context).digest("hex").slice(0, 16);
-  const end = lines.slice(at).find((line) => ended.test(line) || aborted.test(line));
+  const messages = lines.map((line) => line.replace(timestamp, ""));
+  const at = messages.findLastIndex((message) => started.test(message));
+  const image = started.exec(messages[at] ?? "")?.[1];
+  const id = timestamp.exec(lines[at] ?? "")?.[0].trim();
+  if (image === undefined || id === undefined) return undefined;
+  // After a disconnect, the exit code is followed by the failure of the call.
+  const end = messages.slice(at).find((message) => ended.test(message) || aborted.test(message));
   return end === undefined ? { id, image } : { id, image, exitCode: Number(ended.exec(end)?.[1] ?? -1) };
 }
 

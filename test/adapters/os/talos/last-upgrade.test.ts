@@ -28,14 +28,25 @@ test.each(["v1.13.9", "v1.14.0"])("on %s the log shows how an installer ended af
   }
 });
 
-const log = ["a", "b", "c", "d", "[talos] starting upgrade: installer_image=r/i:v1, disk=/dev/sda"];
+// In the form that Talos 1.13.9 logs.
+const id = "2026/01/02 08:34:21.409079";
+const start = `${id} [talos] starting upgrade: installer_image=r/i:v1, disk=/dev/vda`;
 
 test("the installer's own output does not end a run", () => {
-  const quoted = '2026-01-01T00:00:00.000Z INFO upgrade progress {"message": "[talos] upgrade completed successfully: exit_code=0"}';
-  expect(findLastUpgrade([...log, quoted])).toEqual({ id: expect.any(String), image: "r/i:v1" });
+  const quoted = `${id} 2026-01-02T08:34:21.409Z INFO upgrade progress {"message": "[talos] upgrade completed successfully: exit_code=0"}`;
+  expect(findLastUpgrade([start, quoted])).toEqual({ id, image: "r/i:v1" });
 });
 
-test("a run keeps its id until it drops out of the log", () => {
-  expect(findLastUpgrade(log.slice(1))).toEqual(findLastUpgrade(log));
-  expect(findLastUpgrade(log.slice(2))).toBeUndefined();
+test("an installer whose client has disconnected succeeds, although its call fails", () => {
+  const log = [
+    start,
+    "2026/01/02 08:34:31.726457 [talos] error streaming output: failed to send message: rpc error: code = Canceled",
+    "2026/01/02 08:34:31.729221 [talos] upgrade completed successfully: exit_code=0",
+    "2026/01/02 08:34:34.424093 machined Internal [/machine.LifecycleService/Upgrade] 13.04s stream rpc error: code = Internal",
+  ];
+  expect(findLastUpgrade(log)).toEqual({ id, image: "r/i:v1", exitCode: 0 });
+});
+
+test.each([3, id.length + 1])("a start that has lost its first %i characters to the log's rotation is no run", (cut) => {
+  expect(findLastUpgrade([start.slice(cut)])).toBeUndefined();
 });
