@@ -1,7 +1,9 @@
 import type { Readiness } from "#adapters/operator/port.ts";
 import { controllerHealth, failedRevival, isBroken, nodeLost, type PowerFailure, type ProblemKind, worstVerdict } from "#events";
+import { lastEtcdReading } from "../control-plane/records.ts";
 import { trustNow } from "../fleet/restrictions.ts";
 import { type MachineFacts, shouldServe } from "../fleet/status.ts";
+import { isOnTrial, type Trial, trialKey } from "../fleet/trials.ts";
 import type { FleetView } from "../operator/fleet-view.ts";
 import type { Objection } from "../operator/preflight.ts";
 import { controlPlanesOf } from "../probes/etcd-picture.ts";
@@ -22,11 +24,13 @@ const siteWide: readonly ProblemKind[] = ["store", "clock", "kubeconfig", "rbac"
 
 /**
  * Returns a function that predicts what happens if a machine hangs now. The guards decide, in the order in which a run weighs their
- * verdicts. It adds only what a recovery needs before it can ask them: a watched Node, and a BMC that can be read.
+ * verdicts. It adds only what a recovery needs before it can ask them: a watched Node, a BMC that can be read, a cluster that accepts
+ * writes, and a machine that other work does not occupy.
  */
 export function createPrediction(look: FleetView): (facts: MachineFacts, objections: readonly Objection[]) => Promise<Readiness> {
   const ofSite = readinessOfSite(look);
   const obstacleOf = createObstacles(look);
+  let stored: Promise<Stored> | undefined;
   return async (facts, objections) => {
     const { entry, machine, node, power } = facts;
     if (!shouldServe(facts))
@@ -41,11 +45,34 @@ export function createPrediction(look: FleetView): (facts: MachineFacts, objecti
     const ofPower = failure ? failedPower(facts, failure) : isUnread && unreadPower(look);
     // Without a current reading, the identity guard has judged an old one.
     const relevant = objections.filter(({ against, guard }) => against.includes("recovery") && !(ofPower && guard === "identity"));
-    if (relevant.length === 0 && !ofPower) return recovers;
+    stored ??= readStored(look);
+    const { ofEtcd, trials } = await stored;
+    const ofWork = occupiedBy(facts, trials.get(trialKey(machine.name))?.value);
+    if (relevant.length === 0 && !ofPower && !ofWork && !ofEtcd) return recovers;
     const ofGuards = await Promise.all(relevant.map((objection) => obstacleOf(machine.name, objection)));
-    const worst = worstVerdict([...(ofPower ? [ofPower] : []), ...ofGuards]);
+    const worst = worstVerdict([ofPower, ofWork, ...ofGuards, ofEtcd].flatMap((obstacle) => obstacle || []));
     return worst ? { state: worst.isUnknown ? "unknown" : states[worst.says], code: worst.code, reason: worst.reason } : recovers;
   };
+}
+
+/** What is read once for all machines. */
+interface Stored {
+  readonly ofEtcd: Obstacle | undefined;
+  readonly trials: ReadonlyMap<string, { readonly value: Trial }>;
+}
+
+async function readStored({ runtime }: FleetView): Promise<Stored> {
+  const alarm = (await lastEtcdReading(runtime))?.lastAlarms[0]?.alarm;
+  const reason = `etcd has the alarm ${alarm} and accepts no writes, so no Node can be marked as lost or cordoned`;
+  return { ofEtcd: alarm && { says: "wait", code: "etcd-alarm", reason }, trials: await runtime.picture.records<Trial>("seen") };
+}
+
+/** Why no new recovery would start for this machine now. */
+function occupiedBy({ incident, now, run }: MachineFacts, trial: Trial | undefined): Obstacle | undefined {
+  if (incident) return { says: "wait", code: "lost", reason: "it is already lost, and not yet verified to be back" };
+  if (run?.status === "parked") return { says: "wait", code: "parked", reason: `its ${run.function} run is parked until you answer` };
+  if (!isOnTrial(trial, now)) return undefined;
+  return { says: "wait", code: "trial", reason: "a recovery would wait until its configuration trial has ended" };
 }
 
 /** The readiness of all machines, if a loss would not even start a recovery. */
@@ -79,6 +106,8 @@ function createObstacles({ ports, runtime }: FleetView): (machine: string, objec
   const talosconfig = runtime.localProblems.all().find(({ kind }) => kind === "talosconfig");
   return async (machine, { guard, code = guard, reason, says }) => {
     if (code === "unchecked") return { says, code, reason: `${guard}: ${reason}`, isUnknown: true };
+    // The guard's own text is about a machine that is really lost, and offers to power-cycle it.
+    if (guard === "burst") return { says, code, reason: "other machines were lost shortly before, and the losses might share a cause" };
     if (guard === "identity") return { says, code: says === "ask" ? "identity-unverified" : guard, reason };
     if (guard === "trust" && (await trustNow(machine, runtime.settings, ports.inventory)).set === "auto")
       return { says, code: (await runtime.settings.drill(machine)) ? "drill-lapsed" : "undrilled", reason };

@@ -38,6 +38,7 @@ const reportedElsewhere = [
   "bmc-certificate",
   "bmc-error",
   "bmc-unreachable",
+  "etcd-alarm",
   "kubeconfig",
   "rbac",
   "talosconfig",

@@ -60,6 +60,8 @@ export async function startRig(
   options: FakeWorldOptions & {
     /** Starts the product's controllers: all, or those with these names. Without it, only open incidents are retried. */
     watch?: boolean | readonly string[];
+    /** Changes or leaves out controllers, instead of the choice by `watch`. */
+    adapt?: ReturnType<typeof only>;
     drills?: boolean;
     functions?: readonly FunctionSpec[];
     approvals?: Approvals;
@@ -79,7 +81,7 @@ export async function startRig(
   const { runtime, runs } = worker;
   await worker.start();
   const names = options.watch === true ? undefined : ["incidents", ...(options.watch || [])];
-  const stops: (() => void | Promise<void>)[] = [await startControllers({ worker, ports }, { adapt: only(names) })];
+  const stops: (() => void | Promise<void>)[] = [await startControllers({ worker, ports }, { adapt: options.adapt ?? only(names) })];
   stops.push(
     () => worker.stop(),
     () => clock.kill(),

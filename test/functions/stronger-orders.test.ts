@@ -19,6 +19,8 @@ async function start(talos = "v1.13.9") {
     machines: [{ name: machine, gpus: 1, gpuFaults, talos }, ...["other", "third"].map((name) => ({ name, pool: "edge" }))],
     supplies: [{ name: "eaton", device, feeds: new Set([machine]), off: [{ pools: ["workers"], after: "1h" }], back: policy.back }],
     scale: { idle: "10h" },
+    // One case counts the reads of pods by a run, and the survey reads them too.
+    adapt: (controller) => (controller.name === "readiness" ? undefined : controller),
     onReached: ({ run, verb }) => void reached.push({ run, verb, at: site.clock.mono() }),
   });
   site.world.api.watchMs = 5000;

@@ -46,15 +46,17 @@ test.skipIf(!promtool)("promtool accepts every metric of a large fleet, and the 
   const parts = { supply: "ok", fan: "failed", memory: "unknown", drive: "ok" } as const;
   const hardware = { health: "failed", system: "ok", parts, faults: [part, part, part], firmware: { bios: '"} 1' }, readAt: "2026-01-01" };
   const diagnosis = { code: "not-ready", since: "2026-01-01T00:00:00Z" } as const;
+  const readiness = { state: "blocked", code: "bmc-login" } as const;
+  const controllers = [{ name: "recovery", state: "ok", lastSuccessAt: 1000 }];
   const fleet: FleetFigures = {
-    machines: Array.from({ length: 1001 }, (_, index) => ({ machine: `m${index}`, ...one, hardware, diagnosis })),
+    machines: Array.from({ length: 1001 }, (_, index) => ({ machine: `m${index}`, ...one, hardware, diagnosis, readiness })),
     attention: [{ id: "parked/1f2e", severity: "normal", what: "", machines: [], commands: [], since: "" }],
     gpus: [{ machine: "m0", pool: "a", state: "faulty", faults: [{ ...fault, cause: "Xid 79", code: "Xid 79", remedy: "cold-cycle" }] }],
     ups: [{ name: "eaton", on: "mains", charge: 80, runtimeMs: 1, watts: 1 }],
     ...{ runs: [], frozen: false, holds: 0, readAt: "2026-01-01T00:00Z", watts: { now: 1, limit: 1, price: 1 }, saved: { kWh: 1 } },
   };
   const counts = { runs: [{ function: "wake", status: "ok", count: 0 }], acts: [{ verb: "power-on", count: 0 }] };
-  const all = await text(exposition({ fleet, counts, clusterUp: true, upToDate: true }, { site: "hall", version: "1" }));
+  const all = await text(exposition({ fleet, counts, controllers, clusterUp: true, upToDate: true }, { site: "hall", version: "1" }));
   expectAccepted(["check", "metrics"], all);
   expect(all.match(/^lightsout_machine_watts/gm)).toHaveLength(1001);
   expect(all).toContain('lightsout_attention_causes{cause="parked"} 1');

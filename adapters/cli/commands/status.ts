@@ -15,10 +15,15 @@ export function statusCommand(program: Command, shell: Shell): void {
     .action(
       shell.action(async ({ check }: { readonly check?: boolean }) => {
         const status = await shell.client.get<SiteStatus>("/v1/status");
-        shell.show(status, () => (check ? [() => [`${status.ok ? "OK" : "PROBLEM"}: ${status.summary}`]] : statusLines(status)));
+        shell.show(status, () => (check ? [() => [checkLine(status)]] : statusLines(status)));
         return check && !status.ok ? "failed" : "ok";
       }),
     );
+}
+
+function checkLine({ ok, problems, summary }: SiteStatus): string {
+  const others = problems.filter(({ severity, what }) => severity !== "news" && what !== summary).length;
+  return `${ok ? "OK" : "PROBLEM"}: ${summary}${others > 0 ? ` (and ${others} more)` : ""}`;
 }
 
 /** How many items of each list fit on a screen. */
@@ -48,10 +53,15 @@ function statusLines({
   const isShown = (reason?: string): boolean => open.slice(0, maxItems).some(({ what, why }) => what === reason || why === reason);
   const failing = controllers.filter(({ state }) => state !== "ok" && state !== "standby").map(({ name, state }) => `${name} ${state}`);
   const field = (label: string, ...parts: readonly string[]): string => `${label.padEnd(9)}  ${parts.join(", ")}`;
-  const section = <Item>(items: readonly Item[], command: string, linesOf: (item: Item) => Line | Line[]): Line[] =>
+  const section = <Item>(title: string, items: readonly Item[], command: string, linesOf: (item: Item) => Line | Line[]): Line[] =>
     items.length === 0
       ? []
-      : ["", ...items.slice(0, maxItems).flatMap(linesOf), ...counts({ [`more: ${command}`]: items.length - maxItems })];
+      : [
+          "",
+          paint("bold", title),
+          ...items.slice(0, maxItems).flatMap(linesOf),
+          ...counts({ [`more: ${command}`]: items.length - maxItems }),
+        ];
   return [
     paint(ok ? "bold" : "red", `${site}: ${summary}`),
     "",
@@ -66,12 +76,13 @@ function statusLines({
       `store ${store.ok ? "ok" : "failing"}`,
       failing.length === 0 ? "controllers ok" : `controllers: ${listed(failing)}`,
     ),
-    ...section(open, "lightsout attention", (entry) => attentionLines(entry, now)),
+    ...section("Problems", open, "lightsout attention", (entry) => attentionLines(entry, now)),
     ...section(
+      "If a machine hung now",
       unprotected,
       "lightsout machines",
       (group) => `${group.state.padEnd(8)}${listed(group.machines)} (${group.code})${isShown(group.reason) ? "" : `: ${group.reason}`}`,
     ),
-    ...section(runs ?? [], "lightsout runs", (run) => `${run.status.padEnd(7)} ${run.function} for ${run.key}: ${run.reason}`),
+    ...section("Runs", runs ?? [], "lightsout runs", (run) => `${run.status.padEnd(7)} ${run.function} for ${run.key}: ${run.reason}`),
   ];
 }

@@ -38,7 +38,7 @@ export const sickEtcd: Rule = (symptoms) => {
     summary: "the etcd member is not healthy",
     evidence: [ofTalos(etcdFault, symptoms), ...(service ? [ofService(service, symptoms)] : []), ofChange(lastChange, symptoms)],
     remedy: hands,
-    hands: `Find the cause in the log of etcd (${talosctl(symptoms)} logs etcd)`,
+    hands: `Check etcd for alarms (${talosctl(symptoms)} etcd alarm list), then read its log (${talosctl(symptoms)} logs etcd)`,
   };
 };
 

@@ -74,17 +74,25 @@ async function examine(machine: string, request: ConfigRequest, ports: PlanPorts
       return { is: "left", why: `${special}, and would be rebooted${purpose}: ${confirmCommand(machine, request)}` };
     await requireSnapshotsFor(machine, request, ports);
   }
-  return due(change, { reboots });
+  return due(change, request, { reboots });
 }
 
+const untested = "No reboot tests this, so a mistake shows only at the next boot";
+const testedByCanary = "Canaries reboot to test this, unless you add --skip-boot-test. Other machines use it from their next boot";
 const unknownEffects = "Its Talos never asks for a reboot, so some changes may wait for the next boot. To reboot it now, add --reboot";
 
-function due({ atBoot, from, lines, neverAsks, to }: ConfigChange, how: Pick<Planned, "reboots" | "corrects" | "sick">): MachinePlan {
+function due(
+  { atBoot, from, lines, needsReboot, neverAsks, to }: ConfigChange,
+  { skipBootTest }: ConfigRequest,
+  how: Pick<Planned, "reboots" | "corrects" | "sick">,
+): MachinePlan {
+  const isDeferred = atBoot.length > 0 && !how.reboots;
   const notes = [
     ...(atBoot.length > 0 ? [`Takes effect only at boot: ${atBoot.join(", ")}`] : []),
+    ...(isDeferred ? [skipBootTest ? untested : testedByCanary] : []),
+    ...(needsReboot && skipBootTest ? ["Talos accepts this change only with a reboot, so --skip-boot-test does not avoid it"] : []),
     ...(neverAsks && !how.reboots ? [unknownEffects] : []),
   ];
-  const isDeferred = atBoot.length > 0 && !how.reboots;
   return { is: "due", planned: { from, to, ...how, ...(isDeferred && { atBoot }) }, changes: [...lines, ...notes] };
 }
 
@@ -102,7 +110,7 @@ async function examineBroken(
   const hasFailedTask = (await talos.bootErrors?.(signal))?.some(({ source }) => source === "task") === true;
   const reboots = change.needsReboot || change.atBoot.length > 0 || hasFailedTask || request.reboot === true;
   const why = reboots ? await whyNotRebooted(machine, request, ports, signal) : undefined;
-  return why === undefined ? due(change, { reboots, corrects: true, sick: flaw }) : { is: "left", isBroken: true, why };
+  return why === undefined ? due(change, request, { reboots, corrects: true, sick: flaw }) : { is: "left", isBroken: true, why };
 }
 
 /** Why the guards would not let a broken machine reboot. */
@@ -153,7 +161,7 @@ function bootText({ order }: RolloutPlan): string {
   if (affected.length === 0) return "";
   const settings = ` Takes effect only at boot: ${listed([...new Set(affected.flatMap(({ atBoot = [] }) => atBoot))])}.`;
   const canaries = affected.filter(({ reboots }) => reboots);
-  if (canaries.length === 0) return `${settings} No reboot tests this, so a mistake shows only at the next boot.`;
+  if (canaries.length === 0) return `${settings} ${untested}.`;
   const others = canaries.length < affected.length ? " The other machines use it from their next boot." : "";
   return `${settings} The reboot of ${namesOf(canaries)} tests this; to go without, add --skip-boot-test.${others}`;
 }

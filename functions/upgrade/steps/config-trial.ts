@@ -128,7 +128,7 @@ async function failTrial({ change, isCorrection, machine }: Applying, why: strin
     });
   }
   step.endsAs("rolled-back");
-  const message = `${machine} failed with the new configuration: ${why}. Talos has reverted it`;
+  const message = `${machine} failed with the new configuration: ${why}. Talos has rolled it back`;
   if (!isCorrection) throw new TerminalError(`${message}, and it serves again`, { hint: "Correct its base or its patches" });
   throw new TerminalError(message, {
     hint: `Correct its base or its patches. To store it without a trial and reboot: lightsout config apply ${machine} --reboot`,

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { machineTable } from "#adapters/cli/machine-table.ts";
 import { exposition } from "#adapters/http/metrics.ts";
+import { createTrials } from "#functions/fleet/trials.ts";
 import { startRig } from "../rig.ts";
 import { operatorOf, screenOf } from "../scaling/operator.ts";
 import { board, deviceError, type Site, startSite } from "./site.ts";
@@ -53,4 +54,44 @@ test("the table, the dashboard, the summary and the metrics show a block", async
   expect((await operator.summary()).ok).toBe(false);
   const metrics = (await Array.fromAsync(exposition(await operator.figures(), operator))).join("");
   expect(metrics).toMatch(/^lightsout_machine_recovery_readiness\{machine="worker-02",.*state="blocked",code="identity"\} 1$/m);
+});
+
+test("an etcd alarm leaves no machine protected, until it is cleared", async () => {
+  const { json, pass, status, world } = await startSite();
+  world.etcd.alarms.push({ member: world.etcd.members[0].id, alarm: "no-space" });
+  await pass(5);
+  expect((await json("why w-1")).readiness).toMatchObject({ state: "blocked", code: "etcd-alarm" });
+  expect((await status()).readiness).toMatchObject({ recover: 0, blocked: 5 });
+  world.etcd.alarms.length = 0;
+  await pass(5);
+  expect((await status()).readiness).toMatchObject({ recover: 5, blocked: 0 });
+});
+
+test("during a recovery, status asks no question and offers no recovery of healthy machines", async () => {
+  const { box, cli, json, pass } = await startSite();
+  box.hang();
+  for (let waited = 0; box.did.off === 0 && waited < 15; waited += 0.05) await pass(0.05);
+  expect([box.did.off, (await json("why w-1")).readiness]).toMatchObject([1, { state: "blocked", code: "lost" }]);
+  expect((await cli("status")).out).not.toMatch(/\?|lightsout\s+recover/);
+});
+
+test("a machine is not protected during a configuration trial", async () => {
+  const { json, pass, running } = await startSite();
+  const { clock, store } = running.worker.runtime;
+  await createTrials(store).set("w-1", { from: "a", to: "b", bootId: "boot", startedAt: clock.now() });
+  await pass(1);
+  expect((await json("why w-1")).readiness).toMatchObject({ state: "blocked", code: "trial" });
+  await pass(7);
+  expect((await json("why w-1")).readiness).toEqual({ state: "recover" });
+});
+
+test("a parked upgrade blocks the recovery of its machine, as predicted", async () => {
+  const { box, cli, json, pass } = await startSite();
+  box.system.faults.sequences = { end: "lost", seen: "none of its events was seen" };
+  await cli("upgrade w-1 --to v1.14.0");
+  await pass(10);
+  expect((await json("why w-1")).readiness).toMatchObject({ state: "blocked", code: "parked" });
+  box.hang();
+  await pass(15);
+  expect(box.did.off).toBe(0);
 });

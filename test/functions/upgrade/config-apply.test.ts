@@ -62,7 +62,7 @@ test("drains and reboots for a change that Talos refuses to try", async () => {
 test("Talos 1.14 takes a file without a reboot, and the plan says that it waits for one", async () => {
   const rig = await start(["files: motd"], { talos: "v1.14.0" });
   const { plan, run } = await asked(rig, { machines: ["w-1"], skipBootTest: true });
-  expect(plan.changes[0].lines.at(-1)).toContain("Takes effect only at boot: files");
+  expect(plan.changes[0].lines.slice(-2)).toEqual(["Takes effect only at boot: files", expect.stringContaining("No reboot tests this")]);
   await rig.answer(run, true);
   expect(await rig.ended(run)).toBe("ok");
   expect(await rig.ended(await approved(rig, { machines: ["w-2"], reboot: true }))).toBe("ok");
@@ -85,7 +85,7 @@ test.each([
   await rig.until("it is reverted", () => having(rig, "bad").length === 0);
   breaks(box, false);
   expect(await rig.ended(run)).toBe("failed");
-  expect(await lastOf(rig, run)).toMatch(new RegExp(`${why}.*Talos has reverted it.*Not started: w-2, w-3`));
+  expect(await lastOf(rig, run)).toMatch(new RegExp(`${why}.*Talos has rolled it back.*Not started: w-2, w-3`));
   expect(counts(rig, "apply")).toEqual([1, 0, 0]);
 });
 

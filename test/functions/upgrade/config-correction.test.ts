@@ -82,7 +82,7 @@ test("a correction that does not help is rolled back", async () => {
   const site = await startConfigSite();
   await site.bootWith("badKubeletFlag: max-pod");
   site.declare(["badKubeletFlag: maxpods"]);
-  expect((await site.end(await site.apply(one))).reason).toMatch(/unknown flag: --maxpods.*Talos has reverted it/);
+  expect((await site.end(await site.apply(one))).reason).toMatch(/unknown flag: --maxpods.*Talos has rolled it back/);
 });
 
 test("the recovery that a cancelled correction leaves waits for the trial", async () => {

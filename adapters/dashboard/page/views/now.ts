@@ -51,7 +51,8 @@ function headline({ attention, capacity, frozen, machines, questions, runs, trou
 function fleetSummary({ common, machines }: Board): string {
   if (isOld()) return "Everything below is from that time.";
   const shared = common.map(({ lost, of, what }) => `${lost} of the lost machines share ${what}, which has ${figure(of)}.`);
-  const byState = Object.groupBy(machines, ({ state }) => state);
+  // A machine with a faulty BMC or an open question is up all the same.
+  const byState = Object.groupBy(machines, ({ lamps: [, , ready], state }) => (ready === "on" && state !== "held" ? "ready" : state));
   const part = (state: Tile["state"], one: string, many: string) => byState[state] && count(byState[state].length, one, many);
   const parts = [
     part("ready", "machine is up", "machines are up"),
