@@ -72,10 +72,11 @@ test("four requests of another program to cycle a machine cycle it once", { time
   expect(story.filter((line) => line.includes('intent "power on"'))).toHaveLength(1);
 });
 
-test.each([6, 7, 8])("the judge knows a run whose process dies while it starts it (%i)", { timeout }, async (nth) => {
+test.each([5, 6, 7, 8])("the judge knows a run whose process dies while it starts it (%i)", { timeout }, async (nth) => {
+  // Not on a full minute, when the calls of the controllers would use up the count.
   const happenings = [
-    happening(600, "a worker dies in the middle", "worker-4", 20, nth),
-    happening(601, "install, agreed", "worker-4", 240),
+    happening(607, "a worker dies in the middle", "worker-4", 20, nth),
+    happening(608, "install, agreed", "worker-4", 240),
   ];
   const { story, violations } = await simulate({
     seed: 1,
