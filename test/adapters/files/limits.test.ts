@@ -47,7 +47,9 @@ const direct = {
     "adapters/http/local-user.ts",
     "adapters/netboot/clients.ts",
     "config/schema/file-access.ts",
+    "events/clock.ts",
   ],
+  "a record that only Lightsout writes": ["config/serve/failure-record.ts"],
   streams: ["adapters/netboot/assets.ts", "adapters/netboot/send.ts", "adapters/snapshots/folder.ts", "config/backup/restore.ts"],
   "only to write or to sync": [
     "adapters/embedded/disk-space.ts",
