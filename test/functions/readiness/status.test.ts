@@ -30,7 +30,7 @@ const dependencies: [name: string, breakIt: (site: Site) => () => unknown, named
   ["RBAC", fault({ access: { cause: "rbac", why: "patch nodes", blocksRecovery: true } }), /RBAC.*patch nodes/, ["blocked rbac 5"]],
   ["RBAC for drains", fault({ access: { cause: "rbac", why: "pods/eviction", blocksRecovery: false } }), /RBAC.*eviction/, []],
   ["the talosconfig", fault({ roles: [] }), /cannot log in to Talos/, ["blocked talosconfig 3"]],
-  ["etcd", ({ world: { etcd } }) => change(etcd, { alarms: [{ member: etcd.members[0].id, alarm: "no-space" }] }), /etcd.*space/i, ["blocked quorum 3"]],
+  ["etcd", ({ world: { etcd } }) => change(etcd, { alarms: [{ member: etcd.members[0].id, alarm: "no-space" }] }), /etcd.*space/i, ["blocked quorum 3", "blocked etcd-alarm 2"]],
   ["the clock", fault({ clock: 3_600_000 }), /clock.*ahead/, []],
   ["the date", ({ faults, world }) => {
     faults.clock = "not-yet-valid";
