@@ -38,8 +38,9 @@ test("why pod and capacity follow a pod from pending until its machine is idle a
   expect(await pend(2)).toMatch(
     /waits for gpu-2, whose wake began.*should be ready at [\d :-]+\n.*✔ gpu-2: the pods use 2 of its 2.*gpu-4: fits, but it leaves more.*gpu-1: does not fit/s,
   );
+  // The poll of BMCs has jitter, so the waking machine may still have its reading from the sleep.
   expect(await cli("capacity")).toMatch(
-    /1 of 3 awake, 2 asleep.*next to wake.*ready in about.*train +waking.*192 W now, up to 420 W at full load, power cap 2,000 W.*0\.0\d+ kWh, worth/s,
+    /1 of 3 awake, 2 asleep.*next to wake.*ready in about.*train +waking.*\b(18|192) W now, up to 420 W at full load, power cap 2,000 W.*0\.0\d+ kWh, worth/s,
   );
   await site.clock.sleep(5 * minutes);
   expect(await cli("why pod default/train-0")).toContain("it runs on gpu-2");
