@@ -1,32 +1,19 @@
-import {
-  type Act,
-  DeniedError,
-  type Duration,
-  explain,
-  isDecidedByPerson,
-  type PastAct,
-  RefusedError,
-  type Step,
-  TerminalError,
-} from "#events";
-import type { Ports } from "../define.ts";
+import { type Act, DeniedError, type Duration, isDecidedByPerson, type PastAct, RefusedError, type Step } from "#events";
 import { servingNodes } from "../probes/cut.ts";
 import { answerOrReason } from "../probes/lost.ts";
 import { askBmc, bmcAnswers, hasNoMains, requireOutlets } from "../probes/mains.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { agreeToCut, cutMains, type PowerCutPorts } from "./mains.ts";
-import { mustBeOff, offUnlessUnproven } from "./off.ts";
+import { offUnlessUnproven } from "./off.ts";
 import { leasesOf, onlyItWentSilent } from "./other-nodes.ts";
 import { forceOff } from "./power.ts";
+import { patience, releaseStorage } from "./release-storage.ts";
 import { nodeIfReachable } from "./restarted.ts";
 import { cordon, uncordon } from "./service.ts";
 import { outageAttempts } from "./steps.ts";
 
 /** How long a BMC has to cut the power before a person is asked to allow the use of the outlets. A BMC that restarts is back sooner. */
 const bmcPatience: Duration = "3m";
-
-/** How long a machine stays off after its power was cut while the cluster does not answer. */
-const patience: Duration = "5m";
 
 /** The ports that only a machine with outlets needs. Every function that may taint gets them. */
 type ForOutlets = "mains" | "drills" | "restrictions";
@@ -167,17 +154,6 @@ async function staysOff(machine: string, others: readonly string[] | undefined, 
   return await step.read("see that no unproven outlets say so", isProven);
 }
 
-async function releaseStorage(machine: string, step: Step, ports: PowerCutPorts): Promise<void> {
-  const { result } = await step.act("taint it out of service", outOfService(machine, ports));
-  if (result === "left-undone") return;
-  const gone = await step.until("its pods and volumes are gone", (signal) => detached(machine, ports, signal), {
-    every: "2s",
-    within: "6m",
-    countsOutages: true,
-  });
-  if (gone === "reads on") await takeTaintBack(machine, step, ports);
-}
-
 /**
  * Asks a person whether to switch off the outlets of a lost machine whose BMC has failed. Returns false if the outlets cannot be used, or
  * if the BMC recovers before anybody answers.
@@ -199,57 +175,4 @@ async function mayCutMains(machine: string, step: Step, ports: PowerCutPorts): P
   const { by } = await agreeToCut(machine, ask, step, ports, { needless, doneWhenOvertaken: true });
   if (await step.read("see whether it is back", isBack)) throw new RefusedError(`${machine} is Ready: there is nothing to recover`);
   return isDecidedByPerson({ who: by });
-}
-
-/**
- * The machine is on although it should stay off. The taint detaches storage from a running machine, so it is removed, however long the API
- * takes.
- */
-async function takeTaintBack(machine: string, step: Step, ports: PowerCutPorts): Promise<never> {
-  const { node } = ports.inventory.machine(machine);
-  const what = `${machine} is on although it should stay off: somebody else is switching its power`;
-  try {
-    await step.run("take the taint back at once", (signal) => ports.cluster.untaintOutOfService(machine, signal), {
-      clears: "out-of-service-taint",
-      attempts: outageAttempts,
-    });
-  } catch (error) {
-    const hint = `Its storage is being detached while it runs. Remove the taint: kubectl taint node ${node} node.kubernetes.io/out-of-service-`;
-    throw new TerminalError(`${what}, and its taint cannot be removed: ${explain(error)}`, { hint, cause: error });
-  }
-  throw new TerminalError(`${what}. The taint was removed`, {
-    hint: `Find out who is working on ${machine}, then \`lightsout release ${machine}\``,
-  });
-}
-
-/** Sets the out-of-service taint as an act: guards are asked, and the machine must still read Off immediately before the write. */
-const outOfService = (machine: string, ports: PowerCutPorts) => ({
-  machine,
-  verb: "taint-out-of-service" as const,
-  observe: async (signal: AbortSignal) => {
-    const node = await ports.cluster.node(machine, signal);
-    return node?.outOfService
-      ? { is: "done" as const, seen: "tainted" }
-      : { is: node ? ("not-done" as const) : ("done" as const), seen: node ? "not tainted" : "no Node, so it holds no storage" };
-  },
-  perform: (permit: Parameters<Ports["cluster"]["taintOutOfService"]>[1]) =>
-    ports.cluster.taintOutOfService(machine, permit, () => mustBeOff(machine, ports, permit.signal)),
-  settle: "30s" as const,
-  patient: true,
-  within: patience,
-  undo: `kubectl taint node ${ports.inventory.machine(machine).node} node.kubernetes.io/out-of-service-`,
-  leaves: {
-    kind: "out-of-service-taint" as const,
-    machine,
-    undo: `kubectl taint node ${ports.inventory.machine(machine).node} node.kubernetes.io/out-of-service-`,
-  },
-});
-
-/** Whether the machine's pods and volumes are gone, or the machine reads On. `undefined`: not yet. */
-async function detached(machine: string, ports: PowerCutPorts, signal: AbortSignal): Promise<"gone" | "reads on" | undefined> {
-  if ((await ports.power.of(machine).state(signal)).state === "on") return "reads on";
-  const pods = await ports.cluster.pods(machine, signal);
-  const holding = pods.filter((pod) => !pod.mirror && !pod.daemonSet && !pod.toleratesOutOfService);
-  const volumes = await ports.cluster.attachments(machine, signal);
-  return holding.length === 0 && volumes.length === 0 ? "gone" : undefined;
 }
