@@ -177,7 +177,12 @@ export interface LogEntry {
 }
 
 export interface Activity {
+  /** Firmware is being flashed now. */
   readonly firmwareUpdate: boolean;
+  /** The name of that update, if the BMC gives one. It does not change with the progress. */
+  readonly update?: string;
+  /** The name of an update that waits for the next boot. It is no sign of life, but that boot will flash. */
+  readonly stagedUpdate?: string;
   /** True while the machine is in its firmware, and false if its BMC only rests in such a state; `undefined` if the BMC does not report it. */
   readonly booting?: boolean;
   /** Another reason to leave the machine alone, such as a backup of a VM. */

@@ -19,6 +19,8 @@ export interface Faults {
   /** Extra milliseconds in POST. */
   longPostMs: number;
   firmwareUpdate: boolean;
+  /** A Redfish BMC lists a firmware update that waits for the next boot. */
+  stagedUpdate?: boolean;
   /** Share of packets lost, 0 to 1 (UDP) and of connections dropped (TCP). */
   loss: number;
   /** The BMC's clock is wrong by so much. */

@@ -162,8 +162,8 @@ export function documents(host: Host, personality: Personality, state: BmcState)
     ...(personality.oem === "Hpe" ? { Oem: { Hpe: { State: updating ? "Updating" : "Idle" } } } : {}),
   });
   put(at("TaskService"), "TaskService", { Tasks: ref(at("TaskService", "Tasks")) });
-  const tasks = updating ? [at("TaskService", "Tasks", "JID_1")] : [];
-  for (const path of tasks) put(path, "JID_1", { Name: "Firmware Update: BIOS", TaskState: "Running" });
+  const tasks = updating || host.faults.stagedUpdate ? [at("TaskService", "Tasks", "JID_1")] : [];
+  for (const path of tasks) put(path, "JID_1", { Name: "Firmware Update: BIOS", TaskState: updating ? "Running" : "Pending" });
   docs.set(at("TaskService", "Tasks"), collection("TaskCollection", tasks.map(ref)));
   return docs;
 }

@@ -1,9 +1,10 @@
-import { at, type Fields, link, links, list, numeric, text, timeOf } from "../fields.ts";
+import { at, type Fields, link, numeric, text, timeOf } from "../fields.ts";
 import type { Activity, PowerStatus } from "../port.ts";
 import { type Client, doWithout, optional } from "./client.ts";
-import { listedIn, optionalMembers } from "./collection.ts";
+import { optionalMembers } from "./collection.ts";
 import type { Service } from "./discovery.ts";
 import { type Progress, stageOf } from "./progress.ts";
+import { readUpdates } from "./updates.ts";
 
 /** Only `On` and `Off` are states. Transitional, unfamiliar and missing values are `unknown`. */
 export function statusOf(system: Fields): PowerStatus {
@@ -40,7 +41,7 @@ export async function readGpus(client: Client, system: Fields, signal?: AbortSig
   return gpus;
 }
 
-/** The boot progress of the system, and whether the BMC or one of its tasks reports a running update. */
+/** The boot progress of the system, and the firmware updates that are running or staged. */
 export async function readActivity(
   client: Client,
   { service, system }: { readonly service: Service; readonly system: Fields },
@@ -48,38 +49,17 @@ export async function readActivity(
   signal?: AbortSignal,
 ): Promise<Activity> {
   const { manager, quirks } = service;
-  const { updating } = quirks;
   const bmcTime = async () =>
     manager === undefined ? undefined : timeOf(await optional(client, manager, signal).catch(doWithout), "DateTime");
   const booting = await progress.isBooting(system, quirks, bmcTime);
 
-  const updates = service.updates === undefined ? {} : await optional(client, service.updates, signal);
-  const own = updating ? text(updates, ...updating.path) : undefined;
-  const states = [text(updates, "Status", "State"), text(system, "Status", "State")];
-  const busy = states.includes("Updating") || (own !== undefined && !updating?.idle.includes(own));
-  const task = busy ? undefined : await runningUpdate(client, service, signal);
-  const raw = [stageOf(system, quirks).raw ?? "no boot progress", own ?? states.find((state) => state === "Updating"), task];
+  const { running, staged, state } = await readUpdates(client, service, system, signal);
+  const raw = [stageOf(system, quirks).raw ?? "no boot progress", state, running, staged && `staged: ${staged}`];
   return {
-    firmwareUpdate: busy || task !== undefined,
+    firmwareUpdate: running !== undefined,
+    ...(running !== undefined && { update: running }),
+    ...(staged !== undefined && { stagedUpdate: staged }),
     ...(booting === undefined ? {} : { booting }),
     raw: raw.filter((part) => part !== undefined).join("; "),
   };
-}
-
-/** The name of a running task that concerns firmware. If the BMC lists tasks as links only, the last eight are read. */
-async function runningUpdate(client: Client, service: Service, signal?: AbortSignal): Promise<string | undefined> {
-  if (service.tasks === undefined) return undefined;
-  const collection = link(await optional(client, service.tasks, signal), "Tasks");
-  if (collection === undefined) return undefined;
-  const members = await listedIn(client, service.expand ? `${collection}?${service.expand}` : collection, signal);
-  const tasks: unknown[] = members.filter((member) => text(member, "TaskState") !== undefined);
-  if (tasks.length < members.length) {
-    for (const path of links({ members }, "members").slice(-8)) tasks.push(await optional(client, path, signal));
-  }
-  for (const task of tasks) {
-    const running = ["New", "Starting", "Running", "Pending", "Service"].includes(text(task, "TaskState") ?? "");
-    const words = [text(task, "Name"), text(task, "Payload", "TargetUri"), ...list(task, "Messages").map((note) => text(note, "Message"))];
-    if (running && words.some((word) => /update|firmware/i.test(word ?? ""))) return text(task, "Name") ?? "update task";
-  }
-  return undefined;
 }

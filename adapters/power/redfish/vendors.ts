@@ -33,6 +33,10 @@ export interface Quirks {
   };
   /** Where the UpdateService reports what it is doing, and the values that mean "nothing". */
   readonly updating?: { readonly path: readonly string[]; readonly idle: readonly string[] };
+  /** Where the UpdateService links to its queue of updates. */
+  readonly updateQueue?: readonly string[];
+  /** Where a task reports the state of its job, and the values that mean "waits for the next boot". */
+  readonly job?: { readonly path: readonly string[]; readonly staged: readonly string[] };
   /** For a service that gives no name: the Id of its root, and all links that the root may have. */
   readonly root?: { readonly id: string; readonly links: readonly string[] };
   /** Capabilities that its resources advertise, but that do not work. */
@@ -50,6 +54,7 @@ export interface Quirks {
  * - `Cd` is the virtual drive from iDRAC9 6.00 on, and the physical drive before (ironic;
  *   github.com/dell/iDRAC-Redfish-Scripting/issues/90).
  * - SKU is the service tag, which SMBIOS and the label call the serial. SerialNumber is that of the board (R750, iDRAC9 6.00.30.00).
+ * - The task of a staged update is Starting or Pending, and its job is Scheduled (bmclib's Dell fixtures; ironic).
  * - The SEL is `Sel` under the manager (iDRAC9 4.x to 7.x).
  * - iDRAC9: a subscription names one event type, and events need the attribute IPMILan.1.AlertEnable (Dell's
  *   SubscriptionManagementREDFISH.py). After failed deliveries it is disabled (github.com/dell/iDRAC-Redfish-Scripting/issues/370).
@@ -62,6 +67,7 @@ export const dell: Quirks = {
   cd: ["Cd"],
   serialIn: ["SKU", "SerialNumber"],
   logs: ["Sel", "Lclog"],
+  job: { path: ["Oem", "Dell", "JobState"], staged: ["Scheduled", "Downloaded", "RebootPending", "PendingActivation"] },
   eventTypes: ["Alert"],
   enableEvents: "Turn on alerts in iDRAC: set its attribute IPMILan.1.AlertEnable to Enabled",
 };
@@ -71,6 +77,7 @@ export const dell: Quirks = {
  * - A warm reset is GracefulRestart (NVIDIA libredfish, hpe.rs: "hpe ilo does warm reset with gracefulrestart op").
  * - Gen9 has no BootSourceOverrideMode: only properties that the system shows are ever sent (ironic).
  * - PostState is under Oem.Hpe (iLO 5, 6) or Oem.Hp (iLO 4, not read); values from HPE's iLO REST API data model.
+ * - An update that UEFI applies is Pending in the UpdateTaskQueue (HpeComponentUpdateTask in the iLO 6 resource definitions).
  * - The Integrated Management Log `IML` belongs to the system; power events are in `IEL` of the manager. `Event` has the alerts that
  *   were sent for both (DL360 Gen10 Plus, iLO 5 3.11).
  */
@@ -89,6 +96,7 @@ const hpe: Quirks = {
     ended: ["FinishedPost", "PowerOff"],
   },
   updating: { path: ["Oem", "Hpe", "State"], idle: ["Idle", "Complete", "Error"] },
+  updateQueue: ["Oem", "Hpe", "UpdateTaskQueue"],
 };
 
 /**

@@ -1,0 +1,50 @@
+import { expect, test } from "vitest";
+import type { Activity } from "#adapters/power/port.ts";
+import { listing, ref, sample } from "#test/lab/redfish-samples.ts";
+import { replayed } from "./replayed.ts";
+
+async function activityOf(Manufacturer: string, resources: Parameters<typeof sample>[1]): Promise<Activity> {
+  const recording = sample({ Manufacturer }, { TaskService: { Tasks: ref("Tasks") }, ...resources });
+  Object.assign(recording.resources["/redfish/v1"] ?? {}, { Tasks: ref("TaskService"), UpdateService: ref("UpdateService") });
+  return (await replayed(recording)).power.activity();
+}
+
+const Name = "Firmware Update: BIOS";
+const expected = { running: [true, Name, undefined], staged: [false, undefined, Name], absent: [false, undefined, undefined] };
+const summary = ({ firmwareUpdate, stagedUpdate, update }: Activity) => [firmwareUpdate, update, stagedUpdate];
+const job = (JobState: string) => ({ Oem: { Dell: { JobState } } });
+const awaiting = { Messages: [{ MessageId: "Update.1.0.AwaitToActivate" }] };
+
+test.each([
+  ["running", { TaskState: "Running", ...job("Running") }],
+  ["running", { TaskState: "Pending", ...job("Running") }],
+  ["staged", { TaskState: "Starting", ...job("Scheduled") }],
+  ["staged", { TaskState: "Pending", ...job("Scheduled") }],
+  ["absent", { TaskState: "Completed", ...job("Completed") }],
+  ["running", { TaskState: "Starting" }],
+  ["running", { TaskState: "Cancelling" }],
+  ["staged", { TaskState: "Pending" }],
+  ["staged", { TaskState: "Starting", ...awaiting }],
+  ["running", { TaskState: "Running", ...awaiting }],
+  ["absent", { TaskState: "Exception" }],
+  ["absent", { TaskState: "Running", Name: "Export: Server Configuration Profile" }],
+] as const)("an update is %s with the task %j", async (phase, task) => {
+  expect(summary(await activityOf("Dell Inc.", { Tasks: listing("Tasks/1"), "Tasks/1": { Name, ...task } }))).toEqual(expected[phase]);
+});
+
+test.each([
+  ["staged", { State: "Pending" }],
+  ["running", { State: "InProgress" }],
+  ["absent", { State: "Complete" }],
+  ["absent", { State: "InProgress", Command: "Wait" }],
+] as const)("an update is %s with %j in the queue of an iLO", async (phase, entry) => {
+  const UpdateService = { Oem: { Hpe: { State: "Complete", UpdateTaskQueue: ref("Queue") } } };
+  const resources = { UpdateService, Queue: listing("Queue/1"), "Queue/1": { Name, Command: "ApplyUpdate", ...entry } };
+  expect(summary(await activityOf("HPE", resources))).toEqual(expected[phase]);
+});
+
+test.each([0, 29])("a running update is found at position %i of 30 staged ones", async (position) => {
+  const tasks = Array.from({ length: 30 }, (_, n) => [`Tasks/${n}`, { Name, TaskState: n === position ? "Running" : "Pending" }] as const);
+  const activity = await activityOf("Lenovo", { Tasks: listing(...tasks.map(([path]) => path)), ...Object.fromEntries(tasks) });
+  expect(summary(activity)).toEqual([true, Name, Name]);
+});
