@@ -49,7 +49,7 @@ const readOnly = async (bucket: Bucket, key: string): Promise<never> => {
 
 const buckets: readonly Bucket[] = ["claims", "ledger", "incidents", "reservations", "runs", "settings", "seen", "attention", "capacity"];
 /** `read` leaves these to the store: only `records` copies them. */
-const onRequest: readonly Bucket[] = ["arms"];
+const onRequest: readonly Bucket[] = ["arms", "outages"];
 
 export function createFleetPicture(store: EventStore, clock: Clock): FleetPicture {
   const listeners = new Set<Parameters<FleetPicture["onChange"]>[0]>();

@@ -132,7 +132,7 @@ export {
   type Watts,
   wattsKey,
 } from "./power-seen.ts";
-export { createRecords, followBucket } from "./records.ts";
+export { createRecords, followBucket, type Records } from "./records.ts";
 export { type RepairLevel, repairLevels } from "./repair-levels.ts";
 export { checksWhole, isRepair, isSickRepair } from "./repairs.ts";
 export type { Rate, Reservations, Use } from "./reservations.ts";

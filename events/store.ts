@@ -122,6 +122,7 @@ export const allBuckets = [
   "messages",
   "sessions",
   "inventory",
+  "outages",
 ] as const;
 export type Bucket = (typeof allBuckets)[number];
 

@@ -19,6 +19,7 @@ export type * from "./gpus.ts";
 export type * from "./hardware.ts";
 export type * from "./machines.ts";
 export type * from "./netboot.ts";
+export * from "./outages.ts";
 export * from "./readiness.ts";
 export * from "./redact.ts";
 export * from "./rollout.ts";

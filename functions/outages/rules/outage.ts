@@ -1,0 +1,76 @@
+// The records of the outage log. Times are milliseconds since the epoch.
+import type { CrashEvidence, NodeVersions, OutageCause, OutageEnder } from "#adapters/operator/port.ts";
+
+export const dayMs = 86_400_000;
+/** How long an outage is kept after its end. */
+export const retentionMs = 90 * dayMs;
+
+/** A period of time. */
+export type Span = readonly [from: number, to: number];
+
+/** From a machine's last sign of life until its Node is Ready, and Lightsout has removed its cordon. */
+export interface OutageRecord {
+  readonly machine: string;
+  /** Counts the outages of the machine, from 1. */
+  readonly number: number;
+  readonly start: number;
+  readonly podsFreedAt?: number | undefined;
+  /** Absent while the outage is open. */
+  readonly end?: number | undefined;
+  readonly planned: boolean;
+  readonly cause: OutageCause;
+  /** The run that took the machine down. */
+  readonly causedBy?: { readonly run: string; readonly function: string } | undefined;
+  readonly endedBy?: OutageEnder | undefined;
+  /** The machine did not return: it was switched off, or removed from the inventory. */
+  readonly isAbandoned?: true | undefined;
+  /** Its start or its end was not observed, so its length is unknown. */
+  readonly isPartial?: true | undefined;
+  readonly inStorm?: true | undefined;
+  /** The boot in which the machine went down, and the boot in which it returned. */
+  readonly bootId: string;
+  readonly endBootId?: string | undefined;
+  readonly versions: NodeVersions;
+  /** The versions that the machine had run for less than a week. */
+  readonly newVersions?: readonly (keyof NodeVersions)[] | undefined;
+  /** `namespace/Kind/name`. Suspects use GPUs, have access to the host, or are pinned to the machine. */
+  readonly workloads: readonly string[];
+  readonly suspects: readonly string[];
+  /** The finished waits for a person, and the start of the current one. */
+  readonly waits?: readonly Span[] | undefined;
+  readonly waitingSince?: number | undefined;
+  readonly evidence?: CrashEvidence | undefined;
+}
+
+/** Why a machine is not meant to serve. */
+export type OffKind = "asleep" | "off";
+
+/** A tuple, because a machine may sleep hundreds of times in 90 days. */
+export type OffPeriod = readonly [from: number, to: number, kind: OffKind, savedWh: number | null];
+
+/** What the log knows of a machine besides its outages. */
+export interface MachineLog {
+  readonly machine: string;
+  readonly pool: string;
+  /** Nothing is known about the time before. */
+  readonly since: number;
+  readonly removedAt?: number | undefined;
+  /** The number of its open outage, or else of its next one. So two instances that see one outage write the same key. */
+  readonly next: number;
+  /** The end of its last outage or off period. */
+  readonly lastEnd: number;
+  readonly bootId: string;
+  readonly versions: NodeVersions;
+  readonly upgradedAt?: Partial<Record<keyof NodeVersions, number>> | undefined;
+  readonly off?: { readonly since: number; readonly kind: OffKind } | undefined;
+  readonly offPeriods?: readonly OffPeriod[] | undefined;
+  /** When it last passed a requested check. Earlier outages do not make it a repeat offender. */
+  readonly clearedAt?: number | undefined;
+}
+
+/** When Lightsout watched the cluster: from `since` to `until`, except in the gaps. */
+export interface Coverage {
+  readonly since: number;
+  readonly until: number;
+  readonly gaps: readonly Span[];
+}
