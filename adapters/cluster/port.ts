@@ -39,13 +39,18 @@ export interface Cluster {
     signal?: AbortSignal,
     only?: { readonly readyWithout: string },
   ): Promise<ReadonlyMap<string, number>>;
-  /** Names of the volumes still attached to the Node (VolumeAttachments). `exceptDaemonSets` leaves out those that only DaemonSets use. */
-  attachments(machine: string, signal?: AbortSignal, options?: { readonly exceptDaemonSets?: boolean }): Promise<string[]>;
+  /** Names of the volumes still attached to the Node (VolumeAttachments). */
+  attachments(machine: string, signal?: AbortSignal, options?: AttachmentFilter): Promise<string[]>;
   /**
    * Sets `node.kubernetes.io/out-of-service=nodeshutdown:NoExecute`. `proof` is called immediately before the write and must throw if the
    * machine is not proven off. Needs a permit, because the taint force-detaches storage.
    */
   taintOutOfService(machine: string, permit: Permit, proof: () => Promise<void>): Promise<"set" | "already">;
+  /**
+   * Removes the terminating pods of a Node that has this taint, without waiting for its kubelet or for pod GC. `proof` is called after the
+   * pods were listed, and must throw if the machine is not proven off. Idempotent.
+   */
+  removeTerminatingPods?(machine: string, proof: () => Promise<void>, signal?: AbortSignal): Promise<PodRemoval>;
   /** Removes the taint. Idempotent. */
   untaintOutOfService(machine: string, signal?: AbortSignal): Promise<void>;
   /**
@@ -102,6 +107,20 @@ export interface Cluster {
   /** The Nodes of that picture, kept up to date from its changes. `undefined` while no watch reaches the API. */
   index?(): NodeIndex | undefined;
 }
+
+/** Leaves out the volumes of pods that stay on their Node. */
+export interface AttachmentFilter {
+  /** Those that only DaemonSets use. */
+  readonly exceptDaemonSets?: boolean;
+  /** Those of pods that tolerate the out-of-service taint without a time limit. */
+  readonly exceptTolerating?: boolean;
+}
+
+/** Pods are named `namespace/name`. Those in `left` wait for pod GC. */
+export type PodRemoval = {
+  readonly removed: readonly string[];
+  readonly left: readonly { readonly pod: string; readonly why: string }[];
+};
 
 /** The labels and taints that a Node must have. */
 export interface NodeSettings {

@@ -1,5 +1,7 @@
-import { type Duration, explain, type Step, TerminalError } from "#events";
+import type { PodRemoval } from "#adapters/cluster/port.ts";
+import { type Duration, explain, type Step, TerminalError, withTimeout } from "#events";
 import type { Ports } from "../define.ts";
+import { isMovedByTaint, notYetEvicted } from "../probes/evicted.ts";
 import type { PowerCutPorts } from "./mains.ts";
 import { mustBeOff } from "./off.ts";
 import { outageAttempts } from "./steps.ts";
@@ -7,16 +9,52 @@ import { outageAttempts } from "./steps.ts";
 /** How long a machine stays off after its power was cut while the cluster does not answer. */
 export const patience: Duration = "5m";
 
-/** Taints a machine that is proven off, and waits for a limited time until its pods and volumes are gone. */
+/** Taints a machine that is proven off, removes its pods, and waits for a limited time until its volumes are detached. */
 export async function releaseStorage(machine: string, step: Step, ports: PowerCutPorts): Promise<void> {
   const { result } = await step.act("taint it out of service", outOfService(machine, ports));
   if (result === "left-undone") return;
+  await removePods(machine, step, ports);
   const gone = await step.until("its pods and volumes are gone", (signal) => detached(machine, ports, signal), {
     every: "2s",
     within: "6m",
     countsOutages: true,
   });
   if (gone === "reads on") await takeTaintBack(machine, step, ports);
+}
+
+/** Less than the time limit of a step. */
+const removalMs = 20_000;
+
+/** Removes the pods that the taint has marked for deletion. This only saves time: after a failure, pod GC removes them. */
+async function removePods(machine: string, step: Step, ports: PowerCutPorts): Promise<void> {
+  const { cluster, os, power } = ports;
+  const areMarked = async (signal: AbortSignal): Promise<"reads on" | "terminating" | "none left" | undefined> => {
+    if ((await power.of(machine).state(signal)).state === "on") return "reads on";
+    const pods = await cluster.pods(machine, signal);
+    if (pods.some((pod) => isMovedByTaint(pod) && !pod.deleting)) return undefined;
+    return pods.some((pod) => pod.deleting) ? "terminating" : "none left";
+  };
+  const found = await step.until("its pods are terminating", areMarked, {
+    every: "1s",
+    within: "20s",
+    countsOutages: true,
+    expectsTimeout: true,
+    planned: "terminating",
+  });
+  // The next wait handles a machine that is on. A site's own run from an earlier release may have switched it on itself.
+  if (found === "reads on" || found === "none left") return;
+
+  const remove = async (stepSignal: AbortSignal): Promise<PodRemoval | { skipped: string; isAlive: boolean } | undefined> => {
+    const signal = withTimeout(stepSignal, removalMs);
+    try {
+      return await cluster.removeTerminatingPods?.(machine, () => mustBeOff(machine, ports, signal), signal);
+    } catch (error) {
+      const signs = await os.signsOfLife(machine, stepSignal).catch(() => []);
+      return { skipped: explain(error), isAlive: signs.some(({ answered }) => answered) };
+    }
+  };
+  const removal = await step.run("remove its terminating pods", remove, { timeout: "2m" });
+  if (removal && "isAlive" in removal && removal.isAlive) await takeTaintBack(machine, step, ports);
 }
 
 /**
@@ -66,8 +104,5 @@ const outOfService = (machine: string, ports: PowerCutPorts) => ({
 /** Whether the machine's pods and volumes are gone, or the machine reads On. `undefined`: not yet. */
 async function detached(machine: string, ports: PowerCutPorts, signal: AbortSignal): Promise<"gone" | "reads on" | undefined> {
   if ((await ports.power.of(machine).state(signal)).state === "on") return "reads on";
-  const pods = await ports.cluster.pods(machine, signal);
-  const holding = pods.filter((pod) => !pod.mirror && !pod.daemonSet && !pod.toleratesOutOfService);
-  const volumes = await ports.cluster.attachments(machine, signal);
-  return holding.length === 0 && volumes.length === 0 ? "gone" : undefined;
+  return (await notYetEvicted(machine, ports, signal)).length === 0 ? "gone" : undefined;
 }

@@ -13,7 +13,7 @@ import { createFakeChecks } from "./checks.ts";
 import { createFakeCertificates } from "./cluster-certificates.ts";
 import { fakeKubernetes, lineOf } from "./configs.ts";
 import type { FakeApi, FakePod } from "./faults.ts";
-import type { FakeMachine } from "./machine.ts";
+import { type FakeMachine, isEvictedByTaint, staysAttached } from "./machine.ts";
 import { addressesOf, hasDeadRuntime, notReadyOf, pressuresOf } from "./symptoms.ts";
 import { gpusOf } from "./workloads.ts";
 
@@ -117,7 +117,11 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
     async pods(name) {
       const machine = of(name, "read pods");
       machine.power();
-      return machine.pods.map((pod) => ({ ...podView(pod), ...(pod.daemonSet && !pod.notReady && machine.isReady() && { ready: true }) }));
+      return machine.pods.map((pod) => ({
+        ...podView(pod),
+        ...(isEvictedByTaint(machine, pod) && { deleting: true }),
+        ...(pod.daemonSet && !pod.notReady && machine.isReady() && { ready: true }),
+      }));
     },
     async replicas(workloads, _, only) {
       of(machines[0]?.name ?? "", "read pods");
@@ -125,10 +129,10 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
       const running = counted.flatMap(({ pods }) => pods.map(({ name, namespace = "default", owner = name }) => `${namespace}/${owner}`));
       return new Map(workloads.map((workload) => [workload, running.filter((one) => one === workload).length]));
     },
-    async attachments(name) {
+    async attachments(name, _, filter) {
       const machine = of(name, "read attachments");
       machine.power();
-      return [...machine.volumes];
+      return machine.volumes.filter((volume) => !(filter?.exceptTolerating && staysAttached(machine, volume)));
     },
     async taintOutOfService(name, permit, proof) {
       admit(permit, name, "taint-out-of-service");
@@ -140,6 +144,13 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
       machine.did.taint += 1;
       machine.node.taintedAt = clock.mono();
       return "set";
+    },
+    async removeTerminatingPods(name, proof) {
+      const machine = of(name, "remove terminating pods");
+      const marked = machine.pods.filter((pod) => isEvictedByTaint(machine, pod));
+      if (marked.length > 0) await proof();
+      machine.pods = machine.pods.filter((pod) => !marked.includes(pod));
+      return { removed: marked.map(nameOf), left: [] };
     },
     async untaintOutOfService(name) {
       const { node, did } = of(name, "untaint out of service");

@@ -168,6 +168,8 @@ export interface FakePod {
   readonly hostPath?: boolean;
   readonly risk?: "gpu" | "privileged" | "pinned";
   readonly toleratesOutOfService?: boolean;
+  /** Those of its machine's `volumes` that it mounts. */
+  readonly volumes?: readonly string[];
   /** When it arrived on the machine, ISO 8601. Default: unknown. */
   readonly since?: string;
   /** The PodDisruptionBudget that blocks the pod's eviction. */

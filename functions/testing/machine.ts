@@ -180,10 +180,20 @@ export function factsOf(given: Partial<Machine> & { readonly name: string }, num
 const podsGoneMs = 3000;
 const detachMs = 6000;
 
+const outlastsTaint = (pod: FakePod): boolean => Boolean(pod.daemonSet || pod.mirror || pod.toleratesOutOfService);
+
+/** Whether the out-of-service taint has marked the pod for deletion. */
+export const isEvictedByTaint = ({ node }: FakeMachine, pod: FakePod): boolean => node.taintedAt !== undefined && !outlastsTaint(pod);
+
+/** Whether a pod that stays in spite of that taint mounts the volume. */
+export const staysAttached = ({ pods }: FakeMachine, volume: string): boolean =>
+  pods.some((pod) => outlastsTaint(pod) && pod.volumes?.includes(volume));
+
 /** Removes the pods and volumes of a silent machine that has the out-of-service taint, as Kubernetes does. */
 export function forceDetach(machine: FakeMachine, now: number): void {
   const { taintedAt } = machine.node;
   if (taintedAt === undefined) return;
-  if (now >= taintedAt + podsGoneMs) machine.pods = machine.pods.filter((pod) => pod.daemonSet || pod.mirror || pod.toleratesOutOfService);
-  if (now >= taintedAt + detachMs && !machine.host.volumesStuck) machine.volumes = [];
+  if (now >= taintedAt + podsGoneMs) machine.pods = machine.pods.filter(outlastsTaint);
+  if (now >= taintedAt + detachMs && !machine.host.volumesStuck)
+    machine.volumes = machine.volumes.filter((volume) => staysAttached(machine, volume));
 }

@@ -16,7 +16,9 @@ export function evict(
     body: status(code, reason, message, details),
   });
   const { name, namespace, uid, labels = {} } = pod.metadata;
-  const options = (body as { deleteOptions?: { preconditions?: { uid?: string }; dryRun?: string[] } } | undefined)?.deleteOptions;
+  const options = (
+    body as { deleteOptions?: { preconditions?: { uid?: string }; dryRun?: string[]; gracePeriodSeconds?: number } } | undefined
+  )?.deleteOptions;
   const wanted = options?.preconditions?.uid;
   if (wanted && wanted !== uid) {
     return refuse(409, "Conflict", `Precondition failed: UID in precondition: ${wanted}, UID in object meta: ${uid}`);
@@ -25,8 +27,7 @@ export function evict(
     return refuse(403, "Forbidden", `admission webhook "keep.example.com" denied the request: ${name} must stay`);
   }
   const granted = () => ({ code: 201, body: { kind: "Status", apiVersion: "v1", metadata: {}, status: "Success" } });
-  if (pod.metadata.deletionTimestamp) return granted();
-  if (pod.status.phase === "Running") {
+  if (pod.status.phase === "Running" && !pod.metadata.deletionTimestamp) {
     const budgets = (store.list("poddisruptionbudgets") as SimPdb[]).filter(
       (one) => one.metadata.namespace === namespace && covers(one, labels),
     );
@@ -53,7 +54,7 @@ export function evict(
       }
     }
   }
-  if (!options?.dryRun) pods.terminate(pod);
+  if (!options?.dryRun) pods.terminate(pod, options?.gracePeriodSeconds);
   return granted();
 }
 

@@ -1,4 +1,5 @@
 import { randomBytes, randomUUID } from "node:crypto";
+import { field } from "#adapters/cluster/kubernetes/json.ts";
 import type { Clock } from "#events";
 import { kubeTime } from "./kube-node.ts";
 import type { KubeNodes } from "./kube-nodes.ts";
@@ -51,7 +52,7 @@ const EVICT_MS = 300_000;
 /** PodGC deletes the pods of a deleted Node after this time. */
 const ORPHAN_MS = 40_000;
 
-/** @param gcMs from the out-of-service taint until PodGC and the force detach have acted */
+/** @param gcMs from the out-of-service taint until PodGC acts */
 export function createKubePods(options: { store: KubeStore; clock: Clock; nodes: KubeNodes; gcMs: number }): KubePods {
   const { store, clock, nodes, gcMs } = options;
   const unevictable = new Set<string>();
@@ -133,18 +134,25 @@ export function createKubePods(options: { store: KubeStore; clock: Clock; nodes:
       for (const pod of here) if (["ReplicaSet", "StatefulSet"].includes(pod.metadata.ownerReferences?.[0]?.kind ?? "")) terminate(pod);
     }
     const taint = node.spec.taints?.find((one) => one.key === OUT_OF_SERVICE);
-    if (!taint || nodes.ready(name)) {
-      since.delete(`out ${name}`);
-      return;
-    }
+    if (!taint || nodes.ready(name)) since.delete(`out ${name}`);
+    if (!taint) return;
+    // Only PodGC waits for a Node that is not Ready. Taint eviction and the forced detach do not.
+    const isCollected = !nodes.ready(name) && age(`out ${name}`) >= gcMs;
     const doomed = here.filter((pod) => !tolerates(pod.spec.tolerations, taint));
-    if (age(`out ${name}`) < gcMs) for (const pod of doomed) terminate(pod);
-    else if (doomed.length > 0) doomed.forEach(remove);
-    else {
-      for (const attachment of store.list("volumeattachments") as SimAttachment[]) {
-        if (attachment.spec.nodeName === name) store.remove("volumeattachments", attachment.metadata.name);
-      }
+    for (const pod of doomed) {
+      const marked = terminate(pod);
+      if (isCollected) remove(marked);
     }
+    if (doomed.length > 0) return;
+    for (const { metadata, spec } of store.list("volumeattachments") as SimAttachment[]) {
+      if (spec.nodeName === name && !here.some((pod) => mounts(pod, spec.source.persistentVolumeName)))
+        store.remove("volumeattachments", metadata.name);
+    }
+  };
+  const mounts = (pod: SimPod, volume = ""): boolean => {
+    const claim = field(store.get("persistentvolumes", volume), "spec", "claimRef");
+    if (!claim || field(claim, "namespace") !== pod.metadata.namespace) return false;
+    return (pod.spec.volumes ?? []).some((one) => field(one, "persistentVolumeClaim", "claimName") === field(claim, "name"));
   };
   const deletedAt = new Map<string, number>();
   store.onChange(({ object: { metadata }, resource, type }) => {

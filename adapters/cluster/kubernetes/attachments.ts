@@ -4,7 +4,7 @@ import type { Cluster } from "../port.ts";
 import { transportError } from "./failures.ts";
 import { field, text } from "./json.ts";
 import type { NodeAccess } from "./nodes.ts";
-import { readDaemonSetVolumes } from "./pods.ts";
+import { readStayingVolumes } from "./pods.ts";
 
 const path = "/apis/storage.k8s.io/v1/volumeattachments";
 const call = { method: "GET", path, target: "the API server", operation: "list volume attachments" } as const;
@@ -15,15 +15,15 @@ const call = { method: "GET", path, target: "the API server", operation: "list v
  */
 export function createAttachments(access: NodeAccess, clock: Clock): Cluster["attachments"] {
   const read = sharedRead(async () => Map.groupBy((await access.client.list(call)).items, (one) => field(one, "spec", "nodeName")), clock);
-  return async (machine, signal, { exceptDaemonSets = false } = {}) => {
+  return async (machine, signal, filter = {}) => {
     const byNode = await read(signal).catch((error: unknown) => {
       throw error instanceof DeviceError ? error : transportError(call, error, false);
     });
     const volumes = (byNode.get(access.nodeOf(machine)) ?? []).map(
       (one) => text(field(one, "spec", "source", "persistentVolumeName")) ?? text(field(one, "metadata", "name")) ?? "an unnamed volume",
     );
-    if (!exceptDaemonSets || volumes.length === 0) return volumes;
-    const staying = await readDaemonSetVolumes(access, machine, signal);
+    if (!(filter.exceptDaemonSets || filter.exceptTolerating) || volumes.length === 0) return volumes;
+    const staying = await readStayingVolumes(access, machine, filter, signal);
     return volumes.filter((volume) => !staying.has(volume));
   };
 }

@@ -25,7 +25,7 @@ import { countReplicas, podView, readPods } from "./pods.ts";
 import { reportEvent } from "./report.ts";
 import { createScheduling } from "./scheduling/mod.ts";
 import { settleNode } from "./settle.ts";
-import { taintOutOfService, untaintOutOfService } from "./taint.ts";
+import { removeTerminatingPods, taintOutOfService, untaintOutOfService } from "./taint.ts";
 import { nodeView, writersOf } from "./view.ts";
 
 /** How a Kubernetes cluster is reached and how its Nodes map to machines. */
@@ -121,6 +121,7 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
     replicas: (workloads, signal, only) => countReplicas(access, workloads, signal, only && access.nodeOf(only.readyWithout)),
     attachments: createAttachments(access, clock),
     taintOutOfService: (machine, permit, proof) => taintOutOfService(access, machine, permit, proof),
+    removeTerminatingPods: (machine, proof, signal) => removeTerminatingPods(access, machine, proof, signal),
     untaintOutOfService: (machine, signal) => untaintOutOfService(access, machine, signal),
     keepGpuPodsOff: (machine, gate, signal) => keepGpuPodsOff(access, machine, gate, signal),
     liftGpuTaint: (machine, signal) => liftGpuTaint(access, machine, signal),

@@ -29,7 +29,8 @@ const firstPauseMs = 250;
 const lastRoundMs = 15_000;
 const notAsked: Blocked = { why: "the deadline passed before its turn", isUndecided: true };
 
-const nameOf = (pod: PodRead) => `${pod.namespace}/${pod.name}`;
+/** `namespace/name`. */
+export const nameOf = (pod: PodRead) => `${pod.namespace}/${pod.name}`;
 
 /**
  * Evicts pods through the eviction API (policy/v1) until no evictable pod is left or the deadline has passed. Skips DaemonSet and mirror
@@ -119,16 +120,16 @@ function whyKept({ deleting, irreplaceable, notSafeToEvict }: PodRead): string |
 
 /**
  * `undefined` when the eviction was accepted or the pod is gone; otherwise why the pod stays. Safe to repeat, because the request names the
- * pod's uid. With `dryRun` the API only asks the pod's budget.
+ * pod's uid. With `dryRun` the API only asks the pod's budget. With `force` it does not wait for the kubelet.
  */
-async function evict(
+export async function evict(
   { client }: NodeAccess,
   machine: string,
   { name, namespace, uid }: PodRead,
   signal: AbortSignal | undefined,
-  { dryRun = false } = {},
+  { dryRun = false, force = false } = {},
 ): Promise<Blocked | undefined> {
-  const deleteOptions = { preconditions: { uid }, ...(dryRun && { dryRun: ["All"] }) };
+  const deleteOptions = { preconditions: { uid }, ...(dryRun && { dryRun: ["All"] }), ...(force && { gracePeriodSeconds: 0 }) };
   try {
     await client.call({
       method: "POST",

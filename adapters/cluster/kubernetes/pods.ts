@@ -1,4 +1,4 @@
-import { isGpuResource, type PodView, workloadOf } from "../port.ts";
+import { type AttachmentFilter, isGpuResource, type PodView, workloadOf } from "../port.ts";
 import { field, items, strings, text, textAt } from "./json.ts";
 import type { NodeAccess } from "./nodes.ts";
 import { hasHostPath, hasLocalData, safeToEvict } from "./pod-data.ts";
@@ -23,19 +23,28 @@ export async function readPods(access: NodeAccess, machine: string, signal?: Abo
   return listed.flatMap((pod) => podRead(pod, local) ?? []);
 }
 
-/** Names of the persistent volumes that pods of DaemonSets use on the machine's Node, and no other pod there. */
-export async function readDaemonSetVolumes(access: NodeAccess, machine: string, signal?: AbortSignal): Promise<ReadonlySet<string>> {
+/** Names of the persistent volumes that the filter's pods use on the machine's Node. */
+export async function readStayingVolumes(
+  access: NodeAccess,
+  machine: string,
+  filter: AttachmentFilter,
+  signal?: AbortSignal,
+): Promise<ReadonlySet<string>> {
   const [staying, leaving] = [new Set<string>(), new Set<string>()];
   for (const pod of await listPods(access, machine, signal)) {
     const read = podRead(pod, new Set());
-    if (read && !read.finished) for (const claim of claims(pod)) (read.daemonSet ? staying : leaving).add(`${read.namespace}/${claim}`);
+    if (!read || read.finished) continue;
+    const stays = (filter.exceptDaemonSets && read.daemonSet) || (filter.exceptTolerating && !read.deleting && outlastsTaint(pod));
+    for (const claim of claims(pod)) (stays ? staying : leaving).add(`${read.namespace}/${claim}`);
   }
   const volumes = staying.size > 0 ? await listVolumes(access, machine, signal) : [];
-  const theirs = volumes.filter((one) => staying.has(claimOf(one)) && !leaving.has(claimOf(one)));
+  // A drain waits until the other pods have unmounted a shared volume. The taint never detaches one.
+  const theirs = volumes.filter((one) => staying.has(claimOf(one)) && (filter.exceptTolerating || !leaving.has(claimOf(one))));
   return new Set(theirs.flatMap((one) => text(field(one, "metadata", "name")) ?? []));
 }
 
-async function listPods({ client, nodeOf }: NodeAccess, machine: string, signal?: AbortSignal) {
+/** The pods of the machine's Node, as the API returns them. */
+export async function listPods({ client, nodeOf }: NodeAccess, machine: string, signal?: AbortSignal): Promise<readonly unknown[]> {
   const query = new URLSearchParams({ fieldSelector: `spec.nodeName=${nodeOf(machine)}` });
   return (await client.list({ target: machine, signal, path: `/api/v1/pods?${query}`, operation: "list pods" })).items;
 }
@@ -191,6 +200,12 @@ function localClaims(volumes: readonly unknown[]): Set<string> {
 
 const claimOf = (volume: unknown) =>
   `${text(field(volume, "spec", "claimRef", "namespace"))}/${text(field(volume, "spec", "claimRef", "name"))}`;
+
+/** Whether the out-of-service taint never evicts the pod. Kubernetes uses the first toleration that matches. */
+function outlastsTaint(pod: unknown): boolean {
+  const toleration = items(field(pod, "spec", "tolerations")).find(coversOutOfService);
+  return toleration !== undefined && typeof field(toleration, "tolerationSeconds") !== "number";
+}
 
 /** Whether a toleration covers `node.kubernetes.io/out-of-service=nodeshutdown:NoExecute`. */
 function coversOutOfService(toleration: unknown): boolean {

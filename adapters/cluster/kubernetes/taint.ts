@@ -1,6 +1,9 @@
-import { admit, type Permit } from "#events";
+import { admit, forEachConcurrently, type Permit } from "#events";
+import type { PodRemoval } from "../port.ts";
+import { evict, nameOf } from "./drain.ts";
 import { field, items } from "./json.ts";
 import { changeNode, type NodeAccess, readNode } from "./nodes.ts";
+import { listPods, podRead } from "./pods.ts";
 import { OUT_OF_SERVICE } from "./view.ts";
 
 /**
@@ -26,6 +29,37 @@ export async function taintOutOfService(
     },
     permit.signal,
   );
+}
+
+const evictionsAtOnce = 8;
+
+/**
+ * Does the work of pod GC, which runs only every 20 s and skips a Node that still says Ready. An eviction needs no permission to delete
+ * pods, and no disruption budget protects a terminating pod.
+ *
+ * The order matters. A kubelet never starts a terminating pod, so a pod that was terminating before the proof cannot run after it, however
+ * late the eviction arrives. The uid protects a successor with the same name.
+ */
+export async function removeTerminatingPods(
+  access: NodeAccess,
+  machine: string,
+  proof: () => Promise<void>,
+  signal?: AbortSignal,
+): Promise<PodRemoval> {
+  const read = await readNode(access, machine, "remove terminating pods", signal);
+  const listed = hasTaint(read?.node) ? await listPods(access, machine, signal) : [];
+  const pods = listed
+    .flatMap((pod) => podRead(pod, new Set()) ?? [])
+    .filter(({ deleting, mirror, uid }) => deleting && !mirror && uid !== "");
+  if (pods.length > 0) await proof();
+  const removed: string[] = [];
+  const left: PodRemoval["left"][number][] = [];
+  await forEachConcurrently(pods, evictionsAtOnce, async (pod) => {
+    const blocked = await evict(access, machine, pod, signal, { force: true });
+    if (blocked) left.push({ pod: nameOf(pod), why: blocked.why });
+    else removed.push(nameOf(pod));
+  });
+  return { removed: removed.sort(), left };
 }
 
 /** Removes the taint. Does nothing if the taint or the Node does not exist. */
