@@ -1,3 +1,4 @@
+import type { Provenance } from "./chain.ts";
 import { type CloudEvent, type EventDefinition, stableId } from "./define-event.ts";
 import { LightsoutError } from "./errors.ts";
 import { isObject, type Json } from "./json.ts";
@@ -39,6 +40,7 @@ export interface EventAbout {
   readonly ingress?: string | undefined;
   readonly cause?: string | undefined;
   readonly time?: string | undefined;
+  readonly provenance?: Provenance | undefined;
 }
 
 /** Creates the bus of a store for the given event types. Two definitions of one type are an error, unless one is built in. */
@@ -87,6 +89,7 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
         ...(about.actor === undefined ? {} : { lsactor: about.actor }),
         ...(about.ingress === undefined ? {} : { lsdoor: about.ingress }),
         ...(about.cause === undefined ? {} : { lscause: about.cause }),
+        ...about.provenance,
         data: parsed.data,
       };
       const at = subject(definition as never, event.subject);

@@ -81,6 +81,14 @@ export interface CloudEvent<Data = Json> {
   readonly lscause?: string;
   /** Whose event it is. Set only if a site's own event and a built-in one have this type. */
   readonly lsowner?: "site" | "lightsout";
+  /** A program or a site's function decided on this event. It is no person's order, whoever `lsactor` names. */
+  readonly lsauto?: true;
+  /** With `lsauto`: the event carries out a plan that a person has approved, such as a rollout. */
+  readonly lsapproved?: true;
+  /** The functions whose runs have led to this event. */
+  readonly lschain?: string;
+  /** How many runs in quick succession have led to this event. */
+  readonly lsdepth?: number;
   readonly data: Data;
 }
 
@@ -88,8 +96,9 @@ export interface CloudEvent<Data = Json> {
 export type StoredCloudEvent = CloudEvent<unknown>;
 
 /** The sender of an event and its entry point, as they are recorded in journals. */
-export const senderOf = ({ lsactor, lsdoor, source }: CloudEvent<unknown>) => ({
-  who: lsactor ?? source,
+export const senderOf = ({ lsactor, lsauto, lschain, lsdoor, source }: CloudEvent<unknown>) => ({
+  // A hook does not speak for the person whose command it reacts to.
+  who: lsauto && lschain ? source : (lsactor ?? source),
   ...(lsdoor === undefined ? {} : { door: lsdoor }),
 });
 
@@ -109,6 +118,8 @@ export interface Incoming {
   readonly ingress?: string;
   /** The authenticated sender. Ignored for external events. */
   readonly actor?: string;
+  /** The authenticated sender is a program, so the event is no person's order. */
+  readonly isProgram?: boolean | undefined;
   /** The sender's id for the event. If an id is repeated, it is the same event. Default: a new id. */
   readonly id?: string;
   readonly time?: string;

@@ -1,5 +1,5 @@
 import type { Entry, Fact, Obligation } from "./journal.ts";
-import { type ActVerb, cutsPower, switchesOff } from "./runtime/permit.ts";
+import { type ActVerb, cutsPower, reboots, switchesOff, switchesOn } from "./runtime/permit.ts";
 
 type Intended = Extract<Entry, { is: "intent" }>;
 
@@ -129,4 +129,16 @@ export function waitPosition(entries: readonly Entry[]): number {
     const here = counts ? (entry.position ?? 0) : 0;
     return Math.max(latest, here);
   }, 0);
+}
+
+/** How often the run has restarted its machine, or may have: by one act, or by switching it off and then on. */
+export function countRestarts(entries: readonly Entry[]): number {
+  let restarts = 0;
+  let isOff = false;
+  for (const entry of entries) {
+    if (entry.is !== "intent" || (outcomeOf(entries, entry)?.result ?? "not-done") === "not-done") continue;
+    if (reboots(entry.verb) || (isOff && switchesOn(entry.verb))) restarts += 1;
+    isOff = switchesOff(entry.verb) || (isOff && !switchesOn(entry.verb));
+  }
+  return restarts;
 }

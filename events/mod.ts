@@ -16,6 +16,7 @@ export type { Bus, StoredEvent } from "./bus.ts";
 export { createBus, invalidEvent, signedEvent, unsignedEvent } from "./bus.ts";
 export { limitBytes, readAll, TooLongError } from "./byte-limit.ts";
 export * from "./catalogue/mod.ts";
+export { functionsIn, orderedBy } from "./chain.ts";
 export { type Claim, createClaims } from "./claims.ts";
 export type { Ages, Clock } from "./clock.ts";
 export { createAges, scaledClock, systemClock, withinOr } from "./clock.ts";
@@ -166,7 +167,7 @@ export type {
 } from "./runtime/function.ts";
 export type { Interrupted, MakeSafe } from "./runtime/interruption.ts";
 export type { ActVerb, Permit } from "./runtime/permit.ts";
-export { admit, cutsPower, switchesOff, switchesOn } from "./runtime/permit.ts";
+export { admit, cutsPower, reboots, switchesOff, switchesOn } from "./runtime/permit.ts";
 export { isDecidedByPerson, noAnswer } from "./runtime/run/approve.ts";
 export { askGuards, previews, verdictOfError, worst as worstVerdict } from "./runtime/run/ask-guards.ts";
 export { forgetMarks } from "./runtime/run/marks.ts";

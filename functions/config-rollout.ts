@@ -1,4 +1,4 @@
-import { configRolloutRequested } from "#events";
+import { configRolloutRequested, orderedBy } from "#events";
 import { defineFunction } from "./define.ts";
 import { machinesIn } from "./fragments/rollout-plan.ts";
 import { alreadyConfigured } from "./rules/journals.ts";
@@ -22,7 +22,7 @@ export default defineFunction(
   },
   async ({ event, step, ports }) => {
     const { confirm, now = false, pool } = event.data;
-    const request = { ...event.data, mayCorrect: event.data.machines !== undefined && event.lsactor !== undefined };
+    const request = { ...event.data, mayCorrect: event.data.machines !== undefined && orderedBy(event) !== undefined };
     await untilTrialsEnd(() => machinesIn(request, ports).map(({ name }) => name), step, ports);
     const plan = await step.read(subject.planStep, (signal) => planConfigRollout(request, ports, signal), { timeout: "30m" });
     if (plan.order.length > 0)

@@ -112,6 +112,8 @@ export type Unfinished<Use extends keyof GivenPorts> = Omit<InterruptedRun, "por
 /** How a function is declared. Ids are explicit and permanent: they are part of every run's identity. */
 export interface FunctionOptions<Data, Use extends keyof GivenPorts> {
   readonly id: string;
+  /** The version of the API that the code is written for: 2, or 1 for that of Lightsout 0.1.0. Default: guessed from the source text. */
+  readonly apiVersion?: 1 | 2;
   /**
    * Raise it when you change the function's steps or their results. A run that another revision began is then not replayed, but made safe.
    * Default 0.
@@ -144,6 +146,7 @@ export interface FunctionOptions<Data, Use extends keyof GivenPorts> {
   readonly question?: FunctionSpec["question"];
   /** Working time. Waiting for people, guards and claims does not count. */
   readonly timeout: Duration;
+  /** How often the function may restart machines, by its own acts or through the events that it emits. The site's budgets apply too. */
   readonly limit?: { readonly perMachine?: readonly Rate[]; readonly fleet?: Rate };
   /**
    * Something to record at the time of the order, before the run waits for its machine. The step of this name returns it, or `null` if it
@@ -171,14 +174,20 @@ export function defineFunction<Data, const Use extends keyof GivenPorts>(
   // biome-ignore lint/suspicious/noConfusingVoidType: most runbooks return nothing
   handler: (context: { event: CloudEvent<Data>; step: Step; ports: Pick<GivenPorts, Use> }) => Promise<string | undefined | void>,
 ): FunctionSpec {
-  const { acts = [], certain = [], keeps = [], recovery = false, revision = 0 } = options;
+  const { acts = [], apiVersion, certain = [], keeps = [], recovery = false, revision = 0 } = options;
   if (!Number.isSafeInteger(revision) || revision < 0) {
     throw new LightsoutError("LO_FUNCTION", `the revision of ${options.id} is ${JSON.stringify(revision)}, not a whole number from 0 on`, {
       hint: "Write revision: 1, and raise it with every change of the function's steps",
     });
   }
+  if (apiVersion !== undefined && apiVersion !== 1 && apiVersion !== 2) {
+    throw new LightsoutError("LO_FUNCTION", `the apiVersion of ${options.id} is ${JSON.stringify(apiVersion)}, not 1 or 2`, {
+      hint: "Write apiVersion: 2, or upgrade Lightsout if the function needs a newer API",
+    });
+  }
   return {
     id: options.id,
+    ...(apiVersion && { apiVersion }),
     revision,
     ifInterrupted: options.ifInterrupted,
     on: options.on as unknown as EventDefinition,

@@ -1,4 +1,4 @@
-import { gpuRepairDue, nodeRetired, RefusedError } from "#events";
+import { gpuRepairDue, nodeRetired, orderedBy, RefusedError } from "#events";
 import { defineFunction } from "./define.ts";
 import { restartRunAfterBoot } from "./fragments/bring-back.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
@@ -52,7 +52,7 @@ export default defineFunction(
       if (gpuFaults) return { ...gpuFaults };
       throw new RefusedError(`Faults of the GPUs of ${machine} are only reported`, { hint: "Write gpuFaults: cold-cycle in its pool" });
     });
-    const repair = { ...allowed, machine, isOrdered: event.lsactor !== undefined };
+    const repair = { ...allowed, machine, isOrdered: orderedBy(event) !== undefined };
 
     const found = await examine("look at its GPUs", repair, step, ports);
     if (found.next === "nothing") return conclude(repair, found, step, ports);

@@ -184,17 +184,19 @@ function notLoaded(path: string, cause: unknown): LightsoutError {
 
 /**
  * Applies the configured budgets. The default budget for the fleet is 4 recoveries in 24 hours, or 2 % of the
- * machines if that is more. The site's own functions with a limit must keep both theirs and the configured one.
+ * machines if that is more. It also marks the site's own functions. A second call changes nothing.
  */
 export function withBudgets(
   functions: readonly FunctionSpec[],
   { guards, machines }: Pick<Config, "guards" | "machines">,
 ): readonly FunctionSpec[] {
   const { perMachine, fleet = `${Math.max(4, Math.floor(machines.length / 50))}/24h` } = guards.budget;
-  return functions.map((spec) => {
-    if (!spec.limit) return spec;
-    if (isBuiltin(spec)) return { ...spec, limit: { perMachine, fleet } };
-    return { ...spec, limit: { ...spec.limit, perMachine: [...(spec.limit.perMachine ?? []), ...perMachine], siteFleet: fleet } };
+  const budget = { perMachine, fleet };
+  return functions.map((spec): FunctionSpec => {
+    if (spec.budget) return spec;
+    if (isBuiltin(spec)) return { ...spec, apiVersion: 2, budget, limit: spec.limit && budget };
+    const replaces = builtinFunctions.some(({ id, on }) => id === spec.id && on === spec.on);
+    return { ...spec, budget, own: replaces ? "replacement" : "added" };
   });
 }
 

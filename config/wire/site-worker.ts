@@ -40,7 +40,7 @@ import { precedence } from "#functions/rules/precedence.ts";
 import { createCapacity } from "#functions/scaling/capacity.ts";
 import type { Config } from "../schema/schema.ts";
 import { withAttestations } from "./attested.ts";
-import { functionIdFor, isBuiltin, withoutNamesakes } from "./functions.ts";
+import { functionIdFor, isBuiltin, withBudgets, withoutNamesakes } from "./functions.ts";
 import { policyOf, stopFile, stormLimits } from "./policy.ts";
 import { retentionOf } from "./stores.ts";
 
@@ -87,8 +87,9 @@ export function createSiteWorker(
     readonly drills: boolean;
   } & Pick<BaseOptions & WorkerOptions, "prepare" | "leases">,
 ): SiteWorker {
-  const { clock, drills, functions, leases, log, prepare, store, world } = options;
+  const { clock, drills, leases, log, prepare, store, world } = options;
   const { site } = config;
+  const functions = withBudgets(options.functions, config);
   const rules = { precedence: withoutNamesakes(precedence, functions), check: knownNames(options.inventory) };
   const base = createWorkerBase({ site, store, clock, functions, ...rules, ...(prepare && { prepare }) });
   const { accept, runtime } = base;

@@ -1,14 +1,11 @@
-import { gpuRepairDue } from "../catalogue/gpu.ts";
-import { nodeLost } from "../catalogue/node.ts";
 import { reviveRequested } from "../catalogue/power.ts";
-import { repairDue } from "../catalogue/repair.ts";
 import { listed } from "../listed.ts";
 import { personText } from "../person-text.ts";
 import type { RunSummary } from "../runs.ts";
 import { covers, frozenByLightsout, type Hold } from "../settings.ts";
-import { builtinTypeOf } from "../shadowing.ts";
+import { type BuiltinType, builtinTypeOf } from "../shadowing.ts";
 import { byHand, handsForGuard, releaseHold } from "./advice.ts";
-import { type Command, commandText, lightsout } from "./command.ts";
+import { type Command, commandText, lightsout, type Verb } from "./command.ts";
 import { kindOfEntry } from "./entry.ts";
 import type { AttentionEntry } from "./list.ts";
 import { type Problem, problemId } from "./problem.ts";
@@ -82,12 +79,25 @@ function concerns(cause: Cause, { key }: RunSummary, { holds, placeOf }: SiteRec
   return !hold || (place !== undefined && covers(hold, { name: key, ...place }));
 }
 
+const verbOf: ReadonlyMap<string, Verb> = new Map<BuiltinType, Verb>([
+  ["node-lost", "recover"],
+  ["recovery-requested", "recover"],
+  ["repair-due", "repair"],
+  ["repair-requested", "repair"],
+  ["gpu-repair-due", "gpus repair"],
+  ["gpu-repair-requested", "gpus repair"],
+  ["power-off-requested", "power off"],
+  ["sleep-requested", "sleep"],
+  ["drill-requested", "drill"],
+  ["upgrade-requested", "upgrade"],
+  ["config-apply-requested", "config apply"],
+  ["rebuild-requested", "rebuild"],
+]);
+
 /** The command with which a person requests what a run for this event is not allowed to do by itself. */
 function commandInstead(type: string, machine: string): Command {
   if (type === reviveRequested.type) return lightsout("revive", machine, "--confirm", machine);
-  if (type === repairDue.type) return lightsout("repair", machine);
-  if (type === gpuRepairDue.type) return lightsout("gpus repair", machine);
-  return lightsout(type === nodeLost.type ? "recover" : "power cycle", machine);
+  return lightsout(verbOf.get(type) ?? "power cycle", machine);
 }
 
 /** The command line with which a person requests what a run for this event is not allowed to do by itself. */

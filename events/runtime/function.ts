@@ -44,6 +44,14 @@ export interface FunctionSpec {
   readonly id: string;
   /** Names the function's steps and their results: a journal is replayed only by the revision that wrote it. Default 0. */
   readonly revision?: number | undefined;
+  /** The version of the API that its code was written for. If absent, it is guessed from the source text. */
+  readonly apiVersion?: 1 | 2 | undefined;
+  /** Set for a site's own function. A replacement has the id and the event of a built-in one. */
+  readonly own?: "added" | "replacement" | undefined;
+  /** The file that a site's function was loaded from. */
+  readonly file?: string | undefined;
+  /** The site's configured budgets for restarts. */
+  readonly budget?: { readonly perMachine: readonly Rate[]; readonly fleet: Rate } | undefined;
   /** Default: an interrupted run that has done more than cordon its machine parks. */
   readonly ifInterrupted?: IfInterrupted | undefined;
   readonly on: EventDefinition;
@@ -65,7 +73,7 @@ export interface FunctionSpec {
   readonly question?: ((machine: string) => string) | undefined;
   /** The limit of a run's working time. Waiting for people, guards and claims does not count. */
   readonly timeout: Duration;
-  /** `siteFleet` is the configured budget of the fleet, where it holds beside the function's own. */
+  /** For a site's function, a limit on its own restarts and those that it causes. `siteFleet` is a second rate for the fleet. */
   readonly limit: { readonly perMachine?: readonly Rate[]; readonly fleet?: Rate; readonly siteFleet?: Rate } | undefined;
   /**
    * Data that must be read when the run is ordered, so it is read before the run waits for its machine. The step with this name returns it.
@@ -91,6 +99,8 @@ export interface ActIntent {
   readonly first: boolean;
   /** The run has cut the machine's power, or may have. */
   readonly hasCut?: boolean;
+  /** How many restarts of the machine the run has completed. Default 0. */
+  readonly restarts?: number;
   /**
    * What people have approved in this run, in the format of `agreedTo`, and when: a `ReadonlyMap<string, number>`. The runtime skips
    * approved questions by itself.

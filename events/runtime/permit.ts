@@ -35,6 +35,8 @@ export const cutsPower = (verb: ActVerb): boolean => verb === "force-off" || ver
 export const switchesOff = (verb: ActVerb): boolean => cutsPower(verb) || verb === "power-off" || verb === "os-shutdown";
 /** Whether the act switches a machine on. A machine may start as soon as it has mains. */
 export const switchesOn = (verb: ActVerb): boolean => verb === "power-on" || verb === "mains-on";
+/** Whether the act restarts a running machine by itself. */
+export const reboots = (verb: ActVerb): boolean => ["reset", "os-reboot", "os-reset", "rollback"].includes(verb);
 
 /**
  * Permission to perform one act once. Only `step.act` creates permits, after all guards have agreed. Actuating ports require one (`admit`).

@@ -1,62 +1,80 @@
-import { type ActIntent, builtinTypeOf, cutsPower, type Guard, hasCut, lastAct, orderInstead, type Reservations } from "#events";
-import { takesDown } from "../rules/acts.ts";
-import { budgetKeysOf, budgetsOf, freeAgain, ownBudgetKey, usesBudget } from "../rules/budget.ts";
-import { type Answer, allow, wait } from "../rules/verdict.ts";
+import { type ActIntent, builtinTypeOf, cutsPower, type FunctionSpec, type Guard, lastAct, orderInstead, type Reservations } from "#events";
+import { type Budget, budgetKeysOf, budgetsUsedBy, freeAgain, isRestart } from "../rules/budget.ts";
+import { type Answer, allow, held, wait } from "../rules/verdict.ts";
+
+/** A built-in run counts once. A site's function may restart its machine again and again in one run, so each restart counts. */
+const useOf = ({ function: { own }, restarts = 0, run }: ActIntent): string =>
+  own === "added" && restarts > 0 ? `${run}/${restarts}` : run;
 
 /**
- * Limits how often machines are recovered or repaired. Only functions that declare a limit are counted and held back; what
- * people request does not count. When the budget of the machine or of the fleet is used up, the run waits before its first act until the
- * budget is free again, and names the command that recovers the machine anyway. A run reserves its place in the budget before it cuts the
- * power, and keeps it.
+ * Whether the act only checks the budget. A lost machine may come back after its cordon, so recoveries and repairs reserve later. Other
+ * runs reserve first: otherwise a request for every machine would drain them all, and restart a few.
  */
-export function budgetGuard(options: { reservations: Reservations; now: () => number }): Guard {
-  const { reservations, now } = options;
+const onlyChecks = ({ function: { limit, own }, restarts = 0, verb }: ActIntent): boolean =>
+  (verb === "cordon" && limit !== undefined && !own) || (restarts > 0 && own === "added" && !isRestart(verb));
+
+/** A function with a limit waits for it. Any other request is refused, because it would be out of date hours later. */
+const holdBack = (intent: ActIntent, reason: string): Answer => (intent.function.limit ? wait(reason) : held(intent, reason));
+
+/**
+ * Limits the restarts that no person ordered: recoveries, repairs, and those of programs and your own functions. When a budget is used
+ * up, a recovery or repair waits before its first act until the budget is free again, and a request is refused. Both name the command
+ * that does it anyway. A run reserves its place in the budget before it cuts the power, and keeps it.
+ */
+export function budgetGuard(options: { reservations: Reservations; now: () => number; specs?: readonly FunctionSpec[] }): Guard {
+  const { reservations, now, specs = [] } = options;
+  const limited = specs.filter(({ limit, own }) => limit && own);
+  const budgetsFor = (intent: ActIntent): Budget[] => budgetsUsedBy(intent, limited);
+  const usesBudget = (intent: ActIntent): boolean => budgetsFor(intent).length > 0;
   const preview = async (intent: ActIntent): Promise<Answer> => {
     if (!usesBudget(intent)) return allow("it uses no budget");
     return (await spent(intent)) ?? allow("within budget");
   };
   /** Names the budget that is free again last; `undefined` if none is used up. */
   const spent = async (intent: ActIntent): Promise<Answer | undefined> => {
-    const { function: spec, machine, run } = intent;
-    const all = budgetsOf(intent);
+    const all = budgetsFor(intent);
     const used = await Promise.all(all.map(({ key }) => reservations.uses(key)));
     if (used.every((uses) => uses.length === 0)) return undefined;
     const found = all.flatMap(({ rates, whose }, index) => {
-      const free = freeAgain(rates, used[index]?.filter((use) => use.run !== run) ?? [], now());
+      const free = freeAgain(rates, used[index]?.filter((use) => use.run !== useOf(intent)) ?? [], now());
       return free ? [{ free, whose }] : [];
     });
     const [last] = found.toSorted((a, b) => b.free.at - a.free.at);
     if (!last) return undefined;
     const { free, whose } = last;
     const by = free.by.map((use) => use.run.slice(0, 12)).join(", ");
-    const sooner = orderInstead(builtinTypeOf(spec.on), machine);
-    return wait(
+    const sooner = orderInstead(builtinTypeOf(intent.function.on), intent.machine);
+    return holdBack(
+      intent,
       `${whose} is used up (${free.rate}, by runs ${by}); free again at ${new Date(free.at).toISOString()}. To do it now: ${sooner}`,
     );
   };
-  const giveBack = async ({ machine, run }: { readonly machine: string; readonly run: string }) => {
-    for (const key of budgetKeysOf(machine)) await reservations.giveBack(key, run);
+  const giveBack = async (machine: string, use: string): Promise<void> => {
+    for (const key of budgetKeysOf(machine, limited)) await reservations.giveBack(key, use);
   };
   return {
     name: "budget",
     reserves: true,
     concerns: usesBudget,
     preview,
-    has: async ({ machine, run }) => (await reservations.uses(ownBudgetKey(machine))).some((use) => use.run === run),
-    giveBack,
+    async has(intent) {
+      const [budget] = budgetsFor(intent);
+      // An act that reserves nothing must not give back what an earlier act has used.
+      return !budget || (await reservations.uses(budget.key)).some((use) => use.run === useOf(intent));
+    },
+    giveBack: (intent) => giveBack(intent.machine, useOf(intent)),
     // The machine came back before its power was cut, or the cut was refused.
-    ended: async (run, entries) =>
-      hasCut(entries) || lastAct(entries, (verb) => takesDown({ verb }) || verb === "service-restart") ? undefined : giveBack(run),
+    ended: async ({ machine, run }, entries) => (lastAct(entries, isRestart) ? undefined : giveBack(machine, run)),
     async check(intent) {
       // Only an actual power cut uses up the budget. A machine that comes back before that, or is already off, uses up nothing.
       if (cutsPower(intent.verb) && intent.observed.is === "done") return allow("it is already off, so it uses no budget");
-      if (!usesBudget(intent) || intent.verb === "cordon") return preview(intent);
+      if (!usesBudget(intent) || onlyChecks(intent)) return preview(intent);
+      const use = useOf(intent);
       const reserved: string[] = [];
-      for (const budget of budgetsOf(intent)) {
-        const { key, rates, whose } = budget;
-        if (await reservations.reserve(key, intent.run, now(), (used) => freeAgain(rates, used, now()) === undefined)) reserved.push(key);
+      for (const { key, rates, whose } of budgetsFor(intent)) {
+        if (await reservations.reserve(key, use, now(), (used) => freeAgain(rates, used, now()) === undefined)) reserved.push(key);
         else {
-          for (const earlier of reserved) await reservations.giveBack(earlier, intent.run);
+          for (const earlier of reserved) await reservations.giveBack(earlier, use);
           return (await spent(intent)) ?? wait(`${whose} was used up a moment ago`);
         }
       }

@@ -122,7 +122,7 @@ export function createGuards(
     }),
     ...(hasQuiet ? [quietGuard(ports.policy, now)] : []),
     oldEtcdGuard({ inventory: ports.inventory, power: ports.power, ledger: runtime.ledger, reservations, runs, now }),
-    budgetGuard({ reservations, now }),
+    budgetGuard({ reservations, now, specs: runtime.specs }),
     burstGuard({
       cannotBeCut: (machine) => cannotBeCut(ports.inventory.machine(machine)),
       incident,

@@ -110,7 +110,7 @@ const parts: Readonly<Record<string, string>> = {
   serving: "its kubelet's request for a certificate",
 };
 
-type Trigger = Pick<CloudEvent<unknown>, "type" | "source" | "lsactor" | "lsowner"> & { readonly data?: unknown };
+type Trigger = Pick<CloudEvent<unknown>, "type" | "source" | "lsactor" | "lsauto" | "lsowner"> & { readonly data?: unknown };
 
 function ownCause(event: Trigger, site: string): RunCause {
   const { data, lsactor, source, type } = event;
@@ -119,6 +119,7 @@ function ownCause(event: Trigger, site: string): RunCause {
   const cause = (is: RunCause["is"], by: string, what: string): RunCause =>
     reason === undefined ? { is, by, text: what } : { is, by, reason, text: `${what}: ${reason}` };
   const isLoss = builtinTypeOf(event) === nodeLost.type;
+  if (lsactor !== undefined && event.lsauto) return cause("program", lsactor, `${type}, after a request by ${personText(lsactor)}`);
   if (lsactor !== undefined) return cause("person", lsactor, `${isLoss ? "reported lost" : "ordered"} by ${personText(lsactor)}`);
   if (!source.startsWith(`lightsout/${site}/`)) {
     const by = source.replace(/^lightsout\//, "");

@@ -8,6 +8,7 @@ import {
   drillRequested,
   isBuiltinThat,
   isRecovery,
+  orderedBy,
   reviveRequested,
   sleepRequested,
   switchesOff,
@@ -18,7 +19,10 @@ import { restorePrefix } from "./journals.ts";
 
 /** The authenticated person who requested this run; `undefined` for a recovery, and when no person requested it. */
 export const byOperator = (intent: Pick<ActIntent, "event" | "function">): string | undefined =>
-  intent.function.recovery ? undefined : intent.event.lsactor;
+  intent.function.recovery ? undefined : orderedBy(intent.event);
+
+/** Whether a program or a site's function decided on this run, and no person has approved it as part of a plan. */
+export const isUnattended = ({ event }: Pick<ActIntent, "event">): boolean => event.lsauto === true && !event.lsapproved;
 
 /** Whether the function recovers a lost machine, started by Lightsout itself or by a person. */
 export const recovers = ({ function: { on } }: Pick<ActIntent, "function">): boolean => isBuiltinThat(isRecovery, on);
@@ -54,7 +58,7 @@ export const isNameConfirmed = (intent: ActIntent): boolean =>
 /** Whether a person has approved this configuration for a machine that is broken. */
 export const isCorrection = ({ event }: Pick<ActIntent, "event">): boolean =>
   builtinTypeOf(event) === configApplyRequested.type &&
-  event.lsactor !== undefined &&
+  orderedBy(event) !== undefined &&
   (event.data as { correction?: boolean }).correction === true;
 
 /** Whether the act corrects or restores the configuration of a broken machine whose name a person has repeated. */

@@ -1,12 +1,50 @@
-import { type ActIntent, builtinTypeOf, isGpuRepair, parseRate, type Rate, type Use } from "#events";
-import { isNameConfirmed, mayStopWork, revives } from "./acts.ts";
+import {
+  type ActIntent,
+  type ActVerb,
+  batteryBackRequested,
+  builtinTypeOf,
+  type FunctionSpec,
+  functionsIn,
+  isGpuRepair,
+  parseRate,
+  type Rate,
+  reboots,
+  switchesOff,
+  type Use,
+} from "#events";
+import { isNameConfirmed, isShedding, isUnattended, mayStopWork, recovers, revives } from "./acts.ts";
+
+/** One counter of restarts, with the rates that limit it. */
+export interface Budget {
+  readonly key: string;
+  readonly whose: string;
+  readonly rates: readonly Rate[];
+}
+
+type Limit = NonNullable<FunctionSpec["limit"]>;
+
+/** Whether an act restarts or shuts down a machine, or restarts one of its services. */
+export const isRestart = (verb: ActVerb): boolean => switchesOff(verb) || reboots(verb) || verb === "upgrade" || verb === "service-restart";
 
 /**
- * Whether an act counts against a budget. The out-of-service taint does not: the machine is already off. Nor does the shutdown of a machine
- * that has started only because a revival has cut its mains.
+ * The budgets that an act counts against. The out-of-service taint uses none: the machine is already off. Nor does the shutdown of a
+ * machine that has started only because a revival has cut its mains.
+ *
+ * @param limited the site's functions that have a limit
  */
-export const usesBudget = (intent: ActIntent): boolean =>
-  intent.function.limit !== undefined && mayStopWork(intent) && !(revives(intent) && (intent.hasCut || isNameConfirmed(intent)));
+export function budgetsUsedBy(intent: ActIntent, limited: readonly FunctionSpec[]): Budget[] {
+  const { event, function: spec, machine } = intent;
+  if (!mayStopWork(intent) || (revives(intent) && (intent.hasCut || isNameConfirmed(intent)))) return [];
+  const isStandard = spec.own !== "added";
+  const followsUps = isStandard && (isShedding(intent) || spec.on === batteryBackRequested);
+  if (!spec.limit && (followsUps || !spec.acts.some(isRestart))) return [];
+  // A function that reports a loss must not keep the machine from being recovered.
+  const causes = event.lsapproved || (isStandard && recovers(intent)) ? [] : functionsIn(event);
+  return [
+    ...(spec.limit || isUnattended(intent) ? budgetsOf(intent) : []),
+    ...limited.filter(({ id }) => id === spec.id || causes.includes(id)).flatMap((cause) => limitsOf(cause, machine)),
+  ];
+}
 
 /**
  * The fleet has one budget for recoveries and repairs, and another for GPUs, so that faulty GPUs cannot keep a lost machine from being recovered.
@@ -14,17 +52,32 @@ export const usesBudget = (intent: ActIntent): boolean =>
 const ofRecoveries = { key: "fleet", whose: "the fleet's budget" };
 const ofGpus = { key: "fleet-gpus", whose: "the fleet's budget for GPUs" };
 
-/** The key under which the uses of a machine's own budget are reserved. */
-export const ownBudgetKey = (machine: string): string => `machine/${machine}`;
+const machineKey = (machine: string): string => `machine/${machine}`;
+const fleetRates = ({ fleet, siteFleet }: Limit): Rate[] => [fleet ?? [], siteFleet ?? []].flat();
 
 /** The keys of all budgets that a run on this machine may use. */
-export const budgetKeysOf = (machine: string): string[] => [ownBudgetKey(machine), ofRecoveries.key, ofGpus.key];
-
-/** The two budgets that an act counts against: its machine's and the fleet's. */
-export const budgetsOf = ({ machine, function: { limit = {}, on } }: ActIntent) => [
-  { key: ownBudgetKey(machine), whose: `${machine}'s budget`, rates: limit.perMachine ?? [] },
-  { ...(isGpuRepair(builtinTypeOf(on)) ? ofGpus : ofRecoveries), rates: [limit.fleet ?? [], limit.siteFleet ?? []].flat() },
+export const budgetKeysOf = (machine: string, limited: readonly FunctionSpec[]): string[] => [
+  machineKey(machine),
+  ofRecoveries.key,
+  ofGpus.key,
+  ...limited.flatMap((spec) => limitsOf(spec, machine)).map(({ key }) => key),
 ];
+
+/** The site's two budgets for an act: its machine's and the fleet's. A built-in function's limit states them. */
+export function budgetsOf({ machine, function: { budget, limit, on, own } }: ActIntent): Budget[] {
+  const rates: Limit = (own ? budget : (limit ?? budget)) ?? {};
+  return [
+    { key: machineKey(machine), whose: `${machine}'s budget`, rates: rates.perMachine ?? [] },
+    { ...(isGpuRepair(builtinTypeOf(on)) ? ofGpus : ofRecoveries), rates: fleetRates(rates) },
+  ];
+}
+
+/** The counters of a site's function. Other functions' restarts are not in them. */
+const limitsOf = ({ id, limit = {} }: FunctionSpec, machine: string): Budget[] =>
+  [
+    { key: `function-machine/${id}/${machine}`, whose: `the limit of ${id} for ${machine}`, rates: limit.perMachine ?? [] },
+    { key: `function/${id}`, whose: `the limit of ${id} for the fleet`, rates: fleetRates(limit) },
+  ].filter(({ rates }) => rates.length > 0);
 
 /**
  * When all rates allow one more use, and which rate is the last to allow it; `undefined` if all rates allow it now. `by` are the uses that

@@ -12,6 +12,7 @@ import {
   lastDisruption,
   lastStart,
   openObligations,
+  orderedBy,
   type Precedence,
   servingRequested,
   waitsFor,
@@ -86,7 +87,7 @@ export const precedence: Precedence = (by, holder) => {
   if (by.function === "node-lost" && isSickRepair(builtinTypeOf(holder.event)) && !decidedIn(holder.entries).podsCanEnd) return false;
   if (isRepair(builtinTypeOf(holder.event)) && interruptsRepair(by, holder)) return true;
   if (isSickRepair(builtinTypeOf(by.event)) && yieldsToRepair(by, holder)) return true;
-  if (waitsForQuiet(holder.entries)) return cannotWait(by);
+  if (waitsForQuiet(holder.entries) || waitsForLimit(holder)) return cannotWait(by);
   // A sleep gives way to whoever needs the machine, until it has sent the shutdown.
   if (holder.function === "sleep" && by.function === "wake") return lastDisruption(holder.entries) === undefined;
   // A wake from an approved cold start replaces a planned wake that is waiting for an answer.
@@ -201,14 +202,14 @@ function waitsForBmc({ entries, function: name }: Contender): boolean {
 function interruptsRepair(by: Contender, holder: Contender): boolean {
   const isDown = lastDisruption(holder.entries) !== undefined;
   if (recoveries.includes(by.function)) return isLoss(by) && !isDown;
-  if (by.event.lsactor === undefined || ["wake", "sleep", ...clusterOnly].includes(by.function)) return false;
-  if (isRepair(builtinTypeOf(by.event)) && holder.event.lsactor !== undefined) return false;
+  if (orderedBy(by.event) === undefined || ["wake", "sleep", ...clusterOnly].includes(by.function)) return false;
+  if (isRepair(builtinTypeOf(by.event)) && orderedBy(holder.event) !== undefined) return false;
   return !isDown || by.function === "power-off" || (isOrder(by) && (strength(by) > 0 || waitsFor(holder.entries) !== undefined));
 }
 
 /** A sick machine is repaired before a recovery that only waits for it to go silent, and before its GPUs. */
 function yieldsToRepair(by: Contender, { entries, event, function: name }: Contender): boolean {
-  if (event.lsactor !== undefined && by.event.lsactor === undefined) return false;
+  if (orderedBy(event) !== undefined && orderedBy(by.event) === undefined) return false;
   if (recoveries.includes(name)) return !hasActed(entries) && waitsFor(entries) === undefined;
   return isGpuRepair(builtinTypeOf(event)) && lastDisruption(entries) === undefined;
 }
@@ -229,11 +230,17 @@ function waitsForQuiet(entries: readonly Entry[]): boolean {
   return last?.is === "waiting" && last.guard === "quiet";
 }
 
+/** Whether a site's function or a program waits for a used-up budget. That may take days, and must not block a recovery. */
+function waitsForLimit({ entries, event, function: name }: Contender): boolean {
+  const last = lastProgress(entries);
+  return event.lsauto === true && !recoveries.includes(name) && last?.is === "waiting" && last.guard === "budget";
+}
+
 /** Whether a run is a recovery, a repair, a wake, or an order that does not wait for the end of quiet hours itself. */
 function cannotWait(by: Contender): boolean {
   if (recoveries.includes(by.function)) return isLoss(by);
   if (isRepair(builtinTypeOf(by.event))) return true;
-  return by.function === "wake" || (by.event.lsactor !== undefined && !obeysQuietHours(by.event) && !clusterOnly.includes(by.function));
+  return by.function === "wake" || (orderedBy(by.event) !== undefined && !obeysQuietHours(by.event) && !clusterOnly.includes(by.function));
 }
 
 /** Whether a run waits for a person or for a timer. */
@@ -257,7 +264,7 @@ function isHeldUp(entries: readonly Entry[]): boolean {
 }
 
 /** Whether the run was started by an operator's order about the power of a machine. */
-const isOrder = ({ event, function: name }: Contender): boolean => event.lsactor !== undefined && name in answered;
+const isOrder = ({ event, function: name }: Contender): boolean => orderedBy(event) !== undefined && name in answered;
 
 /** The position of the run's event among all events. A run that has not started counts as the newest. */
 const positionOf = ({ entries: [started] }: Contender): number => (started?.is === "started" ? started.position : Number.POSITIVE_INFINITY);

@@ -27,6 +27,10 @@ const storedEvent = component<CloudEvent>()(
       lsdoor: door.describe("the entry point that accepted it, and its host"),
       lscause: z.string().exactOptional().describe("the event that this one repeats"),
       lsowner: z.enum(["site", "lightsout"]).exactOptional().describe("whose event it is, if both have one of this type"),
+      lsauto: z.literal(true).exactOptional().describe("a program or a site's function decided on it, not a person"),
+      lsapproved: z.literal(true).exactOptional().describe("with lsauto: it carries out a plan that a person has approved"),
+      lschain: z.string().exactOptional().describe("the functions whose runs have led to it"),
+      lsdepth: z.int().exactOptional().describe("how many runs in quick succession have led to it"),
       data: json,
     })
     .describe("a CloudEvent as it is stored"),

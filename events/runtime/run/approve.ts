@@ -1,6 +1,7 @@
 import { createHash, randomUUID } from "node:crypto";
 import type { StoredEvent } from "../../bus.ts";
 import { approvalDecided, approvalRequested } from "../../catalogue/approval.ts";
+import { orderedBy } from "../../chain.ts";
 import { type CloudEvent, senderOf, stableId } from "../../define-event.ts";
 import { milliseconds } from "../../duration.ts";
 import { DeniedError, RefusedError } from "../../errors.ts";
@@ -10,6 +11,7 @@ import { canonical, type Json } from "../../json.ts";
 import { jumpSince } from "../../uptime.ts";
 import type { RunContext, RuntimeContext } from "../context.ts";
 import type { Approval } from "../function.ts";
+import { consequenceOf } from "../provenance.ts";
 import type { StepMemory } from "./step-memory.ts";
 import { probeOnce, retryStore } from "./waits.ts";
 
@@ -109,7 +111,11 @@ export async function decide(context: RunContext, step: string, question: Questi
     runtime.bus.publish(
       approvalRequested,
       { run: context.name.run, step, nonce, digest, ask: asked.ask, plan: plan as never, from, until: new Date(until).toISOString() },
-      { id: stableId("asked", context.name.run, step, nonce), source: sourceOfRun(runtime.site, context.name.run) },
+      {
+        id: stableId("asked", context.name.run, step, nonce),
+        source: sourceOfRun(runtime.site, context.name.run),
+        ...consequenceOf(runtime, journal.entries),
+      },
     ),
   );
   context.show({ status: "asking", reason: asked.ask, step, nextWake: until });
@@ -161,8 +167,8 @@ async function answer(context: RunContext, asked: Asked, { needless, outlastsEve
   // The store dates both the question and the answer, so no worker's clock decides whether an answer was in time.
   const inTime = (received: number) => request !== undefined && received <= request.received + withinMs + Math.max(0, jumpMs());
   // The person who ordered the run may refuse but not approve. An approval without a name does not count, because it may be theirs.
-  const mayDecide = ({ data, lsactor }: CloudEvent<Answer>) =>
-    !data.approve || except === undefined || (lsactor !== undefined && lsactor !== except);
+  const mayDecide = (event: CloudEvent<Answer>) =>
+    !event.data.approve || except === undefined || (orderedBy(event) !== undefined && orderedBy(event) !== except);
   for (;;) {
     const mine = (await answersTo(context, asked)).find(({ event, received }) => inTime(received) && mayDecide(event));
     if (mine) return decisionIn(mine.event, asked);

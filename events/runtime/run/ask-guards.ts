@@ -1,7 +1,7 @@
 import { DeniedError, explain, LightsoutError, RefusedError, UnsupportedError } from "../../errors.ts";
 import { interruptionOf, sinceBeginning, withValidApprovals } from "../../interruptions.ts";
 import type { Entry, Verdict } from "../../journal.ts";
-import { approvals, hasCut } from "../../journal-queries.ts";
+import { approvals, countRestarts, hasCut } from "../../journal-queries.ts";
 import { Approved } from "../approved.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
@@ -191,6 +191,7 @@ export function intentOf(context: RunContext, step: string, act: Pick<Act, "mach
     verb: act.verb,
     first: !entries.some((entry) => entry.is === "intent" || entry.is === "obliged"),
     hasCut: hasCut(entries),
+    restarts: countRestarts(entries),
     approved: approvedIn(withValidApprovals(entries), interruptionOf(entries) !== undefined),
     observed,
   };

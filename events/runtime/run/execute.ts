@@ -13,6 +13,7 @@ import { elapsedBetween } from "../../uptime.ts";
 import { portsOf, type RunContext } from "../context.ts";
 import { type End, RunEnd } from "../control.ts";
 import type { HandlerContext, Step } from "../function.ts";
+import { consequenceOf } from "../provenance.ts";
 import { noAnswer } from "./approve.ts";
 import { claimMachine } from "./claim.ts";
 import { withDiagnosis } from "./diagnosis.ts";
@@ -99,7 +100,8 @@ async function runSteps(context: RunContext, steps: Steps, needsMachine: boolean
 }
 
 const callHandler: Steps = async ({ runtime, spec, event, control }, step) => {
-  const summary = await spec.handler({ event, step, ports: portsOf(runtime, spec) } as unknown as HandlerContext);
+  // A copy, because the guards decide by the envelope.
+  const summary = await spec.handler({ event: { ...event }, step, ports: portsOf(runtime, spec) } as unknown as HandlerContext);
   return control.ended?.kind === "stopped" ? control.ended : { kind: "finish", status: "ok", reason: summary ?? "" };
 };
 
@@ -156,7 +158,11 @@ async function announceParked(context: RunContext): Promise<void> {
     runtime.bus.publish(
       runParked,
       { run: name.run, function: name.function, ...machine, step: parked.step, reason: parked.reason, undo: [...parked.undo] },
-      { id: stableId("parked", name.run, parked.id), source: sourceOfRun(runtime.site, name.run) },
+      {
+        id: stableId("parked", name.run, parked.id),
+        source: sourceOfRun(runtime.site, name.run),
+        ...consequenceOf(runtime, journal.entries),
+      },
     ),
   );
 }

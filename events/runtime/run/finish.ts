@@ -11,6 +11,7 @@ import { isBuiltinThat } from "../../shadowing.ts";
 import { encodeToken } from "../../store.ts";
 import { machineOf, type RunName, type RuntimeContext } from "../context.ts";
 import type { FunctionSpec } from "../function.ts";
+import { consequenceOf } from "../provenance.ts";
 import { cancelChildren } from "./endings.ts";
 import { needsQuarantine, quarantineCause } from "./marks.ts";
 import { notePower, settleOrder } from "./orders.ts";
@@ -47,7 +48,7 @@ export async function epilogue(
       status,
       ...(reason === undefined ? {} : { reason }),
     },
-    { id: stableId("finished", name.run), source: sourceOfRun(runtime.site, name.run) },
+    { id: stableId("finished", name.run), source: sourceOfRun(runtime.site, name.run), ...consequenceOf(runtime, entries) },
   );
 }
 
@@ -60,7 +61,7 @@ const heldBy = async ({ claims }: Pick<RuntimeContext, "claims">, { key, run }: 
  * its state. Idempotent. Every worker that releases the claim or passes it to another run must call this first.
  */
 export async function recordLeftovers(
-  runtime: Pick<RuntimeContext, "bus" | "ledger" | "site" | "specs">,
+  runtime: Pick<RuntimeContext, "bus" | "clock" | "ledger" | "site" | "specs">,
   name: RunName,
   machine: string,
   entries: readonly Entry[],
@@ -113,7 +114,7 @@ export async function recordLeftovers(
   await runtime.bus.publish(
     machineQuarantined,
     { machine, reason, run: name.run, undo: obligations.map((open) => open.undo) },
-    { id: stableId("quarantined", name.run), source: sourceOfRun(runtime.site, name.run) },
+    { id: stableId("quarantined", name.run), source: sourceOfRun(runtime.site, name.run), ...consequenceOf(runtime, entries) },
   );
 }
 

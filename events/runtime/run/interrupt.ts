@@ -126,7 +126,7 @@ export async function goOn(context: RunContext, step: Step): Promise<End> {
   const { control, event, journal, name, runtime, spec } = context;
   const { entries } = journal;
   const run: Interrupted = {
-    ...{ spec, event, step, machine: name.key, ports: runtime.ports as never },
+    ...{ spec, event: { ...event }, step, machine: name.key, ports: runtime.ports as never },
     acts: pastActs(entries).filter((act) => isPast(entries, act)),
     entries: sinceBeginning(entries.slice(0, entries.length - replayable(entries).length)),
     children: (which) => childrenOf(context, which),

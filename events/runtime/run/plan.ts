@@ -5,6 +5,7 @@ import { definitionOf, ownerOf } from "../../shadowing.ts";
 import { portsOf, type RuntimeContext } from "../context.ts";
 import type { Act, ActIntent, FunctionSpec, HandlerContext, Observation, Step } from "../function.ts";
 import { switchesOn } from "../permit.ts";
+import { eventFor } from "../provenance.ts";
 import { whomToAsk } from "./approve.ts";
 import { askGuards, previews } from "./ask-guards.ts";
 
@@ -43,7 +44,7 @@ export async function planEvent(runtime: RuntimeContext, incoming: Incoming): Pr
 
 async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incoming: Incoming): Promise<Plan> {
   const data = spec.on.schema.parse(incoming.data);
-  const event = {
+  const event = eventFor(spec, {
     specversion: "1.0",
     id: "plan",
     source: incoming.source,
@@ -53,8 +54,9 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
     lsversion: spec.on.version,
     ...ownerOf(runtime.bus.known, spec.on),
     ...(incoming.actor === undefined ? {} : { lsactor: incoming.actor }),
+    ...(incoming.isProgram && { lsauto: true }),
     data,
-  } as const;
+  });
   const steps: PlannedStep[] = [];
   const held: string[] = [];
   const signal = new AbortController().signal;

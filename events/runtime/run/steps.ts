@@ -1,3 +1,4 @@
+import { orderedBy } from "../../chain.ts";
 import { type EventDefinition, stableId } from "../../define-event.ts";
 import { milliseconds } from "../../duration.ts";
 import { DeniedError, explain, LightsoutError, RefusedError, TerminalError } from "../../errors.ts";
@@ -9,6 +10,7 @@ import { elapsedSince } from "../../uptime.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
 import type { Step } from "../function.ts";
+import { emittedBy } from "../provenance.ts";
 import { takeEffect } from "../take-effect.ts";
 import { actStep } from "./act.ts";
 import { approveStep } from "./approve.ts";
@@ -150,11 +152,9 @@ export function createStep(memory: StepMemory): Step {
         }
         const source = sourceOfRun(runtime.site, context.name.run);
         const id = stableId(context.name.run, name);
-        // An event that a run emits keeps the name of the person who ordered the run.
-        const { lsactor: actor } = context.event;
-        const about = { id, by: actor ?? source, emitted: true } as const;
+        const about = { id, by: orderedBy(context.event) ?? source, emitted: true } as const;
         await retryStore(context, () => takeEffect(runtime, event as EventDefinition, event.key(data), data, about));
-        await retryStore(context, () => runtime.bus.publish(event, data, { id, source, actor }));
+        await retryStore(context, () => runtime.bus.publish(event, data, { id, source, ...emittedBy(context) }));
         await memory.record(name, undefined);
       }),
   };

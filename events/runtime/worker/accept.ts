@@ -82,7 +82,15 @@ export async function accept(
   const data = asOf === undefined ? parsed.data : { asOf, ...(parsed.data as object) };
   await takeEffect(runtime, definition, key, data, { id, by: actor ?? source });
   const stored = await runtime.bus
-    .publish(definition, parsed.data, { id, source, actor, ingress, cause, time })
+    .publish(definition, parsed.data, {
+      id,
+      source,
+      actor,
+      ingress,
+      cause,
+      time,
+      ...(incoming.isProgram && { provenance: { lsauto: true } }),
+    })
     .catch(async (error: unknown) => {
       // The sender is told that the order failed, so it must not stay in the ledger. If this fails too, `sweepOrders` reverts it later.
       if (definition.intends) await revertUnstored(runtime, key, id).catch(() => undefined);

@@ -6,6 +6,7 @@ import { eventInSummary } from "../../runs.ts";
 import { isEventOf } from "../../shadowing.ts";
 import { encodeToken, type LogRecord, type Stop } from "../../store.ts";
 import type { FunctionSpec } from "../function.ts";
+import { eventFor } from "../provenance.ts";
 import type { WorkerParts } from "./takeover.ts";
 
 /**
@@ -75,7 +76,7 @@ async function begin(parts: WorkerParts, spec: FunctionSpec, item: StoredEvent):
   const revision = listedLater ? 0 : await list();
   const journal = createJournal({ store, clock, worker, run, subject, entries: [], last: 0, signal: halted });
   const of = { function: spec.id, revision: spec.revision ?? 0 };
-  const started = { is: "started", ...of, key, event: item.event as never, position: item.position } as const;
+  const started = { is: "started", ...of, key, event: eventFor(spec, item.event) as never, position: item.position } as const;
   const ours = await journal.append(started).then(
     () => true,
     (error: unknown) => {

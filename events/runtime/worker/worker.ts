@@ -97,7 +97,9 @@ const silent: RuntimeLog = { fact: () => undefined, note: () => undefined };
 
 /** How long uses of a budget are remembered: for the longest window, but at least a week, because the configuration may change. */
 const longestWindow = (functions: readonly FunctionSpec[]): number => {
-  const rates = functions.flatMap(({ limit = {} }) => Object.values(limit).flat());
+  const rates = functions.flatMap(({ budget, limit = {} }) =>
+    [...Object.values(limit), budget?.perMachine ?? [], budget?.fleet ?? []].flat(),
+  );
   return Math.max(7 * 86_400_000, ...rates.map((rate) => parseRate(rate).windowMs));
 };
 

@@ -1,0 +1,47 @@
+// How runs pass on who ordered them, and what caused them.
+import type { EventAbout } from "../bus.ts";
+import { extendChain, functionsIn, orderedBy } from "../chain.ts";
+import type { StoredCloudEvent } from "../define-event.ts";
+import { type Entry, runIdOf, runOfSource } from "../journal.ts";
+import { builtinEvents } from "../shadowing.ts";
+import { elapsedSince } from "../uptime.ts";
+import type { BaseContext, RunContext } from "./context.ts";
+import type { FunctionSpec } from "./function.ts";
+
+/** A run that has lasted this long resets the depth of its chain, so a periodic function never reaches the limit. */
+const slowRunMs = 60_000;
+
+/**
+ * The event as one function's run sees it. A function that a site has added carries out a person's order only if the event is the site's
+ * own, and only once in a chain. On a built-in event it is a hook: the person asked for something else.
+ */
+export function eventFor(spec: FunctionSpec, event: StoredCloudEvent): StoredCloudEvent {
+  const isRepeat = spec.own !== undefined && functionsIn(event).includes(spec.id);
+  const isUnordered = spec.own === "added" && (orderedBy(event) === undefined || builtinEvents.includes(spec.on));
+  if (!isRepeat && !isUnordered) return event;
+  const { lsapproved: _, ...rest } = event;
+  return { ...rest, lsauto: true };
+}
+
+/** What an event about a run, such as its end, inherits from the run with this journal. */
+export function consequenceOf(
+  { clock, site }: Pick<BaseContext, "clock" | "site">,
+  [started]: readonly Entry[],
+): Pick<EventAbout, "provenance"> {
+  if (started?.is !== "started") return {};
+  const { event, function: id } = started;
+  const lschain = extendChain(event, id, runIdOf(site, id, event.source, event.id));
+  const lsdepth = elapsedSince(started, clock) >= slowRunMs ? 1 : (event.lsdepth ?? 0) + 1;
+  return { provenance: { lschain, lsdepth } };
+}
+
+/** What an event inherits from the run that emits it. The actor stays, so the rule of a second person holds for all that follows. */
+export function emittedBy({ event, journal: { entries }, runtime, spec }: RunContext): Pick<EventAbout, "actor" | "provenance"> {
+  const { lsactor: actor, lsapproved, lsauto } = event;
+  const isApproval = (entry: Entry): boolean =>
+    entry.is === "decided" && entry.approved && runOfSource(runtime.site, entry.who) === undefined;
+  // Only the plans of built-in functions are known to list every machine.
+  const isApproved = lsauto && (lsapproved || (spec.own !== "added" && entries.some(isApproval)));
+  const { provenance } = consequenceOf(runtime, entries);
+  return { actor, provenance: { ...provenance, ...(lsauto && { lsauto }), ...(isApproved && { lsapproved: true }) } };
+}
