@@ -89,6 +89,7 @@ coldStart: { pools: [], stagger: 15s }            # the order of pools after a p
 drift: { schedule: "@daily", repair: [] }         # repair: [labels, taints] corrects these without asking
 serving: report                  # kubelet serving certificates: report, or approve what Talos confirms (rbac-approve.yaml)
 # autoscaler: { listen: 127.0.0.1:8086 }          # cluster-autoscaler decides about the pools with scale (docs/autoscaler.md)
+# nats: { servers: ["tls://nats.home.example:4222"], operatorEvents: true, feed: true }   # docs/nats.md
 # mqtt: { url: "mqtts://broker.home.example", user: lightsout, password: "${env:MQTT_PASSWORD}" }   # docs/home-assistant.md
 # bmcEvents: { listen: 10.0.10.2:7482, key: "${env:BMC_EVENTS_KEY}" }   # writes a subscription to each BMC (docs/bmc-events.md)
 # cni: { manifests: [./cilium.yaml] }             # for a new cluster; or { command: [./install-cni.sh] }

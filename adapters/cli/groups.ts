@@ -43,6 +43,7 @@ export const groups: Readonly<Record<string, Readonly<Record<string, () => Promi
     approve: async () => (await import("./commands/approve.ts")).approveCommand,
     cancel: async () => (await import("./commands/runs.ts")).cancelCommand,
     resume: async () => (await import("./commands/runs.ts")).resumeCommand,
+    events: async () => (await import("./commands/events.ts")).eventsCommand,
     emit: async () => (await import("./commands/emit.ts")).emitCommand,
     dead: async () => (await import("./commands/dead.ts")).deadCommand,
   },

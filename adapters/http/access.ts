@@ -1,9 +1,11 @@
 import type { Socket } from "node:net";
 import { type Clock, createMemoryStore } from "#events";
 import type { OperatorApi, Role } from "../operator/port.ts";
+import { askAnOperator, isProgramRoute } from "../operator/programs.ts";
 import { hasRole } from "../operator/submit.ts";
 import { type Caller, createAuthenticator, nobody, requireRole, type Token, unauthorized } from "./auth.ts";
 import { type Cookie, requireSameOrigin } from "./browser.ts";
+import { ProblemError } from "./problem.ts";
 import { createSessions, type Sessions } from "./sessions.ts";
 
 /** Who may use the API. */
@@ -18,11 +20,19 @@ export interface AccessOptions {
   readonly isFromHost?: (person: string, proof: string) => Promise<boolean>;
 }
 
+/** What decides who may use a route. */
+interface GuardedRoute {
+  readonly id?: string;
+  readonly method: string;
+  readonly path: string;
+  readonly needs: Role | "nobody";
+}
+
 /** Identifies callers. */
 export interface Access extends Required<Omit<AccessOptions, "tokens">> {
   /** Identifies by the token, else by the cookie, else as a user of this host. Throws unless the caller may use the route. */
-  admit(request: Request, route: { path: string; needs: Role | "nobody" }, cookie: Cookie, socket: Socket | undefined): Promise<Caller>;
-  /** Throws unless this is a valid token. */
+  admit(request: Request, route: GuardedRoute, cookie: Cookie, socket: Socket | undefined): Promise<Caller>;
+  /** Throws unless this is a person's valid token. */
   callerOfToken(token: string): Promise<Caller>;
 }
 
@@ -37,6 +47,12 @@ export function createAccess(options: AccessOptions, clock: Clock, operator: Pic
     operator.note({ by, what: "refused", detail, from: addressOf(socket) });
   const authenticate = createAuthenticator(tokens, clock.now, (name, socket) => refused(name, "the token has expired", socket));
 
+  function refuseProgram({ name }: Caller, action: string, socket?: Socket): never {
+    const detail = `A program's token may not ${action}`;
+    refused(name, detail, socket);
+    throw new ProblemError(403, "LO_HTTP_FORBIDDEN", detail, { hint: askAnOperator });
+  }
+
   async function bySession(secret: string, socket: Socket | undefined): Promise<Caller> {
     const who = await sessions.find(secret);
     if (who || tokens.length === 0) return who ?? authenticate(null, socket);
@@ -45,7 +61,8 @@ export function createAccess(options: AccessOptions, clock: Clock, operator: Pic
 
   return {
     ...{ sessions, url, isFromHost },
-    async admit(request, { needs, path }, { secret }, socket) {
+    async admit(request, route, { secret }, socket) {
+      const { needs, path } = route;
       // Finding the user of a connection is slow, and the page's next request on it needs the answer.
       if (path === "/" && tokens.length === 0) void authenticate(null, socket);
       // Public files are the same for everybody, and must not wait for a store that is down.
@@ -61,11 +78,14 @@ export function createAccess(options: AccessOptions, clock: Clock, operator: Pic
       if (!hasRole(who.role, needs))
         refused(who.name, `${request.method} ${new URL(request.url).pathname} needs the role ${needs}`, socket);
       requireRole(who, needs, `${request.method} ${path}`);
+      if (who.program && !isProgramRoute(route)) refuseProgram(who, `call ${request.method} ${path}`, socket);
       return who;
     },
     async callerOfToken(token) {
-      if (tokens.length > 0) return authenticate(`Bearer ${token}`);
-      throw unauthorized("No tokens are configured", "", { hint: "Log in with a link: lightsout login --browser" });
+      if (tokens.length === 0)
+        throw unauthorized("No tokens are configured", "", { hint: "Log in with a link: lightsout login --browser" });
+      const who = await authenticate(`Bearer ${token}`);
+      return who.program ? refuseProgram(who, "log a browser in") : who;
     },
   };
 }

@@ -10,6 +10,8 @@ import { tokenDigest } from "./token.ts";
 export interface Token {
   readonly name: string;
   readonly role: Role;
+  /** A program holds it: `adapters/operator/programs.ts` says what it may do. */
+  readonly program?: boolean | undefined;
   /** SHA-256 of the token's text, hexadecimal. */
   readonly sha256: string;
   /** Milliseconds since the epoch. The token is refused from then on. */
@@ -20,6 +22,8 @@ export interface Token {
 export interface Caller {
   readonly name: string;
   readonly role: Role;
+  /** The caller has a program's token. */
+  readonly program?: boolean | undefined;
   /** When the caller's token expires, in milliseconds since the epoch. */
   readonly expires?: number | undefined;
   /** Set for another user of this host, if no tokens are configured. */

@@ -72,8 +72,9 @@ const idOf = (digest: string) => digest.slice(0, 16);
 /** Creates the sessions of one configuration. The store gets no secret and no role. */
 export function createSessions({ clock, people, store: { kv, signer }, tokens }: SessionOptions): Sessions {
   const records = createRecords<StoredSession>(kv, "sessions");
+  const personal = tokens.filter(({ program }) => !program);
   const holders = [
-    ...tokens.map(({ sha256, ...who }) => ({ kind: "token", credential: tokenDigest(`${who.name} ${sha256}`), who })),
+    ...personal.map(({ sha256, ...who }) => ({ kind: "token", credential: tokenDigest(`${who.name} ${sha256}`), who })),
     ...Object.entries(people).map(([name, { role }]) => ({ kind: "person", credential: `person ${name}`, who: { name, role } })),
     ...(tokens.length === 0 ? [{ kind: "local", credential: "local", who: local }] : []),
   ];

@@ -1,3 +1,4 @@
+import { z } from "zod";
 import type { Clock, Entry, Stop } from "#events";
 import type { Caller } from "./auth.ts";
 import { ProblemError } from "./problem.ts";
@@ -25,6 +26,19 @@ interface AllStreams {
   forRequest(): Streams;
   /** Ends all streams, also those that a request under way is yet to open, because the server stops or has a new configuration. */
   end(): void;
+}
+
+const lastId = z.string().regex(/^\d{1,15}$/);
+
+/** The headers of a stream that can be resumed. */
+export const resumeHeaders = z.strictObject({ "Last-Event-ID": lastId.optional() });
+
+/** The position after which a reader resumes, if it names one. */
+export function lastEventId(headers: Headers): number | undefined {
+  const last = headers.get("last-event-id");
+  if (last === null) return undefined;
+  if (lastId.safeParse(last).success) return Number(last);
+  throw new ProblemError(400, "LO_HTTP_LAST_EVENT_ID", `Last-Event-ID is "${last}"`, { hint: "Send the id of the last event received" });
 }
 
 /** No further stream opens when so many are open. The limit for viewers is lower, so that operators can still connect. */

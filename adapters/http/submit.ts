@@ -1,6 +1,6 @@
 import { z } from "zod";
 import type { Accepted, Incoming } from "#events";
-import { addressed, submitEvent } from "../operator/submit.ts";
+import { planSubmission, submitEvent } from "../operator/submit.ts";
 import { requireRole } from "./auth.ts";
 import { headerId, idempotency, type Message } from "./cloudevent.ts";
 import type { ErrorGroup } from "./openapi/errors.ts";
@@ -22,6 +22,7 @@ function incoming(request: Sender, message: Message): Incoming & { readonly acto
     origin: "operator",
     source,
     actor: request.who.name,
+    ...(request.who.program && { isProgram: true }),
     ...(id === undefined ? {} : { id }),
     ...(time === undefined ? {} : { time }),
     ...(cause === undefined ? {} : { cause }),
@@ -55,6 +56,6 @@ export const accepted = ({ position: _, ...told }: Accepted, more: object = {}):
 /** Sends the event, or with `?plan=true` returns what would follow and does nothing. */
 export async function submitOrPlan(request: RouteRequest<{ readonly plan: boolean }>, message: Message): Promise<Response> {
   const { operator, query } = request;
-  if (query.plan) return json({ plan: await operator.plan(addressed(operator, incoming(request, message), message.isByName)) });
+  if (query.plan) return json({ plan: await planSubmission(operator, incoming(request, message), message.isByName) });
   return accepted(await submit(request, message));
 }

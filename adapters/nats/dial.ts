@@ -20,6 +20,10 @@ export interface NatsAddress {
    * How long a call waits for servers that do not answer, in milliseconds. Default 15 s, because electing a new leader takes up to 11 s.
    */
   readonly timeoutMs?: number;
+  /** The first connection is tried only once, because the caller retries. */
+  readonly failsFast?: boolean;
+  /** Without TLS, the connection then stays with the listed servers, and ignores those that their cluster announces. */
+  readonly carriesTokens?: boolean;
 }
 
 /** How long a call waits by default, in milliseconds. */
@@ -45,7 +49,7 @@ export async function dial(address: NatsAddress, name: string, where: string): P
     try {
       return await attempt(address, name, where, timeoutMs);
     } catch (error) {
-      if ((error as LightsoutError).code !== "LO_STORE_UNREACHABLE" || clock.mono() >= until) throw error;
+      if ((error as LightsoutError).code !== "LO_STORE_UNREACHABLE" || address.failsFast || clock.mono() >= until) throw error;
       await clock.sleep(PAUSE);
     }
   }
@@ -53,8 +57,7 @@ export async function dial(address: NatsAddress, name: string, where: string): P
 
 async function attempt(address: NatsAddress, name: string, where: string, timeoutMs: number): Promise<NatsConnection> {
   try {
-    return await connect({
-      servers: [address.servers].flat(),
+    return await connectVerified(address, {
       name,
       inboxPrefix: WORKERS_INBOX,
       timeout: Math.min(timeoutMs, 5_000),
@@ -67,7 +70,6 @@ async function attempt(address: NatsAddress, name: string, where: string, timeou
       // Keep trying after a failed login: the server may have been restarted with the wrong users, and may be corrected.
       ignoreAuthErrorAbort: true,
       ...credentials(address),
-      ...(address.tls ? { tls: certificates(address.tls) } : {}),
     });
   } catch (error) {
     if (error instanceof LightsoutError) throw error;
@@ -79,10 +81,37 @@ async function attempt(address: NatsAddress, name: string, where: string, timeou
       });
     }
     throw new LightsoutError("LO_STORE_UNREACHABLE", `${where} cannot be reached: ${why}`, {
-      hint: "Check the address, and that nats-server runs with JetStream on (nats-server -js)",
+      hint: "Check the address and the certificate, and that nats-server runs. A store needs JetStream on (nats-server -js)",
       cause: error,
     });
   }
+}
+
+/** Connects. TLS is required if the address asks for it, which the client ignores in `tls://`, and is used if the server offers it. */
+export async function connectVerified(address: NatsAddress, options: NodeConnectionOptions): Promise<NatsConnection> {
+  const servers = [address.servers].flat();
+  if (!address.tls && !servers.some((server) => /^tls:/i.test(server))) {
+    // The client starts TLS by itself if it is offered, but takes no options for it then. So connect again, with options.
+    try {
+      const nc = await connect({ ...options, servers, ignoreClusterUpdates: address.carriesTokens === true });
+      if (!nc.info?.tls_required && !nc.info?.tls_available) return nc;
+      await nc.close();
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "ERR_TLS_CERT_ALTNAME_INVALID") throw error;
+    }
+  }
+  // For an IP address the client gives TLS no name, so Node would check the certificate for localhost.
+  const tls = certificates(address.tls ?? {});
+  return connect({
+    ...options,
+    servers,
+    tls,
+    // Called before every attempt, also the first.
+    reconnectToServer([next]) {
+      Object.assign(tls, { host: next?.hostname });
+      return next ?? null;
+    },
+  });
 }
 
 function credentials({ auth }: NatsAddress): Pick<NodeConnectionOptions, "user" | "pass" | "token" | "authenticator"> {
@@ -104,7 +133,7 @@ export function secretOf(auth: NonNullable<NatsAddress["auth"]>): string {
 }
 
 /** The options of TLS. The client asks for them at each reconnection, so renewed files are used. Throws `FileError`. */
-export function certificates(files: NonNullable<NatsAddress["tls"]>): NonNullable<NodeConnectionOptions["tls"]> {
+function certificates(files: NonNullable<NatsAddress["tls"]>): NonNullable<NodeConnectionOptions["tls"]> {
   const options = {};
   for (const part of ["ca", "cert", "key"] as const) {
     const file = files[part];

@@ -1,33 +1,38 @@
 import type { Msg } from "@nats-io/transport-node";
-import { explain, LightsoutError } from "#events";
+import { explain } from "#events";
 import { type NatsAddress, WORKERS_INBOX } from "./dial.ts";
 import type { Envelope } from "./envelope.ts";
 import { parseEnvelope } from "./envelope.ts";
-import { openLink } from "./link.ts";
+import { type Link, openLink, withLink } from "./link.ts";
 import { checkSite, ingressSubject } from "./names.ts";
+import { type MessageToken, readToken } from "./token.ts";
 
 export type { Envelope } from "./envelope.ts";
 
 /** The result of an event: the runs that it started, or why it was refused. This is also the JSON response to a request. */
 export type IngressAnswer =
-  | { readonly accepted: true; readonly runs: readonly string[] }
+  | { readonly accepted: true; readonly runs: readonly string[]; readonly waits?: readonly string[] }
   | { readonly accepted: false; readonly why: string };
 
 export interface IngressOptions extends NatsAddress {
   readonly site: string;
   /** Checks an event and stores it durably before it resolves. If it rejects, the sender may send the event again. */
-  accept(type: string, key: string, body: Envelope["body"], origin?: Envelope["origin"]): Promise<IngressAnswer>;
-  /** Called for each refused event, for the dead letters: its subject, the reason, and the message as text (at most 1 KiB of it). */
+  accept(type: string, key: string, body: Envelope["body"], origin?: Envelope["origin"], authorization?: string): Promise<IngressAnswer>;
+  /** Called for each refused event, for the dead letters: its subject, the reason, and at most 1 KiB of its text, all without tokens. */
   reject(subject: string, why: string, body: string): void;
 }
 
 /** A subscription to events from other programs. */
 export interface Ingress {
+  /** Throws while it receives nothing. */
+  check(): void;
   /** Stops listening after all received messages were answered. */
   close(): Promise<void>;
 }
 
 const MAX_REFUSED_BYTES = 1024;
+/** A reason can quote the message, and the answer must not exceed the server's limit. */
+const MAX_REASON_LENGTH = 2048;
 
 /**
  * Whether a response may be sent to this subject. Workers may publish to subjects that senders may not. So a sender could otherwise make a
@@ -44,32 +49,23 @@ const isInbox = (reply: string): boolean => /^_(INBOX|R_\.|GR_\.)/.test(reply) &
  * worker listens, it fails at once with "no responders" and can be sent again. Events with the same CloudEvents source and id count once.
  */
 export async function openIngress(options: IngressOptions): Promise<Ingress> {
-  const { site, accept, reject } = options;
-  checkSite(site);
-  const link = await openLink(options, `lightsout-${site}-door`);
-  const prefix = ingressSubject(site);
+  checkSite(options.site);
+  return withLink(options, `lightsout-${options.site}-door`, (link) => subscribe(link, options));
+}
+
+const subjectsOf = (site: string): string[] => [ingressSubject(site), `${ingressSubject(site)}.>`];
+
+async function subscribe(link: Link, options: IngressOptions): Promise<Ingress> {
   const open = new Set<Promise<void>>();
-
-  async function answer(message: Msg): Promise<IngressAnswer> {
-    if (message.reply && !isInbox(message.reply)) return { accepted: false, why: `its reply subject ${message.reply} is not an inbox` };
-    const parsed = parseEnvelope(prefix, message);
-    if ("why" in parsed) return { accepted: false, why: parsed.why };
-    const { type, key, body, origin } = parsed.envelope;
-    return accept(type, key, body, origin);
-  }
-
-  async function take(message: Msg): Promise<void> {
-    let result: IngressAnswer;
+  const take = async (message: Msg): Promise<void> => {
+    const result = await answer(message, options);
     try {
-      result = await answer(message);
-      if (!result.accepted) reject(message.subject, result.why, new TextDecoder().decode(message.data.subarray(0, MAX_REFUSED_BYTES)));
-    } catch (error) {
-      result = { accepted: false, why: `not stored, send it again: ${explain(error)}` };
+      if (isInbox(message.reply ?? "")) message.respond(JSON.stringify(result));
+    } catch {
+      // The connection has closed. The sender gets a timeout.
     }
-    if (!link.nc.isClosed() && isInbox(message.reply ?? "")) message.respond(JSON.stringify(result));
-  }
-
-  const subscriptions = [prefix, `${prefix}.>`].map((subject) =>
+  };
+  const subscriptions = subjectsOf(options.site).map((subject) =>
     link.nc.subscribe(subject, {
       queue: "lightsout",
       callback(error, message) {
@@ -79,14 +75,60 @@ export async function openIngress(options: IngressOptions): Promise<Ingress> {
       },
     }),
   );
-  await link.nc.flush().catch((cause: unknown) => {
-    throw new LightsoutError("LO_STORE_UNREACHABLE", `${link.where}: cannot subscribe to the subjects for incoming events`, { cause });
-  });
+  await link.confirm();
   return {
+    check: link.check,
     async close() {
-      await Promise.all(subscriptions.map((subscription) => subscription.drain().catch(() => {})));
+      if (link.connected()) await Promise.all(subscriptions.map((subscription) => subscription.drain().catch(() => {})));
       await Promise.all(open);
       await link.close();
     },
   };
+}
+
+/** Accepts or refuses a message. Never rejects. */
+async function answer(message: Msg, options: IngressOptions): Promise<IngressAnswer> {
+  let token: MessageToken;
+  try {
+    token = readToken(message.headers);
+  } catch {
+    // Its token is unknown and cannot be hidden, so nothing of the message is kept.
+    const why = "the headers of the message are malformed";
+    options.reject(ingressSubject(options.site), why, "");
+    return { accepted: false, why };
+  }
+  const reasonOf = (text: string): string => token.hide(text).slice(0, MAX_REASON_LENGTH);
+  try {
+    const result = await pass(message, token, options);
+    if (result.accepted) return result;
+    const why = reasonOf(result.why);
+    // Hide first: a cut could leave most of a token.
+    const body = Buffer.from(token.hide(message.string())).toString("utf8", 0, MAX_REFUSED_BYTES);
+    options.reject(token.hide(message.subject), why, body);
+    return { accepted: false, why };
+  } catch (error) {
+    return { accepted: false, why: reasonOf(`not stored, send it again: ${explain(error)}`) };
+  }
+}
+
+async function pass(message: Msg, token: MessageToken, { accept, site }: IngressOptions): Promise<IngressAnswer> {
+  if (message.reply && !isInbox(message.reply)) return { accepted: false, why: `its reply subject ${message.reply} is not an inbox` };
+  const parsed = parseEnvelope(ingressSubject(site), message);
+  if ("why" in parsed) return { accepted: false, why: parsed.why };
+  const text = JSON.stringify(parsed.envelope);
+  if (token.hide(text) !== text) return { accepted: false, why: "the event contains a token. Send it only in the header Authorization" };
+  const { type, key, body, origin } = parsed.envelope;
+  return accept(type, key, body, origin, token.authorization);
+}
+
+/** Throws unless this login may receive events, and returns their subject. It joins no queue, so it takes no event from a worker. */
+export async function probeIngress(address: NatsAddress, site: string): Promise<string> {
+  const link = await openLink(address, "lightsout-doctor");
+  try {
+    for (const subject of subjectsOf(site)) link.nc.subscribe(subject, { callback: () => undefined });
+    await link.confirm();
+    return ingressSubject(site);
+  } finally {
+    await link.close();
+  }
 }

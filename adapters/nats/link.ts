@@ -1,7 +1,8 @@
+import { setImmediate } from "node:timers/promises";
 import type { JetStreamClient, JetStreamManager } from "@nats-io/jetstream";
 import { JetStreamApiError, jetstream } from "@nats-io/jetstream";
 import type { NatsConnection } from "@nats-io/transport-node";
-import { NoRespondersError } from "@nats-io/transport-node";
+import { NoRespondersError, PermissionViolationError } from "@nats-io/transport-node";
 import { type Clock, LightsoutError, messageOf, RefusedError, systemClock } from "#events";
 import type { NatsAddress } from "./dial.ts";
 import { DEFAULT_TIMEOUT, describeServers, dial } from "./dial.ts";
@@ -16,6 +17,10 @@ export interface Link {
   readonly where: string;
   readonly closing: AbortSignal;
   connected(): boolean;
+  /** Throws if the connection is down, or if the server has denied a subscription or a message on one of Lightsout's subjects. */
+  check(): void;
+  /** Waits until the server has processed everything that was sent, and then calls `check`. */
+  confirm(): Promise<void>;
   /** Calls `listener` after every reconnection, until the returned function is called. */
   onReconnect(listener: () => void): () => void;
   /**
@@ -42,10 +47,12 @@ export async function openLink(address: NatsAddress, name: string): Promise<Link
   const closing = new AbortController();
   const listeners = new Set<() => void>();
   let up = true;
+  let denied: Error | undefined;
   const waiting = new Set<(error: Error) => void>();
 
   void (async () => {
     for await (const status of nc.status()) {
+      if (status.type === "error" && isDenial(status.error)) denied ??= status.error;
       if (status.type === "disconnect") {
         up = false;
         // Otherwise the client would wait for the responses of a lost server until they time out.
@@ -104,6 +111,18 @@ export async function openLink(address: NatsAddress, name: string): Promise<Link
     }
   }
 
+  function check(): void {
+    if (denied) {
+      const hint = "Give Lightsout's NATS user the permissions in docs/nats.md";
+      throw new LightsoutError("LO_STORE_AUTH", `${where}: ${denied.message}`, { hint });
+    }
+    if (nc.isClosed()) throw new LightsoutError("LO_STORE_CLOSED", `The connection to ${where} is closed`);
+    if (!up) {
+      const hint = "Check that nats-server runs. `lightsout doctor` also checks the login and the certificate";
+      throw new LightsoutError("LO_STORE_UNREACHABLE", `The connection to ${where} was lost`, { hint });
+    }
+  }
+
   return {
     nc,
     js,
@@ -112,6 +131,14 @@ export async function openLink(address: NatsAddress, name: string): Promise<Link
     where,
     closing: closing.signal,
     connected: () => up,
+    check,
+    async confirm() {
+      check();
+      await unlessLost(nc.flush());
+      // A denial arrives before the answer to the flush, but its status is delivered later.
+      await setImmediate();
+      check();
+    },
     onReconnect(listener) {
       listeners.add(listener);
       return () => void listeners.delete(listener);
@@ -137,6 +164,13 @@ export async function withLink<T>(address: NatsAddress, name: string, build: (li
     throw error;
   }
 }
+
+/**
+ * Whether one of Lightsout's own subjects was denied. Senders choose the subjects of replies, so those do not count. Nor does the bare
+ * `lightsout.<site>.in`, which a site need not allow.
+ */
+const isDenial = (error: Error): boolean =>
+  error instanceof PermissionViolationError && /^lightsout\.[^.]+\.(in|out)\./.test(error.subject);
 
 function receivedByNobody(error: unknown): boolean {
   if (error instanceof NoRespondersError) return true;

@@ -1,5 +1,5 @@
 import type { Bucket, Stream, Subject } from "#events";
-import { LightsoutError } from "#events";
+import { encodeToken, LightsoutError } from "#events";
 
 const TOKENS = { events: "evt", journal: "jrn", dead: "dead", runs: "runs" } as const satisfies Record<Stream, string>;
 
@@ -24,3 +24,10 @@ export const plainSubject = (site: string, stream: Stream, subject: string): Sub
 
 /** The subject to which other programs publish events, and the prefix of those below it. */
 export const ingressSubject = (site: string): string => `lightsout.${site}.in`;
+
+/** A server closes the connection if a subject is too long. */
+const MAX_KEY_LENGTH = 768;
+
+/** The subject of an event on the public feed. */
+export const feedSubject = (site: string, type: string, key: string): string =>
+  `lightsout.${site}.out.${encodeToken(type)}.${encodeToken(key).slice(0, MAX_KEY_LENGTH)}`;

@@ -1,5 +1,5 @@
-import { connect, createInbox, type NatsConnection } from "@nats-io/transport-node";
-import { certificates, type NatsAddress, WORKERS_INBOX } from "./dial.ts";
+import { createInbox, type NatsConnection } from "@nats-io/transport-node";
+import { connectVerified, type NatsAddress, WORKERS_INBOX } from "./dial.ts";
 import type { Link } from "./link.ts";
 
 /** The rights that the server gives to clients in the account of a store. */
@@ -13,13 +13,12 @@ export interface NatsRights {
 /** Finds out the rights by sending test messages that nobody else receives. Servers before 2.10 do not report a client's permissions. */
 export async function probeRights({ nc }: Pick<Link, "nc">, { tls }: NatsAddress): Promise<NatsRights> {
   const everything = await arrives(nc, nc, createInbox("lightsout-doctor"));
-  const anonymous = await connect({
-    // Use the same server, because a cluster takes a moment to pass a message from one server to another.
-    servers: nc.getServer(),
+  // Use the same server, because a cluster takes a moment to pass a message from one server to another.
+  const address = { servers: nc.getServer(), ...(tls && { tls: tls.ca ? { ca: tls.ca } : {} }) };
+  const anonymous = await connectVerified(address, {
     name: "lightsout-doctor, without a login",
     timeout: 5000,
     reconnect: false,
-    ...(tls && { tls: certificates(tls.ca ? { ca: tls.ca } : {}) }),
   }).catch(() => undefined);
   if (!anonymous) return { everything, anybody: false };
   try {

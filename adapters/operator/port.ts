@@ -2,6 +2,7 @@ import type { Accepted, AttentionEntry, Entry, EventDefinition, Incoming, RunSum
 import type { AuditFilter, AuditPage, Note } from "./audit.ts";
 import type { CapacityView, SleepShadow, WhyPod } from "./capacity.ts";
 import type { ConsoleApi } from "./console.ts";
+import type { EventFeed } from "./feed.ts";
 import type { Figures, Summary } from "./figures.ts";
 import type { GpuFilter, GpuList } from "./gpus.ts";
 import type { InventoryEntry, MachineFilter, MachineList, Outage, Way, Why } from "./machines.ts";
@@ -14,6 +15,7 @@ export type * from "./audit.ts";
 export type * from "./capacity.ts";
 export type * from "./console.ts";
 export * from "./diagnosis.ts";
+export type * from "./feed.ts";
 export type * from "./figures.ts";
 export type * from "./gpus.ts";
 export type * from "./hardware.ts";
@@ -110,6 +112,8 @@ export interface OperatorApi extends ConsoleApi {
   readonly netboot: NetbootApi;
   /** Who may use the API, and when each token was last used. */
   tokens(): Promise<readonly TokenRow[]>;
+  /** The public event feed. */
+  readonly feed?: EventFeed;
   /** Who did what, and what Lightsout did by itself. */
   audit(filter: AuditFilter): Promise<AuditPage>;
   /** Adds to the audit log. Neither waits nor throws. */
@@ -135,6 +139,8 @@ export type Role = "viewer" | "operator" | "admin";
 export interface TokenRow {
   readonly name: string;
   readonly role: Role;
+  /** The token is a program's. */
+  readonly program?: true;
   /** ISO 8601. */
   readonly expires?: string;
   /** `at` is ISO 8601. It can be some minutes late if the token was used at another worker. */

@@ -19,6 +19,7 @@ import {
   whyNotAt,
 } from "#events";
 import type { CheckedEvent, OperatorApi, Question, Role } from "./port.ts";
+import { checkProgramEvent } from "./programs.ts";
 
 const rank: Readonly<Record<Role, number>> = { viewer: 0, operator: 1, admin: 2 };
 
@@ -29,7 +30,7 @@ export const maxAttestationMs = 24 * 3_600_000;
 export const hasRole = (role: Role, needed: Role): boolean => rank[role] >= rank[needed];
 
 /**
- * Checks an event that a person sends, and passes it to the runtime. Every interface must send events through this function, so that roles
+ * Checks an event that a person or a program sends, and passes it to the runtime. Every interface must send events through this function, so that roles
  * and the conditions of decisions are the same on all of them.
  *
  * @param requireRole throws unless the sender has this role or a higher one; `what` names the action for the error
@@ -47,8 +48,11 @@ export async function submitEvent(
   try {
     requireRole(what === undefined ? "operator" : "admin", what ?? "Sending an event");
     isAllowed = true;
+    if (event.isProgram) await checkProgramEvent(operator, event, isBuiltin);
     if (isBuiltin) await conditions.get(event.type)?.(operator, event.data, event.actor);
-    return await operator.accept(addressed(operator, event, isByName) as CheckedEvent);
+    // Source and id name a run. A program must not take the name of one that Lightsout or a person will start.
+    const source = event.isProgram ? `program/${encodeURIComponent(event.actor)}/${event.source}` : event.source;
+    return await operator.accept(addressed(operator, { ...event, source }, isByName) as CheckedEvent);
   } catch (error) {
     if (!isAllowed || (error instanceof LightsoutError && ["LO_APPROVAL_OWN", "LO_EVENT_FORBIDDEN"].includes(error.code)))
       operator.note({ by: event.actor, ingress: event.ingress, what: "refused", detail: `${event.type}: ${explain(error)}` });
@@ -56,10 +60,16 @@ export async function submitEvent(
   }
 }
 
+/** What would follow an event. A program gets the refusal that `submitEvent` would give it. */
+export async function planSubmission(operator: OperatorApi, event: Incoming, isByName = false): ReturnType<OperatorApi["plan"]> {
+  if (event.isProgram) await checkProgramEvent(operator, event, !isByName || !isShadowed(operator, event.type));
+  return operator.plan(addressed(operator, event, isByName));
+}
+
 const isShadowed = ({ events }: OperatorApi, type: string): boolean => events.some((one) => one.type === type && shadowsBuiltin(one));
 
 /** Says that the built-in event is meant, where the name alone would mean the site's own. */
-export const addressed = (operator: OperatorApi, event: Incoming, isByName = false): Incoming =>
+const addressed = (operator: OperatorApi, event: Incoming, isByName = false): Incoming =>
   !isByName && isShadowed(operator, event.type) ? { ...event, lsowner: "lightsout" } : event;
 
 /** A check before an event is sent. It refuses what the runtime would accept, but is not allowed or would have no effect. */

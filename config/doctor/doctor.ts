@@ -22,6 +22,7 @@ import { checkEtcd } from "./etcd.ts";
 import { checkMains } from "./mains.ts";
 import { checkMqtt } from "./mqtt.ts";
 import type { StoreSeen } from "./nats.ts";
+import { checkNatsTriggers } from "./nats-triggers.ts";
 import { checkNetboot } from "./netboot.ts";
 import { checkNode } from "./node.ts";
 import { checkOpenRuns } from "./open-runs.ts";
@@ -111,6 +112,7 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
       ...of("etcd", await checkEtcd(config, inventory, cluster, withinMs)),
       ...of("ups", await findings("reading", withinMs, (signal) => checkUps(config, signal))),
       ...of("people", await checkNotifications(config, withinMs, runs && (await readMayAct(running, env.LIGHTSOUT_TOKEN)))),
+      ...of("nats", await findings("server", withinMs, () => checkNatsTriggers(config))),
       ...of("mqtt", await findings("broker", withinMs, (signal) => checkMqtt(config, signal))),
       ...of("BMC events", await findings("receiver", withinMs, () => checkReceiver(config, runs, now()))),
       ...of("netboot", netboot),

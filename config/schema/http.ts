@@ -43,6 +43,7 @@ const expires = value(
 const token = section({
   name: text("who or what uses the token").describe("Who or what uses the token."),
   role: choice(["viewer", "operator", "admin"]).describe("viewer reads; operator also runs, holds and approves; admin also changes trust."),
+  program: flag.optional().describe("A program holds it: its restarts count against the budgets, and it cannot approve or override."),
   sha256: sha256.describe("SHA-256 of the token, 64 hexadecimal digits."),
   expires: expires
     .optional()

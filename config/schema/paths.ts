@@ -43,6 +43,7 @@ export function withPaths(config: Config, { given, kept }: { given: Absolute; ke
       talos: config.talos && withFile(config.talos, "talosconfig", given),
       alertmanager: config.alertmanager && { ...config.alertmanager, tls: withFile(config.alertmanager.tls, "ca", given) },
       autoscaler: config.autoscaler && withTlsFiles(config.autoscaler, given),
+      nats: config.nats && withTlsFiles(config.nats, given),
       mqtt: config.mqtt && withTlsFiles(config.mqtt, given),
       bmcEvents: config.bmcEvents && withTlsFiles(config.bmcEvents, given),
       etcd: config.etcd && { ...config.etcd, ca: given(config.etcd.ca), cert: given(config.etcd.cert), key: given(config.etcd.key) },
@@ -143,7 +144,7 @@ export function namedFiles(config: Config): readonly NamedFile[] {
     for (const [key, path] of Object.entries(store.tls ?? {}))
       add(["store", "nats", "tls", key], path, `store.tls.${key}`, { secret: key === "key", needed: "start" });
   add(["alertmanager", "tls", "ca"], config.alertmanager?.tls.ca, "the certificate authority of Alertmanager", { needed: "start" });
-  for (const part of ["autoscaler", "mqtt", "bmcEvents"] as const)
+  for (const part of ["autoscaler", "mqtt", "nats", "bmcEvents"] as const)
     for (const [key, path] of Object.entries(config[part]?.tls ?? {}))
       add([part, "tls", key], path, `${part}.tls.${key}`, { secret: key === "key", needed: "start" });
   add(["netboot", "programs"], netboot?.programs, "the folder of boot programs", tree);

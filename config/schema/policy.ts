@@ -101,10 +101,10 @@ export const unknownPools = (pools: readonly string[], known: ReadonlySet<string
 /** The kinds of approval that need a second person although fewer than two may approve. A token and a person of one name count once. */
 export function impossibleApprovals(
   approvals: Approvals,
-  tokens: readonly { readonly name: string; readonly role: Role }[],
+  tokens: readonly { readonly name: string; readonly role: Role; readonly program?: boolean | undefined }[],
   people: Readonly<Record<string, { readonly role: Role }>>,
 ): readonly ApprovalKind[] {
-  const all = [...tokens, ...Object.entries(people).map(([name, { role }]) => ({ name, role }))];
+  const all = [...tokens.filter(({ program }) => !program), ...Object.entries(people).map(([name, { role }]) => ({ name, role }))];
   const deciders = new Set(all.flatMap(({ name, role }) => (role === "viewer" ? [] : name))).size;
   return (["wipes", "fleet"] as const).filter((kind) => approvals[kind] === "somebody-else" && deciders < 2);
 }

@@ -15,6 +15,7 @@ import { type KeepConfig, keep } from "./keep.ts";
 import { machineDefaults, pool, pools, trust, writtenMachine } from "./machine.ts";
 import { type MachineConfig, mergeMachine, usualPatience } from "./merge.ts";
 import { type MqttConfig, mqtt } from "./mqtt.ts";
+import { checkNatsBlock, type NatsConfig, nats } from "./nats.ts";
 import { type NetbootConfig, netboot } from "./netboot.ts";
 import { type NightwatchConfig, nightwatch } from "./nightwatch.ts";
 import { checkPeople, type NotifyConfig, notify, type PeopleConfig, people } from "./people.ts";
@@ -83,6 +84,7 @@ export const writtenConfig = section({
   netboot: netboot.optional().describe("The boot server."),
   autoscaler: autoscaler.optional().describe("Lets cluster-autoscaler decide about the pools with scale."),
   alertmanager: alertmanager.optional().describe("Alerts of Alertmanager or Grafana that become events, and silences for planned acts."),
+  nats: nats.optional().describe("The NATS server on which other programs send events and read the event feed."),
   webhooks: webhooks.optional().describe("Programs that may send signed events, by name."),
   snapshots: snapshots.optional().describe("Snapshots of etcd."),
   ups: ups.optional().describe("What is shut down while a UPS is on battery, by the name of the UPS in NUT."),
@@ -132,6 +134,7 @@ export interface Config extends Policies, TriggersConfig {
   readonly netboot?: NetbootConfig;
   readonly snapshots?: SnapshotsConfig;
   readonly ups?: UpsConfig | undefined;
+  readonly nats?: NatsConfig | undefined;
   readonly mqtt?: MqttConfig | undefined;
   readonly bmcEvents?: BmcEventsConfig | undefined;
   readonly nvsentinel?: z.output<typeof nvsentinel> | undefined;
@@ -201,6 +204,7 @@ export const configSchema = ({ elsewhere, inherited, onMerged }: Merging) =>
         near ? `Did you mean ${near}?` : "Remove it, or write it as the pool of a machine",
       );
     }
+    checkNatsBlock(rest, report);
     checkPeople(rest.people, rest.notify, report);
     if (rest.ups) checkUpsNames(rest.ups, machines, (name) => used.has(name) || elsewhere || machines.length === 0, report);
     for (const [name, { scale }] of Object.entries(shared)) {

@@ -25,7 +25,8 @@ const auth = section({
   nkey: secret.optional().describe("Reference to the seed of an nkey."),
 });
 
-const serverList = like(new RegExp(`^${url}(\\s*,\\s*${url})*$`), "nats://10.0.10.5:4222");
+/** The JSON Schema of URLs with commas. */
+export const serverList = like(new RegExp(`^${url}(\\s*,\\s*${url})*$`), "nats://10.0.10.5:4222");
 
 const nats = section({
   servers: z
@@ -57,6 +58,14 @@ const nats = section({
     .optional()
     .describe("TLS to the servers."),
 });
+
+const connection = nats.pick({ servers: true, auth: true, tls: true });
+
+/** The keys of any connection to NATS. */
+export const connectionKeys = connection.shape;
+
+/** Where NATS servers are, and how to log in. */
+export type NatsConnection = Pick<NatsStoreConfig, "servers" | "auth" | "tls">;
 
 /** How to log in to NATS. */
 export type NatsAuth =
@@ -105,21 +114,26 @@ export const store = z
     };
     if (!written.nats) return { kind: "embedded", path: written.embedded?.path ?? "./lightsout.db" };
     if (written.embedded) return refuse("Two stores are given", "Remove embedded or nats");
-    const { servers, replicas, auth: login, eventKeys, tls } = written.nats;
-    const found = login && natsAuth(login);
-    if (typeof found === "string") return refuse(found, "Give token, or user and password, or credentials, or nkey", ["nats", "auth"]);
-    if (tls && (tls.cert === undefined) !== (tls.key === undefined)) {
-      return refuse("A certificate and its key belong together", "Give both cert and key, or neither", ["nats", "tls"]);
-    }
+    const { servers, replicas, eventKeys } = written.nats;
     return {
       kind: "nats",
-      servers,
+      ...readConnection(written.nats, (message, fix, key) => refuse(message, fix, ["nats", key])),
       replicas: replicas ?? (servers.length >= 3 ? 3 : 1),
-      ...(found && { auth: found }),
       ...(eventKeys && { eventKeys }),
-      ...(tls && { tls: present(tls) }),
     };
   });
+
+/** Checks that the keys of a connection fit together. */
+export function readConnection(
+  { auth: login, servers, tls }: z.output<typeof connection>,
+  refuse: (message: string, fix: string, key: string) => never,
+): NatsConnection {
+  const found = login && natsAuth(login);
+  if (typeof found === "string") return refuse(found, "Give token, or user and password, or credentials, or nkey", "auth");
+  if (tls && (tls.cert === undefined) !== (tls.key === undefined))
+    return refuse("A certificate and its key belong together", "Give both cert and key, or neither", "tls");
+  return { servers, ...(found && { auth: found }), ...(tls && { tls: present(tls) }) };
+}
 
 function spelledOut(input: unknown): unknown {
   if (typeof input !== "string") return input;

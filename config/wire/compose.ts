@@ -35,8 +35,9 @@ import { openDashboard } from "./dashboard.ts";
 import { createDeclared } from "./declared.ts";
 import { loadFunctions, withBudgets } from "./functions.ts";
 import { isFromHost } from "./host-proof.ts";
-import { ingressName, openNatsIngress } from "./ingress.ts";
+import { ingressName } from "./ingress.ts";
 import { declarationsOf, machinesOf, patienceOf } from "./machines.ts";
+import { natsControllers } from "./nats.ts";
 import { openNetboot } from "./netboot.ts";
 import { serveNightwatch } from "./nightwatch.ts";
 import { addressesOf, createOs, openEtcd, openTalos } from "./os.ts";
@@ -188,7 +189,7 @@ async function openInterfaces(config: Config, parts: Parts, { opened, started }:
   const pages = openDashboard(config, { worker, ports, operator, started, clusterHealth: cluster.health });
   const backup = () => dumpStore(store.reader, { site: config.site, isIdle: false });
   const app = createApp(operator, { pages, ...access, log, triggers, backup, onUse: tokenUses.note });
-  return { operator, chats, sessions, app };
+  return { operator, chats, sessions, tokenUses, app };
 }
 
 /** Serves the API, nightwatch's API and the boot server, and returns where they are reached. */
@@ -224,7 +225,6 @@ async function startWork(config: Config, parts: Parts & Interfaces, { started }:
   await worker.start();
   started(() => worker.stop());
 
-  if (config.store.kind === "nats") started(await openNatsIngress(config.store, config.site, worker, log));
   const notifies = chats.length > 0 || config.notify.heartbeat !== undefined;
   const notifier = notifies ? (await import("./notifier.ts")).tellPeople(config, { runtime, operator, chats, inventory }) : undefined;
   const alerts = watchAlerts(config, { worker, inventory, readinessOf: cluster.readinessOf }, started);
@@ -234,6 +234,7 @@ async function startWork(config: Config, parts: Parts & Interfaces, { started }:
     watchesCluster: cluster.configured,
     watchesTalos: !ports.talos.absent,
     notifier,
+    nats: await natsControllers(config, parts),
     sources: { alerts },
   });
   if (config.autoscaler) {

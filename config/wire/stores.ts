@@ -13,7 +13,7 @@ import {
 } from "#events";
 import { type KeepConfig, keptMs } from "../schema/keep.ts";
 import type { Config, StoreConfig } from "../schema/schema.ts";
-import type { NatsAuth } from "../schema/store.ts";
+import type { NatsAuth, NatsStoreConfig } from "../schema/store.ts";
 
 /** Only a site that uses NATS loads its client. */
 const loadNats = () => import("#adapters/nats/mod.ts");
@@ -61,7 +61,7 @@ export async function openStore(
 }
 
 /** The address, login and signing keys for the configured NATS servers. */
-export function natsAddress({ servers, auth, eventKeys, tls }: Extract<StoreConfig, { kind: "nats" }>) {
+export function natsAddress({ servers, auth, eventKeys, tls }: Omit<NatsStoreConfig, "kind" | "replicas">) {
   return {
     servers,
     ...(auth && { auth: login(auth) }),

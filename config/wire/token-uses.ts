@@ -51,8 +51,14 @@ export function createTokenUses(store: EventStore, clock: Clock, log: Pick<Runti
 /** The configured tokens without their digests. */
 export const tokenRows = (tokens: Config["http"]["tokens"], uses: Pick<TokenUses, "last">): Promise<TokenRow[]> =>
   Promise.all(
-    tokens.map(async ({ expires, name, role }) => {
+    tokens.map(async ({ expires, name, program, role }) => {
       const lastUse = await uses.last(name);
-      return { name, role, ...(expires !== undefined && { expires: new Date(expires).toISOString() }), ...(lastUse && { lastUse }) };
+      return {
+        name,
+        role,
+        ...(program && { program }),
+        ...(expires !== undefined && { expires: new Date(expires).toISOString() }),
+        ...(lastUse && { lastUse }),
+      };
     }),
   );

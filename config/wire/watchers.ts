@@ -50,6 +50,7 @@ import { scalingController } from "#functions/scaling/controller.ts";
 import type { Config } from "../schema/schema.ts";
 import { differentMachines, expiringLogins, missingSnapshots, type RefusedConfig, refusedConfiguration } from "./attention.ts";
 import { attestationsController } from "./attested.ts";
+import type { NatsControllers } from "./nats.ts";
 import { stormLimits } from "./policy.ts";
 import { schedulesController, schedulesOf } from "./schedules.ts";
 
@@ -69,6 +70,7 @@ interface WatcherOptions {
   readonly sources?: Readonly<Record<string, ProblemSource>>;
   /** Absent if nobody is notified. */
   readonly notifier?: Controller | undefined;
+  readonly nats?: NatsControllers;
   /** Lets a test change a controller, or leave it out. */
   readonly adapt?: (controller: Controller) => Controller | undefined;
   readonly started: (stop: Stop) => void;
@@ -107,6 +109,7 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
   return [
     { controller: storeController(runtime, hostname()), outlivesWorker: true },
     { controller: ports.cluster.clockOffset && clockController(runtime, ports.cluster, hostname()), outlivesWorker: true },
+    { controller: options.nats?.feed, outlivesWorker: true },
     { controller: expiryController(runtime) },
     { controller: notifier, source: "notify", outlivesWorker: true },
     { controller: removedMachinesController(runtime, ports) },
@@ -137,6 +140,7 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
     { controller: ups?.upsController(worker, ports, intervalsMs?.ups), outlivesWorker: true },
     { controller: ups?.upsStorageController(runtime, ports), outlivesWorker: true },
     { controller: schedules.length > 0 && schedulesController({ schedules, timezone: config.timezone, site, accept, clock }) },
+    { controller: options.nats?.triggers },
   ];
 }
 

@@ -24,7 +24,12 @@ nsc add user --account LIGHTSOUT --name door \
   --allow-pub 'lightsout.*.in,lightsout.*.in.>' \
   --allow-sub '_INBOX.door.>'
 
-for user in worker door; do
+# A program that reads the event feed.
+nsc add user --account LIGHTSOUT --name subscriber \
+  --deny-pub '>' \
+  --allow-sub 'lightsout.*.out.>'
+
+for user in worker door subscriber; do
   nsc generate creds --account LIGHTSOUT --name "$user" --output-file "$user.creds"
 done
 nsc generate config --mem-resolver --config-file lightsout.conf

@@ -30,6 +30,7 @@ import { createNotes, readAudit } from "./audit.ts";
 import { explainPod, shadowOfSleep, viewCapacity } from "./capacity.ts";
 import { type ConsoleOf, createConsoles } from "./console.ts";
 import { createDeadLetters } from "./dead-letters.ts";
+import { createEventFeed } from "./feed.ts";
 import { createFigures } from "./figures.ts";
 import type { FleetSources } from "./fleet-view.ts";
 import { viewFleet } from "./fleet-view.ts";
@@ -142,6 +143,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     vendorReports: (machine, now) => readReports(machine, now, ports),
     holds: () => runtime.settings.holds(runtime.clock.now()),
     tokens: options.tokens,
+    feed: createEventFeed(runtime),
     audit: (filter) => readAudit(runtime, filter),
     note,
     ...createConsoles(runtime, { ...ports, consoleOf: options.consoleOf }, { frozen, note }),

@@ -1,13 +1,18 @@
+import { connect } from "@nats-io/transport-node";
 import { z } from "zod";
+import { feedController } from "#adapters/nats/mod.ts";
 import { createIpmiPower } from "#adapters/power/ipmi/power.ts";
 import { createIpmiTransport, type IpmiTransport } from "#adapters/power/ipmi/transport.ts";
 import type { Powers } from "#adapters/power/port.ts";
 import { earlyLogin } from "#config/wire/powers.ts";
-import { createWorker, defineEvent, type EventStore, systemClock } from "#events";
+import { createWorker, defineEvent, type EventStore, type RuntimeContext, runController, type Stop, systemClock } from "#events";
 import { defineFunction } from "#functions/define.ts";
 import { powerOn } from "#functions/fragments/power.ts";
+import { createEventFeed } from "#functions/operator/feed.ts";
 import { createHost } from "#test/lab/host.ts";
 import { createIpmiBmc } from "#test/lab/ipmi-bmc.ts";
+import { startNatsServer } from "#test/peers/nats-server.ts";
+import { peer } from "#test/peers/peer.ts";
 import { onEachStore } from "./stores.ts";
 
 const poked = defineEvent("bench-poked", {
@@ -73,6 +78,7 @@ async function runLatency(store: EventStore): Promise<{ packet: number[]; end: n
     log: { fact: ({ key }, fact) => (fact.is === "finished" ? ends.arrived(key) : undefined), note: () => undefined },
   });
   await worker.start();
+  const stopFeed = await startFeed(worker.runtime);
   const [packet, end]: [number[], number[]] = [[], []];
   for (const machine of machines) {
     const waits = [packets.wait(machine), ends.wait(machine)] as const;
@@ -82,9 +88,36 @@ async function runLatency(store: EventStore): Promise<{ packet: number[]; end: n
     end.push((await waits[1]) - started);
     await worker.idle();
   }
+  await stopFeed();
   await worker.stop();
   await rack.close();
   return { packet: packet.slice(warmUp), end: end.slice(warmUp) };
+}
+
+/** Turns the feed on, with a follower as for HTTP and a subscriber on NATS. Stopping fails unless each has seen the end of every run. */
+async function startFeed(runtime: RuntimeContext): Promise<Stop> {
+  const feed = createEventFeed(runtime);
+  const followed = new Set<string>();
+  const readers = [followed];
+  const stops = [await feed.follow({ type: "run-finished" }, 0, ({ subject }) => followed.add(subject))];
+  const program = peer("nats-server");
+  if (program) {
+    const server = await startNatsServer(program);
+    const nc = await connect({ servers: server.url });
+    const received = new Set<string>();
+    readers.push(received);
+    nc.subscribe("lightsout.bench.out.run-finished.*", { callback: (_, { subject }) => void received.add(subject) });
+    await nc.flush();
+    const publisher = runController(runtime, feedController(runtime, feed, { servers: server.url }));
+    await publisher.started;
+    stops.push(publisher, () => nc.close(), server.close);
+  }
+  const isComplete = () => readers.every(({ size }) => size === count);
+  return async () => {
+    for (let tries = 0; tries < 100 && !isComplete(); tries += 1) await systemClock.sleep(100);
+    for (const stop of stops) await stop();
+    if (!isComplete()) throw new Error(`the feed delivered ${readers.map(({ size }) => size).join(" and ")} of ${count} results`);
+  };
 }
 
 /** Simulated BMCs of machines that are on, and a client that reports every packet. */

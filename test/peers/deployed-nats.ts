@@ -16,18 +16,22 @@ export interface Users {
   readonly config: (dataFolder: string) => string;
   readonly worker: Auth;
   readonly door: Auth;
+  readonly subscriber: Auth;
 }
 
 /** The configuration file, with a key for each user. */
 export function fromFile() {
   const [worker, door] = [nkeys.createUser(), nkeys.createUser()];
+  const subscriber = nkeys.createUser();
   const filled = readFileSync(join(deploy, "nats-server.conf"), "utf8")
     .replace("PUBLIC_KEY_OF_THE_WORKERS", worker.getPublicKey())
-    .replace("PUBLIC_KEY_OF_A_DOOR", door.getPublicKey());
+    .replace("PUBLIC_KEY_OF_A_DOOR", door.getPublicKey())
+    .replace("PUBLIC_KEY_OF_A_SUBSCRIBER", subscriber.getPublicKey());
   return {
     config: (folder: string) => filled.replace("/var/lib/nats", folder),
     worker: { nkeySeed: text(worker.getSeed()) },
     door: { nkeySeed: text(door.getSeed()) },
+    subscriber: { nkeySeed: text(subscriber.getSeed()) },
   };
 }
 
@@ -43,6 +47,7 @@ export function fromNsc(nsc: string): Users {
       config: (folder) => `jetstream { store_dir: "${folder}" }\n${trusted}`,
       worker: { creds: written("worker.creds") },
       door: { creds: written("door.creds") },
+      subscriber: { creds: written("subscriber.creds") },
     };
   } finally {
     rmSync(folder, { recursive: true });

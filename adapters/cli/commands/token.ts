@@ -10,9 +10,11 @@ export function tokenCommand(program: Command, shell: Shell): void {
   token
     .command("create", { isDefault: true })
     .description("create a token for the API; it is shown once and is not stored")
+    .option("--program", "for a program: its restarts count against the budgets, and it cannot approve or override")
     .action(
-      shell.action(async () => {
+      shell.action(async (options: { readonly program?: boolean }) => {
         const made = createToken();
+        const holder = options.program ? "name: my-program, role: operator, program: true" : "name: me, role: operator";
         shell.show(made, () => [
           ...asIs(`token   ${made.token}`),
           withHashes(`sha256  ${made.sha256}`),
@@ -20,8 +22,10 @@ export function tokenCommand(program: Command, shell: Shell): void {
           "Keep the token: it is not shown again. In lightsout.yaml:",
           "  http:",
           "    tokens:",
-          ...asIs(`      - { name: me, role: operator, sha256: ${made.sha256} }   # or viewer, admin; expires: 2027-06-30`),
-          "Then log in from your computer: lightsout login <url>",
+          ...asIs(`      - { ${holder}, sha256: ${made.sha256} }   # or viewer, admin; expires: 2027-06-30`),
+          options.program
+            ? "The program sends it in the header Authorization: Bearer <token>"
+            : "Then log in from your computer: lightsout login <url>",
         ]);
         return "ok";
       }),
@@ -37,7 +41,7 @@ export function tokenCommand(program: Command, shell: Shell): void {
             ? [
                 "There are no tokens: on the server's host, root and the user that runs Lightsout may do everything, and other users may read",
               ]
-            : table(["NAME", "ROLE", "EXPIRES", "LAST USED", "FROM"], answer.tokens.map(row(shell.clock.now()))),
+            : table(["NAME", "ROLE", "EXPIRES", "LAST USED", "FROM", "HOLDER"], answer.tokens.map(row(shell.clock.now()))),
         );
         return "ok";
       }),
@@ -46,7 +50,14 @@ export function tokenCommand(program: Command, shell: Shell): void {
 
 const row =
   (now: number) =>
-  ({ expires, lastUse, name, role }: TokenRow) => [name, role, ended(expires, now), lastUse?.at ?? "never", lastUse?.from];
+  ({ expires, lastUse, name, program, role }: TokenRow) => [
+    name,
+    role,
+    ended(expires, now),
+    lastUse?.at ?? "never",
+    lastUse?.from,
+    program ? "program" : "person",
+  ];
 
 const ended = (expires: string | undefined, now: number) =>
   expires === undefined ? "never" : Date.parse(expires) > now ? expires : `${expires} (expired)`;

@@ -47,9 +47,11 @@ export const errorGroups = {
   /** It reads the whole store. */
   backup: { 409: ["LO_UNSUPPORTED"] },
   /** It logs a browser in. */
-  login: { 401: ["LO_HTTP_UNAUTHORIZED", "LO_HTTP_EXPIRED"], 507: ["LO_STORE_FULL"] },
+  login: { 401: ["LO_HTTP_UNAUTHORIZED", "LO_HTTP_EXPIRED"], 403: ["LO_HTTP_FORBIDDEN"], 507: ["LO_STORE_FULL"] },
   /** It makes a one-time link. */
   link: { 403: ["LO_HTTP_FORBIDDEN"], 404: ["LO_UNKNOWN_PERSON"], 507: ["LO_STORE_FULL"] },
+  /** It reads the event feed. */
+  feed: { 404: ["LO_EVENT_UNKNOWN", "LO_UNKNOWN_MACHINE"], 409: ["LO_UNSUPPORTED"] },
   /** It opens a stream. */
   stream: { 400: ["LO_HTTP_LAST_EVENT_ID"], 503: ["LO_HTTP_STREAMS"] },
 } as const satisfies Record<string, Codes>;

@@ -69,10 +69,13 @@ const always: Codes = {
   503: ["LO_HTTP_TIMEOUT", "LO_HTTP_FULL", "LO_STORE*", "LO_CONTENTION"],
 };
 
-const needed = ({ body, needs }: RouteSpec): readonly Codes[] => [
+const needed = ({ body, method, needs }: RouteSpec): readonly Codes[] => [
   needs === "nobody"
     ? {}
-    : { 401: ["LO_HTTP_UNAUTHORIZED", "LO_HTTP_EXPIRED"], ...(needs === "viewer" ? {} : { 403: ["LO_HTTP_FORBIDDEN"] }) },
+    : {
+        401: ["LO_HTTP_UNAUTHORIZED", "LO_HTTP_EXPIRED"],
+        ...(needs === "viewer" && method === "GET" ? {} : { 403: ["LO_HTTP_FORBIDDEN"] }),
+      },
   body
     ? {
         400: ["LO_HTTP_JSON", "LO_HTTP_BODY"],

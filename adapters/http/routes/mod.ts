@@ -5,6 +5,7 @@ import { capacityRoutes } from "./capacity.ts";
 import { configRoutes } from "./config.ts";
 import { consoleRoutes } from "./console.ts";
 import { deadRoutes, eventRoutes } from "./events.ts";
+import { feedRoutes } from "./feed.ts";
 import { freezeRoutes } from "./freeze.ts";
 import { gpuRoutes } from "./gpus.ts";
 import { healthRoutes, openapiRoutes } from "./health.ts";
@@ -26,6 +27,7 @@ import { shadowRoutes, trustRoutes } from "./trust.ts";
 /** All routes of the API. */
 export const routes: readonly Route[] = [
   ...eventRoutes,
+  ...feedRoutes,
   ...triggerRoutes,
   ...runRoutes,
   ...attentionRoutes,

@@ -11,12 +11,12 @@ import {
 } from "#events";
 import { isIn } from "../../inventory/port.ts";
 import { findParked, findRun } from "../../operator/submit.ts";
-import { ProblemError } from "../problem.ts";
 import { json, type Route, type RouteRequest, route } from "../route.ts";
 import { accepted as acceptedSchema } from "../schema/fleet.ts";
 import { entry } from "../schema/journal.ts";
 import { rolloutTable } from "../schema/rollout.ts";
 import { runSummary, story } from "../schema/run.ts";
+import { lastEventId, resumeHeaders } from "../stream.ts";
 import { accepted, sendsEvent, submit } from "../submit.ts";
 
 const filters = z.strictObject({
@@ -37,7 +37,6 @@ const resume = z.strictObject({
   word: z.enum(["happened", "did-not-happen", "abandon"]),
   confirm: z.string().optional().describe("the machine's name; needed where `abandon` would leave it half installed"),
 });
-const lastId = z.string().regex(/^\d{1,15}$/);
 
 /** Runs: list, look, follow, cancel, resume. */
 export const runRoutes: readonly Route[] = [
@@ -99,7 +98,7 @@ export const runRoutes: readonly Route[] = [
     notes:
       "From the first entry, or from after the `Last-Event-ID` that is sent, then live; the stream ends after `finished`. " +
       "`event` is what the entry is, `data` a JournalEntry as JSON; comment lines keep a quiet stream alive.",
-    headers: z.strictObject({ "Last-Event-ID": lastId.optional() }),
+    headers: resumeHeaders,
     responses: { 200: entry },
     stream: true,
     errors: ["run", "stream"],
@@ -208,13 +207,10 @@ function inOrderOfIndex(one: RunSummary, other: RunSummary): number {
 
 async function follow({ operator, headers, method, param, streams, who }: RouteRequest): Promise<Response> {
   const id = param("id");
-  const last = headers.get("last-event-id") ?? "0";
-  if (!lastId.safeParse(last).success) {
-    throw new ProblemError(400, "LO_HTTP_LAST_EVENT_ID", `Last-Event-ID is "${last}"`, { hint: "Send the id of the last event received" });
-  }
+  const after = lastEventId(headers) ?? 0;
   const { summary, journal } = await findRun(operator, id);
   const type = { "content-type": "text/event-stream" };
   // A response to HEAD has no body, and the stream of a purged journal would never end.
   if (method === "HEAD" || (summary.status === "finished" && journal.length === 0)) return new Response("", { headers: type });
-  return streams.open((onEntry) => operator.follow(id, onEntry), Number(last), who);
+  return streams.open((onEntry) => operator.follow(id, onEntry), after, who);
 }

@@ -7,12 +7,15 @@ import { timestamp } from "../schema/run.ts";
 /** What a caller may do. */
 export const role = z.enum(["viewer", "operator", "admin"]);
 
+const program = z.literal(true).exactOptional().describe("the token is a program's");
+
 const tokenRow = component<TokenRow>()(
   "Token",
   z
     .strictObject({
       name: z.string(),
       role,
+      program,
       expires: timestamp.exactOptional(),
       lastUse: z
         .strictObject({ at: timestamp, from: z.string().describe("an address; behind a proxy, the proxy's") })
@@ -31,9 +34,16 @@ export const tokenRoutes: readonly Route[] = [
     path: "/v1/whoami",
     needs: "viewer",
     summary: "whose token this is, and for which site",
-    responses: { 200: z.strictObject({ name: z.string(), role, site: z.string(), expires: timestamp.exactOptional() }) },
-    async handle({ operator, who: { expires, name, role: mine } }) {
-      return json({ name, role: mine, site: operator.site, ...(expires !== undefined && { expires: new Date(expires).toISOString() }) });
+    responses: { 200: z.strictObject({ name: z.string(), role, program, site: z.string(), expires: timestamp.exactOptional() }) },
+    async handle({ operator, who }) {
+      const { expires, name } = who;
+      return json({
+        name,
+        role: who.role,
+        ...(who.program && { program: true }),
+        site: operator.site,
+        ...(expires !== undefined && { expires: new Date(expires).toISOString() }),
+      });
     },
   }),
   route({

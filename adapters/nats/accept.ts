@@ -1,0 +1,66 @@
+import { type Accepted, explain, type Incoming, isObject, type Json, LightsoutError, systemClock, type Worker } from "#events";
+import { createAuthenticator, requireRole, type Token } from "../http/auth.ts";
+import { statusOf } from "../http/problem.ts";
+import type { OperatorApi } from "../operator/port.ts";
+import { submitEvent } from "../operator/submit.ts";
+import type { IngressOptions } from "./ingress.ts";
+
+/** Where events from NATS go, and who may send them. */
+export interface AcceptOptions {
+  readonly worker: Pick<Worker, "accept">;
+  readonly operator: OperatorApi;
+  readonly ingress: string;
+  /** Absent unless the site accepts operator events. Every message is then anonymous. */
+  readonly tokens: readonly Token[] | undefined;
+  onUse(token: string, from: string): void;
+}
+
+const forbidden = (message: string, hint: string): LightsoutError => new LightsoutError("LO_EVENT_FORBIDDEN", message, { hint });
+const createOne = "Create one with `lightsout token --program`, and add it to http.tokens";
+
+/** Accepts a message without a token as a hint, and one with a program's token through the same checks as HTTP. */
+export function createAccept({ ingress, onUse, operator, tokens, worker }: AcceptOptions): IngressOptions["accept"] {
+  const noteRefusal = (by: string, detail: string): void => operator.note({ by, ingress, what: "refused", detail });
+  const authenticate = createAuthenticator(tokens ?? [], systemClock.now, (name) => noteRefusal(name, "the token has expired"));
+
+  async function withToken(event: Omit<Incoming, "origin">, key: string, authorization: string): Promise<Accepted> {
+    if (!tokens?.length) throw forbidden("No tokens are configured", createOne);
+    const who = await authenticate(authorization);
+    if (!who.program) {
+      noteRefusal(who.name, `${event.type}: a person's token was sent over NATS. Others may have read it: replace it`);
+      throw forbidden("Only a program's token is accepted over NATS", createOne);
+    }
+    onUse(who.name, "nats");
+    if (key !== "" && isObject(event.data) && event.data.machine !== key)
+      throw new LightsoutError("LO_EVENT_INVALID", `The subject names ${key}, but the data names another machine`, {
+        hint: "Name only one",
+      });
+    const request = { ...event, origin: "operator", actor: who.name, isProgram: true } as const;
+    return submitEvent(operator, request, (role, what) => requireRole(who, role, what), true);
+  }
+
+  function anonymously(event: Omit<Incoming, "origin">): Promise<Accepted> {
+    if (operator.events.some(({ origin, type }) => type === event.type && origin === "operator")) {
+      const first = tokens ? "Send" : "Use POST /v1/events; or set nats.operatorEvents in lightsout.yaml, and send";
+      throw forbidden(`only an operator may send ${event.type}`, `${first} a program's token in the header Authorization: Bearer <token>`);
+    }
+    return worker.accept({ ...event, origin: "external" });
+  }
+
+  return async (type, key, body, origin, authorization) => {
+    // The prefix separates a sender's source from Lightsout's own sources, so senders can only repeat their own ids.
+    const about = origin === undefined ? { source: "nats" } : { source: `nats/${origin.source}`, id: origin.id };
+    const event = { type, data: withMachine(key, body), ingress, ...about };
+    try {
+      const { runs, waits } = await (tokens && authorization !== undefined ? withToken(event, key, authorization) : anonymously(event));
+      return { accepted: true, runs, ...(waits && { waits }) };
+    } catch (error) {
+      if (statusOf(error) < 500) return { accepted: false, why: explain(error) };
+      throw error;
+    }
+  };
+}
+
+/** Adds the machine from the subject if the body names none, as in `…in.node-lost.gpu-02` with an empty body. */
+const withMachine = (key: string, body: Json): Json =>
+  isObject(body) && key !== "" && !("machine" in body) ? { machine: key, ...body } : body;

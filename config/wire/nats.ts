@@ -1,0 +1,37 @@
+import type { OperatorApi } from "#adapters/operator/port.ts";
+import type { Controller, Worker } from "#events";
+import { keepRefused } from "#functions/operator/dead-letters.ts";
+import { triggerConnection } from "../schema/nats.ts";
+import type { Config } from "../schema/schema.ts";
+import { ingressName } from "./ingress.ts";
+import { natsAddress } from "./stores.ts";
+import type { TokenUses } from "./token-uses.ts";
+
+/** The controllers that receive events from NATS and publish the feed there. */
+export interface NatsControllers {
+  readonly triggers?: Controller;
+  readonly feed?: Controller;
+}
+
+/** Creates the controllers that the configuration needs. Connects to nothing. */
+export async function natsControllers(
+  config: Config,
+  { operator, tokenUses, worker }: { readonly worker: Worker; readonly operator: OperatorApi; readonly tokenUses: TokenUses },
+): Promise<NatsControllers> {
+  const connection = triggerConnection(config);
+  if (!connection) return {};
+  const { createAccept, feedController, triggersController } = await import("#adapters/nats/mod.ts");
+  const { runtime } = worker;
+  const tokens = config.nats?.operatorEvents ? config.http.tokens : undefined;
+  const address = { ...natsAddress(connection), failsFast: true };
+  const triggers = triggersController({
+    ...address,
+    site: config.site,
+    carriesTokens: tokens !== undefined,
+    accept: createAccept({ worker, operator, tokens, ingress: ingressName("nats"), onUse: tokenUses.note }),
+    reject: keepRefused(runtime, runtime.log),
+  });
+  if (!config.nats?.feed || !operator.feed) return { triggers };
+  // A server that is down is one problem, not two.
+  return { triggers, feed: { ...feedController(runtime, operator.feed, address), isOutage: triggers.isFailing } };
+}
