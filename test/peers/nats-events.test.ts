@@ -1,0 +1,157 @@
+import { hostname } from "node:os";
+import { connect, headers, nkeyAuthenticator } from "@nats-io/transport-node";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { createToken } from "#adapters/http/token.ts";
+import { startLab } from "#config/demo/lab.ts";
+import { allBuckets, allStreams } from "#events";
+import { fromFile } from "./deployed-nats.ts";
+import { startConfiguredNats } from "./nats-server.ts";
+import { peer } from "./peer.ts";
+
+const program = process.env.NATS_SERVER_NEW ?? peer("nats-server");
+const holders = {
+  ci: { role: "operator", program: true },
+  widget: { role: "viewer", program: true },
+  old: { role: "operator", program: true, expires: "2020-01-01" },
+  ana: { role: "admin" },
+};
+const secrets = Object.fromEntries([...Object.keys(holders), "stranger"].map((name) => [name, createToken()]));
+const tokens = Object.entries(holders).map(([name, holder]) => ({ name, ...holder, sha256: secrets[name].sha256 }));
+const workers = ["w1", "w2", "w3", "w4"];
+
+/** A lab, a server with the users of deploy/nats, and plain clients that send and subscribe. */
+async function startSite(store: string) {
+  const users = fromFile();
+  const server = await startConfiguredNats(program, users.config);
+  const dial = ({ nkeySeed }) =>
+    connect({ servers: server.url, inboxPrefix: "_INBOX.door", authenticator: nkeyAuthenticator(Buffer.from(nkeySeed)) });
+  const door = await dial(users.door);
+  const subscriber = await dial(users.subscriber);
+  const feed = [];
+  subscriber.subscribe("lightsout.*.out.>", { callback: (_, message) => feed.push({ on: message.subject, ...message.json() }) });
+  await subscriber.flush();
+  const logged = [];
+  const connection = { servers: [`nats://${server.url}`], auth: { nkey: `\${env:WORKER}` } };
+  const lab = await startLab({
+    log: { fact: (_, fact) => logged.push(fact), note: (_, text) => logged.push(text) },
+    scale: 10,
+    store: store === "nats" ? JSON.stringify({ nats: connection }) : store,
+    machines: [{ name: "cp", role: "control-plane" }, ...workers.map((name) => ({ name }))].map((machine) => ({
+      bmc: "dell",
+      model: "Box",
+      bootMs: 15_000,
+      ...machine,
+    })),
+    env: { WORKER: users.worker.nkeySeed },
+    more: {
+      patience: "5s",
+      grace: "15s",
+      http: { listen: "127.0.0.1:0", tokens },
+      nats: { ...(store === "embedded" && connection), operatorEvents: true, feed: true },
+    },
+  });
+  const prefix = `lightsout.${lab.lightsout.worker.runtime.site}`;
+  return {
+    ...lab,
+    feed,
+    logged,
+    prefix,
+    async send(subject: string, body: object | string, holder?: string, more = {}) {
+      const header = headers();
+      if (holder) header.set("Authorization", `Bearer ${secrets[holder].token}`);
+      for (const [name, value] of Object.entries(more)) header.set(name, value);
+      const text = typeof body === "string" ? body : JSON.stringify(body);
+      return (await door.request(`${prefix}.in.${subject}`, text, { headers: header, timeout: 20_000 })).json();
+    },
+    get: async (path: string) =>
+      (await fetch(lab.lightsout.url + path, { headers: { authorization: `Bearer ${secrets.ana.token}` } })).json(),
+    resultOf: ({ runs }) => vi.waitUntil(() => feed.find(({ data, type }) => type === "run-finished" && data.run === runs[0]), 120_000),
+    async close() {
+      await Promise.all([lab.close(), door.close(), subscriber.close()]);
+      await server.close();
+    },
+  };
+}
+
+describe.skipIf(!program).for(["embedded", "nats"])("programs on NATS, with the store %s", (store) => {
+  let site: Awaited<ReturnType<typeof startSite>>;
+  beforeAll(async () => {
+    site = await startSite(store);
+  }, 60_000);
+  afterAll(() => site.close(), 60_000);
+
+  test("malformed, oversized and unauthorised messages are refused, change nothing and leak no token", async () => {
+    const { token } = secrets.ci;
+    const refusals = [
+      ["power-cycle.w4", "{oops", "ci", "not JSON"],
+      ["power-cycle.w4", "[]", "ci", "expected object"],
+      ["power-cycle.w4", { hard: "yes" }, "ci", "hard: "],
+      ["power-cycle.w4", { machine: "w3" }, "ci", "names another machine"],
+      ["power-cycle.w9", {}, "ci", "w9"],
+      ["make-coffee", {}, "ci", "unknown event type"],
+      ["power-cycle.w4", { reason: "x".repeat(300_000) }, "ci", "at most 262144"],
+      ["power-cycle.w4", {}, undefined, "Authorization: Bearer"],
+      ["power-cycle.w4", {}, "stranger", "not one of http.tokens"],
+      ["node-lost.w4", {}, "stranger", "not one of http.tokens"],
+      ["power-cycle.w4", {}, "old", "expired"],
+      ["power-cycle.w4", {}, "widget", "needs the role operator"],
+      ["power-cycle.w4", {}, "ana", "Only a program's token"],
+      ["power-cycle.w4", { confirm: "w4" }, "ci", "may not set confirm"],
+      ["recovery-requested.w4", {}, "ci", "may not send recovery-requested"],
+      ["freeze-released", {}, "ci", "may not send freeze-released"],
+      ["power-cycle.w4", { reason: token }, "ci", "contains a token"],
+      ["node-lost.w4", { reason: token }, undefined, "contains a token"],
+      [`power-cycle.${token}`, {}, "ci", "contains a token"],
+      ["power-cycle.w4", `${" ".repeat(990)}${token}`, "ci", "not JSON"],
+    ] as const;
+    for (const [subject, body, holder, why] of refusals)
+      expect(await site.send(subject, body, holder)).toEqual({ accepted: false, why: expect.stringContaining(why) });
+
+    await vi.waitFor(async () => expect((await site.get("/v1/dead")).dead).toHaveLength(refusals.length), 10_000);
+    const { entries } = await site.get("/v1/audit?door=nats");
+    expect(entries.map(({ kind, who }) => `${kind} ${who}`).sort()).toEqual(
+      ["ana", "ci", "ci", "ci", "old", "widget"].map((who) => `refusal ${who}`),
+    );
+    expect(await site.lightsout.store.kv.list("ledger")).toEqual([]);
+    expect(site.rack.host("w4").count).toMatchObject({ off: 0, on: 0, reset: 0 });
+    await expectNoToken();
+  });
+
+  test("node-lost, power-cycle and upgrade-requested have their results on the feed", { timeout: 300_000 }, async () => {
+    const cloudEvent = { "ce-specversion": "1.0", "ce-type": "power-cycle", "ce-subject": "w2", "ce-source": "ci", "ce-id": "1" };
+    const cycle = await site.send("power-cycle.w2", {}, "ci", cloudEvent);
+    expect(cycle).toEqual({ accepted: true, runs: [expect.any(String)] });
+    const upgrade = await site.send("upgrade-requested.w3", { version: "v1.13.10" }, "ci");
+    expect(await site.resultOf(cycle)).toMatchObject({ on: `${site.prefix}.out.run-finished.w2`, data: { status: "ok" } });
+    expect(await site.send("power-cycle.w2", {}, "ci", cloudEvent)).toEqual(cycle);
+    expect((await site.resultOf(upgrade)).data).toMatchObject({ status: "ok", machine: "w3" });
+
+    site.rack.host("w1").faults.hang = true;
+    const loss = await site.send("node-lost.w1", { reason: "no ping" });
+    expect((await site.resultOf(loss)).data).toMatchObject({ function: "node-lost", machine: "w1" });
+    const isRecovery = ({ data }) => data.function === "node-lost" && data.status === "ok" && data.reason === undefined;
+    await vi.waitUntil(() => site.feed.some(isRecovery), 120_000);
+    for (const machine of ["w1", "w2"]) expect(site.rack.host(machine).count).toMatchObject({ on: 1 });
+
+    const { entries } = await site.get("/v1/audit?kind=request&what=power-cycle");
+    expect(entries).toMatchObject([{ who: "ci", door: `nats@${hostname()}`, machine: "w2" }]);
+    expect((await site.get("/v1/tokens")).tokens[0]).toMatchObject({ program: true, lastUse: { from: "nats" } });
+    const overNats = site.feed.map(({ on: _, ...event }) => event);
+    expect((await site.get("/v1/events/recent?limit=1000")).events).toEqual(expect.arrayContaining(overNats));
+    expect(JSON.stringify(site.feed)).not.toMatch(/audit-noted|lsactor|lsdoor/);
+    await expectNoToken();
+  });
+
+  test("a program's next power cycle waits for the budget", async () => {
+    const { runs } = await site.send("power-cycle.w2", {}, "ci");
+    await vi.waitFor(async () => expect((await site.get(`/v1/runs/${runs[0]}`)).summary.reason).toContain("is used up"), 15_000);
+    expect(site.rack.host("w2").count).toMatchObject({ on: 1 });
+  });
+
+  async function expectNoToken() {
+    const { kv, log } = site.lightsout.store;
+    const stored = await Promise.all([...allStreams.map((stream) => log.read(stream, ">")), ...allBuckets.map((bucket) => kv.list(bucket))]);
+    const everything = JSON.stringify([stored, site.logged, site.feed]);
+    for (const { token } of Object.values(secrets)) expect(everything.includes(token.slice(0, 20))).toBe(false);
+  }
+});
