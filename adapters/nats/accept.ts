@@ -41,8 +41,9 @@ export function createAccept({ ingress, onUse, operator, tokens, worker }: Accep
 
   function anonymously(event: Omit<Incoming, "origin">): Promise<Accepted> {
     if (operator.events.some(({ origin, type }) => type === event.type && origin === "operator")) {
-      const first = tokens ? "Send" : "Use POST /v1/events; or set nats.operatorEvents in lightsout.yaml, and send";
-      throw forbidden(`only an operator may send ${event.type}`, `${first} a program's token in the header Authorization: Bearer <token>`);
+      const where = tokens ? "here" : "set nats.operatorEvents in lightsout.yaml and send it here";
+      const hint = `Send it as an operator: with a token over HTTP, or ${where} with a program's token in the header Authorization: Bearer <token>`;
+      throw forbidden(`only an operator may send ${event.type}`, hint);
     }
     return worker.accept({ ...event, origin: "external" });
   }

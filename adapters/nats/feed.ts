@@ -26,6 +26,9 @@ export function feedController(
   const records = createRecords<{ readonly position: number }>(store.kv, "seen");
   /** Set while this instance leads. */
   let position: number | undefined;
+  /** The last event of the backlog after a start or an outage. Only a backlog is judged by age, because the store's clock may be wrong. */
+  let backlogEnd = 0;
+  let publishedAt = Number.NEGATIVE_INFINITY;
   let saved = { position: 0, at: clock.mono() };
 
   /** A new feed starts now. After a restore, the stored position can be ahead of the events. */
@@ -62,12 +65,14 @@ export function feedController(
       position ??= await load();
       const after = position;
       const link = await connection.get();
+      if (clock.mono() - publishedAt > maxAgeMs) backlogEnd = await feed.position();
       const page = await feed.read(after);
       if (signal.aborted) return undefined;
-      const events = page.events.filter(({ time }) => clock.now() - Date.parse(time) <= maxAgeMs);
+      const events = page.events.filter(({ lsposition, time }) => lsposition > backlogEnd || clock.now() - Date.parse(time) <= maxAgeMs);
       for (const event of events) publish(link, site, event);
       if (events.length > 0) await link.confirm();
       position = page.position;
+      publishedAt = clock.mono();
       if (position !== saved.position && clock.mono() - saved.at >= saveEveryMs) await save(position);
       return page.isLast ? undefined : 0;
     },

@@ -26,7 +26,7 @@ const auth = section({
 });
 
 /** The JSON Schema of URLs with commas. */
-export const serverList = like(new RegExp(`^${url}(\\s*,\\s*${url})*$`), "nats://10.0.10.5:4222");
+export const serverList: ReturnType<typeof like> = like(new RegExp(`^${url}(\\s*,\\s*${url})*$`), "nats://10.0.10.5:4222");
 
 const nats = section({
   servers: z

@@ -29,13 +29,13 @@ async function startSite() {
   onTestFinished(close);
   const call = (role: string, path: string, body?: object) =>
     fetch(`${lightsout.url}${path}`, {
-      headers: { authorization: `Bearer ${tokenOf(role)}`, "content-type": "application/json" },
+      headers: { authorization: `Bearer ${tokenOf(role)}`, "content-type": "application/json", "last-event-id": "0" },
       ...(body && { method: "POST", body: JSON.stringify(body) }),
     });
   return { call, lightsout };
 }
 
-/** The text of a response. A stream is read up to the question, which the journal and the board both have. */
+/** The text of a response. A stream is read up to the question, which the journal, the feed and the board all have. */
 async function textOf(response: Response) {
   if (response.headers.get("content-type") !== "text/event-stream") return await response.text();
   let text = "";

@@ -150,7 +150,10 @@ describe.skipIf(!program).for(["embedded", "nats"])("programs on NATS, with the 
 
   async function expectNoToken() {
     const { kv, log } = site.lightsout.store;
-    const stored = await Promise.all([...allStreams.map((stream) => log.read(stream, ">")), ...allBuckets.map((bucket) => kv.list(bucket))]);
+    const stored = await Promise.all([
+      ...allStreams.map((stream) => log.read(stream, ">")),
+      ...allBuckets.map((bucket) => kv.list(bucket)),
+    ]);
     const everything = JSON.stringify([stored, site.logged, site.feed]);
     for (const { token } of Object.values(secrets)) expect(everything.includes(token.slice(0, 20))).toBe(false);
   }

@@ -10,7 +10,8 @@ import { startConfiguredNats } from "./nats-server.ts";
 import { peer } from "./peer.ts";
 
 const program = process.env.NATS_SERVER_NEW ?? peer("nats-server");
-const denying = (permissions: string) => `authorization { users: [{ user: a, password: b, permissions: ${permissions} }] }\nno_auth_user: a`;
+const denying = (permissions: string) =>
+  `authorization { users: [{ user: a, password: b, permissions: ${permissions} }] }\nno_auth_user: a`;
 
 /** A server without JetStream. */
 async function startServer(config = "debug: false") {
@@ -56,7 +57,9 @@ describe.skipIf(!program)("a NATS server beside the embedded store", () => {
 
   test("doctor names the subject, a missing login and a denied subscription", async () => {
     const check = ({ url }) =>
-      checkNatsTriggers(parseConfig(`site: home\nnats: { servers: "nats://${url}", operatorEvents: true }`, { file: "f", folder: "/nonexistent", env: {} }));
+      checkNatsTriggers(
+        parseConfig(`site: home\nnats: { servers: "nats://${url}", operatorEvents: true }`, { file: "f", folder: "/nonexistent", env: {} }),
+      );
     expect(await check(await startServer())).toMatchObject([
       { result: "ok", seen: expect.stringContaining("lightsout.home.in.<type>.<machine>") },
       { result: "warning", name: "login" },

@@ -95,6 +95,17 @@ for (const [name, program] of Object.entries(natsServers())) {
         });
       }
 
+      test("a subscriber can read the feed and nothing else, and can send nothing", async () => {
+        const subscriber = await dialAs(server, made.subscriber, "_INBOX.subscriber");
+        onTestFinished(() => subscriber.close());
+        expect(await maySubscribe(subscriber, "lightsout.apart.out.>")).toBe(true);
+        for (const subject of ["lightsout.apart.in.>", "lightsout.apart.evt.>", "lightsout.>", "$KV.>", "_INBOX.>"])
+          expect([subject, await maySubscribe(subscriber, subject)]).toEqual([subject, false]);
+        const status = subscriber.status()[Symbol.asyncIterator]().next();
+        subscriber.publish("lightsout.apart.out.run-finished.a");
+        expect((await status).value).toMatchObject({ error: { operation: "publish" } });
+      });
+
       test("a door can send events and read the answers to them, and can read and write nothing else", async () => {
         const store = await createNatsStore({ servers: server.url, site: "apart", auth: made.worker });
         const taken: string[] = [];

@@ -14,6 +14,8 @@ const matrix: readonly {
   status?: number;
 }[] = [
   { route: "POST /v1/events", body: { type: "node-lost", data: { machine: "r740-01" } }, least: "operator", status: 202 },
+  { route: "GET /v1/events", least: "viewer" },
+  { route: "GET /v1/events/recent", least: "viewer" },
   { route: "GET /v1/runs", least: "viewer" },
   { route: "GET /v1/runs/:id", path: "/v1/runs/parked", least: "viewer" },
   { route: "GET /v1/runs/:id/events", path: "/v1/runs/ended/events", least: "viewer" },

@@ -1,6 +1,16 @@
 import { randomUUID } from "node:crypto";
 import { expect, test, vi } from "vitest";
-import { auditNoted, builtinEvents, createBus, createMemoryStore, freezeReleased, nodeSick, peakCorrected, powerCycle, systemClock } from "#events";
+import {
+  auditNoted,
+  builtinEvents,
+  createBus,
+  createMemoryStore,
+  freezeReleased,
+  nodeSick,
+  peakCorrected,
+  powerCycle,
+  systemClock,
+} from "#events";
 import { createEventFeed } from "#functions/operator/feed.ts";
 import { createRig as createCliRig } from "../cli/rig.ts";
 import { createFakeOperator } from "./operator.ts";

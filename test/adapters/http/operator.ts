@@ -116,6 +116,12 @@ export function createFakeOperator(): FakeOperator {
       known(machine);
       return state.held ?? { own: [], others: ["held by me (pool gpu): disks"] };
     },
+    feed: {
+      position: async () => 0,
+      read: async () => ({ events: [], position: 0, isLast: true }),
+      recent: async () => ({ events: [], position: 0 }),
+      follow: async () => async () => undefined,
+    },
     audit: async () => ({ entries: [] }),
     note: () => undefined,
     figures: async () => ({ upToDate: true }),

@@ -53,9 +53,12 @@ const overrides = { confirm: machine, now: true, cycleIfHung: true, skipBootTest
 test.for(Object.entries(overrides))("a program may set %s in no event and no plan", async ([field, value]) => {
   const { emit } = asProgram();
   const bodies = [{}, { machine }, { version: "v1.36.4" }].map((data) => ({ ...data, [field]: value }));
-  const valid = builtinEvents.flatMap(({ schema, type }) => bodies.filter((data) => schema.safeParse(data).success).map((data) => ({ type, data })));
+  const valid = builtinEvents.flatMap(({ schema, type }) =>
+    bodies.filter((data) => schema.safeParse(data).success).map((data) => ({ type, data })),
+  );
   expect(valid).not.toEqual([]);
-  for (const { data, type } of valid) for (const query of ["", "?plan=true"]) expect((await emit(type, data, query)).status, type).toBe(403);
+  for (const { data, type } of valid)
+    for (const query of ["", "?plan=true"]) expect((await emit(type, data, query)).status, type).toBe(403);
 });
 
 test("a program's power request is marked, has its own source, and cannot confirm", async () => {
