@@ -106,6 +106,6 @@ test("events prints one line for each recent event", async () => {
   await sick("older");
   await sick("disk\n\u001b[2Jfull");
   const { out } = await run("events", "--limit", "1");
-  expect(out).toMatch(/^\S+Z {2}node-sick {2}r740-01 .*disk.*full.*$/);
+  expect(out).toMatch(/^\S+ \S+ {2}node-sick {2}r740-01 .*disk.*full.*$/);
   expect(out).not.toContain("\u001b");
 });
