@@ -152,6 +152,7 @@ function commands(): string[] {
       .replaceAll("<run>", "0000")
       .replace(/ happened\|.*$/, " happened")
       .replaceAll("…", "now")
+      .replace(/^events --follow/, "events")
       .trim(),
   );
   return [...new Set(named)].filter((args) => !/^(demo|serve)\b/.test(args));

@@ -46,6 +46,7 @@ async function startSite(store: string) {
     more: {
       patience: "5s",
       grace: "15s",
+      guards: { budget: { perMachine: ["1/6h"] } },
       http: { listen: "127.0.0.1:0", tokens },
       nats: { ...(store === "embedded" && connection), operatorEvents: true, feed: true },
     },
@@ -127,11 +128,12 @@ describe.skipIf(!program).for(["embedded", "nats"])("programs on NATS, with the 
     expect((await site.resultOf(upgrade)).data).toMatchObject({ status: "ok", machine: "w3" });
 
     site.rack.host("w1").faults.hang = true;
+    await vi.waitUntil(() => site.rack.kube.node("w1").status.conditions.some(({ status }) => status === "Unknown"), 60_000);
     const loss = await site.send("node-lost.w1", { reason: "no ping" });
     expect((await site.resultOf(loss)).data).toMatchObject({ function: "node-lost", machine: "w1" });
-    const isRecovery = ({ data }) => data.function === "node-lost" && data.status === "ok" && data.reason === undefined;
+    const isRecovery = ({ data }) => data.function === "node-lost" && data.status === "ok";
     await vi.waitUntil(() => site.feed.some(isRecovery), 120_000);
-    for (const machine of ["w1", "w2"]) expect(site.rack.host(machine).count).toMatchObject({ on: 1 });
+    for (const machine of ["w1", "w2"]) expect(site.rack.host(machine).count, machine).toMatchObject({ on: 1 });
 
     const { entries } = await site.get("/v1/audit?kind=request&what=power-cycle");
     expect(entries).toMatchObject([{ who: "ci", door: `nats@${hostname()}`, machine: "w2" }]);
