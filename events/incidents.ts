@@ -17,6 +17,8 @@ export interface Incident {
   readonly silentSince?: number;
   /** Its Node had announced a shutdown. */
   readonly announced?: true;
+  /** Set if it was proven off while its Node still said Ready. That Ready is stale as long as the lease has this value. */
+  readonly lastLease?: string;
   /** The number of the current round. Each round has one event, and the same round never starts two runs. */
   readonly round: number;
   readonly bootID?: string;
@@ -52,7 +54,7 @@ export interface Incidents {
     machine: string,
     reason: string,
     now: number,
-    seen?: Pick<Incident, "bootID" | "doubt" | "workloads" | "suspects" | "newcomers" | "silentSince" | "announced"> & {
+    seen?: Pick<Incident, "bootID" | "doubt" | "workloads" | "suspects" | "newcomers" | "silentSince" | "announced" | "lastLease"> & {
       readonly healthyAt?: number;
     },
   ): Promise<Incident>;

@@ -14,7 +14,7 @@ export default defineFunction(
     timeout: "30d",
   },
   async ({ event, step, ports }) => {
-    const { confirm, now, reason } = event.data;
+    const { confirm, manualReboot, now, reason } = event.data;
     const plan = await step.read("find the order", (signal) => planDrills(event.data, ports, signal), { timeout: "10m" });
     await step.approve(drillAgreement.asked, { ask: drillsQuestion(plan), plan, within: "24h", kinds: ["fleet"] });
 
@@ -34,7 +34,7 @@ export default defineFunction(
         left.push(machine);
         continue;
       }
-      const data = { machine, reason, now, ...(confirm === machine && { confirm }) };
+      const data = { machine, reason, now, ...(manualReboot && { manualReboot }), ...(confirm === machine && { confirm }) };
       const child = {
         name: drillAgreement.emitted(machine),
         event: drillRequested,

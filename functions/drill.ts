@@ -1,5 +1,6 @@
 import { drillPassed, drillRequested, RefusedError, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
+import { calibrate, withoutUnsentReboot } from "./drill/steps/calibrate.ts";
 import { agreeToDrill, proveOutlets, switchOffForDrill } from "./drill/steps/drilled-outlets.ts";
 import { hardwareOf } from "./fleet/drills.ts";
 import { probeWhileOff, proveAlive, requireSignOfLife } from "./fragments/alive.ts";
@@ -16,7 +17,7 @@ import { requireWayToSwitchOff } from "./fragments/wake-only.ts";
 
 /**
  * After a person has agreed, drain a machine, switch it off and on, and measure how long that takes. This shows that the machine can be
- * fenced and comes back. Its outlets are switched off and on too, which shows that they feed it.
+ * fenced and comes back. Its outlets are switched off and on too, which shows that they feed it. A reboot calibrates its boot signal.
  */
 export default defineFunction(
   {
@@ -25,7 +26,7 @@ export default defineFunction(
     ifInterrupted: {
       after: takingDown,
       async finish(run) {
-        await finishRestart(run);
+        await finishRestart({ ...run, entries: withoutUnsentReboot(run.entries, run.acts) });
         throw new RefusedError(`The drill was interrupted, so it has measured nothing. ${run.machine} serves again`, {
           hint: `lightsout drill ${run.machine}`,
         });
@@ -36,7 +37,7 @@ export default defineFunction(
       ...(["inventory", "power", "mains", "cluster", "os", "storage", "talos", "netboot", "drills", "restrictions"] as const),
       ...(["scheduling", "capacity", "history", "configs", "policy", "childRuns"] as const),
     ],
-    acts: ["cordon", "os-shutdown", "power-off", "mains-off", "mains-on", "boot-once", "power-on"],
+    acts: ["cordon", "os-shutdown", "power-off", "mains-off", "mains-on", "boot-once", "power-on", "os-reboot"],
     aim: "on",
     question: (machine) => `May Lightsout switch ${machine} off and on, as a drill?`,
     timeout: "3h",
@@ -46,7 +47,7 @@ export default defineFunction(
     const hardware = await first.read("what it is", (signal) => hardwareOf(machine, ports, signal));
     await requireSignOfLife(machine, first, ports);
     await requireWayToSwitchOff(machine, false, first, ports);
-    const ask = `Drain ${machine}, switch it off and on again, and measure how long that takes?`;
+    const ask = `Drain ${machine}, switch it off and on again, and measure how long that takes? If its BMC has a boot signal, it is also rebooted once.`;
     const outlets = await agreeToDrill(event, { ask, plan: { machine, hardware }, within: "24h" }, first, ports);
     const sleep = await noteSleep(machine, first, ports);
     const step = await wakeFirst(event, sleep, first, ports);
@@ -68,6 +69,7 @@ export default defineFunction(
     if (ports.cluster.absent) await proveAlive(machine, whileOff, step, ports);
     else await proveReturned(machine, step, ports, before.bootId, before.system);
     const back = await step.read("note when it was back", () => ports.history.now());
+    if (!(shown instanceof TerminalError)) await calibrate(machine, event.data.manualReboot === true, step, ports);
     await uncordon(machine, step, ports);
     if (shown instanceof TerminalError) throw shown;
 

@@ -2,15 +2,23 @@ import { nodeLost, nodeReady, nodeRetired, RefusedError } from "#events";
 import { defineFunction } from "./define.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { finishingRecovery } from "./fragments/bring-back.ts";
-import { fence } from "./fragments/fence.ts";
 import { stayOff } from "./fragments/power.ts";
 import { buttonFirst } from "./fragments/power-button.ts";
 import { noteBefore, proveReturned, returnToService, uncordon } from "./fragments/service.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
 import { switchOn, untilBmcAnswers } from "./fragments/switch-on.ts";
 import { wakeLost } from "./fragments/wake-only.ts";
+import { whileEvidenceHolds } from "./recovery/steps/early-cut.ts";
+import { unlessProofWasFalse } from "./recovery/steps/false-proof.ts";
+import { fenceLost } from "./recovery/steps/fence-lost.ts";
 import { askIfFoundOff, collectEvidence } from "./recovery/steps/lost.ts";
 import { verifyLoss } from "./recovery/steps/silence.ts";
+
+const results = {
+  cut: "its power was cycled",
+  "found-off": "it was found off, and was switched on",
+  started: "it was found off, and somebody else switched it on",
+} as const;
 
 /**
  * Recover a lost node: give it time to return, make sure that it is lost, fence it over its BMC or its outlets, bring it back and check it.
@@ -58,21 +66,22 @@ export default defineFunction(
 
     const evidence = await step.read("collect evidence", (signal) => collectEvidence(machine, ports, signal));
     const before = await noteBefore(machine, step, ports);
-    const cutting = loss === "reachable" ? buttonFirst(machine, step, ports) : step;
-    let result = "its power was cycled";
-    const { isRevival } = await fence(machine, cutting, ports, () => {
-      result = "it was found off, and was switched on";
-      return askIfFoundOff(machine, openedAt, evidence, step, ports);
-    });
+    const watched = unlessProofWasFalse(machine, before.bootId, step, ports);
+    const cutting = loss.isReachable
+      ? buttonFirst(machine, watched, ports)
+      : whileEvidenceHolds(machine, { ...loss, incident }, watched, ports);
+    const { is, isRevival } = await fenceLost(machine, cutting, ports, () => askIfFoundOff(machine, openedAt, evidence, step, ports));
     await clearNextStart(machine, step, ports);
-    await stayOff(machine, step, ports);
-    await switchOn(machine, step, ports);
-    await proveReturned(machine, step, ports, before.bootId, before.system);
+    if (is !== "started") {
+      await stayOff(machine, step, ports);
+      await switchOn(machine, step, ports);
+    }
+    await proveReturned(machine, watched, ports, before.bootId, before.system);
     await uncordon(machine, step, ports);
 
     const message = `brought back and verified by run ${step.self.run}`;
     await step.run("report", () => ports.cluster.report(machine, { reason: "LightsoutRecovered", message, type: "Normal" }));
     if (isRevival) await untilBmcAnswers(machine, step, ports);
-    step.endsAs(undefined, result);
+    step.endsAs(undefined, results[is]);
   },
 );

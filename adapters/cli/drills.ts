@@ -9,16 +9,19 @@ import type { Shell } from "./shell.ts";
 import { valueLines } from "./values.ts";
 import { watch } from "./watch.ts";
 
-type Options = SendOptions & SelectOptions & { readonly confirm?: string | undefined; readonly now?: boolean | undefined };
+/** The flags that only `drill` has. */
+export type DrillOptions = { readonly now?: boolean | undefined; readonly manualReboot?: boolean | undefined };
+
+type Options = SendOptions & SelectOptions & { readonly confirm?: string | undefined } & DrillOptions;
 
 /**
  * Drills a pool or a rack in one run on the server, which asks once and goes on if this command is ended. At a terminal the question is
  * answered there. With `yes` it is left to `lightsout approve`. In both cases the run is followed to its end.
  */
 export async function drillGroup(shell: Shell, names: readonly string[], options: Options): Promise<Exit> {
-  const { confirm, now, reason, yes } = options;
+  const { confirm, manualReboot, now, reason, yes } = options;
   const machines = await chooseMachines(shell, names, options);
-  const event = { type: "drills-requested", data: present({ machines, confirm, now, reason }) };
+  const event = { type: "drills-requested", data: present({ machines, confirm, manualReboot, now, reason }) };
   const isAskedHere = !yes && shell.terminal !== undefined && !shell.json;
   if (!yes && !isAskedHere)
     return send(shell, `drill ${listed(machines)}`, event, { ...options, asks: "Before the first drill it asks you" });

@@ -56,6 +56,8 @@ export interface Machine {
   readonly checks?: readonly Check[];
   /** Its upgrades restart it through the firmware, not by kexec. */
   readonly coldUpgrade?: true;
+  /** It is cut early also while it restarts by itself, so that its pods do not wait for its POST. */
+  readonly cutRestarting?: true;
   /** Expected time from power on to Ready. */
   readonly bootTime: Duration;
   /** How long a power cycle keeps the machine off, at least: GPUs and power supplies hold their charge for seconds. */

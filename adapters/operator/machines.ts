@@ -173,6 +173,7 @@ export interface Why extends Trusted {
   /** What each wake that was ordered for a time does, the soonest first. */
   readonly timedWakes?: readonly string[];
   readonly drill?: DrillRow;
+  readonly failover?: Failover;
   readonly status?: MachineStatus;
   readonly readiness?: Readiness;
   readonly versions?: MachineVersions;
@@ -218,3 +219,16 @@ export interface Way {
 /** What a BMC or outlet can do and prove, in one line. */
 export const wayText = ({ can, limits, proves }: Way): string =>
   [`can ${can.join(", ") || "do nothing"}`, `proves ${proves.join(", ") || "nothing"}`, ...limits].join("; ");
+
+/** The expected time from a failure until the machine's pods are deleted, if no guard or question delays the recovery. */
+export interface Failover {
+  readonly hungMs: number;
+  /** Absent if no BMC can prove that the machine is off. */
+  readonly offMs?: number;
+  /** The kind of its calibrated boot signal. */
+  readonly signal?: string;
+  /** The times in words. */
+  readonly text: string;
+  /** What would shorten them. */
+  readonly shorten: readonly string[];
+}

@@ -34,6 +34,8 @@ export interface Power {
   identity(signal?: AbortSignal): Promise<BmcIdentity>;
   /** A fingerprint that changes when the host was reset or power-cycled, or `undefined` where the BMC has none. */
   lastReset(signal?: AbortSignal): Promise<string | undefined>;
+  /** Reads the values that may change when the host restarts. The log is slow, so it is read only `withLog`. */
+  bootSignals?(options: { readonly withLog: boolean }, signal?: AbortSignal): Promise<BootSignals>;
   /** The newest entries of the system event log, newest last. Default limit 32. */
   eventLog(options?: { limit?: number }, signal?: AbortSignal): Promise<LogEntry[]>;
   /** Current power draw in watts. */
@@ -175,6 +177,20 @@ export interface LogEntry {
   /** The entry says that somebody has opened the chassis. */
   readonly opened?: true;
 }
+
+/** The kinds of boot signals, the cheapest and most reliable first. */
+export const bootSignalKinds = ["counter", "stage", "reset-time", "log"] as const;
+export type BootSignalKind = (typeof bootSignalKinds)[number];
+
+/** Only a drill shows which of these values change in a restart. BMC clocks are often wrong, so compare each only with its earlier value. */
+export type BootSignals = {
+  /** A signal is absent if the BMC does not report it, or cannot be relied on now. */
+  readonly values: { readonly [Kind in BootSignalKind]?: string };
+  /** The firmware versions that the BMC reports. */
+  readonly firmware: string;
+  /** When the BMC itself last started, in milliseconds on its own clock. */
+  readonly bmcStartedAt?: number;
+};
 
 export interface Activity {
   /** Firmware is being flashed now. */

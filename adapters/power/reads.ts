@@ -14,7 +14,7 @@ const ownErrorMs = 100;
  * responses and all retries. `close` aborts the running reads. Acts are not limited here, because their permit has a deadline.
  */
 export function limitReads(power: Power & SelfDescribing, ms = defaultMs): Power & SelfDescribing {
-  const { gpus, hardware } = power;
+  const { bootSignals, gpus, hardware } = power;
   const running = new Set<AbortController>();
 
   const read = <Result>(
@@ -61,6 +61,7 @@ export function limitReads(power: Power & SelfDescribing, ms = defaultMs): Power
     eventLog: (options, signal) => read("read event log", signal, (within) => power.eventLog(options, within)),
     powerReading: (signal) => read("read power draw", signal, power.powerReading),
     activity: (signal) => read("read activity", signal, power.activity),
+    ...(bootSignals && { bootSignals: (options, signal) => read("read boot signals", signal, (within) => bootSignals(options, within)) }),
     ...(gpus && { gpus: (signal?: AbortSignal) => read("read GPUs", signal, gpus) }),
     ...(hardware && {
       hardware: (last, signal) => read("read hardware health", signal, (within) => hardware(last, within), "none", ms * hardwareFactor),

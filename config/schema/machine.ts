@@ -67,6 +67,11 @@ const kindOfMachine = {
   bootTime: duration("2h").optional().describe("Time from power on to Ready; default 10m with GPUs, 5m without."),
   alive: alive.optional().describe("Without a cluster, what proves that it runs: ping, a port such as tcp:22, or an HTTP URL."),
   offFor: duration("10m").optional().describe("How long it stays off, at least, in a power cycle; default 10s."),
+  cutRestarting: flag
+    .optional()
+    .describe(
+      "Cut it even while it restarts by itself after a crash, so that its pods move sooner. Needs a calibrated boot signal; default false.",
+    ),
   foundOff: choice(["ask", "power-on"]).optional().describe("What to do when it is off and Lightsout did not switch it off; default ask."),
   watts: watts(100_000).optional().describe("Its peak draw, in watts; if its BMC measures more, that counts."),
   pet: flag.optional().describe("Irreplaceable: Lightsout asks before it disrupts the machine; default false."),

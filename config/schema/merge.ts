@@ -38,6 +38,7 @@ export interface MachineConfig {
   readonly repair?: RepairLevel;
   readonly checks?: readonly Check[];
   readonly coldUpgrade?: true;
+  readonly cutRestarting?: true;
   readonly bootTime: Duration;
   readonly offFor: Duration;
   readonly patience: Duration;
@@ -112,6 +113,7 @@ export function mergeMachine(written: WrittenMachine, above: Inherited, report: 
     ...present({ gpuFaults: mergeGpuFaults(defaults.gpuFaults, shared?.gpuFaults, written.gpuFaults) }),
     ...present({ checks: mergeChecks(defaults.checks, shared?.checks, written.checks) }),
     ...((written.coldUpgrade ?? shared?.coldUpgrade ?? defaults.coldUpgrade) && { coldUpgrade: true }),
+    ...((written.cutRestarting ?? shared?.cutRestarting ?? defaults.cutRestarting) && { cutRestarting: true }),
     ...(repair !== "report" && { repair }),
     bootTime: times.bootTime ?? usualBootTime(gpus),
     offFor: written.offFor ?? shared?.offFor ?? defaults.offFor ?? (bmc && (drivers[bmc.kind] as PowerDriver).offFor) ?? "10s",

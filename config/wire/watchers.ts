@@ -42,8 +42,10 @@ import { readinessController } from "#functions/readiness/controller.ts";
 import type { SurveySources } from "#functions/readiness/survey.ts";
 import { recoveryController } from "#functions/recovery/controller.ts";
 import { createIsCovered } from "#functions/recovery/covered.ts";
+import { lateLeasesController } from "#functions/recovery/late-leases.ts";
 import { findNewNodes } from "#functions/recovery/new-nodes.ts";
 import { findInCluster } from "#functions/recovery/problems.ts";
+import { signalBaselinesController } from "#functions/recovery/signal-baselines.ts";
 import { stormsController } from "#functions/recovery/storms.ts";
 import { repairController } from "#functions/repair/controller.ts";
 import { scalingController } from "#functions/scaling/controller.ts";
@@ -98,7 +100,16 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
   const { cluster, observed } = shareWatch(ports.cluster);
   const inCluster = findInCluster({ runtime, placeOf: finderOf(inventory) });
   await observed.watch(inCluster.saw);
-  const losses = { cluster, runtime, runs, graceMs: milliseconds(config.grace), ...(intervalsMs && { tickMs: intervalsMs.nodes }) };
+  const { evidence } = ports.history;
+  const probes = watchesCluster && evidence && { cluster: observed, runtime, ports, evidence };
+  const losses = {
+    cluster,
+    evidence,
+    runtime,
+    runs,
+    graceMs: milliseconds(config.grace),
+    ...(intervalsMs && { tickMs: intervalsMs.nodes }),
+  };
   const diagnosis = { cluster: observed, withLowPriority, ...(intervalsMs && { slowerBy: intervalsMs.nodes / 5000 }) };
   const drift = { hasCluster: watchesCluster, everyMs: intervalsMs && 3 * intervalsMs.nodes };
   const machines = (): string[] => inventory.machines().map(({ name }) => name);
@@ -116,6 +127,8 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
     { controller: roundsController(runtime, runs) },
     { controller: diagnosisController(runtime, ports, diagnosis) },
     { controller: watchesCluster && stormsController({ cluster: observed, runtime, inventory, limits: stormLimits(config) }) },
+    { controller: probes && lateLeasesController({ ...probes, limits: stormLimits(config), tickMs: intervalsMs?.nodes }) },
+    { controller: probes && signalBaselinesController(probes) },
     { controller: watchesCluster && { ...recoveryController(losses), problems: inCluster.find }, source: "cluster" },
     { controller: watchesCluster && kubeletCertificatesController({ cluster, inventory, runtime, ...every("serving") }) },
     { controller: watchesCluster && etcdController(runtime, ports), source: "etcd" },

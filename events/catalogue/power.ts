@@ -32,6 +32,8 @@ export const drillRequested = defineEvent("drill-requested", {
   schema: machineOrder.extend({
     /** Begin during quiet hours too. */
     now: z.boolean().optional(),
+    /** To calibrate the boot signal, wait for an operator to reboot the machine instead of asking Talos. */
+    manualReboot: z.boolean().optional(),
   }),
   key: (data) => data.machine,
   intends: "on",
@@ -44,6 +46,8 @@ export const drillsRequested = defineEvent("drills-requested", {
     machines: z.array(machine).min(1),
     /** Begin during quiet hours too. */
     now: z.boolean().optional(),
+    /** To calibrate the boot signal, wait for an operator to reboot the machine instead of asking Talos. */
+    manualReboot: z.boolean().optional(),
   }),
   key: () => "fleet",
 });

@@ -54,6 +54,10 @@ export const firmwareIn = (seen: Seen, machine: string): BootHardware => ({
   bmc: (seen.get(powerKey(machine))?.value as PowerSeen | undefined)?.bmc?.identity.firmware,
 });
 
+/** Like `firmwareIn`, from the store. */
+export const readFirmware = async (store: EventStore, machine: string): Promise<BootHardware> =>
+  firmwareIn(await read(store, [hardwareKey(machine), powerKey(machine)]), machine);
+
 /**
  * Adds a boot. Every worker sees it and calls this; their clocks may differ, so the longest time counts.
  *
@@ -65,8 +69,7 @@ export async function noteBoot(
   boot: Omit<Boot, "hardware">,
   memory: { readonly before: number | undefined; readonly now: number | undefined },
 ): Promise<void> {
-  const [seen, drill] = await Promise.all([read(store, [hardwareKey(machine), powerKey(machine)]), createSettings(store).drill(machine)]);
-  const firmware = firmwareIn(seen, machine);
+  const [firmware, drill] = await Promise.all([readFirmware(store, machine), createSettings(store).drill(machine)]);
   const added: Boot = { ...boot, hardware: { ...firmware, memory: memory.now } };
   await createRecords<readonly Boot[]>(store.kv, "seen").change(bootsKey(machine), (stored = []) => {
     const known = stored.find(({ bootId }) => bootId === boot.bootId);

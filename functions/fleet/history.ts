@@ -15,6 +15,7 @@ import {
   upgradeRolledBack,
 } from "#events";
 import type { ConfigChange } from "../diagnosis/rules/diagnosis-facts.ts";
+import { createEvidence, type Evidence } from "../recovery/evidence.ts";
 import { longestBoot } from "../recovery/rules/patience.ts";
 import { targetIn } from "../rules/journals.ts";
 import { readBoots, recentColdBoots } from "./boots.ts";
@@ -22,6 +23,8 @@ import { readLastConfigChange } from "./config-changes.ts";
 
 /** What happened to machines before, as far back as events are kept. */
 export interface History {
+  /** Without it, every silent machine gets its whole patience. */
+  readonly evidence?: Evidence;
   /** Versions of Talos that the machine was upgraded to but did not come up with, the newest last. */
   rolledBack(machine: string): Promise<readonly { readonly version: string; readonly at: number }[]>;
   /** The versions of Talos that these runs have installed before they were superseded, or gave up waiting for the boot. */
@@ -48,7 +51,12 @@ export interface History {
    * Of a machine with an open incident: its last sign of life before that was opened, and whether its Node had announced a shutdown. Times
    * are milliseconds since the epoch.
    */
-  silence?(machine: string): Promise<{ readonly since: number; readonly openedAt: number; readonly isAnnounced: boolean } | undefined>;
+  silence?(
+    machine: string,
+  ): Promise<
+    | { readonly since: number; readonly openedAt: number; readonly isAnnounced: boolean; readonly lastLease?: string | undefined }
+    | undefined
+  >;
   /**
    * The repairs of the machine's drift in the last day: how many changed its Node, and whether all have finished without a person denying
    * one.
@@ -77,6 +85,7 @@ export function createHistory(store: EventStore, now: () => number): History {
       | { build?: Build; boot?: { schematic?: string; version?: string } }
       | undefined;
   return {
+    evidence: createEvidence(store),
     started: async (machine) => (await ledger.of(machine)).anew,
     async lastBuild(machine) {
       const seen = await lastSeen(machine);
@@ -102,7 +111,12 @@ export function createHistory(store: EventStore, now: () => number): History {
     async silence(machine) {
       const known = await incidents.of(machine);
       if (known?.state !== "open") return undefined;
-      return { since: known.silentSince ?? known.openedAt, openedAt: known.openedAt, isAnnounced: known.announced === true };
+      return {
+        since: known.silentSince ?? known.openedAt,
+        openedAt: known.openedAt,
+        isAnnounced: known.announced === true,
+        lastLease: known.lastLease,
+      };
     },
     async rolledBack(machine) {
       const found = await bus.since(upgradeRolledBack, machine, 0);

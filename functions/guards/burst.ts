@@ -16,6 +16,7 @@ import {
   type Use,
 } from "#events";
 import { incidentOf, mayStopWork } from "../rules/acts.ts";
+import { powerOnQuestion } from "../rules/journals.ts";
 import { type Answer, allow, wait } from "../rules/verdict.ts";
 
 /** The reservation key that records which recovery runs have begun. */
@@ -67,6 +68,8 @@ export function burstGuard(options: {
     const about = `${summary.key}, lost at the same time,`;
     // While a person works on that machine, it does not show whether the others can come back.
     if (summary.status !== "finished" && summary.guard === "hold") return undefined;
+    // Nor does a machine that was found off, and stays off until a person answers.
+    if (summary.status === "asking" && summary.step === powerOnQuestion) return undefined;
     if (summary.status !== "finished")
       return { lostTogether, is: "under-way", why: `${about} is recovered first (run ${run})`, behind: run };
     const { entries } = await readJournal(store, summary.subject);

@@ -11,6 +11,7 @@ import {
 import type { Ports } from "../define.ts";
 import { isOnTrial } from "../fleet/trials.ts";
 import { confirmLost, findingOfNode, type LossEvidence } from "../probes/lost.ts";
+import { isStale } from "../recovery/rules/evidence.ts";
 import { recovers } from "../rules/acts.ts";
 import { lastFinding } from "../rules/journals.ts";
 import { allow, ask, refuse, wait } from "../rules/verdict.ts";
@@ -62,11 +63,11 @@ export function lostGuard(
         return wait("a configuration is on trial, and the machine may return when Talos reverts it");
       const loss = await incident(intent.machine);
       const open = loss?.state === "open";
-      // The cut that follows the cordon always gets a probe of its own.
-      const known = intent.first ? await justFound(intent) : undefined;
-      const { is, why } = known
-        ? (findingOfNode(await ports.cluster.node(intent.machine), open) ?? known)
-        : await confirmLost(intent.machine, ports, undefined, open);
+      // A cut that would be sent always gets a probe of its own.
+      const known = intent.first || intent.observed.is === "done" ? await justFound(intent) : undefined;
+      const node = known && (await ports.cluster.node(intent.machine));
+      const reported = known && !(open && isStale(node, loss)) ? findingOfNode(node, open) : undefined;
+      const { is, why } = reported ?? known ?? (await confirmLost(intent.machine, ports, undefined, open));
       if (is === "returned") return refuse(`${why}: there is nothing to recover`);
       const ended = endedBy(loss, intent);
       if (ended !== undefined) return refuse(ended);

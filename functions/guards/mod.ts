@@ -2,6 +2,7 @@ import { type Clock, cached, createStorms, type Guard, type GuardSources, type P
 import type { Ports } from "../define.ts";
 import { drillLapsed } from "../fleet/drills.ts";
 import { repairsGpus } from "../gpus/rules/gpu-repair.ts";
+import { withLateAsUnknown } from "../recovery/rules/evidence.ts";
 import { attemptsFor, repairsSick } from "../repair/rules/repair.ts";
 import type { StormLimits } from "../rules/storms.ts";
 import { cannotBeCut } from "../rules/ways.ts";
@@ -105,7 +106,7 @@ export function createGuards(
       // Use the Nodes that the watch has seen, because listing thousands of them would take seconds.
       nodes: async () => {
         const seen = ports.cluster.seen();
-        return seen?.reachable ? seen.nodes : ports.cluster.nodes();
+        return seen?.reachable ? withLateAsUnknown(seen.nodes, ports.history.evidence?.late) : ports.cluster.nodes();
       },
       storms: () => createStorms(runtime.store).all(),
       sources,

@@ -29,6 +29,7 @@ import { createPrediction } from "../readiness/predict.ts";
 import { isFault } from "../readiness/problems.ts";
 import type { SurveySources } from "../readiness/survey.ts";
 import { timedText, timedWakes } from "../scaling/timed-wakes.ts";
+import { failoverOf } from "./failover.ts";
 import { type FleetSources, viewFleet } from "./fleet-view.ts";
 import { waitsInVain } from "./losses.ts";
 import { drillOf, holdsOn, leftOn, trustedNow, waysNow } from "./machine-state.ts";
@@ -65,6 +66,7 @@ export async function explainMachine(
     runsAbout(name, holder, look),
   ]);
   const silence = await silenceOf(facts, options);
+  const failover = await failoverOf(facts, options);
   const timed = await timedWakesOf(name, options);
   const objections = await createObjections(look, options.guardsOver(look), "recovery")(machine);
   const readiness = await createPrediction(look)(facts, objections);
@@ -88,6 +90,7 @@ export async function explainMachine(
     ...(attested && { attested: `off, by ${personText(attested.by)} until ${attested.until}: ${attested.reason}` }),
     ...(timed.length > 0 && { timedWakes: timed }),
     ...(drill && { drill }),
+    ...(failover && { failover }),
     status,
     readiness,
     versions: (await readVersions(options))(facts, status),

@@ -1,9 +1,10 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { DeviceError, explain, milliseconds, UnsupportedError } from "#events";
 import type { Ports } from "../define.ts";
+import { isStale, type Verdict } from "../recovery/rules/evidence.ts";
 
 /** The ports that are used to find out whether a machine is lost. */
-export type ProbePorts = Pick<Ports, "inventory" | "power" | "cluster" | "os">;
+export type ProbePorts = Pick<Ports, "inventory" | "power" | "cluster" | "os"> & Partial<Pick<Ports, "history">>;
 
 /**
  * `lost`: nothing answers. `returned`: the Node is Ready. `alive`: something still answers. `silent`: nothing answers, not even the BMC, so
@@ -14,6 +15,14 @@ export type LossEvidence = {
   readonly why: string;
   /** It is lost, but refuses connections, so its operating system may still hear the power button. */
   readonly isReachable?: true;
+  /** It is lost, and this evidence ends its patience. */
+  readonly early?: Verdict;
+};
+
+const verdictTexts: Readonly<Record<Verdict, string>> = {
+  off: "its BMC reads Off",
+  hung: "its boot signal shows no restart",
+  restarting: "it is restarting, which cutRestarting allows to interrupt",
 };
 
 /**
@@ -25,7 +34,8 @@ export type LossEvidence = {
  */
 export async function confirmLost(machine: string, ports: ProbePorts, signal?: AbortSignal, seenToGo = false): Promise<LossEvidence> {
   const node = await ports.cluster.node(machine, signal);
-  const reported = findingOfNode(node, seenToGo);
+  const isOutdated = node?.ready !== "unknown" && isStale(node, await ports.history?.silence?.(machine));
+  const reported = isOutdated ? undefined : findingOfNode(node, seenToGo);
   if (reported) return reported;
   const signs = await ports.os.signsOfLife(machine, signal);
   if (signs.length === 0) throw nobodyToAsk(machine);
@@ -34,7 +44,7 @@ export async function confirmLost(machine: string, ports: ProbePorts, signal?: A
     const withoutNode = node ? "" : `. Its Node was deleted. A restart creates a new one: lightsout power cycle ${machine}`;
     return { is: "alive", why: `${answering.service} answers: ${answering.seen}${withoutNode}` };
   }
-  const gone = node ? "Node Unknown" : "its Node was deleted";
+  const gone = isOutdated ? "its lease is late" : node ? "Node Unknown" : "its Node was deleted";
   const activity = await answerOrReason(() => ports.power.of(machine).activity(signal));
   // A machine without a BMC or outlets cannot be asked later either.
   const { bmc, mains } = ports.inventory.machine(machine);
@@ -42,9 +52,11 @@ export async function confirmLost(machine: string, ports: ProbePorts, signal?: A
   if (typeof activity === "string") return { is: "silent", why: activity };
   if (activity.firmwareUpdate) return { is: "alive", why: `a firmware update is running: ${activity.raw}` };
   if (activity.busy !== undefined) return { is: "alive", why: activity.busy };
-  if (activity.booting) return { is: "alive", why: `it is booting: ${activity.raw}` };
+  const early = activity.stagedUpdate === undefined ? ports.history?.evidence?.suspects.get(machine)?.verdict() : undefined;
+  if (activity.booting && early !== "restarting") return { is: "alive", why: `it is booting: ${activity.raw}` };
   if (signs.some(({ refused }) => refused))
     return { is: "lost", why: `${gone}; it refuses connections, but neither kubelet nor Talos runs (${activity.raw})`, isReachable: true };
+  if (early) return { is: "lost", why: `${gone}; kubelet and Talos silent, and ${verdictTexts[early]} (${activity.raw})`, early };
   return { is: "lost", why: `${gone}; kubelet, Talos and firmware silent (${activity.raw})` };
 }
 

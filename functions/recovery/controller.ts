@@ -22,6 +22,7 @@ import {
 } from "#events";
 import { createTrials, isOnTrial } from "../fleet/trials.ts";
 import { createBootWatcher } from "./boot-watcher.ts";
+import type { Evidence } from "./evidence.ts";
 import { leastGraceMs, noteGrace, shortGrace } from "./grace.ts";
 import { createHeldNodes } from "./held-nodes.ts";
 import { createLastHealthy } from "./last-healthy.ts";
@@ -66,6 +67,8 @@ export function recoveryController(options: {
   runtime: RuntimeContext;
   runs: Runs;
   graceMs: number;
+  /** With it, a machine that is proven off is lost before its Node is Unknown. */
+  evidence?: Evidence | undefined;
   /** How often machines are checked for losses. Default 1 second. */
   tickMs?: number;
 }): Controller {
@@ -142,9 +145,14 @@ export function recoveryController(options: {
     track("readiness", readyEvents.changed(machine, node, before === undefined));
   };
 
+  const isProvenOff = (machine: string): boolean => options.evidence?.suspects.get(machine)?.verdict() === "off";
+
   /** Whether a machine is gone and is due for a check. */
   const gone = (one: Watched) =>
-    !one.settled && one.node.ready === "unknown" && clock.mono() - one.renewedAt >= leastGraceMs && clock.mono() >= one.checkAt;
+    !one.settled &&
+    (one.node.ready === "unknown" || isProvenOff(one.machine)) &&
+    clock.mono() - one.renewedAt >= leastGraceMs &&
+    clock.mono() >= one.checkAt;
 
   const findLosses = async ({ each }: Round) => {
     if (readyEvents.hasReturns()) await readyEvents.reportReturns();
@@ -199,13 +207,16 @@ export function recoveryController(options: {
     }
     // The picture may be out of date, and a run may just have brought the machine back, so read the Node again.
     const now = await cluster.node(machine);
-    if (now && now.ready !== "unknown") return undefined;
+    const isEarly = now !== undefined && now.ready !== "unknown";
+    if (isEarly && !(isProvenOff(machine) && now.leaseRenewed === one.node.leaseRenewed)) return undefined;
     if (one.healthyAt === 0 && !lastHealthy.has(machine)) {
       await neverHealthy(machine);
       one.settled = true;
       return undefined;
     }
     const known = await runtime.incidents.of(machine);
+    // An earlier incident does not say that the Node's condition is stale.
+    if (isEarly && known?.state === "open" && known.lastLease !== now.leaseRenewed) return undefined;
     const returned = known?.state === "open" && hasReturned(one, known);
     // This loss is already reported, or a person has ended its recovery. `roundsController` does the rest.
     if (known?.state === "open" && !returned && (known.ended || one.healthyAt === 0)) {
@@ -214,6 +225,8 @@ export function recoveryController(options: {
     }
     if (known?.state === "open" && known.ended) await endLoss(runtime, machine);
     const opened = await openIncident(one, { doubt: lastHealthy.doubtOf(machine), switchedAt: switched?.at }, options);
+    // If it returns before its Node is Unknown, no change of the Node's condition ends the incident.
+    if (isEarly && one.ready === "true") await readyEvents.changed(machine, one.node, false);
     if (opened.ended) one.settled = true;
     return opened.ended ? undefined : opened;
   };

@@ -31,13 +31,16 @@ export async function openIncident(
   const { doubt, switchedAt = "" } = known;
   const pods = await cluster.pods(machine).catch(() => []);
   const [now, silentMs] = [clock.now(), Math.round(clock.mono() - renewedAt)];
-  const reason = `Node ${node.name} is Unknown and renewed no lease for ${Math.round(silentMs / 1000)} s`;
+  const lastLease = node.ready === "unknown" ? undefined : node.leaseRenewed;
+  const state = lastLease === undefined ? "Unknown" : "powered off";
+  const reason = `Node ${node.name} is ${state} and renewed no lease for ${Math.round(silentMs / 1000)} s`;
   return incidents.open(machine, reason, now, {
     bootID: node.bootID,
     healthyAt,
     silentSince: wasExcused ? now : Math.min(now, Math.max(now - silentMs, Date.parse(switchedAt) || 0)),
     ...workloadsOn(pods),
     ...newcomersOn(pods, Date.parse(node.readySince ?? "") || now),
+    ...(lastLease !== undefined && { lastLease }),
     ...(isAnnounced && { announced: true }),
     ...(doubt !== undefined && { doubt }),
   });

@@ -1,5 +1,6 @@
 import type { Cluster, NodeView } from "#adapters/cluster/port.ts";
 import { endCut, endLoss, forEachConcurrently, nodeReady, nodeSick, type Runs, type RuntimeContext, stableId } from "#events";
+import { isStale } from "./rules/evidence.ts";
 
 /** Publishes what Nodes report about themselves: `node-sick` and `node-ready`. */
 interface ReadyEvents {
@@ -46,9 +47,14 @@ export function createReadyEvents(
       for (const { key } of open) awaited.add(key);
     }
     const publish = async ([machine, entry]: (typeof returned)[number]) => {
-      const { isFirst, node } = entry;
+      const { isFirst } = entry;
       // After this process was paused, it receives what happened meanwhile. The machine may have been lost again since.
-      if ((!isFirst || awaited.has(machine)) && (await cluster.node(machine))?.ready === "true") {
+      const now = !isFirst || awaited.has(machine) ? await cluster.node(machine) : undefined;
+      if (now?.ready === "true") {
+        const incident = await runtime.incidents.of(machine);
+        const early = incident?.state === "open" && incident.lastLease !== undefined ? incident : undefined;
+        if (isStale(now, early)) return;
+        const node = early ? now : entry.node;
         await bus.publish(nodeReady, { machine, bootID: node.bootID }, { id: idOf("ready", machine, node), source });
         await endLoss(runtime, machine);
         // A Node that is Ready at first sight may belong to a machine that was switched off a moment ago.

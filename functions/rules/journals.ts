@@ -124,3 +124,6 @@ export const isInTrial = (entries: readonly Entry[]): boolean =>
 
 /** How the names of the steps begin that restore the old configuration after a failed boot. */
 export const restorePrefix = "restore its old configuration: ";
+
+/** The step in which a recovery asks whether to power on a machine that it has found off. */
+export const powerOnQuestion = "bring it back";

@@ -24,6 +24,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
   const host = healthyHost();
   const writes: { verb: ActVerb; at: number; run: string }[] = [];
   const did = nothingDone();
+  const firmwareStarts: number[] = [];
   const violations: string[] = [];
   const { version, schematic } = configs.declared(name);
   const system = createFakeSystem(name, how === "blank" ? undefined : { slot: { version, schematic }, configuration: configs.text(name) });
@@ -121,6 +122,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
     life += 1;
     boots += 1;
     launchedAt = timeline.now();
+    if (by === "firmware") firmwareStarts.push(launchedAt);
     hung = false;
     stuck = false;
     upAt = Number.POSITIVE_INFINITY;
@@ -176,6 +178,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
     pods: [],
     volumes: [],
     writes,
+    firmwareStarts,
     did,
     violations,
     armsUsed: new Set(),

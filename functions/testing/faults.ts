@@ -1,5 +1,5 @@
 import type { ServingRequest } from "#adapters/cluster/port.ts";
-import type { Activity, BmcIdentity, LogEntry, PowerStatus } from "#adapters/power/port.ts";
+import type { Activity, BmcIdentity, BootSignalKind, LogEntry, PowerStatus } from "#adapters/power/port.ts";
 import type { Load } from "#adapters/scheduling/port.ts";
 import type { ActVerb } from "#events";
 import type { OldFakeApi } from "../compat/deprecated.ts";
@@ -87,6 +87,8 @@ export interface BmcFaults {
   /** The identity that it reports; default the one in the inventory. */
   identity: Partial<BmcIdentity>;
   activity: Activity;
+  /** The signal that moves `delayMs` after a start through the firmware. A stage returns when the firmware is done. Default: none. */
+  bootSignal?: { readonly kind: BootSignalKind; readonly delayMs?: number; readonly bmcStartedAt?: number } | undefined;
   /** This many boot overrides are accepted but not kept. */
   forgetsOverrides: number;
   log: LogEntry[];

@@ -65,6 +65,8 @@ export interface FakeMachine {
   kernel(): string;
   /** How long ago its last start began. */
   uptimeMs(): number;
+  /** When it began each start through the firmware, on the monotonic clock. */
+  readonly firmwareStarts?: readonly number[];
   /** Whether its Node is Ready. */
   isReady(): boolean;
   /** Makes the operating system hang: nothing answers, but the power stays on. */

@@ -149,6 +149,17 @@ export function createFakePower(machine: FakeMachine, clock: Clock, reached: Sur
       answered("last reset");
       return String(machine.did.off + machine.did.on);
     },
+    async bootSignals({ withLog }, signal) {
+      await slow(signal);
+      answered("boot signals");
+      const firmware = bmc.identity.firmware ?? "";
+      const { kind, delayMs = 0, bmcStartedAt = 0 } = bmc.bootSignal ?? {};
+      if (!kind || (kind === "log" && !withLog)) return { values: {}, firmware };
+      machine.power();
+      const ages = (machine.firmwareStarts ?? []).map((at) => clock.mono() - at).filter((age) => age >= delayMs);
+      const stage = ages.some((age) => age < host.bootMs / 2) ? "InPost" : "FinishedPost";
+      return { values: { [kind]: kind === "stage" ? stage : String(ages.length) }, firmware, bmcStartedAt };
+    },
     async eventLog({ limit = 32 } = {}) {
       answered("event log");
       return bmc.log.slice(-limit);

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { drillGroup } from "../drills.ts";
+import { type DrillOptions, drillGroup } from "../drills.ts";
 import { addSelectOptions, addSendOptions, type SelectOptions, type SendOptions, sendToEach } from "../orders.ts";
 import type { Shell } from "../shell.ts";
 
@@ -42,14 +42,21 @@ export function maintenanceCommands(program: Command, shell: Shell): void {
     "runs Lightsout",
   )
     .option("--now", "do not wait for the end of quiet hours")
+    .option("--manual-reboot", "calibrate the boot signal without Talos: the drill waits for you to reboot the machine from inside")
     .action(
-      shell.action(async (names: readonly string[], { confirm, now, ...given }: Options & { readonly now?: boolean }) => {
+      shell.action(async (names: readonly string[], { confirm, manualReboot, now, ...given }: Options & DrillOptions) => {
         const { atOnce = 1, plan, pool, rack } = given;
-        if ((pool ?? rack) !== undefined && atOnce === 1 && !plan) return drillGroup(shell, names, { ...given, confirm, now });
+        if ((pool ?? rack) !== undefined && atOnce === 1 && !plan)
+          return drillGroup(shell, names, { ...given, confirm, manualReboot, now });
         return sendToEach(
           shell,
           names,
-          { what: "drill", type: "drill-requested", data: { confirm, now }, asks: "Before it drains the machine it asks you" },
+          {
+            what: "drill",
+            type: "drill-requested",
+            data: { confirm, manualReboot, now },
+            asks: "Before it drains the machine it asks you",
+          },
           given,
         );
       }),

@@ -225,6 +225,7 @@ const incident = component<Incident>()(
       closedAt: z.number().exactOptional(),
       silentSince: z.number().exactOptional().describe("its last sign of life, from which patience counts"),
       announced: z.literal(true).exactOptional().describe("its Node had announced a shutdown"),
+      lastLease: text.describe("the last renewal of its lease, if it was proven off while its Node still said Ready"),
       round: z.int(),
       bootID: text,
       doubt: text.describe("why a person is asked before anything is done about it"),
@@ -264,6 +265,16 @@ export const why = component<Why>()(
       attested: text.describe("who stated that it is off, if its BMC cannot report that"),
       timedWakes: z.array(z.string()).exactOptional().describe("the wakes that were ordered for a time"),
       drill: drill.exactOptional(),
+      failover: z
+        .strictObject({
+          hungMs: z.number(),
+          offMs: z.number().exactOptional(),
+          signal: text.describe("the kind of its calibrated boot signal"),
+          text: z.string(),
+          shorten: z.array(z.string()),
+        })
+        .exactOptional()
+        .describe("the expected time from a failure until its pods are deleted, and how to shorten it"),
       status: status.exactOptional(),
       readiness: readiness.exactOptional(),
       versions: versions.exactOptional(),

@@ -4,6 +4,7 @@ import { limitReads } from "../reads.ts";
 import { readAbout } from "./about.ts";
 import { bootNext, resetBmc, resetOnce, switchPower } from "./acts.ts";
 import { type CipherSuite, secretKey } from "./algorithms.ts";
+import { createBootSignals } from "./boot-signals.ts";
 import { getDeviceId } from "./commands/app.ts";
 import { getBootFlags, inForce } from "./commands/boot.ts";
 import { chassisIdentify, getChassisStatus, getPowerReading } from "./commands/chassis.ts";
@@ -93,6 +94,7 @@ export function createIpmiPower(options: IpmiPowerOptions): Power & SelfDescribi
       if (reply.completion === insufficientPrivilege) return undefined;
       throw bmc.fail("LO_BMC_REFUSED", "none", `${getChassisStatus.name}: ${completionText(reply.completion)}`);
     });
+  const readBootSignals = createBootSignals();
   let found: ReadonlySet<Capability> | undefined;
 
   const power: Power & SelfDescribing = {
@@ -154,6 +156,7 @@ export function createIpmiPower(options: IpmiPowerOptions): Power & SelfDescribi
       read("read last reset", signal, async (bmc) =>
         (await bmc.need(getDeviceId)).hasSel ? lastPowerEvent(await readNewest(bmc, powerEventDepth)) : undefined,
       ),
+    bootSignals: ({ withLog }, signal) => read("read boot signals", signal, (bmc) => readBootSignals(bmc, withLog)),
     eventLog: (asked, signal) =>
       read("read event log", signal, async (bmc) => {
         if (!(await bmc.need(getDeviceId)).hasSel) throw new UnsupportedError(machine, "event-log", "its BMC keeps no system event log");

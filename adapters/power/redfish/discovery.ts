@@ -37,8 +37,6 @@ export interface Service extends Pick<Picked, "others" | "neighbours"> {
   readonly managerReset: Action | undefined;
   /** The `$expand` query that makes a collection include its members; empty if the service does not support `$expand`. */
   readonly expand: string;
-  /** The property that proves a reset on this firmware. Chosen once, so that values of different properties are never compared. */
-  readonly proof: "LastResetTime" | "LastBootTimeSeconds" | undefined;
   /** The system as read at discovery. It shows which properties exist, not their current values. */
   readonly shape: Fields;
   /** An optional resource has failed in a way that may pass. */
@@ -95,11 +93,6 @@ export async function discover(machine: string, client: Client, expect: Expected
     reset,
     managerReset,
     expand: at(root, "ProtocolFeaturesSupported", "ExpandQuery", "Levels") === true ? "$expand=.($levels=1)" : "",
-    proof: Object.hasOwn(shape, "LastResetTime")
-      ? "LastResetTime"
-      : Object.hasOwn(fields(shape, "BootProgress"), "LastBootTimeSeconds")
-        ? "LastBootTimeSeconds"
-        : undefined,
     shape,
     isPartial,
   };

@@ -1,5 +1,5 @@
 import { DeviceError, UnsupportedError } from "#events";
-import { type Fields, fields, link, text, texts } from "../fields.ts";
+import { at, type Fields, fields, link, numeric, text, texts } from "../fields.ts";
 import type { LogEntry } from "../port.ts";
 import { type Client, isAboutResource, optional } from "./client.ts";
 import { members, pagesOf } from "./collection.ts";
@@ -21,8 +21,17 @@ const noEvents = /dump|journal|postcode|diagnostic|hostlogger|debug|fault|fdr/i;
 /**
  * Reads the newest `limit` events, newest last: all entries of the log of the hardware, and from the other logs those about power and the
  * case. Many BMCs keep these in a log of their own, among hundreds of logins. Throws `LO_UNSUPPORTED` if the BMC reports no event log.
+ *
+ * @param only reads only such entries, and only from logs that still take new ones
  */
-export async function readLog(machine: string, client: Client, service: Service, limit: number, signal?: AbortSignal): Promise<LogEntry[]> {
+export async function readLog(
+  machine: string,
+  client: Client,
+  service: Service,
+  limit: number,
+  signal?: AbortSignal,
+  only?: (entry: LogEntry) => boolean,
+): Promise<LogEntry[]> {
   const refusals: unknown[] = [];
   const orNothing = <Read>(read: Promise<Read>): Promise<Read | undefined> =>
     read.catch((error: unknown) => {
@@ -34,11 +43,12 @@ export async function readLog(machine: string, client: Client, service: Service,
   for (const collection of service.logs) paths.push(...((await orNothing(members(client, collection, signal))) ?? []));
   const logs: (readonly LogEntry[])[] = [];
   for (const path of withEvents(paths, service.quirks)) {
-    const collection = link((await orNothing(client.get(path, signal)))?.body, "Entries");
-    if (collection === undefined) continue;
+    const log = (await orNothing(client.get(path, signal)))?.body;
+    const collection = link(log, "Entries");
+    if (collection === undefined || (only && !(await orNothing(takesEntries(client, log, collection, signal))))) continue;
     const isMain = logs.every(({ length }) => length === 0) && !/audit/i.test(idOf(path));
     const entries = await orNothing(readEntries(client, service, { collection, limit, isMain }, signal));
-    if (entries) logs.push(isMain ? entries : entries.filter(isTelling));
+    if (entries) logs.push(isMain && !only ? entries : entries.filter(only ?? isTelling));
   }
   // An empty answer would say that nothing has happened.
   if (refusals.length > 0 && logs.every(({ length }) => length === 0)) throw refusals[0];
@@ -48,6 +58,14 @@ export async function readLog(machine: string, client: Client, service: Service,
   }
   if (logs.length === 0) throw new UnsupportedError(machine, "event-log", "the BMC reports no event log");
   return newestOf(logs, limit);
+}
+
+/** False for a log that is turned off, or that is full and does not wrap. */
+async function takesEntries(client: Client, log: Fields | undefined, collection: string, signal?: AbortSignal): Promise<boolean> {
+  if (at(log, "ServiceEnabled") === false) return false;
+  const most = numeric(log, "MaxNumberOfRecords");
+  if (!most || text(log, "OverWritePolicy") === "WrapsWhenFull") return true;
+  return (numeric((await client.get(collection, signal)).body, "Members@odata.count") ?? most) < most;
 }
 
 const isTelling = ({ opened, power }: LogEntry): boolean => opened === true || power !== undefined;

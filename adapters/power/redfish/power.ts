@@ -1,9 +1,10 @@
-import { at, fields } from "../fields.ts";
+import { at, fields, text } from "../fields.ts";
 import type { Capability, Power, SelfDescribing } from "../port.ts";
 import { limitReads } from "../reads.ts";
 import { readAbout } from "./about.ts";
 import { controllerTypes, createActs, offered } from "./acts.ts";
 import { offersHttp } from "./boot.ts";
+import { readBootSignals } from "./boot-signals.ts";
 import { doWithout, optional } from "./client.ts";
 import { createConsole } from "./console.ts";
 import type { Service } from "./discovery.ts";
@@ -15,7 +16,7 @@ import { createLight, hasLight } from "./light.ts";
 import { readLog } from "./log.ts";
 import { readOverride } from "./override.ts";
 import { createProgress } from "./progress.ts";
-import { readActivity, readGpus, resetProof } from "./readings.ts";
+import { readActivity, readGpus } from "./readings.ts";
 import { recordService } from "./record.ts";
 import { createSession, type RedfishOptions } from "./session.ts";
 import { idOf } from "./systems.ts";
@@ -65,9 +66,10 @@ export function createRedfishPower(options: RedfishOptions): Power & SelfDescrib
       return identityOf(system, manager ?? {}, service.neighbours);
     },
     async lastReset(signal) {
-      const { service, system } = await session.system(reads, signal);
-      return resetProof(service, system);
+      return text((await session.system(reads, signal)).system, "LastResetTime");
     },
+    bootSignals: async ({ withLog }, signal) =>
+      readBootSignals(extras, { ...(await session.system(reads, signal)), machine, withLog }, signal),
     eventLog: async ({ limit = 32 } = {}, signal) => readLog(machine, extras, await session.service(reads, signal), limit, signal),
     powerReading: async (signal) => meter.read(await session.service(reads, signal), signal),
     identify: async (seconds, signal) => light.blink(await session.service(reads, signal), seconds, signal),
@@ -99,7 +101,7 @@ const offers = {
   "boot-http": ({ shape }) => offersHttp(fields(shape, "Boot")),
   "virtual-media": ({ media }) => media.length > 0,
   identity: ({ shape }) => hasIdentity(shape),
-  "last-reset": ({ proof }) => proof !== undefined,
+  "last-reset": ({ shape }) => Object.hasOwn(shape, "LastResetTime"),
   "event-log": ({ logs }) => logs.length > 0,
   "power-reading": ({ enclosure }) => mayHaveMeter(enclosure),
   identify: ({ shape }) => hasLight(shape),

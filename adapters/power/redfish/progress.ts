@@ -18,8 +18,8 @@ export function stageOf(system: Fields, { post }: Quirks): { readonly raw: strin
   if (standard !== undefined && !["None", "OEM", "OSBootStarted"].includes(standard)) return { raw: standard, phase: "post" };
   const own = post && text(system, ...post.path);
   if (post === undefined || own === undefined) return { raw: standard, phase: undefined };
-  const phases: readonly Phase[] = ["post", "post-complete", "ended"];
-  return { raw: own, phase: phases[[post.running, post.complete, post.ended].findIndex((states) => states.includes(own))] };
+  const phases: readonly Phase[] = ["post", "post-complete", "ended", "setup"];
+  return { raw: own, phase: phases[[post.running, post.complete, post.ended, post.setup].findIndex((states) => states?.includes(own))] };
 }
 
 /** Training the memory of a large machine keeps it in one state for many minutes. */

@@ -1,4 +1,4 @@
-import { at, type Fields, link, numeric, text, timeOf } from "../fields.ts";
+import { at, type Fields, link, text, timeOf } from "../fields.ts";
 import type { Activity, PowerStatus } from "../port.ts";
 import { type Client, doWithout, optional } from "./client.ts";
 import { optionalMembers } from "./collection.ts";
@@ -18,17 +18,6 @@ export function statusOf(system: Fields): PowerStatus {
 /** A power state that is not text, for evidence. Lists and objects are not printed, because they can have any size and depth. */
 const rawOf = (state: unknown): string =>
   typeof state === "object" && state !== null ? "no text" : JSON.stringify(state ?? null).slice(0, 40);
-
-/**
- * A value that changes when the host was reset. `LastBootTimeSeconds` is used only while the operating system runs: until then, the boot
- * after an earlier reset can still change it.
- */
-export function resetProof(service: Service, system: Fields): string | undefined {
-  if (service.proof === "LastResetTime") return text(system, "LastResetTime");
-  if (service.proof !== "LastBootTimeSeconds") return undefined;
-  const seconds = numeric(system, "BootProgress", "LastBootTimeSeconds");
-  return seconds !== undefined && text(system, "BootProgress", "LastState") === "OSRunning" ? `boot took ${seconds} s` : undefined;
-}
 
 /** The processors of the system that are GPUs, if they have a uuid and a serial (DMTF's schema Processor). */
 export async function readGpus(client: Client, system: Fields, signal?: AbortSignal): Promise<{ uuid: string; serial: string }[]> {

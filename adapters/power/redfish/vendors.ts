@@ -30,7 +30,10 @@ export interface Quirks {
     readonly running: readonly string[];
     readonly complete: readonly string[];
     readonly ended: readonly string[];
+    readonly setup?: readonly string[];
   };
+  /** Where the system counts its boots. */
+  readonly bootCounter?: readonly string[];
   /** Where the UpdateService reports what it is doing, and the values that mean "nothing". */
   readonly updating?: { readonly path: readonly string[]; readonly idle: readonly string[] };
   /** Where the UpdateService links to its queue of updates. */
@@ -124,6 +127,7 @@ export const supermicro: Quirks = {
  * - Virtual drives have no InsertMedia: Image and Inserted are written, with If-Match (sushy `VirtualMedia.insert_media`;
  *   github.com/bmc-toolbox/bmclib/pull/438).
  * - Boot overrides are Once or Disabled, never Continuous (ironic).
+ * - No BootProgress. A running SR670 V2 rests at the SystemStatus BootingOSOrInUndetectedOS.
  */
 const lenovo: Quirks = {
   vendor: "lenovo",
@@ -133,6 +137,14 @@ const lenovo: Quirks = {
   cd: ["Cd", "UsbCd"],
   mediaByPatch: true,
   logs: ["PlatformLog", "ActiveLog", "StandardLog", "SEL"],
+  post: {
+    path: ["Oem", "Lenovo", "SystemStatus"],
+    running: ["SystemOn_StartingUEFI", "SystemRunningInUEFI"],
+    complete: [],
+    ended: ["OSBooted", "BootingOSOrInUndetectedOS"],
+    setup: ["SystemRunningInSetup"],
+  },
+  bootCounter: ["Oem", "Lenovo", "NumberOfReboots"],
 };
 
 /**

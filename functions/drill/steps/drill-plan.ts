@@ -60,6 +60,7 @@ export function drillsQuestion({ left, order }: DrillPlan): string {
   return [
     `Drill ${names.length} ${names.length === 1 ? "machine" : "machines"} (${listed(names)}), one after the other?`,
     "Each is drained, and switched off and on again. The first failure ends it.",
+    "A machine whose BMC has a boot signal is also rebooted once.",
     ...(fed.length > 0 ? [`This also switches off the outlets of ${listed(fed)}, which the plan names.`] : []),
     ...(Object.keys(left).length > 0 ? [`Left out: ${listed(Object.keys(left))}.`] : []),
   ].join(" ");

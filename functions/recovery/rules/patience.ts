@@ -17,9 +17,9 @@ interface ColdBoot {
 const leastMs = 90_000;
 const unmeasuredMs = 5 * 60_000;
 /** Before a restart begins: up to 10 s since the last lease, 10 s until a kernel that has panicked resets, and 10 s for the reset. */
-const beforeBootMs = 30_000;
+export const beforeBootMs = 30_000;
 /** Boots of one machine differ, and one after a crash also replays the journals of its disks. */
-const margin = 1.25;
+export const margin = 1.25;
 /** What a Node that has announced a shutdown gets on top: as long as Lightsout waits for a shutdown that it has ordered. */
 export const shutdownMs = 5 * 60_000;
 
@@ -52,7 +52,8 @@ export function learnPatience(boots: readonly ColdBoot[], now: BootHardware, boo
   return measured > 0 ? patienceFor(measured) : Math.max(unmeasuredMs, patienceFor(Math.max(longest(boots), bootTimeMs)));
 }
 
-function isSameHardware(before: BootHardware, now: BootHardware): boolean {
+/** Whether nothing that is known of both differs. */
+export function isSameHardware(before: BootHardware, now: BootHardware): boolean {
   const agree = (one?: string, other?: string) => one === undefined || other === undefined || one === other;
   // The kernel reserves a little more or less at each boot. One module of 48 is 2 %.
   const hasOtherMemory = before.memory && now.memory && Math.abs(before.memory - now.memory) > 0.01 * before.memory;

@@ -1,6 +1,9 @@
-import { explain, type Json, type Step, withTimeout } from "#events";
+import { explain, isDecidedByPerson, type Json, type Step, withTimeout } from "#events";
 import type { Ports } from "../../define.ts";
+import { nodeIfReachable } from "../../fragments/restarted.ts";
 import { answerOrReason, type ProbePorts } from "../../probes/lost.ts";
+import { powerOnQuestion } from "../../rules/journals.ts";
+import { isStale } from "../rules/evidence.ts";
 
 /** Timeout for collecting the evidence. */
 const evidenceMs = 8000;
@@ -48,7 +51,7 @@ async function offByPowerLoss(machine: string, lostAt: string | undefined, ports
 
 /**
  * Asks a person about a machine that was found off and that this run did not switch off. Nobody is asked if an earlier run of ours did it,
- * or if it was a power failure and the owner allows us to switch the machine on again.
+ * or if it was a power failure and the owner allows us to switch the machine on again. Returns false if it has started meanwhile.
  */
 export async function askIfFoundOff(
   machine: string,
@@ -56,9 +59,23 @@ export async function askIfFoundOff(
   evidence: Json,
   step: Step,
   ports: ProbePorts & Pick<Ports, "restrictions">,
-): Promise<void> {
-  if (await step.read("was it a run of ours", async () => (await ports.restrictions.switchedOffBy(machine)) !== undefined)) return;
-  if (await step.read("was it a power loss", (signal) => offByPowerLoss(machine, lostAt, ports, signal))) return;
+): Promise<boolean> {
+  if (await step.read("was it a run of ours", async () => (await ports.restrictions.switchedOffBy(machine)) !== undefined)) return true;
+  if (await step.read("was it a power loss", (signal) => offByPowerLoss(machine, lostAt, ports, signal))) return true;
   const ask = `${machine} is off, but this run did not switch it off: somebody may be working on it. Bring it back?`;
-  await step.approve("bring it back", { ask, plan: { machine, evidence }, within: "24h" });
+  const needless = async (signal: AbortSignal): Promise<boolean> => {
+    const loss = await ports.history?.silence?.(machine);
+    const node = await nodeIfReachable(machine, ports, signal);
+    if ((node?.ready === "true" || node?.ready === "false") && !isStale(node, loss)) return true;
+    // Outlets that are on do not show that the machine runs.
+    return ports.inventory.machine(machine).bmc !== undefined && (await ports.power.of(machine, "bmc-only").state(signal)).state === "on";
+  };
+  const { by } = await step.approve(powerOnQuestion, {
+    ask,
+    plan: { machine, evidence },
+    within: "24h",
+    needless,
+    doneWhenOvertaken: true,
+  });
+  return isDecidedByPerson({ who: by });
 }

@@ -13,37 +13,61 @@ const every = "15s";
 /** An incident that is older says nothing about what the machine has done since. */
 const justOpenedMs = 30_000;
 
+/** A confirmed loss. With `early`, evidence has ended a patience that would have lasted until `patientUntil`. */
+export type Loss = Pick<LossEvidence, "early" | "isReachable"> & { readonly patientUntil: number };
+
 /**
- * Waits until a machine has been silent for its whole patience, or has come back. Every sign of life starts that time again. If something
- * answers for half an hour, or the machine cannot be checked, a person has to look. The power is not touched.
+ * Waits until a machine has been silent for its whole patience, evidence shows that waiting is useless, or it has come back. Every sign of
+ * life starts that time again. If something answers for half an hour, or the machine cannot be checked, a person has to look. The power is
+ * not touched.
  *
  * @param incident the incident, if Lightsout itself saw the machine disappear
+ * @param isFallback evidence has ended an earlier wait and no longer holds, so the whole patience applies
  */
 export async function verifyLoss(
   machine: string,
   incident: string | undefined,
   step: Step,
   ports: Waiting,
-): Promise<"lost" | "reachable" | "returned"> {
-  let hasAnswered = false;
+  isFallback = false,
+): Promise<Loss | "returned"> {
+  let hasAnswered = isFallback;
   for (let chance = 1; ; chance += 1) {
     const named = (name: string) => (chance === 1 ? name : `${name} (${chance})`);
     const isLast = chance >= chances;
     const wait = await step.read(named("how long it may take to return"), () => timeToReturn(machine, hasAnswered, ports));
-    const look: Look = async (signal) =>
-      unlessMisconfigured(machine, await confirmLost(machine, ports, signal, incident !== undefined), ports);
+    const look: Look = async (signal) => {
+      const { early, ...found } = await confirmLost(machine, ports, signal, incident !== undefined);
+      return unlessMisconfigured(machine, early && !isFallback ? { ...found, early } : found, ports);
+    };
     const watch = createWatch(machine, wait.isMissed || incident !== undefined, look, ports);
-    const options = { every, within: `${wait.leftMs}ms`, wakeOn: nodeReady, countsOutages: true, expectsTimeout: true } as const;
+    const { verdictInMs = 0 } = wait;
+    if (verdictInMs > 0) await untilVerdict(machine, named(`${chanceToReturn} before an early cut`), verdictInMs, step, ports);
+    const options = {
+      every,
+      within: `${wait.leftMs - verdictInMs}ms`,
+      wakeOn: nodeReady,
+      countsOutages: true,
+      expectsTimeout: true,
+    } as const;
     const news = await step.until(named(chanceToReturn), watch.news, options);
     if (news?.is === "returned") return "returned";
-    if (news?.is === "lost" && !isLast) continue;
+    if (news?.is === "lost" && !news.early && !isLast) continue;
 
-    const takesSign = !news && !isLast;
+    const takesSign = (!news || news.early !== undefined) && !isLast;
     const found = await untilSilent(machine, named(nothingAnswers), { look: takesSign ? watch.look : look, takesSign }, step, ports);
     if (found.is === "returned") return "returned";
-    if (found.is !== "alive" && (!news || isLast)) return found.isReachable ? "reachable" : "lost";
+    const isOver = !news || (isLast && !news.early);
+    const { early, ...late } = found;
+    if (found.is !== "alive" && (isOver || early)) return { ...(isOver ? late : found), patientUntil: wait.until };
     hasAnswered = true;
   }
+}
+
+/** Waits for a verdict that is due soon, which the slow probes of the patience would notice late. Only a return ends it sooner. */
+async function untilVerdict(machine: string, name: string, inMs: number, step: Step, { cluster }: Waiting): Promise<void> {
+  const isBack = async (signal: AbortSignal): Promise<boolean> => (await cluster.node(machine, signal))?.ready === "true";
+  await step.until(name, isBack, { every, within: `${inMs}ms`, wakeOn: nodeReady, countsOutages: true, expectsTimeout: true });
 }
 
 /** Talos reboots a machine whose configuration stops its boot. The silence during that reboot is no reason for a power cycle. */
@@ -59,7 +83,17 @@ async function timeToReturn(machine: string, hasAnswered: boolean, { history, in
   // Both times are from the clock of the worker that opened the incident, which may differ from ours.
   const isNew = silence !== undefined && !hasAnswered && Math.abs(history.now() - silence.openedAt) <= justOpenedMs;
   const overMs = isNew ? silence.openedAt - silence.since : 0;
-  return { patienceMs, leftMs: Math.max(1, Math.round(patienceMs - overMs)), isMissed: silence !== undefined };
+  const leftMs = Math.max(1, Math.round(patienceMs - overMs));
+  const verdictInMs = isNew ? Math.ceil(history.evidence?.suspects.get(machine)?.dueInMs() ?? 0) : 0;
+  const isSooner = verdictInMs > 0 && verdictInMs < leftMs - 1000;
+  // A timer may fire a moment early.
+  return {
+    patienceMs,
+    leftMs,
+    until: history.now() + leftMs,
+    isMissed: silence !== undefined,
+    ...(isSooner && { verdictInMs: verdictInMs + 50 }),
+  };
 }
 
 /** The probes of one chance to return. They remember what they saw last. */
@@ -68,15 +102,18 @@ function createWatch(machine: string, isMissed: boolean, look: Look, ports: Prob
   let mark: string | undefined;
   let wasReady = false;
   let wasDown = isMissed;
+  const hasRestarted = (): boolean => ports.history?.evidence?.suspects.get(machine)?.hasRestarted() === true;
+  const hadRestarted = hasRestarted();
   const lookForStart: Look = async (signal) => {
     const found = await look(signal);
+    if (found.early) return found;
     const now = await markOf(machine, found, ports, signal);
-    const hasStarted = now?.isOn && mark !== undefined && now.mark !== mark;
+    const hasStarted = now?.isOn && ((mark !== undefined && now.mark !== mark) || (!hadRestarted && hasRestarted()));
     mark = now?.mark ?? mark;
     return hasStarted ? { is: "alive", why: "it may have begun a new start" } : found;
   };
   return {
-    /** `alive`: it has shown life. `lost`: it has only now fallen silent, because another program reported it before Kubernetes did. */
+    /** `alive`: it has shown life. `lost`: evidence ends the wait, or it was reported before Kubernetes noticed its silence. */
     async news(signal: AbortSignal): Promise<LossEvidence | undefined> {
       last = undefined;
       const found = await lookForStart(signal);
@@ -85,7 +122,7 @@ function createWatch(machine: string, isMissed: boolean, look: Look, ports: Prob
       wasReady = found.is === "returned";
       wasDown = !wasReady;
       last = found;
-      return undefined;
+      return found.early && found;
     },
     /** The probe with which the chance ended is not repeated at once. */
     async look(signal: AbortSignal): Promise<LossEvidence> {

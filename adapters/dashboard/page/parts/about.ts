@@ -48,6 +48,8 @@ export function about({ id, system, versions: { drift } }: Tile, row: MachineRow
     identity: identityDetail,
     trust: trustWhy ? `${trustInForce}: ${trust} is set, but ${trustWhy}` : trust,
     drill: drill ? joined([`passed ${age(Date.parse(drill.at))} ago`, `boots in ${span(drill.bootMs)}`, drill.lapsed]) : "none passed",
+    failover: why?.failover?.text,
+    toShortenFailover: why?.failover?.shorten.join("; ") || undefined,
     certificate: pinned,
     attested: why?.attested,
     pendingCleanup: left,

@@ -13,6 +13,12 @@ export const getSelInfo: Command<{ entries: number; overflow: boolean }> = {
   parse: (data) => (data.length < 14 ? undefined : { entries: data.readUInt16LE(1), overflow: (data.readUInt8(13) & 0x80) !== 0 }),
 };
 
+/** Reads whether the log can take the 16 records of a restart. A full log drops new records. */
+export const getSelRoom: Command<{ hasRoom: boolean }> = {
+  ...getSelInfo,
+  parse: (data) => (data.length < 14 ? undefined : { hasRoom: data.readUInt16LE(3) >= 16 * 16 }),
+};
+
 /** As the id in a request: the oldest record. */
 export const firstRecord = 0x0000;
 /** As the id in a request: the newest record. As the next id in a response: no more records. */
@@ -71,6 +77,15 @@ export function lastPowerEvent(records: readonly SelRecord[]): string | undefine
     return discrete && (type === 0x1d || type === 0x22 || (type === 0x09 && offset <= 1));
   });
   return newest && `sel ${newest.id} ${newest.bytes.subarray(3, 16).toString("hex")}`;
+}
+
+/** Whether a record is "System Boot Initiated", or a system event that firmware writes in every POST: its boot event or clock sync. */
+export function isBootRecord({ bytes }: SelRecord): boolean {
+  if (bytes.readUInt8(2) !== 0x02 || bytes.readUInt8(12) !== 0x6f) return false;
+  const type = bytes.readUInt8(10);
+  const offset = bytes.readUInt8(13) & 0x0f;
+  // Offsets 5 and 6 of 1D are written by an operating system that reboots in order, so a crash would lack them.
+  return type === 0x1d ? offset !== 5 && offset !== 6 : type === 0x12 && (offset === 1 || offset === 5);
 }
 
 /** The date of a record. Values below 0x20000000 are seconds since the BMC started, because its clock was not set. */

@@ -107,14 +107,11 @@ describe("activity", () => {
 
 describe("proof of a reset", () => {
   const system = "/redfish/v1/Systems/1";
-  test.each([
-    ["OSRunning", 93, "boot took 93 s"],
-    ["MemoryInitializationStarted", 93, undefined],
-    ["OSRunning", null, undefined],
-  ])("is LastBootTimeSeconds, but only while the system runs: %s %j", async (LastState, LastBootTimeSeconds, proof) => {
+  test.each([0, 93])("is never LastBootTimeSeconds, which is a duration: %i", async (LastBootTimeSeconds) => {
     rig = await createRig("supermicro");
-    on(system, { BootProgress: { LastState, LastBootTimeSeconds } })(rig);
-    expect(await rig.power().lastReset()).toBe(proof);
+    on(system, { BootProgress: { LastState: "OSRunning", LastBootTimeSeconds } })(rig);
+    expect(await rig.power().lastReset()).toBeUndefined();
+    expect(await rig.power().capabilities()).not.toContain("last-reset");
   });
 
   test("is missing if the firmware has none", async () => {

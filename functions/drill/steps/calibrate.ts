@@ -1,0 +1,94 @@
+import type { BootSignals } from "#adapters/power/port.ts";
+import { type Act, type Entry, milliseconds, type PastAct, type Step, withTimeout } from "#events";
+import type { Ports } from "../../define.ts";
+import { actWhenDrained } from "../../fragments/drained.ts";
+import { nodeIfReachable } from "../../fragments/restarted.ts";
+import { noteBefore, proveReturned } from "../../fragments/service.ts";
+import { prefixed } from "../../fragments/steps.ts";
+import { rebootThroughFirmware } from "../../fragments/talos-role.ts";
+import { answerOrReason, bootTimeout } from "../../probes/lost.ts";
+import type { Measured } from "../../recovery/evidence.ts";
+import { chooseSignal, type Sample } from "../rules/calibration.ts";
+
+type Calibrating = Pick<Ports, "inventory" | "power" | "cluster" | "os" | "talos" | "storage" | "history"> &
+  Parameters<typeof proveReturned>[2];
+
+const prefix = "calibrate: ";
+/** How long an operator has to begin the reboot. */
+const manualMs = 15 * 60_000;
+/** A signal that takes longer to read is too slow for the probes of a silent machine. */
+const readMs = 10_000;
+
+/** Reboots a drained machine from inside, and stores which boot signal that has moved. The drill passes without one too. */
+export async function calibrate(machine: string, isManual: boolean, step: Step, ports: Calibrating): Promise<void> {
+  const { evidence } = ports.history;
+  if (!evidence || ports.cluster.absent || !ports.inventory.machine(machine).bmc) return;
+  const before = await step.read("read its boot signals", (signal) => signalsOrObstacle(machine, isManual, ports, signal));
+  const measured = typeof before === "string" ? { whyNot: before } : await measure(machine, { before, isManual }, step, ports);
+  await step.run("keep its calibration", async (signal) =>
+    evidence.calibrate(machine, measured, (await nodeIfReachable(machine, ports, signal))?.memory),
+  );
+}
+
+/** An interrupted drill's journal. Without a reboot, it must not wait for the end of the boot that it has noted for one. */
+export const withoutUnsentReboot = (entries: readonly Entry[], acts: readonly PastAct[]): readonly Entry[] =>
+  acts.some(({ verb }) => verb === "os-reboot") ? entries : entries.filter((entry) => !("step" in entry && entry.step.startsWith(prefix)));
+
+async function readSignals(
+  machine: string,
+  withLog: boolean,
+  { power }: Calibrating,
+  signal: AbortSignal,
+): Promise<BootSignals | undefined> {
+  const read = await answerOrReason(async () => power.of(machine, "bmc-only").bootSignals?.({ withLog }, withTimeout(signal, readMs)));
+  return typeof read === "string" ? undefined : read;
+}
+
+async function signalsOrObstacle(
+  machine: string,
+  isManual: boolean,
+  ports: Calibrating,
+  signal: AbortSignal,
+): Promise<BootSignals | string> {
+  const signals = (await readSignals(machine, true, ports, signal)) ?? (await readSignals(machine, false, ports, signal));
+  if (!signals || Object.keys(signals.values).length === 0) return "its BMC reported no boot signal";
+  if (isManual) return signals;
+  const mayReboot = !ports.talos.absent && ports.talos.credential().roles.some((role) => role === "os:admin" || role === "os:operator");
+  const status = mayReboot && (await answerOrReason(() => ports.talos.of(machine).status(signal)));
+  return typeof status === "object" ? signals : "Lightsout could not reboot it through Talos, so the drill needs --manual-reboot";
+}
+
+async function measure(
+  machine: string,
+  { before, isManual }: { readonly before: BootSignals; readonly isManual: boolean },
+  run: Step,
+  ports: Calibrating,
+): Promise<Measured> {
+  const step = prefixed(run, prefix);
+  const { bootId, system } = await noteBefore(machine, step, ports);
+  // After a crash the first samples are missing, and no signal is chosen.
+  const samples: Sample[] = [];
+  if (!isManual) {
+    const reboot = rebootThroughFirmware({ machine, bootId: bootId ?? "" }, ports);
+    const perform: Act["perform"] = (permit) => {
+      samples.push({ at: ports.history.now(), signals: undefined, isAlive: true });
+      return reboot.perform(permit);
+    };
+    await actWhenDrained("reboot through the firmware", { ...reboot, perform }, step, ports);
+  }
+  const sample = async (signal: AbortSignal): Promise<Measured | undefined> => {
+    const signals = await readSignals(machine, before.values.log !== undefined, ports, signal);
+    const at = ports.history.now();
+    samples.push({ at, signals, isAlive: (await ports.os.signsOfLife(machine, signal)).some(({ answered }) => answered) });
+    const node = await nodeIfReachable(machine, ports, signal);
+    if (!node || node.bootID === bootId) return undefined;
+    const found = chooseSignal(before, samples);
+    return found ? { ...found, firmware: before.firmware } : { whyNot: "no boot signal was seen to move during its reboot" };
+  };
+  const notRebooted: Measured = { whyNot: "it did not reboot in time" };
+  const withinMs = milliseconds(bootTimeout(machine, ports)) + (isManual ? manualMs : 0);
+  const name = isManual ? "waiting for you to reboot it from inside" : "watch its boot signals";
+  const measured = await run.until(name, sample, { every: "2s", within: `${withinMs}ms`, planned: notRebooted });
+  await proveReturned(machine, step, ports, isManual && !measured ? null : bootId, system);
+  return measured ?? notRebooted;
+}

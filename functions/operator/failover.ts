@@ -1,0 +1,50 @@
+import type { Failover } from "#adapters/operator/port.ts";
+import { humanDuration, milliseconds } from "#events";
+import { readFirmware } from "../fleet/boots.ts";
+import type { MachineFacts } from "../fleet/status.ts";
+import { hungAfterMs, lateMs, type SignalRecord, validCalibration } from "../recovery/rules/evidence.ts";
+import { cutAfterMs } from "../recovery/suspicion.ts";
+import type { FleetSources } from "./fleet-view.ts";
+
+/** Kubernetes's default time until a Node is Unknown. */
+const unknownMs = 50_000;
+/** Besides `offFor`: the probes before each act, the BMC's latency, and the removal of the pods. */
+const fenceMs = 15_000;
+
+/** How soon a machine's pods are expected to be freed after a failure; `undefined` if nothing can prove that it is off. */
+export async function failoverOf({ machine, node }: MachineFacts, { ports, runtime }: FleetSources): Promise<Failover | undefined> {
+  const { bmc, cutRestarting, mains, name, offFor } = machine;
+  const bmcProves = bmc !== undefined && bmc.can?.includes("prove-off") !== false;
+  if (ports.cluster.absent || !(bmcProves || mains)) return undefined;
+  const record = (await ports.history.evidence?.of(name)) ?? {};
+  const valid = validCalibration(record, { ...(await readFirmware(runtime.store, name)), memory: node?.memory });
+  const isUnreadable = valid && record.baseline && record.baseline.values[valid.signal] === undefined;
+  const calibration = isUnreadable ? undefined : valid;
+  const isLearned = await ports.inventory.learnPatience?.(name);
+  const patienceMs = milliseconds(ports.inventory.patience(name));
+  const waitMs = calibration ? Math.min(patienceMs, await cutAfterMs(name, calibration, ports)) : patienceMs;
+  const after = (ms: number): number => Math.ceil((ms + milliseconds(offFor) + fenceMs) / 1000) * 1000;
+  const hungMs = after(Math.max(unknownMs, waitMs));
+  const offMs = bmcProves && !record.isDisproved ? after(lateMs) : undefined;
+  const times = [
+    `about ${humanDuration(hungMs)} after a hang${calibration && cutRestarting ? " or a crash with a restart" : ""}`,
+    ...(offMs === undefined ? [] : [`${humanDuration(offMs)} after its BMC reads Off`]),
+  ];
+  const shorten = [
+    !bmcProves && "write a shorter patience, which may cut the machine while it restarts",
+    bmcProves && !valid && `calibrate its boot signal${whyUncalibrated(record)}: lightsout drill ${name}`,
+    isUnreadable && `its BMC no longer reports the boot signal (${valid.signal}): clear the BMC's log if it is full`,
+    bmcProves &&
+      !isLearned &&
+      patienceMs > hungAfterMs(valid ?? { delayMs: 0, kexecMs: 0 }) &&
+      "remove its written patience, which is a minimum before any cut",
+    calibration && !cutRestarting && "set cutRestarting: true for its pool, so that pods do not wait for a restart after a crash",
+  ].filter((advice) => typeof advice === "string");
+  return { hungMs, ...(offMs && { offMs }), ...(calibration && { signal: calibration.signal }), text: times.join(", "), shorten };
+}
+
+function whyUncalibrated({ calibration, isDisproved, whyNot }: SignalRecord): string {
+  if (isDisproved) return " (its BMC has reported Off while it ran)";
+  if (calibration) return " (its firmware or memory has changed)";
+  return whyNot === undefined ? "" : ` (in the last drill, ${whyNot})`;
+}

@@ -1,0 +1,54 @@
+import { createRecords, type EventStore, encodeToken } from "#events";
+import { readBoots, readFirmware } from "../fleet/boots.ts";
+import type { Calibration, SignalRecord, Verdict } from "./rules/evidence.ts";
+
+/** What this instance has seen of a machine since its lease became late. */
+export interface Suspect {
+  /** `undefined` while the evidence justifies nothing. */
+  verdict(): Verdict | undefined;
+  /** How soon there is a verdict if nothing changes; `undefined` if none is expected. */
+  dueInMs(): number | undefined;
+  /** Whether the boot signal has moved. */
+  hasRestarted(): boolean;
+  /** Reads the BMC once more, and returns the verdict after that. */
+  recheck(signal: AbortSignal): Promise<Verdict | undefined>;
+}
+
+/** What a drill has measured in a reboot that took `rebootMs`, or why it has measured nothing. */
+export type Measured = (Pick<Calibration, "signal" | "delayMs" | "firmware"> & { readonly rebootMs: number }) | { readonly whyNot: string };
+
+/** The evidence about silent machines. Observations stay in memory, so a run that another instance takes over relies on that one's own. */
+export interface Evidence {
+  /** The machines whose lease is late while others are renewed. */
+  readonly late: Set<string>;
+  /** Those of them that are being probed. */
+  readonly suspects: Map<string, Suspect>;
+  of(machine: string): Promise<SignalRecord>;
+  change(machine: string, next: (now: SignalRecord) => SignalRecord | undefined): Promise<void>;
+  /** Replaces what earlier drills have learned. */
+  calibrate(machine: string, measured: Measured, memory: number | undefined): Promise<void>;
+}
+
+/** The key of a machine's `SignalRecord` in the bucket `seen`. */
+export const signalKey = (machine: string): string => `boot-signal.${encodeToken(machine)}`;
+
+/** An earlier restart that took less than this share of the drill's reboot has skipped the firmware. */
+const kexecShare = 0.9;
+
+export function createEvidence(store: EventStore): Evidence {
+  const records = createRecords<SignalRecord>(store.kv, "seen");
+  const change: Evidence["change"] = async (machine, next) => void (await records.change(signalKey(machine), (now = {}) => next(now)));
+  return {
+    late: new Set(),
+    suspects: new Map(),
+    of: async (machine) => (await records.get(signalKey(machine)))?.value ?? {},
+    change,
+    async calibrate(machine, measured, memory) {
+      if ("whyNot" in measured) return await change(machine, () => measured);
+      const { rebootMs, ...found } = measured;
+      const [boots, firmware] = await Promise.all([readBoots(store, machine), readFirmware(store, machine)]);
+      const kexecs = boots.flatMap(({ cold, tookMs = 0 }) => (!cold && tookMs < kexecShare * rebootMs ? tookMs : []));
+      await change(machine, () => ({ calibration: { ...found, kexecMs: Math.max(0, ...kexecs), hardware: { ...firmware, memory } } }));
+    },
+  };
+}

@@ -1,0 +1,156 @@
+import type { Cluster, NodeView, Picture } from "#adapters/cluster/port.ts";
+import { type Controller, type ControllerContext, ignoreDeviceFailure, type Round, type RuntimeContext } from "#events";
+import type { Ports } from "../define.ts";
+import { fleet, type StormLimits, stormsIn } from "../rules/storms.ts";
+import type { Evidence } from "./evidence.ts";
+import { fromPicture, readOutage } from "./outage.ts";
+import { lateMs, withLateAsUnknown } from "./rules/evidence.ts";
+import { createSuspect, type ProbedSuspect } from "./suspect.ts";
+import { type Lease, suspicionOf } from "./suspicion.ts";
+
+interface Probing {
+  readonly lease: Lease;
+  readonly suspect: ProbedSuspect;
+  dueAt: number;
+}
+
+const probeEveryMs = 3000;
+/** After its first two minutes, a suspect is probed less often, and after ten no longer. */
+const later = { afterMs: 120_000, everyMs: 9000, untilMs: 600_000 };
+const maxSuspects = 32;
+/** A lease is late only if another was renewed this much later. Otherwise the API or the watch may have stalled. */
+const witnessMs = 5000;
+/** A kubelet reports its new boot id at most this long after its first lease. */
+const reportMs = 60_000;
+
+/**
+ * Probes machines whose lease is late, before Kubernetes calls their Nodes Unknown. It only collects evidence: it opens no incident and
+ * notifies nobody. If it fails, machines get their patience.
+ */
+export function lateLeasesController(options: {
+  cluster: Pick<Cluster, "watch">;
+  runtime: RuntimeContext;
+  ports: Ports;
+  evidence: Evidence;
+  limits: StormLimits;
+  /** The shortest pause while no machine is probed. Default 1 second. */
+  tickMs?: number | undefined;
+}): Controller {
+  const { evidence, limits, ports, runtime, tickMs = 1000 } = options;
+  const { clock } = runtime;
+  const leases = new Map<string, Lease>();
+  /** The leases that are not late, in the order of their renewals, so that a round reads only the oldest. */
+  const timely = new Set<Lease>();
+  const probing = new Map<string, Probing>();
+  /** Silences that have ended with an unmoved signal. One that a new boot id follows was a kexec. */
+  const ended = new Map<string, { readonly bootId: string; readonly ms: number; readonly at: number }>();
+  let nodes: readonly NodeView[] = [];
+  let newestAt = 0;
+
+  const drop = (machine: string): void => {
+    probing.delete(machine);
+    evidence.suspects.delete(machine);
+  };
+
+  const see = (machine: string, node: NodeView): void => {
+    const before = leases.get(machine);
+    if (before && before.node.leaseRenewed === node.leaseRenewed) {
+      if (node.ready !== "unknown" && node.bootID === before.node.bootID) before.node = node;
+      return;
+    }
+    const ms = probing.get(machine)?.suspect.unsignalledMs();
+    if (before && ms !== undefined) ended.set(machine, { bootId: before.node.bootID, ms, at: clock.mono() });
+    drop(machine);
+    evidence.late.delete(machine);
+    const lease: Lease = { machine, node, renewedAt: clock.mono(), wasSeenRenewed: before !== undefined };
+    leases.set(machine, lease);
+    if (node.leaseRenewed !== undefined) timely.add(lease);
+    if (!before) return;
+    timely.delete(before);
+    newestAt = lease.renewedAt;
+  };
+
+  const onPicture = (picture: Picture): void => {
+    nodes = picture.nodes;
+    if (!picture.reachable) {
+      for (const known of [leases, timely, probing, evidence.late, evidence.suspects]) known.clear();
+      return;
+    }
+    for (const node of picture.changed) if (node.machine !== undefined && ports.inventory.has(node.machine)) see(node.machine, node);
+  };
+
+  const takeLate = (): Lease[] => {
+    const late: Lease[] = [];
+    for (const lease of timely) {
+      if (clock.mono() - lease.renewedAt < lateMs || newestAt - lease.renewedAt < witnessMs) break;
+      timely.delete(lease);
+      evidence.late.add(lease.machine);
+      late.push(lease);
+    }
+    return late;
+  };
+
+  /** Unlike a storm, this counts machines that are off too: their pods would all crowd onto the rest. */
+  const findCrowded = async (): Promise<(machine: string) => boolean> => {
+    if (evidence.late.size < 2) return () => false;
+    const outage = await readOutage(withLateAsUnknown(nodes, evidence.late), await fromPicture(runtime, ports.inventory));
+    const groups = new Set(stormsIn(outage, limits));
+    return (machine) => [fleet, ...ports.inventory.machine(machine).domains].some((group) => groups.has(group));
+  };
+
+  const suspect = async (late: readonly Lease[], { each }: Round): Promise<void> => {
+    const isCrowded = await findCrowded();
+    for (const machine of probing.keys()) if (isCrowded(machine)) drop(machine);
+    await each(late, 8, async (lease) => {
+      if (probing.size >= maxSuspects || isCrowded(lease.machine)) return;
+      const suspicion = await suspicionOf(lease, nodes, options).catch(ignoreDeviceFailure);
+      if (!suspicion || leases.get(lease.machine) !== lease) return;
+      const created = createSuspect(suspicion, ports, clock);
+      probing.set(lease.machine, { lease, suspect: created, dueAt: 0 });
+      evidence.suspects.set(lease.machine, created);
+    });
+  };
+
+  /** The round does not wait for probes, because a silent BMC must not delay the others. */
+  const startProbes = ({ track }: ControllerContext): void => {
+    const now = clock.mono();
+    for (const [machine, one] of probing) {
+      const silentMs = now - one.lease.renewedAt;
+      if (silentMs > later.untilMs) drop(machine);
+      else if (now >= one.dueAt) {
+        one.dueAt = Number.POSITIVE_INFINITY;
+        void track("probe", (signal) => one.suspect.probe(signal)).then(() => {
+          one.dueAt = now + (silentMs < later.afterMs ? probeEveryMs : later.everyMs);
+        });
+      }
+    }
+  };
+
+  const noteKexecs = async (): Promise<void> => {
+    for (const [machine, { at, bootId, ms }] of ended) {
+      const isNewBoot = (leases.get(machine)?.node.bootID ?? bootId) !== bootId;
+      if (isNewBoot)
+        await evidence.change(machine, ({ calibration, ...rest }) =>
+          calibration && ms > calibration.kexecMs ? { ...rest, calibration: { ...calibration, kexecMs: Math.round(ms) } } : undefined,
+        );
+      if (isNewBoot || clock.mono() - at > reportMs) ended.delete(machine);
+    }
+  };
+
+  return {
+    name: "late-leases",
+    task: "probe machines whose lease is late",
+    runsOn: "all",
+    everyMs: tickMs,
+    watch: () => options.cluster.watch(onPicture),
+    async reconcile(round: Round): Promise<number> {
+      const late = takeLate();
+      if (late.length > 0) await suspect(late, round);
+      startProbes(round);
+      if (ended.size > 0) await noteKexecs();
+      if (probing.size > 0) return Math.min(tickMs, probeEveryMs);
+      const [oldest] = timely;
+      return Math.max(tickMs, oldest ? oldest.renewedAt + lateMs - clock.mono() : lateMs);
+    },
+  };
+}

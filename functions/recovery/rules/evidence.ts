@@ -1,0 +1,69 @@
+// When evidence may replace a silent machine's patience.
+import type { NodeView, PodView } from "#adapters/cluster/port.ts";
+import type { BootSignalKind, BootSignals } from "#adapters/power/port.ts";
+import { type BootHardware, beforeBootMs, isSameHardware, margin } from "./patience.ts";
+
+/** `off`: its BMC proves that. `hung`: its boot signal has not moved. `restarting`: it has, and the machine has `cutRestarting`. */
+export type Verdict = "off" | "hung" | "restarting";
+
+/** What a drill has learned about a machine's boot signal. */
+export type Calibration = {
+  readonly signal: BootSignalKind;
+  /** From the last sign of life until the signal moved. */
+  readonly delayMs: number;
+  /** The longest restart that did not move the signal. */
+  readonly kexecMs: number;
+  readonly firmware: string;
+  readonly hardware: BootHardware;
+};
+
+/** What is stored about a machine's boot signal. */
+export interface SignalRecord {
+  readonly calibration?: Calibration;
+  /** Why the last drill calibrated nothing. */
+  readonly whyNot?: string;
+  /** The machine has outlived a proof of off. No fast path applies until its next drill. */
+  readonly isDisproved?: true;
+  /** The signal while this boot served. A restart can move it before the lease is late. */
+  readonly baseline?: BootSignals & { readonly bootId: string };
+}
+
+/** A kubelet renews its lease every 10 s. */
+export const lateMs = 15_000;
+/** A longer pause between two readings could hide a restart. So a signal must stay moved for this long to be calibrated. */
+export const maxGapMs = 20_000;
+
+/** How long after its last lease a machine with an unmoved signal counts as hung. */
+export const hungAfterMs = ({ delayMs, kexecMs }: Pick<Calibration, "delayMs" | "kexecMs">): number =>
+  Math.ceil(Math.max(60_000, beforeBootMs + margin * delayMs, margin * kexecMs));
+
+/** The calibration, unless firmware or memory has changed since. */
+export function validCalibration({ baseline, calibration }: SignalRecord, now: BootHardware): Calibration | undefined {
+  if (!calibration || !isSameHardware(calibration.hardware, now)) return undefined;
+  return !baseline || baseline.firmware === calibration.firmware ? calibration : undefined;
+}
+
+/** Some BMCs compute their start from their uptime, so it varies a little. */
+const startJitterMs = 30_000;
+
+/** Whether a signal has moved; `undefined` if it is missing, the BMC has restarted, or firmware has changed. */
+export function hasMoved(kind: BootSignalKind, before: BootSignals, now: BootSignals): boolean | undefined {
+  const isSameBmc = before.firmware === now.firmware && Math.abs((before.bmcStartedAt ?? 0) - (now.bmcStartedAt ?? 0)) <= startJitterMs;
+  if (!isSameBmc || before.values[kind] === undefined || now.values[kind] === undefined) return undefined;
+  return before.values[kind] !== now.values[kind];
+}
+
+/** Whether a Node still shows what its kubelet reported before the machine was proven off. */
+export const isStale = (node: NodeView | undefined, loss: { readonly lastLease?: string | undefined } | undefined): boolean =>
+  loss?.lastLease !== undefined && loss.lastLease === node?.leaseRenewed;
+
+/** The Nodes as Kubernetes will show them if the late leases are not renewed. */
+export const withLateAsUnknown = (nodes: readonly NodeView[], late: ReadonlySet<string> | undefined): readonly NodeView[] =>
+  late?.size ? nodes.map((node) => (late.has(node.machine ?? "") ? { ...node, ready: "unknown" } : node)) : nodes;
+
+/** Whether a pod would start elsewhere once its machine is fenced. */
+export const canMove = (pod: PodView, elsewhere: { readonly hasNodes: boolean; readonly hasGpus: boolean }): boolean =>
+  !pod.irreplaceable &&
+  !pod.toleratesOutOfService &&
+  pod.risk !== "pinned" &&
+  (pod.risk === "gpu" ? elsewhere.hasGpus : elsewhere.hasNodes);

@@ -1,0 +1,44 @@
+import { type Step, TerminalError } from "#events";
+import type { Ports } from "../../define.ts";
+import { nodeIfReachable } from "../../fragments/restarted.ts";
+import { untaint } from "../../fragments/service.ts";
+import { prefixed } from "../../fragments/steps.ts";
+
+const outlived = "it still runs in the boot that was proven off";
+
+/** The same steps, but every wait of a tainted machine fails the run if the kubelet of its old boot reports again. */
+export function unlessProofWasFalse(
+  machine: string,
+  bootId: string | null,
+  step: Step,
+  ports: Pick<Ports, "inventory" | "cluster" | "history">,
+): Step {
+  const leases = new Set<string | undefined>();
+  let wasUnknown = false;
+  const hasOutlived = async (signal: AbortSignal): Promise<boolean> => {
+    const node = bootId && step.left("out-of-service-taint") ? await nodeIfReachable(machine, ports, signal) : undefined;
+    if (node?.bootID !== bootId) return false;
+    wasUnknown ||= node.ready === "unknown";
+    if (node.ready === "unknown") return false;
+    // A Ready that never became Unknown may be stale, and a new kubelet may renew the lease once before it reports its boot id.
+    return wasUnknown || leases.add(node.leaseRenewed).size > 2;
+  };
+  const fail = async (): Promise<never> => {
+    const its = prefixed(step, "the proof was false: ");
+    await untaint(machine, its, ports);
+    await its.run("void its calibration", () => ports.history.evidence?.change(machine, () => ({ isDisproved: true })));
+    throw new TerminalError(
+      `The BMC of ${machine} reported Off, but the machine kept running, so its volumes may have had two writers. The taint was removed`,
+      {
+        hint: `Check those volumes, and that the BMC belongs to this machine. Then: lightsout release ${machine}, and lightsout drill ${machine}`,
+      },
+    );
+  };
+  return {
+    ...step,
+    async until(name, probe, options) {
+      const found = await step.until(name, async (signal) => ((await hasOutlived(signal)) ? outlived : await probe(signal)), options);
+      return found === outlived ? await fail() : found;
+    },
+  };
+}

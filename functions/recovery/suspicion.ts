@@ -1,0 +1,55 @@
+import { hasEnded, isShuttingDown, type NodeView, takesNewPods } from "#adapters/cluster/port.ts";
+import { milliseconds, type RuntimeContext } from "#events";
+import type { Ports } from "../define.ts";
+import { readFirmware } from "../fleet/boots.ts";
+import type { Evidence } from "./evidence.ts";
+import { type Calibration, canMove, hungAfterMs, validCalibration } from "./rules/evidence.ts";
+import type { Suspicion } from "./suspect.ts";
+
+/** A machine's lease, as this instance has seen it. */
+export interface Lease {
+  readonly machine: string;
+  /** Its Node as the kubelet last reported it. */
+  node: NodeView;
+  /** On the monotonic clock. */
+  readonly renewedAt: number;
+  /** False if the lease was already in this state when the watch began, so it may be older. */
+  readonly wasSeenRenewed: boolean;
+}
+
+/** How long after its last lease a calibrated machine may be cut. A written patience is a minimum. */
+export async function cutAfterMs(machine: string, calibration: Calibration, { inventory }: Pick<Ports, "inventory">): Promise<number> {
+  const isLearned = await inventory.learnPatience?.(machine);
+  return Math.max(hungAfterMs(calibration), isLearned ? 0 : milliseconds(inventory.patience(machine)));
+}
+
+/** Finds out which fast paths are open to a machine whose lease is late; `undefined` if probing it would show nothing of use. */
+export async function suspicionOf(
+  { machine, node, renewedAt, wasSeenRenewed }: Lease,
+  nodes: readonly NodeView[],
+  { evidence, ports, runtime }: { readonly evidence: Evidence; readonly ports: Ports; readonly runtime: RuntimeContext },
+): Promise<Suspicion | undefined> {
+  const { bmc } = ports.inventory.machine(machine);
+  if (!bmc || bmc.can?.includes("prove-off") === false || node.ready === "unknown") return undefined;
+  if ((await runtime.ledger.of(machine)).want === "off") return undefined;
+  const record = await evidence.of(machine);
+  const { baseline, isDisproved } = record;
+  const calibration = validCalibration(record, { ...(await readFirmware(runtime.store, machine)), memory: node.memory });
+  const boot = calibration && wasSeenRenewed && baseline?.bootId === node.bootID ? { kind: calibration.signal, baseline } : undefined;
+  // An expected silence is only measured, because it may be a kexec.
+  if (isDisproved || isShuttingDown(node) || node.unschedulable)
+    return boot && { machine, renewedAt, boot, mayBeOff: false, cutAt: undefined };
+
+  const pods = (await ports.cluster.pods(machine)).filter((pod) => !pod.daemonSet && !pod.mirror && !pod.ofMachine && !hasEnded(pod));
+  const others = nodes.filter((other) => takesNewPods(other) && !evidence.late.has(other.machine ?? "") && !isOnlyControlPlane(other));
+  const hasGpus = (other: NodeView): boolean => other.gpus.allocatable > 0 || (ports.inventory.byNode(other.name)?.gpus ?? 0) > 0;
+  // A pool that scales wakes a machine for pending pods.
+  const scales = ports.policy.scale.has(ports.inventory.machine(machine).pool);
+  const elsewhere = { hasNodes: scales || others.length > 0, hasGpus: scales || others.some(hasGpus) };
+  const helps = pods.some((pod) => canMove(pod, elsewhere));
+  const cutAt = calibration && helps ? renewedAt + (await cutAfterMs(machine, calibration, ports)) : undefined;
+  return { machine, renewedAt, boot, mayBeOff: helps || pods.length === 0, cutAt };
+}
+
+const isOnlyControlPlane = ({ taints }: NodeView): boolean =>
+  taints.some((taint) => taint.startsWith("node-role.kubernetes.io/control-plane"));
