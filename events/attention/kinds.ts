@@ -34,6 +34,7 @@ const kinds = {
   cut: { ...outage, followsDecline: true },
   "control-plane": { ...outage, omits: "off", followsDecline: true },
   quarantine: { ...outage, omits: "down" },
+  "false-proof": { ...outage, explains: ["quarantine"] },
   "old-etcd": outage,
   node: outage,
   before: outage,

@@ -30,7 +30,7 @@ type ForOutlets = "mains" | "drills" | "restrictions";
  * A machine without a BMC is cut at its outlets. So is one whose BMC fails, if a person agrees; then `isRevival` is true. The machine is
  * not tainted if it only seems off, or if nothing confirms the cut of its outlets, because they may no longer feed it.
  *
- * @param wasOffLongEnough whether a machine that was found off has read Off for its whole `offFor` already
+ * @param wasOffLongEnough whether the BMC of a machine that was found off has read Off for its whole `offFor` already
  */
 export async function fence(
   machine: string,
@@ -52,7 +52,7 @@ export async function fence(
   // If it was off already, no wrong machine was cut, and nodes that fell silent while a person was asked prove nothing.
   const witnesses = cut.by === "BMC" ? (cut.serving ?? others) : undefined;
   const hasWaited = cut.by === "nobody" && (await wasOffLongEnough?.());
-  const isProven = cut.by === "outlets" ? cut.isProof : await staysOff(machine, witnesses, step, ports, hasWaited);
+  const isProven = cut.by === "outlets" ? cut.isProof : hasWaited || (await staysOff(machine, witnesses, step, ports));
   if (isProven) await releaseStorage(machine, step, ports);
   return { isRevival: cut.by === "outlets" && !isCutByOutlets(ports.inventory.machine(machine)) };
 }
@@ -131,13 +131,7 @@ async function byBmc(name: string, machine: string, step: Step, ports: PowerCutP
  *
  * @param others the nodes that served before the BMC cut the power; `undefined` if the machine was already off
  */
-async function staysOff(
-  machine: string,
-  others: readonly string[] | undefined,
-  step: Step,
-  ports: PowerCutPorts,
-  hasWaited = false,
-): Promise<boolean> {
+async function staysOff(machine: string, others: readonly string[] | undefined, step: Step, ports: PowerCutPorts): Promise<boolean> {
   const renewals =
     others &&
     (await step.until("note their leases", (signal) => leasesOf(others, ports, signal), {
@@ -147,7 +141,7 @@ async function staysOff(
       planned: {},
     }));
   // Some BMCs report Off seconds before the power is gone. The taint detaches storage by force, so it must not come before that.
-  if (!hasWaited) await step.sleep("let it be off for a moment", ports.inventory.machine(machine).offFor);
+  await step.sleep("let it be off for a moment", ports.inventory.machine(machine).offFor);
   const reading = await step.read("read Off a second time", (signal) => offUnlessUnproven(machine, ports, signal), {
     attempts: outageAttempts,
     assumed: true,

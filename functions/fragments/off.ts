@@ -14,18 +14,30 @@ export async function mustBeOff(machine: string, ports: Pick<Ports, "power" | "o
   });
 }
 
+/** Like `mustBeOff`, but also throws if its kubelet renews the lease meanwhile, which does not change the Node's resourceVersion. */
+export async function mustBeOffAndUnreported(
+  machine: string,
+  ports: Pick<Ports, "power" | "os" | "cluster">,
+  signal: AbortSignal,
+): Promise<void> {
+  const lease = async (): Promise<string | undefined> => (await ports.cluster.node(machine, signal))?.leaseRenewed;
+  const before = await lease();
+  await mustBeOff(machine, ports, signal);
+  if (((await lease()) ?? before) === before) return;
+  throw new RefusedError(`The BMC of ${machine} reports off, but its kubelet has just renewed its lease`, {
+    hint: "Its storage was left alone. Check that the BMC belongs to this machine",
+  });
+}
+
 /** Like `mustBeOff`, but a machine that only seems off is no error. For such a machine it returns the doubt. */
 export async function offUnlessUnproven(
   machine: string,
   ports: Pick<Ports, "power" | "os">,
   signal?: AbortSignal,
 ): Promise<string | undefined> {
-  // Both at the same time: the next write must be made within the gate's five seconds, and for a machine that is off the probe takes three
-  // of them.
-  const [{ state, seems = state, raw }, signs] = await Promise.all([
-    ports.power.of(machine).state(signal),
-    ports.os.signsOfLife(machine, signal),
-  ]);
+  // The probe of a silent machine takes seconds, in which somebody may switch it on. So the power is read last.
+  const signs = await ports.os.signsOfLife(machine, signal);
+  const { state, seems = state, raw } = await ports.power.of(machine).state(signal);
   if (seems !== "off")
     throw new RefusedError(`The BMC of ${machine} reports ${raw}, not off`, {
       hint: "Its storage and its etcd member were left alone. Check the machine",

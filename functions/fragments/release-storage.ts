@@ -3,7 +3,7 @@ import { type Duration, explain, type Step, TerminalError, withTimeout } from "#
 import type { Ports } from "../define.ts";
 import { isMovedByTaint, notYetEvicted } from "../probes/evicted.ts";
 import type { PowerCutPorts } from "./mains.ts";
-import { mustBeOff } from "./off.ts";
+import { mustBeOff, mustBeOffAndUnreported } from "./off.ts";
 import { outageAttempts } from "./steps.ts";
 
 /** How long a machine stays off after its power was cut while the cluster does not answer. */
@@ -89,7 +89,7 @@ const outOfService = (machine: string, ports: PowerCutPorts) => ({
       : { is: node ? ("not-done" as const) : ("done" as const), seen: node ? "not tainted" : "no Node, so it holds no storage" };
   },
   perform: (permit: Parameters<Ports["cluster"]["taintOutOfService"]>[1]) =>
-    ports.cluster.taintOutOfService(machine, permit, () => mustBeOff(machine, ports, permit.signal)),
+    ports.cluster.taintOutOfService(machine, permit, () => mustBeOffAndUnreported(machine, ports, permit.signal)),
   settle: "30s" as const,
   patient: true,
   within: patience,

@@ -25,12 +25,15 @@ export interface Evidence {
   readonly suspects: Map<string, Suspect>;
   of(machine: string): Promise<SignalRecord>;
   change(machine: string, next: (now: SignalRecord) => SignalRecord | undefined): Promise<void>;
+  /** Voids the calibration of a machine that has outlived a proof of off. */
+  disprove(machine: string): Promise<void>;
   /** Replaces what earlier drills have learned. */
   calibrate(machine: string, measured: Measured, memory: number | undefined): Promise<void>;
 }
 
 /** The key of a machine's `SignalRecord` in the bucket `seen`. */
-export const signalKey = (machine: string): string => `boot-signal.${encodeToken(machine)}`;
+export const signalKey = (machine: string): string => `${signalPrefix}${encodeToken(machine)}`;
+export const signalPrefix = "boot-signal.";
 
 /** An earlier restart that took less than this share of the drill's reboot has skipped the firmware. */
 const kexecShare = 0.9;
@@ -43,6 +46,7 @@ export function createEvidence(store: EventStore): Evidence {
     suspects: new Map(),
     of: async (machine) => (await records.get(signalKey(machine)))?.value ?? {},
     change,
+    disprove: (machine) => change(machine, () => ({ isDisproved: true })),
     async calibrate(machine, measured, memory) {
       if ("whyNot" in measured) return await change(machine, () => measured);
       const { rebootMs, ...found } = measured;

@@ -2,6 +2,7 @@ import type { Cluster, Picture } from "#adapters/cluster/port.ts";
 import { type Controller, type ControllerContext, ignoreDeviceFailure, isSameJson, type Round, type RuntimeContext } from "#events";
 import type { ProbePorts } from "../probes/lost.ts";
 import { type Evidence, signalKey } from "./evidence.ts";
+import { findFalseProofs } from "./false-proofs.ts";
 import type { SignalRecord } from "./rules/evidence.ts";
 
 /** A stage can still advance soon after a boot. Later, only a cleared log or a restart of the BMC changes the signal. */
@@ -49,6 +50,7 @@ export function signalBaselinesController(options: {
     runsOn: "leader",
     everyMs: 60_000,
     gatherMs: 1000,
+    problems: findFalseProofs(options.runtime, ports.inventory),
     watch: ({ wake }: ControllerContext) => options.cluster.watch((seen) => onPicture(seen, wake)),
     async reconcile({ each, signal }: Round): Promise<number | undefined> {
       if (due.size === 0) return undefined;

@@ -192,8 +192,10 @@ function outOfService({ journal, order, spec }: Run): StepToCome[] {
 }
 
 /** Only a machine that boots from an image wipes itself. Any other is wiped by what it loads from the network. */
-function inOrder({ bootsImage }: Run): ActVerb[] {
+function inOrder({ bootsImage, spec }: Run): ActVerb[] {
   const all = Object.keys(actWords) as ActVerb[];
+  // A drill reboots its machine last, to calibrate the boot signal.
+  if (spec.id === "drill") return [...all.filter((verb) => verb !== "os-reboot"), "os-reboot"];
   return bootsImage ? all : all.flatMap((verb) => (verb === "os-reset" ? [] : verb === "configure" ? (["os-reset", verb] as const) : verb));
 }
 
@@ -206,6 +208,7 @@ function actsOf(run: Run, isWanted: (verb: ActVerb) => boolean = () => true): St
     ...optional,
     ...(verbs.includes("mains-on") ? ["power-on", "taint-out-of-service"] : []),
     ...(spec.id === "revive" ? ["os-shutdown"] : []),
+    ...(spec.id === "drill" ? ["os-reboot"] : []),
   ];
   return verbs.flatMap((verb) => {
     const isSure = !unsure.includes(verb) || spec.certain.includes(verb) || (order.hard && verb === "force-off");

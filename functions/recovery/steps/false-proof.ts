@@ -1,4 +1,4 @@
-import { type Step, TerminalError } from "#events";
+import { type Step, type StepResult, TerminalError } from "#events";
 import type { Ports } from "../../define.ts";
 import { nodeIfReachable } from "../../fragments/restarted.ts";
 import { untaint } from "../../fragments/service.ts";
@@ -26,7 +26,7 @@ export function unlessProofWasFalse(
   const fail = async (): Promise<never> => {
     const its = prefixed(step, "the proof was false: ");
     await untaint(machine, its, ports);
-    await its.run("void its calibration", () => ports.history.evidence?.change(machine, () => ({ isDisproved: true })));
+    await its.run("void its calibration", () => ports.history.evidence?.disprove(machine));
     throw new TerminalError(
       `The BMC of ${machine} reported Off, but the machine kept running, so its volumes may have had two writers. The taint was removed`,
       {
@@ -36,8 +36,12 @@ export function unlessProofWasFalse(
   };
   return {
     ...step,
-    async until(name, probe, options) {
-      const found = await step.until(name, async (signal) => ((await hasOutlived(signal)) ? outlived : await probe(signal)), options);
+    async until<Result extends StepResult>(...[name, probe, options]: Parameters<typeof step.until<Result>>) {
+      const found = await step.until<Result | typeof outlived>(
+        name,
+        async (signal) => ((await hasOutlived(signal)) ? outlived : await probe(signal)),
+        options,
+      );
       return found === outlived ? await fail() : found;
     },
   };

@@ -1,9 +1,9 @@
-import { DeniedError, RefusedError, type Step } from "#events";
+import { DeniedError, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../../define.ts";
 import { fence } from "../../fragments/fence.ts";
 import type { PowerCutPorts } from "../../fragments/mains.ts";
 import { uncordon, untaint } from "../../fragments/service.ts";
-import { askBmc } from "../../probes/mains.ts";
+import { askBmc, whatAnswersOn } from "../../probes/mains.ts";
 
 /** `cut`: this run has cut its power. `found-off`: it was off, and may be switched on. `started`: somebody else has switched it on since. */
 type Fenced = { readonly is: "cut" | "found-off" | "started"; readonly isRevival: boolean };
@@ -23,11 +23,10 @@ export async function fenceLost(
   const found = { isOff: false, asksLater: false };
   const foundOff = async (): Promise<void> => {
     found.isOff = true;
-    found.asksLater = await step.read("see whether its BMC proves it off", async (signal) => {
-      if (!ports.inventory.machine(machine).bmc || (await evidence?.of(machine))?.isDisproved) return false;
-      const status = await askBmc(machine, ports, signal);
-      return typeof status !== "string" && status.state === "off";
-    });
+    found.asksLater = await step.read(
+      "see whether its BMC proves it off",
+      async (signal) => !(await evidence?.of(machine))?.isDisproved && (await bmcReadsOff(machine, ports, signal)),
+    );
     if (!found.asksLater && !(await mayPowerOn())) throw new RefusedError(`${machine} has started: there is nothing to recover`);
   };
   const wasOffLongEnough = (): Promise<boolean> =>
@@ -37,11 +36,21 @@ export async function fenceLost(
     if (found.asksLater && !(await mayPowerOn())) return { is: "started", isRevival };
     return { is: found.isOff ? "found-off" : "cut", isRevival };
   } catch (error) {
+    const isCalledOff = error instanceof DeniedError || error instanceof RefusedError;
     // Nobody watches its power from now on, and it must be able to serve when somebody starts it.
-    if (found.asksLater && (error instanceof DeniedError || error instanceof RefusedError)) {
+    if (found.asksLater && isCalledOff) {
       await untaint(machine, step, ports);
       await uncordon(machine, step, ports);
     }
+    if (error instanceof TerminalError && !isCalledOff)
+      await step.run("check whether it runs although its BMC reads Off", async (signal) => {
+        if ((await whatAnswersOn(machine, ports, signal)) && (await bmcReadsOff(machine, ports, signal))) await evidence?.disprove(machine);
+      });
     throw error;
   }
+}
+
+async function bmcReadsOff(machine: string, ports: PowerCutPorts, signal: AbortSignal): Promise<boolean> {
+  const status = ports.inventory.machine(machine).bmc && (await askBmc(machine, ports, signal));
+  return typeof status === "object" && status.state === "off";
 }

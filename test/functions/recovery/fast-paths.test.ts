@@ -65,7 +65,7 @@ const doubts: Record<string, (site: FastSite) => unknown> = {
   "a staged update": ({ box }) => Object.assign(box.bmc, { activity: { firmwareUpdate: false, stagedUpdate: "BIOS", raw: "idle" } }),
   "new BMC firmware": ({ box }) => Object.assign(box.bmc, { identity: { firmware: "2.0" } }),
   "an announced shutdown": async ({ box, pass }) => {
-    box.host.notReady = "node is shutting down";
+    box.host.sick = "node is shutting down";
     await pass(3);
   },
 };

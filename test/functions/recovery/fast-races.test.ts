@@ -16,7 +16,7 @@ test.each([24, 27, 30, 33, 36])(
   },
 );
 
-test.each([29, 32, 35])("a kubelet that returns after %i s, just before the taint, keeps its pods", async (seconds) => {
+test.each([28, 30, 32])("a kubelet that returns after %i s, just before the taint, keeps its pods", async (seconds) => {
   const { box, pass, rig } = await fastSite();
   box.bmc.reads = off;
   box.isolate();

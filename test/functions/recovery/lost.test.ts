@@ -209,7 +209,7 @@ test("a machine that is found off and switched on by somebody during the questio
   await rig.until("it asks", asked);
   const { run = "" } = (await asked()) ?? {};
   box.press("on");
-  expect(await rig.ended(run)).toBe("refused");
+  expect(await rig.ended(run)).toBe("ok");
   expect(box.node.unschedulable).toBe(false);
   expect(box.writes).toEqual([]);
   box.hang();
