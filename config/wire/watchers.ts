@@ -127,7 +127,9 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
     { controller: roundsController(runtime, runs) },
     { controller: diagnosisController(runtime, ports, diagnosis) },
     { controller: watchesCluster && stormsController({ cluster: observed, runtime, inventory, limits: stormLimits(config) }) },
-    { controller: probes && lateLeasesController({ ...probes, limits: stormLimits(config), tickMs: intervalsMs?.nodes }) },
+    {
+      controller: probes && lateLeasesController({ ...probes, limits: stormLimits(config), tickMs: intervalsMs && intervalsMs.nodes / 2 }),
+    },
     { controller: probes && signalBaselinesController(probes) },
     { controller: watchesCluster && { ...recoveryController(losses), problems: inCluster.find }, source: "cluster" },
     { controller: watchesCluster && kubeletCertificatesController({ cluster, inventory, runtime, ...every("serving") }) },
