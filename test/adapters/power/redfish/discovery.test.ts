@@ -84,7 +84,7 @@ describe("discovery", () => {
     ["dell", ["boot-progress", "power-reading"], ["last-reset"]],
     ["hpe", ["boot-progress", "event-log"], ["last-reset"]],
     ["openbmc", ["last-reset", "prove-off", "reset-controller"], []],
-    ["supermicro", ["last-reset", "identify"], []],
+    ["supermicro", ["identify"], ["last-reset"]],
   ] as const)("finds that %s supports %j, but not %j", async (personality, can, cannot) => {
     rig = await createRig(personality);
     const found = await rig.power().capabilities();
