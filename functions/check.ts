@@ -1,10 +1,10 @@
 import { isJobCheck } from "#adapters/checks/port.ts";
 import { checkRequested, listed, RefusedError } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
-import { byNames, requireChecks, requireJobsAllowed, uncordonChecked } from "./fragments/checks.ts";
+import { byNames, requireChecks, requireJobsAllowed, returnChecked, uncordonChecked } from "./fragments/checks.ts";
 import { drain } from "./fragments/drain.ts";
 import { cordon } from "./fragments/service.ts";
-import { agentsInWords, agentsOn, requireTakingPods } from "./fragments/takes-pods.ts";
+import { agentsInWords, agentsOn } from "./fragments/takes-pods.ts";
 import { requireTalosRunning } from "./fragments/talos-health.ts";
 
 /**
@@ -16,7 +16,7 @@ export default defineFunction(
     id: "check",
     revision: 2,
     on: checkRequested,
-    uses: ["inventory", "cluster", "talos"],
+    uses: ["inventory", "cluster", "talos", "baselines"],
     acts: ["cordon"],
     aim: "on",
     timeout: "24h",
@@ -31,10 +31,9 @@ export default defineFunction(
     if (hasJobs) await drain(machine, step, ports);
     if (wasOut) {
       const agents = await step.read("find its DaemonSets", (signal) => agentsOn(machine, ports, signal), agentsInWords);
-      await requireTakingPods(machine, agents, step, ports);
       await requireTalosRunning(machine, step, ports);
-    }
-    await (hasJobs || wasOut ? uncordonChecked : requireChecks)(machine, checks, "order", step, ports);
+      await returnChecked({ machine, checks, agents }, "order", step, ports);
+    } else await (hasJobs ? uncordonChecked : requireChecks)(machine, checks, "order", step, ports);
     step.endsAs(undefined, checks.length > 0 ? `it has passed ${listed(checks.map(({ name }) => name))}` : "it takes pods");
   },
 );

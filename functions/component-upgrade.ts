@@ -1,5 +1,6 @@
 import { componentUpgradeRequested } from "#events";
 import { defineFunction } from "./define.ts";
+import { noteBaseline, requireBaseline } from "./fragments/baseline.ts";
 import { beginningAnew } from "./fragments/bring-back.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
 import { changingPorts, wakeFirst } from "./fragments/wake-first.ts";
@@ -24,7 +25,10 @@ export default defineFunction(
     await step.read("see that its Talos answers", async (signal) => (await ports.talos.of(machine).version(signal)).tag);
     await step.read("see that it gets no newer than the API server", (signal) => requireNotNewer(component, version, ports, signal));
     const before = await step.read("see that it gets no older", (signal) => requireNotOlder(machine, component, version, ports, signal));
+    if (component === "kubelet") await noteBaseline(machine, step, ports);
     await step.act("name the version in its configuration", withVersion(machine, component, version, ports));
     await proveComponent(machine, component, version, step, ports, before);
+    // Device plugins have to register with the new kubelet.
+    if (component === "kubelet") await requireBaseline(machine, step, ports);
   },
 );

@@ -1,7 +1,7 @@
 import { configApplyRequested, driftCheckRequested, listed, RefusedError, type Step } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
 import { clearNextStart } from "./fragments/boot.ts";
-import { checkBeforeChange, checkWhenDrained, conditionsOf, requireChecks, returnChecked } from "./fragments/checks.ts";
+import { checkBeforeChange, checkInService, checkWhenDrained, returnChecked } from "./fragments/checks.ts";
 import { cordonAndDrain } from "./fragments/drain.ts";
 import { orBackInService } from "./fragments/service.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
@@ -68,10 +68,10 @@ async function changeHealthy(
   ports: RestartPorts & Pick<Ports, "snapshots">,
 ): Promise<boolean> {
   const { change, machine } = applying;
-  const proof = await checkBeforeChange(machine, step, ports);
+  const proof = await checkBeforeChange(machine, step, ports, { drains: reboots });
   if (!reboots) {
     await tryThenKeep(applying, step, ports);
-    await requireChecks(machine, conditionsOf(proof.checks), "after", step, ports);
+    await checkInService(proof, step, ports);
     return false;
   }
   const snapshot = await snapshotIfIndispensable(machine, step, ports);

@@ -25,6 +25,7 @@ import type {
   Step,
 } from "#events";
 import { LightsoutError } from "#events";
+import type { Baselines } from "./baseline/port.ts";
 import type { OldPorts } from "./compat/deprecated.ts";
 import { withOldResult } from "./compat/old-result.ts";
 import type { Diagnoses } from "./diagnosis/port.ts";
@@ -64,6 +65,7 @@ export interface Ports {
   readonly restrictions: MachineRestrictions;
   readonly history: History;
   readonly diagnoses: Diagnoses;
+  readonly baselines?: Baselines | undefined;
   readonly gpus: Gpus;
   readonly gpuRepairs: GpuRepairs;
   readonly repairs: Repairs;
@@ -96,6 +98,7 @@ const everyPort: Readonly<Record<keyof Ports, true>> = {
   restrictions: true,
   history: true,
   diagnoses: true,
+  baselines: true,
   gpus: true,
   gpuRepairs: true,
   repairs: true,

@@ -37,7 +37,8 @@ export {
 // The built-in events.
 
 export {
-  approvalDecided, approvalRequested, attestationEnded, auditNoted, batteryBackRequested, batteryOffRequested, bmcAlerted, bootRefused,
+  approvalDecided, approvalRequested, attestationEnded, auditNoted, 
+  baselineAccepted,batteryBackRequested, batteryOffRequested, bmcAlerted, bootRefused,
   bootstrapRequested, 
   checkRequested, clusterSeen, coldStartRequested, componentUpgradeRequested, configApplyRequested, configRolloutRequested,driftCheckRequested, driftFound, driftGone, drillPassed,
   drillRequested, drillsRequested, etcdBootstrapRequested, etcdRestoreRequested, etcdSnapshotRequested, etcdSnapshotTaken, freezeReleased, freezeRequested,

@@ -38,6 +38,8 @@ export type JobName = { readonly namespace: string; readonly name: string };
 
 /** Runs checks in the cluster. */
 export interface ClusterChecks {
+  /** Whether the pod of the Job uses a PersistentVolumeClaim. */
+  hasClaims?(check: JobCheck): boolean;
   /** Passes only if there are such objects, and each meets the condition. */
   evaluate(machine: string, check: ConditionCheck, signal?: AbortSignal): Promise<CheckState>;
   /**

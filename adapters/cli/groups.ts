@@ -29,6 +29,7 @@ export const groups: Readonly<Record<string, Readonly<Record<string, () => Promi
     identify: async () => (await import("./commands/identify.ts")).identifyCommand,
     "log console": async () => (await import("./commands/console.ts")).consoleCommands,
     gpus: async () => (await import("./commands/gpus.ts")).gpusCommand,
+    baseline: async () => (await import("./commands/baseline.ts")).baselineCommand,
   },
   Safety: {
     hold: async () => (await import("./commands/hold.ts")).holdCommand,

@@ -226,6 +226,10 @@ export interface NodeView {
   readonly gpus: { readonly allocatable: number; readonly capacity: number };
   /** `status.capacity.memory`, in bytes. */
   readonly memory?: number;
+  /** `status.capacity.cpu`. */
+  readonly cores?: number;
+  /** Its allocatable extended resources, without those in `gpus`. Absent if it has none. */
+  readonly resources?: Readonly<Record<string, number>>;
   /** The faults that NVSentinel reports in its conditions. */
   readonly gpuReports?: readonly GpuReport[];
   /** `renewTime` of the Node's lease in kube-node-lease. The node's clock wrote it, so only check whether it changes. */
@@ -262,6 +266,8 @@ export interface PodView {
   /** Only for the pod of a DaemonSet: whether it is Ready, and when its newest running container started, by its kubelet's clock. */
   readonly ready?: true;
   readonly started?: string;
+  /** Only for the pod of a DaemonSet: it uses a PersistentVolumeClaim. */
+  readonly hasClaims?: true;
   readonly phase: string;
   /** It is marked for deletion. Its phase may be Succeeded or Failed already, but a StatefulSet replaces it only when it is gone. */
   readonly deleting?: true;

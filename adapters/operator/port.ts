@@ -1,5 +1,6 @@
 import type { Accepted, AttentionEntry, Entry, EventDefinition, Incoming, RunSummary, Stop, StoreHealth, Verdict } from "#events";
 import type { AuditFilter, AuditPage, Note } from "./audit.ts";
+import type { BaselineView } from "./baseline.ts";
 import type { CapacityView, SleepShadow, WhyPod } from "./capacity.ts";
 import type { ConsoleApi } from "./console.ts";
 import type { EventFeed } from "./feed.ts";
@@ -12,6 +13,7 @@ import type { Queued, RolloutTable } from "./rollout.ts";
 import type { RunStory } from "./story.ts";
 
 export type * from "./audit.ts";
+export * from "./baseline.ts";
 export type * from "./capacity.ts";
 export type * from "./console.ts";
 export * from "./diagnosis.ts";
@@ -81,6 +83,8 @@ export interface OperatorApi extends ConsoleApi {
   why(machine: string): Promise<Why>;
   /** The GPUs as last seen, with their faults. Reads only memory. Throws LO_UNKNOWN_MACHINE. */
   gpus(filter: GpuFilter): Promise<GpuList>;
+  /** Reads a machine and compares it with its baseline. Throws LO_UNKNOWN_MACHINE. */
+  baseline(machine: string): Promise<BaselineView>;
   /** Which machines sleep, why, and what happens next. Reads only memory. Throws LO_UNKNOWN_POOL. */
   capacity(only?: { readonly pool?: string | undefined; readonly rack?: string | undefined }): Promise<CapacityView>;
   /** Why a machine does or does not wake for a pod, `namespace/name`. Throws LO_UNKNOWN_POD. */

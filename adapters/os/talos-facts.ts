@@ -136,6 +136,15 @@ export interface DiskSignature {
   readonly foreign: boolean;
 }
 
+/** A disk or a port that is part of the machine. */
+export interface TalosDevice {
+  /** Unlike the kernel's name, it stays the same across boots. */
+  readonly id: string;
+  readonly name: string;
+  /** A disk's bytes, or a port's Mbit/s. 0 for a port that is down; absent for one that is up at an unknown speed. */
+  readonly amount?: number;
+}
+
 /** A volume that Talos manages. */
 export interface TalosVolume {
   /** Such as `EPHEMERAL` or `u-data`. */

@@ -11,6 +11,7 @@ import type {
   SequenceEnd,
   StaticPod,
   SystemInformation,
+  TalosDevice,
   TalosDisk,
   TalosEvent,
   TalosGpus,
@@ -97,6 +98,12 @@ export interface Talos {
   unfinishedInstall?(signal?: AbortSignal): Promise<UnfinishedInstall | undefined>;
   system(signal?: AbortSignal): Promise<SystemInformation>;
   disks(signal?: AbortSignal): Promise<readonly TalosDisk[]>;
+  /** Without attached volumes and USB disks. */
+  localDisks?(signal?: AbortSignal): Promise<readonly TalosDevice[]>;
+  /** Its physical Ethernet ports. */
+  links?(signal?: AbortSignal): Promise<readonly TalosDevice[]>;
+  /** Its physical InfiniBand and RoCE ports. Needs os:admin if it has any. */
+  rdmaPorts?(signal?: AbortSignal): Promise<readonly TalosDevice[]>;
   /** The volumes as they are now, whatever the configuration requests. */
   volumes?(signal?: AbortSignal): Promise<readonly TalosVolume[]>;
   /** Of its physical network cards. */

@@ -11,8 +11,26 @@ export interface Storage {
   nodes(signal?: AbortSignal): Promise<ReadonlyMap<string, string>>;
   /** What the storage would forget if this Node, which runs these pods, were deleted; `undefined` if nothing. */
   lostWithNode?(node: string, pods: readonly PodView[], signal?: AbortSignal): Promise<string | undefined>;
+  /** The disks or OSDs of one Node, or of all; `undefined` if the configuration excludes this kind. Throws if they are unknown. */
+  devices?(kind: StorageKind, node: string | undefined, signal?: AbortSignal): Promise<readonly StorageDevice[] | undefined>;
   /** Whether a storage server is configured as a gate: TrueNAS, or a URL. */
   readonly hasGates: boolean;
   /** What the machine holds on those servers now, such as iSCSI sessions. Throws if one cannot be read, or the machine has no address. */
   held(machine: string, signal?: AbortSignal): Promise<readonly string[]>;
 }
+
+export type StorageKind = "ceph" | "longhorn";
+
+/** A Longhorn disk or a Ceph OSD. */
+export interface StorageDevice {
+  readonly node: string;
+  readonly id: string;
+  readonly name: string;
+  readonly isReady: boolean;
+}
+
+/**
+ * Reads a collection from the Kubernetes API. Returns its items, or `undefined` when the cluster has no such resource. Throws when the API
+ * does not respond.
+ */
+export type ReadObjects = (path: string, signal?: AbortSignal) => Promise<readonly unknown[] | undefined>;

@@ -1,14 +1,11 @@
 import { type Clock, explain, LightsoutError } from "#events";
 import { refusal } from "../cluster/kubernetes/failures.ts";
 import { entries, field, items, textAt } from "../cluster/kubernetes/json.ts";
-import type { Storage } from "./port.ts";
+import { cephOsds, longhornDisks } from "./devices.ts";
+import type { ReadObjects, Storage } from "./port.ts";
 import { cephRemedy, longhornRemedy, type VolumeTrouble } from "./remedies.ts";
 
-/**
- * Reads a collection from the Kubernetes API. Returns its items, or `undefined` when the cluster has no such resource. Throws when the API
- * does not respond.
- */
-export type ReadObjects = (path: string, signal?: AbortSignal) => Promise<readonly unknown[] | undefined>;
+export type { ReadObjects };
 
 /** Health of one kind of storage. */
 export interface StorageHealth {
@@ -17,6 +14,7 @@ export interface StorageHealth {
 }
 
 const kinds = { ceph: cephHealth, longhorn: longhornHealth } as const;
+const devices = { ceph: cephOsds, longhorn: longhornDisks } as const;
 const holders = { ceph: cephNodes, longhorn: longhornNodes } as const;
 
 /**
@@ -29,7 +27,7 @@ export function createStorage(options: {
   readObjects: ReadObjects;
   kind: "auto" | "none" | keyof typeof kinds;
   clock: Clock;
-}): Pick<Storage, "health" | "nodes" | "lostWithNode"> {
+}): Pick<Storage, "health" | "nodes" | "lostWithNode" | "devices"> {
   const { clock, kind, readObjects } = options;
   const asked = kind === "auto" ? Object.keys(kinds) : kind === "none" ? [] : [kind];
   return {
@@ -41,6 +39,7 @@ export function createStorage(options: {
         });
       return new Map(found.flatMap((nodes) => nodes ?? []));
     },
+    devices: async (of, node, signal) => (asked.includes(of) ? devices[of](readObjects, node, signal) : undefined),
     lostWithNode: async (node, pods, signal) =>
       pods.some(({ owner }) => owner?.startsWith("InstanceManager/")) ? lostByLonghorn(readObjects, node, signal) : undefined,
     async health(signal) {

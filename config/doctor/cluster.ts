@@ -107,6 +107,7 @@ const losses: Partial<Record<NonNullable<Permission["only"]>, string>> = {
   gpus: "faults that a DRA driver marks on GPUs are not seen",
   volumes: "volumes that are not bound yet are not seen, so a pod may wake a machine that cannot have its volume,",
   podEvents: "no Event tells a pending pod which machine wakes for it, and by when,",
+  longhornDisks: "lost Longhorn disks are not noticed",
   longhornNodes: "a machine that runs Longhorn keeps its Node while it sleeps",
 };
 
@@ -118,6 +119,7 @@ async function checkPermissions(
   const used = {
     ceph: ["auto", "ceph"].includes(storage.replicated),
     longhorn: ["auto", "longhorn"].includes(storage.replicated),
+    longhornDisks: ["auto", "longhorn"].includes(storage.replicated),
     approving: serving === "approve",
     gpus: machines.some(({ gpus }) => gpus > 0),
     scale: Object.keys(scale).length > 0,

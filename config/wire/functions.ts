@@ -12,6 +12,7 @@ import {
   type Precedence,
   shadowsBuiltin,
 } from "#events";
+import baselineAccept from "#functions/baseline-accept.ts";
 import batteryBack from "#functions/battery-back.ts";
 import batteryOff from "#functions/battery-off.ts";
 import bootstrap from "#functions/bootstrap.ts";
@@ -96,6 +97,7 @@ const builtinFunctions: readonly FunctionSpec[] = [
   csrApprover,
   gpuFault,
   gpuDismiss,
+  baselineAccept,
 ];
 
 /** Whether a function is built in. Compares handlers, because a site's own function may have the same id. */

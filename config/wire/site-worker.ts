@@ -21,6 +21,7 @@ import {
   type Worker,
   type WorkerOptions,
 } from "#events";
+import { createBaselines } from "#functions/baseline/baselines.ts";
 import { oldPortsOf } from "#functions/compat/deprecated.ts";
 import type { Ports } from "#functions/define.ts";
 import { createDiagnoses, explainOutage } from "#functions/diagnosis/diagnoses.ts";
@@ -54,6 +55,7 @@ type WorldPorts = Omit<
   | "restrictions"
   | "history"
   | "diagnoses"
+  | "baselines"
   | "gpus"
   | "gpuRepairs"
   | "repairs"
@@ -110,6 +112,7 @@ export function createSiteWorker(
     restrictions: createRestrictions({ store, inventory, now, clock }),
     history: createHistory(store, now),
     gpus: createGpus({ store, clock, ports: { ...world, inventory }, picture: picture.read }),
+    baselines: createBaselines({ store, clock, ports: { ...world, inventory } }),
     gpuRepairs: createGpuRepairs(store),
     repairs: createRepairs(store),
     policy: policyOf(config),

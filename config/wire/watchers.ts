@@ -24,6 +24,7 @@ import {
   shareOf,
   type Worker,
 } from "#events";
+import { baselineController } from "#functions/baseline/controller.ts";
 import { etcdController } from "#functions/control-plane/etcd-controller.ts";
 import { staticPodsController } from "#functions/control-plane/static-pods-controller.ts";
 import { cordonsController } from "#functions/cordons/controller.ts";
@@ -126,6 +127,7 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
     { controller: removedMachinesController(runtime, ports) },
     { controller: roundsController(runtime, runs) },
     { controller: diagnosisController(runtime, ports, diagnosis) },
+    { controller: watchesCluster && baselineController(runtime, ports, observed), source: "baseline" },
     { controller: watchesCluster && stormsController({ cluster: observed, runtime, inventory, limits: stormLimits(config) }) },
     {
       controller: probes && lateLeasesController({ ...probes, limits: stormLimits(config), tickMs: intervalsMs && intervalsMs.nodes / 2 }),

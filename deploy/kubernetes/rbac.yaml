@@ -24,6 +24,8 @@ rules:
   # To check the storage before a machine is taken down. Needed even without Ceph or Longhorn, unless `storage: none` is set.
   - { apiGroups: [ceph.rook.io], resources: [cephclusters], verbs: [list] }
   - { apiGroups: [longhorn.io], resources: [volumes, engines, replicas], verbs: [list] }
+  # Whether a machine has lost a Longhorn disk.
+  - { apiGroups: [longhorn.io], resources: [nodes], verbs: [list] }
   # Which GPUs the DRA driver has tainted. Needed only for machines with GPUs.
   - { apiGroups: [resource.k8s.io], resources: [resourceslices], verbs: [list, watch] }
   # Which kubelets wait for a serving certificate.

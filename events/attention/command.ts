@@ -5,6 +5,7 @@ import { shellWord } from "../shell-word.ts";
 // biome-ignore format: one line for each word would fill a screen
 export type Verb =
   | "approve" | "attest" | "cancel" | "capacity" | "check" | "config accept" | "config apply" | "config check" | "config diff" | "doctor"
+  | "baseline accept" | "baseline show"
   | "drift" | "drill" | "gpus" | "gpus dismiss" | "gpus release" | "gpus repair" | "gpus report" | "hold" | "identify" | "init"
   | "kubernetes-upgrade" | "machines" | "notify test" | "power cycle" | "power off" | "power on" | "rebuild" | "recover" | "release"
   | "release all" | "release pool" | "release rack" | "repair" | "resume" | "retire" | "revive" | "runs" | "scale retry" | "show" | "sleep" | "snapshot"

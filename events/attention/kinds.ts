@@ -72,6 +72,11 @@ const kinds = {
   "battery-off": {},
   "battery-back": {},
 
+  // Machines that provide less than their baseline
+  baseline: {},
+  "links-lost": {},
+  "baseline-unread": {},
+
   // GPUs
   "gpu-fault": { covers: "missing-gpus" },
   "gpu-aside": { covers: "missing-gpus" },
@@ -115,7 +120,7 @@ const kinds = {
   store: { explains: ["controller", "store-space"] },
   kubeconfig: { explains: ["cluster"] },
   rbac: { explains: ["cluster", "static-pods-unread"] },
-  talosconfig: { explains: ["etcd-unread", "static-pods-unread"] },
+  talosconfig: { explains: ["etcd-unread", "static-pods-unread", "baseline-unread"] },
   "store-space": {},
   clock: { explains: ["cluster"] },
   certificate: {},

@@ -1,4 +1,5 @@
 export { approvalDecided, approvalRequested } from "./approval.ts";
+export { baselineAccepted } from "./baseline.ts";
 export {
   bootstrapRequested,
   coldStartRequested,

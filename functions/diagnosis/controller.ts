@@ -8,7 +8,7 @@ import { nodesSeen } from "../operator/fleet-view.ts";
 import { createExaminations, type ExaminationOptions } from "./examinations.ts";
 import { createNotes, isAttended, twinFinder } from "./notes.ts";
 import { type HealthRecord, isDown } from "./rules/diagnosis-facts.ts";
-import { whileAsleep, withBoot, withGpus, withoutTrouble, withService, withSilence } from "./rules/diagnosis-history.ts";
+import { whileAsleep, withBoot, withoutTrouble, withService, withSilence } from "./rules/diagnosis-history.ts";
 
 /** How soon the fleet is looked at after a Node has changed, while a machine does not serve, and otherwise. */
 const paceMs = { changed: 5000, troubled: 15_000, quiet: 120_000 };
@@ -56,7 +56,7 @@ export function diagnosisController(
     const isAtWork = isRunning && hasServed && isDown(symptoms) && (await notes.hasActed(run));
     const isUnasked = hasServed && facts.cluster === "answers" && !isAttended(facts) && !isAtWork;
     await notes.change(facts, (before) => {
-      const record = withGpus(isNewBoot ? withBoot(before, bootId, now, isUnaskedBoot) : before, symptoms);
+      const record = isNewBoot ? withBoot(before, bootId, now, isUnaskedBoot) : before;
       return withSilence(withService(symptoms, record, { isUnasked, twin, watchedMs: watched.until - watched.since }), symptoms);
     });
     if (symptoms.seen.node === "ready" || !isDown(symptoms)) served.add(machine.name);

@@ -87,16 +87,16 @@ export function createExaminations(options: ExaminationOptions) {
     const draGpus = lacksGpus ? await ports.cluster.draGpus(machine.name, signal).catch(() => 0) : 0;
     const dismissals = lacksGpus ? await bus.since(gpuFaultsDismissed, machine.name, 0) : [];
     if (signal.aborted) return;
+    const isDismissed = dismissals.some(({ received }) => received >= (health?.trouble?.downSince ?? Number.POSITIVE_INFINITY));
+    if (isDismissed) await ports.baselines?.forgetGpus(machine.name);
     await notes.changeStored(machine.name, (stored) => {
       // The answers are of an outage or a boot that is over.
       if (health && (stored.trouble?.downSince !== health.trouble?.downSince || stored.boots?.at !== health.boots?.at)) return stored;
       const record = bootId ? withBoot(stored, bootId, clock.now(), isUnasked) : stored;
-      const isDismissed = dismissals.some(({ received }) => received >= (record.trouble?.downSince ?? Number.POSITIVE_INFINITY));
       return {
         ...record,
         os: keepingTime(record.os, keepingMisconfiguration(record.os, os)),
         ...(draGpus > 0 && { draGpus }),
-        ...(isDismissed && record.gpus && { gpus: { ...record.gpus, had: 0 } }),
       };
     });
   };

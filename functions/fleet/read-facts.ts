@@ -20,6 +20,7 @@ import {
   type RuntimeContext,
   settingsOf,
 } from "#events";
+import { type Baseline, baselineKey } from "../baseline/rules/baseline.ts";
 import type { Ports } from "../define.ts";
 import type { HealthRecord } from "../diagnosis/rules/diagnosis-facts.ts";
 import { type RepairRecord, repairKey } from "../repair/rules/repair.ts";
@@ -98,6 +99,7 @@ export async function readFacts(
       phase: phaseOf(machine),
       left: marksLeft(node, entry, claims.get(key)?.value, site),
       gpus: machine.gpus > 0 ? (seen.get(gpusKey(name))?.value as MachineGpus | undefined) : undefined,
+      baseline: seen.get(baselineKey(name))?.value as Baseline | undefined,
       repairs: seen.get(repairKey(name))?.value as RepairRecord | undefined,
       hasTalos: !ports.talos.absent,
       health,

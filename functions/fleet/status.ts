@@ -22,7 +22,7 @@ import { judgeFault, needsRepair } from "../gpus/rules/gpu-verdict.ts";
 import { type MachineState, waitsForPerson } from "./fleet.ts";
 
 /** What the fleet picture knows of one machine. */
-export interface MachineFacts extends Pick<Symptoms, "repairs" | "hasTalos"> {
+export interface MachineFacts extends Pick<Symptoms, "baseline" | "repairs" | "hasTalos"> {
   readonly now: number;
   readonly machine: Machine;
   readonly entry: LedgerEntry;
@@ -78,6 +78,7 @@ export function symptomsOf(facts: MachineFacts): Symptoms {
     node,
     seen,
     record: health,
+    baseline: facts.baseline,
     repairs,
     hasTalos,
     hasGpuDevices: hasGpuDevices(facts),

@@ -9,17 +9,19 @@ import {
 } from "#adapters/checks/port.ts";
 import { DeviceError, explain, LightsoutError, listed, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
+import { noteBaseline, requireBaseline } from "./baseline.ts";
 import { orBackInService, uncordon } from "./service.ts";
-import { type Agents, noteAgents, requireTakingPods } from "./takes-pods.ts";
+import { outageAttempts, prefixed } from "./steps.ts";
+import { type Agents, isOnlyNode, noteAgents, requireTakingPods } from "./takes-pods.ts";
 
-type Checking = Pick<Ports, "inventory" | "cluster">;
+type Checking = Pick<Ports, "inventory" | "cluster" | "baselines">;
 
 /** How one check ended. */
 type CheckResult = { readonly name: string; readonly passed: boolean; readonly seen: string };
 
 /**
  * The proof around a change that takes a machine out of service. Conditions are checked while it serves, because what they describe may
- * need its pods. Jobs run while it is cordoned.
+ * need its pods. Jobs run while it is cordoned, if they can start then.
  * @example
  * const proof = await checkBeforeChange(machine, step, ports);
  * await cordonAndDrain(machine, step, ports);
@@ -32,6 +34,8 @@ export interface Proof {
   readonly checks: readonly Check[];
   /** The DaemonSets that were ready on it. */
   readonly agents: Agents;
+  /** The Jobs for `before` that wait for the drain. */
+  readonly whenDrained?: readonly Check[];
 }
 
 /** Notes the checks of a machine, so that a reload does not change them in the middle of a run. */
@@ -41,11 +45,13 @@ export const noteChecks = (machine: string, step: Step, { inventory }: Pick<Port
 const isAroundChange = ({ when }: Check): boolean => when.includes("before") || when.includes("after");
 
 /** Notes what runs on a machine, and refuses the change unless the conditions for `before` hold. */
-export async function checkBeforeChange(machine: string, step: Step, ports: Checking): Promise<Proof> {
+export async function checkBeforeChange(machine: string, step: Step, ports: Checking, { drains = true } = {}): Promise<Proof> {
   const checks = await noteChecks(machine, step, ports);
   await requireJobsAllowed(machine, checks.filter(isAroundChange), step, ports);
-  await requireChecks(machine, conditionsOf(checks), "before", step, ports);
-  return { machine, checks, agents: await noteAgents(machine, step, ports) };
+  const whenDrained = await jobsWhileCordoned(dueAt("before", checks), "see which Jobs run after the drain", step, ports);
+  await requireChecks(machine, drains ? without(checks, whenDrained) : conditionsOf(checks), "before", step, ports);
+  await noteBaseline(machine, step, ports);
+  return { machine, checks, whenDrained, agents: await noteAgents(machine, step, ports) };
 }
 
 /** A missing right or a wrong template says nothing about the machine, so it must show before the machine is drained. */
@@ -77,13 +83,48 @@ function whyNotCreated(error: unknown): string {
 }
 
 /** Refuses the change unless the Jobs for `before` succeed. The machine then serves again. */
-export const checkWhenDrained = ({ checks, machine }: Proof, step: Step, ports: Checking): Promise<void> =>
-  orBackInService(machine, step, ports, () => requireChecks(machine, checks.filter(isJobCheck), "before", step, ports));
+export const checkWhenDrained = ({ machine, whenDrained = [] }: Proof, step: Step, ports: Checking): Promise<void> =>
+  orBackInService(machine, step, ports, () => requireChecks(machine, whenDrained, "before", step, ports));
 
-/** Uncordons a restarted machine once it takes pods and its Jobs have succeeded. Then its conditions must hold. */
-export async function returnChecked(proof: Proof, when: Exclude<CheckOccasion, "before">, step: Step, ports: Checking): Promise<void> {
-  await requireTakingPods(proof.machine, proof.agents, step, ports);
-  await uncordonChecked(proof.machine, proof.checks, when, step, ports);
+/**
+ * Uncordons a restarted machine once it takes pods, matches its baseline and has passed its Jobs. What cannot start on a cordoned Node is
+ * checked after the uncordon, as are its conditions.
+ */
+export async function returnChecked(
+  { agents, checks, machine }: Proof,
+  when: Exclude<CheckOccasion, "before"> | "order",
+  step: Step,
+  ports: Checking,
+): Promise<void> {
+  const requireWhole = async (its: Step, isCordoned: boolean): Promise<void> => {
+    await requireTakingPods(machine, agents, its, ports, { isCordoned });
+    // A rebuild has no rollout to stop. The controller reports its losses.
+    if (when !== "rebuild") await requireBaseline(machine, its, ports, { isCordoned });
+  };
+  const isAlone = await step.read("see whether it is the only Node for pods", (signal) => isOnlyNode(machine, ports, signal), {
+    attempts: outageAttempts,
+  });
+  if (!isAlone) await requireWhole(step, true);
+  await uncordonChecked(machine, checks, when, step, ports, () => requireWhole(prefixed(step, "after the uncordon: "), false));
+}
+
+/** The Jobs that can start on a cordoned Node, to which Longhorn attaches no volume. */
+async function jobsWhileCordoned(checks: readonly Check[], title: string, step: Step, { cluster }: Checking): Promise<Check[]> {
+  const jobs = checks.filter(isJobCheck);
+  if (jobs.length === 0) return [];
+  const names = await step.read(title, () => jobs.filter((job) => !cluster.checks?.hasClaims?.(job)).map(({ name }) => name));
+  return jobs.filter((job) => names.includes(job.name));
+}
+
+const dueAt = (when: CheckOccasion | "order", checks: readonly Check[]): Check[] =>
+  checks.filter((check) => when === "order" || check.when.includes(when));
+
+const without = (checks: readonly Check[], some: readonly Check[]): Check[] => checks.filter((check) => !some.includes(check));
+
+/** The checks after a change during which the machine has kept its pods. */
+export async function checkInService({ checks, machine }: Proof, step: Step, ports: Checking): Promise<void> {
+  await requireBaseline(machine, step, ports);
+  await requireChecks(machine, conditionsOf(checks), "after", step, ports);
 }
 
 /** Uncordons a repaired machine, with its checks. One that has kept its pods, because only a service was restarted, gets no Job. */
@@ -95,17 +136,20 @@ export async function returnRepaired(machine: string, step: Step, ports: Checkin
   await uncordonChecked(machine, await step.read("note its checks", due, byNames), "repair", step, ports);
 }
 
-/** Runs the Jobs that are due, uncordons the machine, and checks the conditions that are due. */
+/** Runs the Jobs that can start on a cordoned Node, uncordons the machine, and runs the other checks that are due. */
 export async function uncordonChecked(
   machine: string,
   checks: readonly Check[],
   when: CheckOccasion | "order",
   step: Step,
   ports: Checking,
+  afterUncordon?: () => Promise<void>,
 ): Promise<void> {
-  await requireChecks(machine, checks.filter(isJobCheck), when, step, ports);
+  const early = await jobsWhileCordoned(dueAt(when, checks), "see which Jobs run before the uncordon", step, ports);
+  await requireChecks(machine, early, when, step, ports, { isCordoned: true });
   await uncordon(machine, step, ports);
-  await requireChecks(machine, conditionsOf(checks), when, step, ports);
+  await afterUncordon?.();
+  await requireChecks(machine, without(checks, early), when, step, ports);
 }
 
 /** A plan shows checks by their names. */
@@ -120,15 +164,16 @@ export async function requireChecks(
   when: CheckOccasion | "order",
   step: Step,
   ports: Checking,
+  { isCordoned = false } = {},
 ): Promise<void> {
-  for (const check of checks.filter((one) => when === "order" || one.when.includes(when))) {
+  for (const check of dueAt(when, checks)) {
     const isBefore = when === "before";
     const { name, passed, seen } = await runCheck(machine, check, `check ${check.name}${isBefore ? " first" : ""}`, step, ports);
     if (passed) continue;
     const hint = `When that is mended: lightsout check ${machine}${isBefore ? ` --only ${name}` : ""}`;
     if (isBefore) throw new RefusedError(`${machine} is not changed, because the check ${name} failed: ${seen}`, { hint });
     step.endsAs("check-failed");
-    throw new TerminalError(`${machine} failed the check ${name}: ${seen}${isJobCheck(check) ? ". It stays cordoned" : ""}`, { hint });
+    throw new TerminalError(`${machine} failed the check ${name}: ${seen}${isCordoned ? ". It stays cordoned" : ""}`, { hint });
   }
 }
 

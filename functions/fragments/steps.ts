@@ -1,4 +1,4 @@
-import { type Act, DeviceError, explain, RefusedError, type Step } from "#events";
+import { type Act, DeviceError, type Duration, explain, RefusedError, type Step } from "#events";
 import { notNeeded } from "../rules/journals.ts";
 
 /** Retries for more than an hour. In the middle of a recovery, the run waits for an API that does not answer instead of failing. */
@@ -48,6 +48,23 @@ export function* readAhead<Result>(
   } finally {
     for (const { stop } of begun.values()) stop.abort();
   }
+}
+
+/** Waits until `obstacle` returns `null`. Returns the obstacle that remains after the timeout, or else `null`. */
+export async function untilNoObstacle(
+  names: { readonly wait: string; readonly why: string },
+  obstacle: (signal: AbortSignal) => Promise<string | null>,
+  within: Duration,
+  step: Step,
+): Promise<string | null> {
+  const isClear = async (signal: AbortSignal): Promise<true> => {
+    const why = await obstacle(signal);
+    // Lists show the error as what the run waits for.
+    if (why !== null) throw new Error(why);
+    return true;
+  };
+  if (await step.until(names.wait, isClear, { every: "5s", within, planned: true })) return null;
+  return await step.read(names.why, (signal) => obstacle(signal).catch(explain));
 }
 
 /** Changes an act before it is performed, for example with a condition. */

@@ -1,8 +1,9 @@
-import { type PodView, workloadOf } from "#adapters/cluster/port.ts";
-import { type Duration, type Entry, explain, listed, type Step, TerminalError } from "#events";
+import { type NodeView, type PodView, takesNewPods, workloadOf } from "#adapters/cluster/port.ts";
+import { type Duration, type Entry, listed, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import { startupTaint } from "../diagnosis/rules/diagnosis-facts.ts";
 import { bootTimeout } from "../probes/lost.ts";
+import { untilNoObstacle } from "./steps.ts";
 
 type Reading = Pick<Ports, "inventory" | "cluster">;
 
@@ -11,11 +12,9 @@ export type Agents = { readonly [daemonSet: string]: string | null };
 
 const isReadyAgent = ({ daemonSet, deleting, ready }: PodView): boolean => daemonSet && ready === true && !deleting;
 
-/** Reads the DaemonSets that are ready on a machine. Its pods show that, so no right to DaemonSets is needed. */
-async function agentsNow(machine: string, { cluster }: Pick<Ports, "cluster">, signal: AbortSignal): Promise<Agents> {
-  const pods = await cluster.pods(machine, signal);
-  return Object.fromEntries(pods.filter(isReadyAgent).map((pod) => [workloadOf(pod), pod.started ?? null]));
-}
+/** The DaemonSets that are ready on a machine. Its pods show that, so no right to DaemonSets is needed. */
+const readyAgents = (pods: readonly PodView[]): Agents =>
+  Object.fromEntries(pods.filter(isReadyAgent).map((pod) => [workloadOf(pod), pod.started ?? null]));
 
 const shortName = (daemonSet: string): string => daemonSet.replace("/DaemonSet/", "/");
 
@@ -38,15 +37,18 @@ export async function agentsOn(machine: string, { cluster }: Pick<Ports, "cluste
 
 /** Notes the DaemonSets that must be ready again after a restart. */
 export const noteAgents = (machine: string, step: Step, ports: Pick<Ports, "cluster">): Promise<Agents> =>
-  step.read(agentsStep, (signal) => agentsNow(machine, ports, signal), agentsInWords);
+  step.read(agentsStep, async (signal) => readyAgents(await ports.cluster.pods(machine, signal)), agentsInWords);
 
 /** Why a machine that has restarted since `before` was noted takes no pods; `null` if it does. */
 async function whyNoPods(machine: string, before: Agents, ports: Reading, signal: AbortSignal): Promise<string | null> {
-  const expected = Object.entries(before);
-  const [node, now] = await Promise.all([
+  const [node, pods] = await Promise.all([
     ports.cluster.node(machine, signal),
-    expected.length > 0 ? agentsNow(machine, ports, signal) : before,
+    Object.keys(before).length > 0 ? ports.cluster.pods(machine, signal) : [],
   ]);
+  const now = readyAgents(pods);
+  // Longhorn attaches no volume to a cordoned Node.
+  const deferred = new Set(node?.unschedulable ? pods.filter(({ hasClaims }) => hasClaims).map(workloadOf) : []);
+  const expected = Object.entries(before).filter(([name]) => !deferred.has(name));
   // After a quick restart a pod still has the status of the boot before, until the kubelet comes to it.
   const missing = expected.filter(([name, started]) => now[name] === undefined || (started !== null && now[name] === started));
   const names = missing.map(([name]) => shortName(name));
@@ -60,27 +62,42 @@ async function whyNoPods(machine: string, before: Agents, ports: Reading, signal
 }
 
 /** Waits until the machine takes pods. Returns why it does not when the time is over, and else `null`. */
-async function untilItTakesPods(machine: string, before: Agents, within: Duration, step: Step, ports: Reading): Promise<string | null> {
-  const takesPods = async (signal: AbortSignal) => {
-    const why = await whyNoPods(machine, before, ports, signal);
-    // Lists show the error as what the run waits for.
-    if (why !== null) throw new Error(why);
-    return true;
-  };
-  if (await step.until("it takes pods", takesPods, { every: "5s", within, planned: true })) return null;
-  return await step.read("why it takes no pods", (signal) => whyNoPods(machine, before, ports, signal).catch(explain));
-}
+const untilItTakesPods = (machine: string, before: Agents, within: Duration, step: Step, ports: Reading): Promise<string | null> =>
+  untilNoObstacle(
+    { wait: "it takes pods", why: "why it takes no pods" },
+    (signal) => whyNoPods(machine, before, ports, signal),
+    within,
+    step,
+  );
 
 /** Why a machine has stopped taking pods since `before` was noted, in the same boot; `null` if it still takes them. */
 export const whyNoPodsAnyMore = (machine: string, before: Agents, step: Step, ports: Reading): Promise<string | null> =>
   untilItTakesPods(machine, Object.fromEntries(Object.keys(before).map((name) => [name, null])), "2m", step, ports);
 
 /** Waits until a restarted machine takes pods: no startup taint remains, and the DaemonSets of `before` are ready again. */
-export async function requireTakingPods(machine: string, before: Agents, step: Step, ports: Reading): Promise<void> {
+export async function requireTakingPods(
+  machine: string,
+  before: Agents,
+  step: Step,
+  ports: Reading,
+  { isCordoned = true } = {},
+): Promise<void> {
   const why = await untilItTakesPods(machine, before, bootTimeout(machine, ports), step, ports);
   if (why === null) return;
   step.endsAs("check-failed");
-  throw new TerminalError(`${machine} is up, but takes no pods: ${why}. It stays cordoned`, {
-    hint: `Look at \`kubectl get pods -A --field-selector spec.nodeName=${ports.inventory.machine(machine).node}\`. When that is mended: lightsout check ${machine}`,
+  const pods = `kubectl get pods -A --field-selector spec.nodeName=${ports.inventory.machine(machine).node}`;
+  throw new TerminalError(`${machine} is up, but takes no pods: ${why}${isCordoned ? ". It stays cordoned" : ""}`, {
+    hint: isCordoned ? `Look at \`${pods}\`. When that is mended: lightsout check ${machine}` : pods,
   });
+}
+
+/** CoreDNS tolerates the taint of control planes, and no taint of a site's own. */
+const takesClusterPods = (node: NodeView): boolean =>
+  takesNewPods(node) && node.taints.every((taint) => /^node-role\.kubernetes\.io\/control-plane\b|:PreferNoSchedule$/.test(taint));
+
+/** Whether the cluster's DNS and operators can run on no other Node. Whatever depends on them then starts only after the uncordon. */
+export async function isOnlyNode(machine: string, { cluster }: Pick<Ports, "cluster">, signal: AbortSignal): Promise<boolean> {
+  const seen = cluster.seen();
+  const nodes = seen?.reachable ? seen.nodes : await cluster.nodes(signal);
+  return !nodes.some((node) => node.machine !== machine && takesClusterPods(node));
 }

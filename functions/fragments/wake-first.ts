@@ -7,6 +7,7 @@ import { prefixed } from "./steps.ts";
 
 /** The ports of a function that wakes a machine to change what it runs. */
 export const changingPorts = [
+  "baselines",
   "inventory",
   "cluster",
   "talos",

@@ -22,6 +22,7 @@ import {
   type Worker,
   waitsFor,
 } from "#events";
+import { createBaselines } from "../baseline/baselines.ts";
 import type { Ports } from "../define.ts";
 import { readReports } from "../gpus/report.ts";
 import { readSiteStatus } from "../readiness/status.ts";
@@ -138,6 +139,8 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     frozen,
     shadow: async (days) => ({ ...(await scorecard(worker, days)), sleep: await shadowOfSleep(ports, days) }),
     capacity: (only) => viewCapacity(runtime, ports, only),
+    baseline: (machine) =>
+      createBaselines({ clock: runtime.clock, store: runtime.store, ports }).view(machine, AbortSignal.timeout(60_000)),
     gpus: (filter) => listGpus(runtime, ports, filter),
     whyPod: (pod) => explainPod(pod, ports),
     vendorReports: (machine, now) => readReports(machine, now, ports),

@@ -248,6 +248,8 @@ function viewOf(machine: FakeMachine, now: number): NodeView {
     addresses: addressesOf(machine),
   };
   if (ready === "false") view.readyReason = notReadyOf(machine, now) ?? "KubeletNotReady";
+  if (host.cores !== undefined) view.cores = host.cores;
+  if (host.resources) view.resources = { ...host.resources };
   if (host.memory !== undefined) view.memory = host.memory;
   if (node.cordonedBy !== undefined) view.cordonedBy = node.cordonedBy;
   if (machine.sickness.of("full-disk")) view.conditions = pressuresOf(machine);
@@ -284,6 +286,7 @@ const podView = (pod: FakePod): PodView => ({
   ...(pod.terminating && { deleting: true }),
   ...(pod.irreplaceable === undefined ? {} : { irreplaceable: pod.irreplaceable }),
   ...(pod.ofMachine && { ofMachine: true }),
+  ...(pod.hasClaims && { hasClaims: true }),
   ...(pod.hostPath && { hostPath: true }),
   ...(pod.risk === undefined ? {} : { risk: pod.risk }),
   toleratesOutOfService: pod.toleratesOutOfService ?? false,

@@ -2,6 +2,7 @@ import type { ServingRequest } from "#adapters/cluster/port.ts";
 import type { Inventory, Machine } from "#adapters/inventory/port.ts";
 import type { Os } from "#adapters/os/port.ts";
 import { type Clock, createMemoryStore, type Duration, LightsoutError, UnsupportedError } from "#events";
+import { createBaselines } from "../baseline/baselines.ts";
 import { type OldFakeWorld, oldFakesOf, withOldRoom } from "../compat/deprecated.ts";
 import type { GivenPorts, Ports } from "../define.ts";
 import { createShed } from "../fleet/shed.ts";
@@ -230,6 +231,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
     talos,
     gpus: createGpus({ store: createMemoryStore({ clock }), clock, ports: { inventory, talos, cluster, power } }),
     repairs: createRepairs(createMemoryStore({ clock })),
+    baselines: createBaselines({ store: createMemoryStore({ clock }), clock, ports: { inventory, talos, cluster, storage } }),
     gpuRepairs: createGpuRepairs(createMemoryStore({ clock })),
     configs,
     netboot,

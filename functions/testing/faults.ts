@@ -1,4 +1,5 @@
 import type { ServingRequest } from "#adapters/cluster/port.ts";
+import type { TalosDevice } from "#adapters/os/port.ts";
 import type { Activity, BmcIdentity, BootSignalKind, LogEntry, PowerStatus } from "#adapters/power/port.ts";
 import type { Load } from "#adapters/scheduling/port.ts";
 import type { ActVerb } from "#events";
@@ -114,6 +115,12 @@ export interface HostFaults {
   gpusMissing: number;
   /** The memory that its Node reports, in bytes. Default: it reports none. */
   memory?: number;
+  /** The cores and the extended resources that its Node reports. Default: none. */
+  cores?: number;
+  resources?: Record<string, number>;
+  /** The ports that its Talos reports. Default: none. */
+  links?: TalosDevice[];
+  rdmaPorts?: TalosDevice[];
   /** From Ready until the Node offers its GPUs. With a real kubelet that takes some seconds. Default 0. */
   gpusLateMs?: number;
   /** A DRA driver offers its GPUs, and no device plugin. */
@@ -168,6 +175,8 @@ export interface FakePod {
   /** It only serves its own machine, as Longhorn's instance manager does. */
   readonly ofMachine?: boolean;
   readonly hostPath?: boolean;
+  /** It uses a PersistentVolumeClaim. */
+  readonly hasClaims?: boolean;
   readonly risk?: "gpu" | "privileged" | "pinned";
   readonly toleratesOutOfService?: boolean;
   /** Those of its machine's `volumes` that it mounts. */

@@ -101,6 +101,7 @@ export function createFakeStorage(): FakeStorage {
     sessions: new Map(),
     holders: new Map(),
     unreadable: false,
+    devices: async () => [],
     async held(machine) {
       requireAnswer("list its clients");
       return [storage.sessions.get(machine) ?? []].flat();

@@ -68,6 +68,10 @@ export function createFakeTalos(context: TalosContext): Talos {
     system: () => read("system information", who),
     disks: () => read("disks", () => system.disks.map(shown)),
     pciDevices: () => read("PCI devices", pciDevices),
+    localDisks: () =>
+      read("disks", () => system.disks.map(({ device, serial = device, size }) => ({ id: serial, name: serial, amount: size }))),
+    links: () => read("links", () => machine.host.links ?? []),
+    rdmaPorts: () => read("RDMA ports", () => machine.host.rdmaPorts ?? []),
     nvidiaGpus: () => read("PCI devices", gpus),
     gpus: () =>
       read("PCI devices", () => ({

@@ -100,6 +100,7 @@ test.for([
   ["power", "power.w1"],
   ["talos", "w1"],
   ["gpus", "gpus.w1"],
+  ["baseline", "baseline.w1"],
 ])("the %s controller does not swallow a failed write for one machine", async ([name, key]) => {
   const rig = await startRig({ machines: [{ name: "w1", gpus: 1 }, "w2"] });
   const fix = failWrites(rig, key);

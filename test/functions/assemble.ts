@@ -14,6 +14,7 @@ import {
 } from "#events";
 import { createRuns } from "#events/runs.ts";
 import { createSettings } from "#events/settings.ts";
+import { createBaselines } from "#functions/baseline/baselines.ts";
 import type { Ports } from "#functions/define.ts";
 import { createDiagnoses, explainOutage } from "#functions/diagnosis/diagnoses.ts";
 import { createChildRuns } from "#functions/fleet/child-runs.ts";
@@ -84,6 +85,7 @@ export function assemble(options: {
     history: createHistory(store, () => clock.now()),
     gpus: createGpus({ store, clock, ports: world.ports }),
     repairs: createRepairs(store),
+    baselines: createBaselines({ store, clock, ports: world.ports }),
     gpuRepairs: createGpuRepairs(store),
     childRuns: createChildRuns({ site: "test", runs: createRuns(store), store, functionOf, now: () => clock.now() }),
   };

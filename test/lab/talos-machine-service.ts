@@ -9,6 +9,7 @@ import {
 } from "#adapters/os/talos/gen/machine_pb.ts";
 import type { LabScene } from "./talos-api.ts";
 import { applyConfiguration } from "./talos-apply.ts";
+import { listSysfs } from "./talos-devices.ts";
 import { loadedModules } from "./talos-kernel.ts";
 import { packKubeconfig } from "./talos-kubeconfig.ts";
 import { nameOf, refuse } from "./talos-rules.ts";
@@ -105,10 +106,15 @@ export function machineService(scene: LabScene): Partial<ServiceImpl<typeof Mach
       if (!tail) for (const line of lines) yield data(`${line}\n`);
       for await (const line of os.host.kernelLog.read({ follow, tail }, context.signal)) yield data(`${line}\n`);
     },
+    async *list({ root }) {
+      yield* listSysfs(os.devices, root);
+    },
     async *read({ path }) {
+      const file = os.devices.sysfs[path];
       const gpu = os.host.nvidia.onBus().find(({ address }) => path === `/proc/driver/nvidia/gpus/${address}/information`);
       if (gpu) yield data(`Model: \t\t ${gpu.model}\nIRQ:   \t\t 151\nGPU UUID: \t ${gpu.uuid}\nBus Location: \t ${gpu.address}\n`);
       else if (path === "/proc/sys/kernel/random/boot_id") yield data(`${os.host.bootId()}\n`);
+      else if (typeof file === "string") yield data(file);
       else if (path === "/proc/uptime") yield data(`${(os.host.uptimeMs() / 1000).toFixed(2)} 1207.53\n`);
       else if (loadedModules(os).some((name) => path === `/sys/module/${name}/initstate`)) yield data("live\n");
       else refuse(Code.NotFound, `stat ${path}: no such file or directory`);

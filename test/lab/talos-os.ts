@@ -3,6 +3,7 @@ import type { Clock } from "#events";
 import type { BootOverride, Host, StartHow } from "./host.ts";
 import { type BootState, createBootState, type Unmet, unmetConditions } from "./talos-boot.ts";
 import { type LabConfig, readLabConfig } from "./talos-config.ts";
+import type { LabDevices } from "./talos-devices.ts";
 import { createLabEvents, type LabEvents } from "./talos-events.ts";
 import { createTalosFaults, type TalosFaults } from "./talos-faults.ts";
 import { type Life, live } from "./talos-life.ts";
@@ -26,6 +27,7 @@ export interface TalosOs {
   readonly host: Host;
   readonly clock: Clock;
   readonly faults: TalosFaults;
+  readonly devices: LabDevices;
   readonly events: LabEvents;
   readonly storage: TalosStorage;
   /** The systems on the disk; none before the first install. */
@@ -140,6 +142,7 @@ export function createTalosOs(options: TalosOsOptions): TalosOs {
     events,
     storage,
     faults: createTalosFaults(),
+    devices: { links: {}, disks: {}, sysfs: {} },
     get slots() {
       return storage.slots;
     },

@@ -81,6 +81,8 @@ export function labResources(scene: {
     ...scene.services.map(({ id, healthy = false }) => runtime("Services.v1alpha1", id, { running: true, healthy, unknown: false })),
     ...(os.boot.install ? [runtime("UnattendedInstallStatuses.runtime", "unattended-install", os.boot.install)] : []),
     ...kernelResources(os),
+    ...Object.entries(os.devices.links).map(([id, spec]) => link(id, spec)),
+    ...Object.entries(os.devices.disks).map(([id, spec]) => runtime("Disks.block", id, spec)),
     ...(role === "control-plane" && scene.services.some(({ id }) => id === "etcd") ? staticPodResources(os) : []),
     ...(os.config === undefined
       ? []

@@ -50,6 +50,7 @@ const rules: Readonly<Record<string, Rule>> = {
   "machine.MachineService/ServiceStop": { roles: ["os:operator"] },
   "machine.MachineService/Logs": { roles: readers },
   "machine.MachineService/Events": { roles: readers },
+  "machine.MachineService/List": { roles: readers },
   "machine.MachineService/Dmesg": { roles: readers },
   "machine.MachineService/ImagePull": { roles: ["os:operator"] },
   "machine.ImageService/Pull": { roles: ["os:operator"], from: 13 },

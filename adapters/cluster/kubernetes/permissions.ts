@@ -13,7 +13,7 @@ export interface Permission {
   /** Only for the object with this name. */
   readonly name?: string;
   /** The optional feature that needs this permission. Lightsout can run without it. */
-  readonly only?: "ceph" | "longhorn" | "approving" | "scale" | "volumes" | "podEvents" | "longhornNodes" | "gpus";
+  readonly only?: "ceph" | "longhorn" | "approving" | "scale" | "volumes" | "podEvents" | "longhornNodes" | "longhornDisks" | "gpus";
 }
 
 const ofScaling: readonly Permission["only"][] = ["scale", "volumes", "podEvents", "longhornNodes"];
@@ -39,6 +39,7 @@ export const permissions: readonly Permission[] = [
   ...all("storage.k8s.io", ["volumeattachments"], ["list"]),
   ...all("ceph.rook.io", ["cephclusters"], ["list"], { only: "ceph" }),
   ...all("longhorn.io", ["volumes", "engines", "replicas"], ["list"], { only: "longhorn" }),
+  ...all("longhorn.io", ["nodes"], ["list"], { only: "longhornDisks" }),
   ...all("resource.k8s.io", ["resourceslices"], ["list", "watch"], { only: "gpus" }),
   ...all("certificates.k8s.io", ["certificatesigningrequests"], ["list"]),
   ...all("certificates.k8s.io", ["certificatesigningrequests"], ["get"], { only: "approving" }),

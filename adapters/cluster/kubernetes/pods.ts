@@ -107,6 +107,7 @@ export function podRead(pod: unknown, local: ReadonlySet<string>): PodRead | und
     mirror,
     phase,
     ...(daemonSet && readinessOf(pod)),
+    ...(daemonSet && claims(pod).length > 0 && { hasClaims: true }),
     ...(since !== undefined && { since }),
     ...(Number(field(pod, "spec", "priority")) < -10 && { expendable: true }),
     ...(irreplaceable === undefined ? {} : { irreplaceable }),

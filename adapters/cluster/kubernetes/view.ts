@@ -34,6 +34,8 @@ export function nodeView(node: unknown, lease: unknown, machineOf: (node: string
   const createdAt = text(field(node, "metadata", "creationTimestamp"));
   const cordonedBy = cordonOwner(node);
   const memory = quantity(field(node, "status", "capacity", "memory"));
+  const cores = quantity(field(node, "status", "capacity", "cpu"));
+  const resources = extendedResources(field(node, "status", "allocatable"));
   const gpuReports = conditionReports(node);
   return {
     name,
@@ -59,6 +61,8 @@ export function nodeView(node: unknown, lease: unknown, machineOf: (node: string
     labels,
     gpus: { allocatable: gpus(field(node, "status", "allocatable")), capacity: gpus(field(node, "status", "capacity")) },
     ...(memory !== undefined && { memory }),
+    ...(cores !== undefined && { cores }),
+    ...(resources.length > 0 && { resources: Object.fromEntries(resources) }),
     ...(gpuReports.length > 0 && { gpuReports }),
     ...leaseView(lease),
     addresses: items(field(node, "status", "addresses")).flatMap((one) => text(field(one, "address")) ?? []),
@@ -139,6 +143,12 @@ function taintText(taint: unknown): string[] {
   const value = text(field(taint, "value"));
   return [`${key}${value ? `=${value}` : ""}:${text(field(taint, "effect")) ?? ""}`];
 }
+
+/** Kubernetes defines an extended resource by a domain other than its own. */
+const extendedResources = (quantities: unknown): [string, number][] =>
+  entries(quantities)
+    .filter(([name]) => name.includes("/") && !name.includes("kubernetes.io/") && !countsGpus(name))
+    .map(([name, amount]) => [name, quantity(amount) ?? 0]);
 
 /** Number of GPUs of all vendors. Extended resources are integers. */
 function gpus(quantities: unknown): number {

@@ -1,6 +1,7 @@
 import type { Route } from "../route.ts";
 import { attentionRoutes, questionRoutes } from "./attention.ts";
 import { attestationRoutes } from "./attestation.ts";
+import { baselineRoutes } from "./baseline.ts";
 import { capacityRoutes } from "./capacity.ts";
 import { configRoutes } from "./config.ts";
 import { consoleRoutes } from "./console.ts";
@@ -36,6 +37,7 @@ export const routes: readonly Route[] = [
   ...machineRoutes,
   ...capacityRoutes,
   ...gpuRoutes,
+  ...baselineRoutes,
   ...recoverRoutes,
   ...identifyRoutes,
   ...consoleRoutes,

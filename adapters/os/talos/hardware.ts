@@ -66,12 +66,14 @@ export async function readPciDevices(ask: Ask, signal: AbortSignal | undefined):
   }));
 }
 
+export const linkStatuses = { namespace: "network", type: "LinkStatuses.net.talos.dev" };
+
 /** The network card through which a BMC talks to its own host, and the virtual functions of SR-IOV, whose addresses change. */
-const notOfTheMachine = /^(cdc_ether|cdc_eem|cdc_subset|rndis_host|iavf|igbvf|ixgbevf|i40evf)$/;
+export const notOfTheMachine = /^(cdc_ether|cdc_eem|cdc_subset|rndis_host|iavf|igbvf|ixgbevf|i40evf)$/;
 
 /** The MAC addresses of the physical network cards, those with a link first. A bond gives its cards one address, but not their permanent one. */
 export async function readMacs(ask: Ask, signal: AbortSignal | undefined): Promise<readonly string[]> {
-  const links = await listResources(ask, { namespace: "network", type: "LinkStatuses.net.talos.dev" }, { operation: "links", signal });
+  const links = await listResources(ask, linkStatuses, { operation: "links", signal });
   const macs = links
     .map(({ spec }) => spec)
     .filter((spec) => text(spec.type) === "ether" && !text(spec.kind) && !notOfTheMachine.test(text(spec.driver) ?? ""))

@@ -5,6 +5,7 @@ import { bootstrap, reboot, reset, restartService, rollback, shutdown } from "./
 import { readBootErrors } from "./boot-errors.ts";
 import { type Client, createClient } from "./client.ts";
 import { applyConfiguration, diffConfiguration, dryRun, judgeConfiguration, readConfiguration, readStoredConfiguration } from "./config.ts";
+import { readLinks, readLocalDisks, readRdmaPorts } from "./devices.ts";
 import { createEtcd } from "./etcd.ts";
 import { readEvents } from "./events.ts";
 import {
@@ -125,6 +126,9 @@ export function createMachine(options: MachineOptions): { readonly talos: Talos;
     upgradePending: (signal) => readUpgradePending(ask, signal),
     system: (signal) => system(ask, signal),
     disks: (signal) => readDisks(ask, signal),
+    localDisks: (signal) => readLocalDisks(ask, signal),
+    links: (signal) => readLinks(ask, signal),
+    rdmaPorts: (signal) => readRdmaPorts(ask, signal),
     volumes: (signal) => readVolumes(ask, signal),
     macs: (signal) => readMacs(ask, signal),
     pciDevices: (signal) => readPciDevices(ask, signal),

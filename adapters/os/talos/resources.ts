@@ -34,13 +34,19 @@ async function getOne<T>(ask: Ask, kind: Required<Kind>, call: Call, read: (yaml
 /** Limits for one list: resources, and characters of all their specs. A machine with a hundred disks has some hundreds of volumes. */
 const most = { resources: 5000, characters: 2 * 1024 * 1024 };
 
-/** All resources of a type, in the machine's order. Throws if the list exceeds the limits. */
-export async function listResources(ask: Ask, kind: Kind, call: Call): Promise<{ readonly id: string; readonly spec: Spec }[]> {
+/** All resources of a type, in the machine's order, except those that `skips` leaves unparsed. Throws if the list exceeds the limits. */
+export async function listResources(
+  ask: Ask,
+  kind: Kind,
+  call: Call,
+  skips?: (yaml: string) => boolean,
+): Promise<{ readonly id: string; readonly spec: Spec }[]> {
   return await ask(State, call, async (state, options) => {
     const found: { id: string; spec: Spec }[] = [];
     let characters = 0;
     for await (const { resource } of state.list({ namespace: kind.namespace, type: kind.type }, options)) {
       const yaml = resource?.spec?.yamlSpec ?? "";
+      if (skips?.(yaml)) continue;
       characters += yaml.length;
       if (found.length === most.resources || characters > most.characters) {
         const read = `Lightsout reads at most ${most.resources} with ${most.characters} characters`;

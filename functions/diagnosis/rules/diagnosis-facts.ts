@@ -4,6 +4,8 @@ import type { MachineStatus } from "#adapters/operator/port.ts";
 import type { TalosPresence } from "#adapters/os/port.ts";
 import type { LogEntry } from "#adapters/power/port.ts";
 import type { PartFault } from "#events";
+import type { Baseline } from "../../baseline/rules/baseline.ts";
+import { firstBaseline, learnedGpus, type StoredGpuCount } from "../../baseline/rules/gpus.ts";
 import type { RepairRecord } from "../../repair/rules/repair.ts";
 import { isStarted, isTalosSick, type Misconfiguration, type TalosHealth } from "../../rules/talos-health.ts";
 
@@ -67,7 +69,7 @@ export interface Trouble {
   readonly linkLog?: { readonly at: number; readonly lines: readonly string[] };
 }
 
-/** What is remembered of a machine. One that has no GPUs and no recent trouble has no record. */
+/** What is remembered of a machine. One that has no recent trouble has no record. */
 export interface HealthRecord {
   readonly machine: string;
   readonly trouble?: Trouble;
@@ -81,8 +83,8 @@ export interface HealthRecord {
   readonly restarts?: readonly number[];
   /** Those of `outages` in which the kubelet stopped reporting, and was not found to have failed. */
   readonly silences?: readonly number[];
-  /** The most GPUs that its Node has offered with this `gpuSetup`. */
-  readonly gpus?: { readonly had: number; readonly setup: string; readonly changedAt?: number };
+  /** Only earlier releases write it. The first baseline starts from it. */
+  readonly gpus?: StoredGpuCount;
   /** How many cards the DRA driver offers in this boot. */
   readonly draGpus?: number;
 }
@@ -95,6 +97,7 @@ export interface Symptoms {
   readonly node: NodeView | undefined;
   readonly seen: Pick<MachineStatus, "node" | "power">;
   readonly record: HealthRecord | undefined;
+  readonly baseline?: Baseline | undefined;
   /** Its GPUs are known to be handed out as devices, which a Node does not count. */
   readonly hasGpuDevices: boolean;
   readonly isLost: boolean;
@@ -112,18 +115,18 @@ export interface Symptoms {
 /** The id of the cause that a trouble stands for. */
 export const causeOf = (machine: string, { since }: Trouble): string => `${machine}@${new Date(since).toISOString()}`;
 
-/** The labels with which a person changes how many GPUs a Node counts. */
-const setupLabels = ["nvidia.com/mig.config", "nvidia.com/device-plugin.config", "nvidia.com/gpu.workload.config"];
-
-/** Stands for all that a person decides about the number of GPUs. When it changes, the number from before says nothing. */
-export const gpuSetup = (machine: Machine, node: NodeView): string => [machine.gpus, ...setupLabels.map((key) => node.labels[key])].join();
-
 /** How many GPUs a Ready Node offers and should offer, if it offers fewer. One that takes no GPU pods needs none. */
-export function lackOfGpus({ hasGpuDevices, machine, node, record }: Symptoms): { offered: number; expected: number } | undefined {
+export function lackOfGpus({
+  baseline,
+  hasGpuDevices,
+  machine,
+  node,
+  record,
+}: Symptoms): { offered: number; expected: number } | undefined {
   if (node?.ready !== "true" || hasGpuDevices || keepsGpuPodsOff(node)) return undefined;
   const { allocatable, capacity } = node.gpus;
   const byDra = capacity === 0 ? (record?.draGpus ?? 0) : 0;
-  const had = byDra === 0 && record?.gpus?.setup === gpuSetup(machine, node) ? record.gpus.had : 0;
+  const had = byDra === 0 ? learnedGpus(baseline ?? firstBaseline(machine.name, record?.gpus), machine, node) : 0;
   const [offered, expected] = [allocatable + byDra, Math.max(machine.gpus, capacity, had)];
   return offered < expected ? { offered, expected } : undefined;
 }

@@ -1,5 +1,5 @@
 import { isTalosSick } from "../../rules/talos-health.ts";
-import { causeOf, gpuSetup, type HealthRecord, isDown, type Symptoms, signsOf, type Trouble, talosSign } from "./diagnosis-facts.ts";
+import { causeOf, type HealthRecord, isDown, type Symptoms, signsOf, type Trouble, talosSign } from "./diagnosis-facts.ts";
 
 const minuteMs = 60_000;
 
@@ -68,19 +68,6 @@ export function withBoot(record: HealthRecord, id: string, now: number, isUnaske
   // A restart can be so quick that the Node stays Ready.
   const troubled = trouble ?? (isUnasked ? { since: now, servingSince: now } : undefined);
   return { ...rest, boots, ...restarts, ...(troubled && { trouble: { ...troubled, bootedAt: now } }) };
-}
-
-/** After a change of its setup, a Node may show the old number of GPUs for this long. */
-const setupMs = 15 * minuteMs;
-
-/** Notes how many GPUs its Node offers, if that is more than ever. */
-export function withGpus(record: HealthRecord, { machine, node, now }: Symptoms): HealthRecord {
-  const { gpus } = record;
-  if (node?.ready !== "true" || (node.gpus.allocatable === 0 && !gpus)) return record;
-  const [had, setup] = [node.gpus.allocatable, gpuSetup(machine, node)];
-  if (gpus && gpus.setup !== setup) return { ...record, gpus: { had: 0, setup, changedAt: now } };
-  const isSettled = gpus?.changedAt === undefined || now - gpus.changedAt >= setupMs;
-  return isSettled && had > (gpus?.had ?? 0) ? { ...record, gpus: { had, setup } } : record;
 }
 
 /**

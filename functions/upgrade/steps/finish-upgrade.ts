@@ -11,7 +11,9 @@ import { bootIdIn, notStartedCold } from "../../rules/journals.ts";
 import { restartsByItself } from "../rules/upgrade-path.ts";
 import { requireServing, runsTarget } from "./upgrade.ts";
 
-type Upgrading = Unfinished<"inventory" | "cluster" | "talos" | "configs" | "history" | "policy" | "power" | "storage" | "capacity">;
+type Upgrading = Unfinished<
+  "inventory" | "cluster" | "talos" | "configs" | "history" | "policy" | "power" | "storage" | "capacity" | "baselines"
+>;
 
 /** Ends an interrupted upgrade that has installed its system, if the machine comes up with it. It only completes a power cycle that it has begun. */
 export async function finishUpgrade({ acts, entries, event, machine, ports, step }: Upgrading): Promise<Sequel> {

@@ -1,4 +1,5 @@
 import { milliseconds, type Step } from "#events";
+import { whyBelowBaseline } from "../../fragments/baseline.ts";
 import { scales } from "../../fragments/sleeper.ts";
 import { prefixed } from "../../fragments/steps.ts";
 import { noteAgents, whyNoPodsAnyMore } from "../../fragments/takes-pods.ts";
@@ -10,13 +11,13 @@ import type { RolloutPorts } from "./rollout-room.ts";
 /** Whether a canary still has its target. */
 export type Keeps = (planned: Planned, signal: AbortSignal) => Promise<boolean>;
 
-/** Lets a canary soak. Returns `undefined` if it has stayed healthy and still takes pods. */
+/** Lets a canary soak. Returns `undefined` if it has stayed healthy, still takes pods and matches its baseline. */
 export async function flawOfCanary(canary: Planned, keeps: Keeps, step: Step, ports: RolloutPorts): Promise<{ why?: string } | undefined> {
   const { machine } = canary;
   const its = prefixed(step, `the canary ${machine}: `);
   const agents = await noteAgents(machine, its, ports);
   if (!(await soaked(canary, keeps, step, ports))) return {};
-  const why = await whyNoPodsAnyMore(machine, agents, its, ports);
+  const why = (await whyNoPodsAnyMore(machine, agents, its, ports)) ?? (await whyBelowBaseline(machine, its, ports));
   return why ? { why } : undefined;
 }
 

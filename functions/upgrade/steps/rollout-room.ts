@@ -7,6 +7,7 @@ import { limitOf, type Planned, type RolloutPlan, type Subject } from "../rules/
 
 /** The ports that every rollout uses. */
 export const rolloutUses = [
+  "baselines",
   "inventory",
   "cluster",
   "talos",

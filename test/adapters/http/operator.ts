@@ -255,6 +255,7 @@ export function createFakeOperator(): FakeOperator {
     ],
     frozen: async () => state.frozen,
     capacity: async () => ({ now: new Date(at).toISOString(), pools: [], machines: [], causes: [], watts: { unmeasured: 0 }, ups: [] }),
+    baseline: async (machine) => ({ machine, items: [], ignored: [] }),
     gpus: async () => ({ now: new Date(at).toISOString(), table: { url: "", read: "" }, gpus: [] }),
     whyPod: async (pod) => ({ pod, reason: "unwatched", answer: "No pool scales", others: [] }),
     async shadow(days) {

@@ -33,6 +33,7 @@ test.for([
   "hold-released",
   "gpu-release-requested",
   "gpu-faults-dismissed",
+  "baseline-accepted",
   "check-requested",
   "freeze-released",
   "recovery-requested",

@@ -166,7 +166,7 @@ test("GPUs that nobody declared are missed after a restart, until a person dismi
   const site = await startSite({ machines: ["w"], functions: [gpuDismiss] });
   let count = 4;
   site.showNodes((nodes) => nodes.map((node) => ({ ...node, gpus: { allocatable: count, capacity: count } })));
-  await site.pass(3);
+  await site.pass(6);
   count = 3;
   await site.restart();
   await site.pass(8);

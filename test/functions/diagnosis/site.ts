@@ -13,7 +13,7 @@ export async function startSite({ recovers = false, ...options }: Parameters<typ
   const adapt = (controller) =>
     controller.name === "recovery"
       ? { ...controller, problems: undefined, ...(!recovers && { everyMs: 60 * minutes, reconcile: async () => undefined }) }
-      : only(["diagnosis", "attention"])(controller);
+      : only(["diagnosis", "baseline", "attention"])(controller);
   const watch = () => startControllers({ worker, ports }, { adapt });
   let stop = await watch();
   onTestFinished(() => stop());

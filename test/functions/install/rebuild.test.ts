@@ -70,9 +70,11 @@ test("a worker is wiped, reinstalled on its declared disk alone, and proven befo
       "Talos is running",
       "what its kubelet asks for",
       "note its checks",
+      "see whether it is the only Node for pods",
       "it takes pods",
       "- cordon",
       "uncordon",
+      "after the uncordon: it takes pods",
     ]
   `);
 });

@@ -76,6 +76,7 @@ const stories: Record<string, readonly Story[]> = {
   "gpu-repair-now": [{ box: withGpus, prepare: failGpu }],
   "gpu-release": [{ box: withGpus, prepare: failGpu }],
   "gpu-fault": [{ box: withGpus }],
+  "baseline-accept": [{}],
   "gpu-dismiss": [{ box: withGpus, prepare: failGpu }],
   "reboot-request": [{ watch: true, box: withGpus, prepare: (rig) => Object.assign(boxOf(rig).node.labels, { [label]: "requested" }) }],
   "power-on": [{ prepare: after("power-off") }, asleep],

@@ -3,6 +3,7 @@ import type { CheckState, ClusterChecks, JobCheck, JobName } from "../../../chec
 import { type ApiCall, refusal } from "../failures.ts";
 import { field, items, textAt } from "../json.ts";
 import type { NodeAccess } from "../nodes.ts";
+import { claims } from "../pods.ts";
 import { checkedLabel, digest, jobOf } from "./manifest.ts";
 import { readJobTemplate } from "./template.ts";
 
@@ -37,6 +38,10 @@ export function createJobs({ client, nodeOf, site }: NodeAccess): Omit<ClusterCh
   };
   return {
     removeJob,
+    hasClaims({ job }) {
+      const template = readJobTemplate(job);
+      return typeof template !== "string" && claims(field(template.manifest, "spec", "template")).length > 0;
+    },
     async tryJob(machine, check, signal) {
       const { create } = prepare(machine, check, "dry run", signal);
       await client.call({ ...create, path: `${create.path}&dryRun=All` });

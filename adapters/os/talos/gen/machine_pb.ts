@@ -17,7 +17,7 @@ import type { Message, UnknownEnum } from "@bufbuild/protobuf";
  * Describes the file machine.proto.
  */
 export const file_machine: GenFile = /*@__PURE__*/
-  fileDesc("Cg1tYWNoaW5lLnByb3RvEgdtYWNoaW5lIjUKD1ZlcnNpb25SZXNwb25zZRIiCghtZXNzYWdlcxgBIAMoCzIQLm1hY2hpbmUuVmVyc2lvbiKmAQoHVmVyc2lvbhIiCghtZXRhZGF0YRgBIAEoCzIQLmNvbW1vbi5NZXRhZGF0YRIlCgd2ZXJzaW9uGAIgASgLMhQubWFjaGluZS5WZXJzaW9uSW5mbxInCghwbGF0Zm9ybRgDIAEoCzIVLm1hY2hpbmUuUGxhdGZvcm1JbmZvEicKCGZlYXR1cmVzGAQgASgLMhUubWFjaGluZS5GZWF0dXJlc0luZm8iKAoLVmVyc2lvbkluZm8SCwoDdGFnGAEgASgJEgwKBGFyY2gYBiABKAkiKgoMUGxhdGZvcm1JbmZvEgwKBG5hbWUYASABKAkSDAoEbW9kZRgCIAEoCSIcCgxGZWF0dXJlc0luZm8SDAoEcmJhYxgBIAEoCCLoAQoZQXBwbHlDb25maWd1cmF0aW9uUmVxdWVzdBIMCgRkYXRhGAEgASgMEjUKBG1vZGUYBCABKA4yJy5tYWNoaW5lLkFwcGx5Q29uZmlndXJhdGlvblJlcXVlc3QuTW9kZRIPCgdkcnlfcnVuGAUgASgIEjMKEHRyeV9tb2RlX3RpbWVvdXQYBiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24iQAoETW9kZRIKCgZSRUJPT1QQABIICgRBVVRPEAESDQoJTk9fUkVCT09UEAISCgoGU1RBR0VEEAMSBwoDVFJZEAQiSwoaQXBwbHlDb25maWd1cmF0aW9uUmVzcG9uc2USLQoIbWVzc2FnZXMYASADKAsyGy5tYWNoaW5lLkFwcGx5Q29uZmlndXJhdGlvbiKXAQoSQXBwbHlDb25maWd1cmF0aW9uEiIKCG1ldGFkYXRhGAEgASgLMhAuY29tbW9uLk1ldGFkYXRhEhAKCHdhcm5pbmdzGAIgAygJEjUKBG1vZGUYAyABKA4yJy5tYWNoaW5lLkFwcGx5Q29uZmlndXJhdGlvblJlcXVlc3QuTW9kZRIUCgxtb2RlX2RldGFpbHMYBCABKAkiSQoQQm9vdHN0cmFwUmVxdWVzdBIUCgxyZWNvdmVyX2V0Y2QYASABKAgSHwoXcmVjb3Zlcl9za2lwX2hhc2hfY2hlY2sYAiABKAgiOQoRQm9vdHN0cmFwUmVzcG9uc2USJAoIbWVzc2FnZXMYASADKAsyEi5tYWNoaW5lLkJvb3RzdHJhcCIvCglCb290c3RyYXASIgoIbWV0YWRhdGEYASABKAsyEC5jb21tb24uTWV0YWRhdGEiagoNUmVib290UmVxdWVzdBIpCgRtb2RlGAEgASgOMhsubWFjaGluZS5SZWJvb3RSZXF1ZXN0Lk1vZGUiLgoETW9kZRILCgdERUZBVUxUEAASDgoKUE9XRVJDWUNMRRABEgkKBUZPUkNFEAIiMwoOUmVib290UmVzcG9uc2USIQoIbWVzc2FnZXMYASADKAsyDy5tYWNoaW5lLlJlYm9vdCI+CgZSZWJvb3QSIgoIbWV0YWRhdGEYASABKAsyEC5jb21tb24uTWV0YWRhdGESEAoIYWN0b3JfaWQYAiABKAkiIAoPU2h1dGRvd25SZXF1ZXN0Eg0KBWZvcmNlGAEgASgIIjcKEFNodXRkb3duUmVzcG9uc2USIwoIbWVzc2FnZXMYASADKAsyES5tYWNoaW5lLlNodXRkb3duIkAKCFNodXRkb3duEiIKCG1ldGFkYXRhGAEgASgLMhAuY29tbW9uLk1ldGFkYXRhEhAKCGFjdG9yX2lkGAIgASgJIjEKElJlc2V0UGFydGl0aW9uU3BlYxINCgVsYWJlbBgBIAEoCRIMCgR3aXBlGAIgASgIIvABCgxSZXNldFJlcXVlc3QSEAoIZ3JhY2VmdWwYASABKAgSDgoGcmVib290GAIgASgIEj4KGXN5c3RlbV9wYXJ0aXRpb25zX3RvX3dpcGUYAyADKAsyGy5tYWNoaW5lLlJlc2V0UGFydGl0aW9uU3BlYxIaChJ1c2VyX2Rpc2tzX3RvX3dpcGUYBCADKAkSLAoEbW9kZRgFIAEoDjIeLm1hY2hpbmUuUmVzZXRSZXF1ZXN0LldpcGVNb2RlIjQKCFdpcGVNb2RlEgcKA0FMTBAAEg8KC1NZU1RFTV9ESVNLEAESDgoKVVNFUl9ESVNLUxACIjEKDVJlc2V0UmVzcG9uc2USIAoIbWVzc2FnZXMYASADKAsyDi5tYWNoaW5lLlJlc2V0Ij0KBVJlc2V0EiIKCG1ldGFkYXRhGAEgASgLMhAuY29tbW9uLk1ldGFkYXRhEhAKCGFjdG9yX2lkGAIgASgJIrMBCg5VcGdyYWRlUmVxdWVzdBINCgVpbWFnZRgBIAEoCRIQCghwcmVzZXJ2ZRgCIAEoCBINCgVzdGFnZRgDIAEoCBINCgVmb3JjZRgEIAEoCBI3CgtyZWJvb3RfbW9kZRgFIAEoDjIiLm1hY2hpbmUuVXBncmFkZVJlcXVlc3QuUmVib290TW9kZSIpCgpSZWJvb3RNb2RlEgsKB0RFRkFVTFQQABIOCgpQT1dFUkNZQ0xFEAEiNQoPVXBncmFkZVJlc3BvbnNlEiIKCG1lc3NhZ2VzGAEgAygLMhAubWFjaGluZS5VcGdyYWRlIkwKB1VwZ3JhZGUSIgoIbWV0YWRhdGEYASABKAsyEC5jb21tb24uTWV0YWRhdGESCwoDYWNrGAIgASgJEhAKCGFjdG9yX2lkGAMgASgJIhEKD1JvbGxiYWNrUmVxdWVzdCI3ChBSb2xsYmFja1Jlc3BvbnNlEiMKCG1lc3NhZ2VzGAEgAygLMhEubWFjaGluZS5Sb2xsYmFjayIuCghSb2xsYmFjaxIiCghtZXRhZGF0YRgBIAEoCzIQLmNvbW1vbi5NZXRhZGF0YSIsChVFdGNkTWVtYmVyTGlzdFJlcXVlc3QSEwoLcXVlcnlfbG9jYWwYASABKAgiQAoWRXRjZE1lbWJlckxpc3RSZXNwb25zZRImCghtZXNzYWdlcxgBIAMoCzIULm1hY2hpbmUuRXRjZE1lbWJlcnMiVwoLRXRjZE1lbWJlcnMSIgoIbWV0YWRhdGEYASABKAsyEC5jb21tb24uTWV0YWRhdGESJAoHbWVtYmVycxgDIAMoCzITLm1hY2hpbmUuRXRjZE1lbWJlciJmCgpFdGNkTWVtYmVyEgoKAmlkGAIgASgEEhAKCGhvc3RuYW1lGAMgASgJEhEKCXBlZXJfdXJscxgEIAMoCRITCgtjbGllbnRfdXJscxgFIAMoCRISCgppc19sZWFybmVyGAYgASgIIjsKEkV0Y2RTdGF0dXNSZXNwb25zZRIlCghtZXNzYWdlcxgBIAMoCzITLm1hY2hpbmUuRXRjZFN0YXR1cyJiCgpFdGNkU3RhdHVzEiIKCG1ldGFkYXRhGAEgASgLMhAuY29tbW9uLk1ldGFkYXRhEjAKDW1lbWJlcl9zdGF0dXMYAiABKAsyGS5tYWNoaW5lLkV0Y2RNZW1iZXJTdGF0dXMirQEKEEV0Y2RNZW1iZXJTdGF0dXMSDwoHZGJfc2l6ZRgCIAEoAxIOCgZsZWFkZXIYBCABKAQSEgoKcmFmdF9pbmRleBgFIAEoBBIRCglyYWZ0X3Rlcm0YBiABKAQSGgoScmFmdF9hcHBsaWVkX2luZGV4GAcgASgEEg4KBmVycm9ycxgIIAMoCRISCgppc19sZWFybmVyGAkgASgIEhEKCW1lbWJlcl9pZBgKIAEoBCI9ChVFdGNkQWxhcm1MaXN0UmVzcG9uc2USJAoIbWVzc2FnZXMYASADKAsyEi5tYWNoaW5lLkV0Y2RBbGFybSJgCglFdGNkQWxhcm0SIgoIbWV0YWRhdGEYASABKAsyEC5jb21tb24uTWV0YWRhdGESLwoNbWVtYmVyX2FsYXJtcxgCIAMoCzIYLm1hY2hpbmUuRXRjZE1lbWJlckFsYXJtIogBCg9FdGNkTWVtYmVyQWxhcm0SEQoJbWVtYmVyX2lkGAEgASgEEjEKBWFsYXJtGAIgASgOMiIubWFjaGluZS5FdGNkTWVtYmVyQWxhcm0uQWxhcm1UeXBlIi8KCUFsYXJtVHlwZRIICgROT05FEAASCwoHTk9TUEFDRRABEgsKB0NPUlJVUFQQAiIVChNFdGNkU25hcHNob3RSZXF1ZXN0Ij0KE0V0Y2RSZWNvdmVyUmVzcG9uc2USJgoIbWVzc2FnZXMYASADKAsyFC5tYWNoaW5lLkV0Y2RSZWNvdmVyIjEKC0V0Y2RSZWNvdmVyEiIKCG1ldGFkYXRhGAEgASgLMhAuY29tbW9uLk1ldGFkYXRhIh4KHEV0Y2RGb3JmZWl0TGVhZGVyc2hpcFJlcXVlc3QiUQodRXRjZEZvcmZlaXRMZWFkZXJzaGlwUmVzcG9uc2USMAoIbWVzc2FnZXMYASADKAsyHi5tYWNoaW5lLkV0Y2RGb3JmZWl0TGVhZGVyc2hpcCJLChVFdGNkRm9yZmVpdExlYWRlcnNoaXASIgoIbWV0YWRhdGEYASABKAsyEC5jb21tb24uTWV0YWRhdGESDgoGbWVtYmVyGAIgASgJIhkKF0V0Y2RMZWF2ZUNsdXN0ZXJSZXF1ZXN0IkcKGEV0Y2RMZWF2ZUNsdXN0ZXJSZXNwb25zZRIrCghtZXNzYWdlcxgBIAMoCzIZLm1hY2hpbmUuRXRjZExlYXZlQ2x1c3RlciI2ChBFdGNkTGVhdmVDbHVzdGVyEiIKCG1ldGFkYXRhGAEgASgLMhAuY29tbW9uLk1ldGFkYXRhIjAKG0V0Y2RSZW1vdmVNZW1iZXJCeUlEUmVxdWVzdBIRCgltZW1iZXJfaWQYASABKAQiTwocRXRjZFJlbW92ZU1lbWJlckJ5SURSZXNwb25zZRIvCghtZXNzYWdlcxgBIAMoCzIdLm1hY2hpbmUuRXRjZFJlbW92ZU1lbWJlckJ5SUQiOgoURXRjZFJlbW92ZU1lbWJlckJ5SUQSIgoIbWV0YWRhdGEYASABKAsyEC5jb21tb24uTWV0YWRhdGEiLAoMRG1lc2dSZXF1ZXN0Eg4KBmZvbGxvdxgBIAEoCBIMCgR0YWlsGAIgASgIIhsKC1JlYWRSZXF1ZXN0EgwKBHBhdGgYASABKAkiVQoQSW1hZ2VQdWxsUmVxdWVzdBIuCgluYW1lc3BhY2UYASABKA4yGy5jb21tb24uQ29udGFpbmVyZE5hbWVzcGFjZRIRCglyZWZlcmVuY2UYAiABKAkiOQoRSW1hZ2VQdWxsUmVzcG9uc2USJAoIbWVzc2FnZXMYASADKAsyEi5tYWNoaW5lLkltYWdlUHVsbCIvCglJbWFnZVB1bGwSIgoIbWV0YWRhdGEYASABKAsyEC5jb21tb24uTWV0YWRhdGEiYgoNRXZlbnRzUmVxdWVzdBITCgt0YWlsX2V2ZW50cxgBIAEoBRIPCgd0YWlsX2lkGAIgASgJEhQKDHRhaWxfc2Vjb25kcxgDIAEoBRIVCg13aXRoX2FjdG9yX2lkGAQgASgJIiwKCUV2ZW50RGF0YRIQCgh0eXBlX3VybBgBIAEoCRINCgV2YWx1ZRgCIAEoDCJrCgVFdmVudBIiCghtZXRhZGF0YRgBIAEoCzIQLmNvbW1vbi5NZXRhZGF0YRIgCgRkYXRhGAIgASgLMhIubWFjaGluZS5FdmVudERhdGESCgoCaWQYAyABKAkSEAoIYWN0b3JfaWQYBCABKAkiIwoVU2VydmljZVJlc3RhcnRSZXF1ZXN0EgoKAmlkGAEgASgJIkMKFlNlcnZpY2VSZXN0YXJ0UmVzcG9uc2USKQoIbWVzc2FnZXMYASADKAsyFy5tYWNoaW5lLlNlcnZpY2VSZXN0YXJ0IkIKDlNlcnZpY2VSZXN0YXJ0EiIKCG1ldGFkYXRhGAEgASgLMhAuY29tbW9uLk1ldGFkYXRhEgwKBHJlc3AYAiABKAkiIQoTU2VydmljZVN0YXJ0UmVxdWVzdBIKCgJpZBgBIAEoCSI/ChRTZXJ2aWNlU3RhcnRSZXNwb25zZRInCghtZXNzYWdlcxgBIAMoCzIVLm1hY2hpbmUuU2VydmljZVN0YXJ0IkAKDFNlcnZpY2VTdGFydBIiCghtZXRhZGF0YRgBIAEoCzIQLmNvbW1vbi5NZXRhZGF0YRIMCgRyZXNwGAIgASgJIiAKElNlcnZpY2VTdG9wUmVxdWVzdBIKCgJpZBgBIAEoCSI9ChNTZXJ2aWNlU3RvcFJlc3BvbnNlEiYKCG1lc3NhZ2VzGAEgAygLMhQubWFjaGluZS5TZXJ2aWNlU3RvcCI/CgtTZXJ2aWNlU3RvcBIiCghtZXRhZGF0YRgBIAEoCzIQLmNvbW1vbi5NZXRhZGF0YRIMCgRyZXNwGAIgASgJImkKC0xvZ3NSZXF1ZXN0EhEKCW5hbWVzcGFjZRgBIAEoCRIKCgJpZBgCIAEoCRInCgZkcml2ZXIYAyABKA4yFy5jb21tb24uQ29udGFpbmVyRHJpdmVyEhIKCnRhaWxfbGluZXMYBSABKAUiPQoTU2VydmljZUxpc3RSZXNwb25zZRImCghtZXNzYWdlcxgBIAMoCzIULm1hY2hpbmUuU2VydmljZUxpc3QiWQoLU2VydmljZUxpc3QSIgoIbWV0YWRhdGEYASABKAsyEC5jb21tb24uTWV0YWRhdGESJgoIc2VydmljZXMYAiADKAsyFC5tYWNoaW5lLlNlcnZpY2VJbmZvIngKC1NlcnZpY2VJbmZvEgoKAmlkGAEgASgJEg0KBXN0YXRlGAIgASgJEiYKBmV2ZW50cxgDIAEoCzIWLm1hY2hpbmUuU2VydmljZUV2ZW50cxImCgZoZWFsdGgYBCABKAsyFi5tYWNoaW5lLlNlcnZpY2VIZWFsdGgiNgoNU2VydmljZUV2ZW50cxIlCgZldmVudHMYASADKAsyFS5tYWNoaW5lLlNlcnZpY2VFdmVudCJDCgxTZXJ2aWNlRXZlbnQSCwoDbXNnGAEgASgJEiYKAnRzGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIgCg1TZXJ2aWNlSGVhbHRoEg8KB2hlYWx0aHkYAiABKAgyjA4KDk1hY2hpbmVTZXJ2aWNlEjsKB1ZlcnNpb24SFi5nb29nbGUucHJvdG9idWYuRW1wdHkaGC5tYWNoaW5lLlZlcnNpb25SZXNwb25zZRJdChJBcHBseUNvbmZpZ3VyYXRpb24SIi5tYWNoaW5lLkFwcGx5Q29uZmlndXJhdGlvblJlcXVlc3QaIy5tYWNoaW5lLkFwcGx5Q29uZmlndXJhdGlvblJlc3BvbnNlEkIKCUJvb3RzdHJhcBIZLm1hY2hpbmUuQm9vdHN0cmFwUmVxdWVzdBoaLm1hY2hpbmUuQm9vdHN0cmFwUmVzcG9uc2USOQoGUmVib290EhYubWFjaGluZS5SZWJvb3RSZXF1ZXN0GhcubWFjaGluZS5SZWJvb3RSZXNwb25zZRI/CghTaHV0ZG93bhIYLm1hY2hpbmUuU2h1dGRvd25SZXF1ZXN0GhkubWFjaGluZS5TaHV0ZG93blJlc3BvbnNlEjYKBVJlc2V0EhUubWFjaGluZS5SZXNldFJlcXVlc3QaFi5tYWNoaW5lLlJlc2V0UmVzcG9uc2USPAoHVXBncmFkZRIXLm1hY2hpbmUuVXBncmFkZVJlcXVlc3QaGC5tYWNoaW5lLlVwZ3JhZGVSZXNwb25zZRI/CghSb2xsYmFjaxIYLm1hY2hpbmUuUm9sbGJhY2tSZXF1ZXN0GhkubWFjaGluZS5Sb2xsYmFja1Jlc3BvbnNlEjQKCkt1YmVjb25maWcSFi5nb29nbGUucHJvdG9idWYuRW1wdHkaDC5jb21tb24uRGF0YTABElEKDkV0Y2RNZW1iZXJMaXN0Eh4ubWFjaGluZS5FdGNkTWVtYmVyTGlzdFJlcXVlc3QaHy5tYWNoaW5lLkV0Y2RNZW1iZXJMaXN0UmVzcG9uc2USQQoKRXRjZFN0YXR1cxIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRobLm1hY2hpbmUuRXRjZFN0YXR1c1Jlc3BvbnNlEkcKDUV0Y2RBbGFybUxpc3QSFi5nb29nbGUucHJvdG9idWYuRW1wdHkaHi5tYWNoaW5lLkV0Y2RBbGFybUxpc3RSZXNwb25zZRI8CgxFdGNkU25hcHNob3QSHC5tYWNoaW5lLkV0Y2RTbmFwc2hvdFJlcXVlc3QaDC5jb21tb24uRGF0YTABEjsKC0V0Y2RSZWNvdmVyEgwuY29tbW9uLkRhdGEaHC5tYWNoaW5lLkV0Y2RSZWNvdmVyUmVzcG9uc2UoARJmChVFdGNkRm9yZmVpdExlYWRlcnNoaXASJS5tYWNoaW5lLkV0Y2RGb3JmZWl0TGVhZGVyc2hpcFJlcXVlc3QaJi5tYWNoaW5lLkV0Y2RGb3JmZWl0TGVhZGVyc2hpcFJlc3BvbnNlElcKEEV0Y2RMZWF2ZUNsdXN0ZXISIC5tYWNoaW5lLkV0Y2RMZWF2ZUNsdXN0ZXJSZXF1ZXN0GiEubWFjaGluZS5FdGNkTGVhdmVDbHVzdGVyUmVzcG9uc2USYwoURXRjZFJlbW92ZU1lbWJlckJ5SUQSJC5tYWNoaW5lLkV0Y2RSZW1vdmVNZW1iZXJCeUlEUmVxdWVzdBolLm1hY2hpbmUuRXRjZFJlbW92ZU1lbWJlckJ5SURSZXNwb25zZRJDCgtTZXJ2aWNlTGlzdBIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRocLm1hY2hpbmUuU2VydmljZUxpc3RSZXNwb25zZRJRCg5TZXJ2aWNlUmVzdGFydBIeLm1hY2hpbmUuU2VydmljZVJlc3RhcnRSZXF1ZXN0Gh8ubWFjaGluZS5TZXJ2aWNlUmVzdGFydFJlc3BvbnNlEksKDFNlcnZpY2VTdGFydBIcLm1hY2hpbmUuU2VydmljZVN0YXJ0UmVxdWVzdBodLm1hY2hpbmUuU2VydmljZVN0YXJ0UmVzcG9uc2USSAoLU2VydmljZVN0b3ASGy5tYWNoaW5lLlNlcnZpY2VTdG9wUmVxdWVzdBocLm1hY2hpbmUuU2VydmljZVN0b3BSZXNwb25zZRIsCgRMb2dzEhQubWFjaGluZS5Mb2dzUmVxdWVzdBoMLmNvbW1vbi5EYXRhMAESMgoGRXZlbnRzEhYubWFjaGluZS5FdmVudHNSZXF1ZXN0Gg4ubWFjaGluZS5FdmVudDABEi4KBURtZXNnEhUubWFjaGluZS5EbWVzZ1JlcXVlc3QaDC5jb21tb24uRGF0YTABEiwKBFJlYWQSFC5tYWNoaW5lLlJlYWRSZXF1ZXN0GgwuY29tbW9uLkRhdGEwARJCCglJbWFnZVB1bGwSGS5tYWNoaW5lLkltYWdlUHVsbFJlcXVlc3QaGi5tYWNoaW5lLkltYWdlUHVsbFJlc3BvbnNlYgZwcm90bzM", [file_common, file_google_protobuf_duration, file_google_protobuf_empty, file_google_protobuf_timestamp]);
+  fileDesc("Cg1tYWNoaW5lLnByb3RvEgdtYWNoaW5lIjUKD1ZlcnNpb25SZXNwb25zZRIiCghtZXNzYWdlcxgBIAMoCzIQLm1hY2hpbmUuVmVyc2lvbiKmAQoHVmVyc2lvbhIiCghtZXRhZGF0YRgBIAEoCzIQLmNvbW1vbi5NZXRhZGF0YRIlCgd2ZXJzaW9uGAIgASgLMhQubWFjaGluZS5WZXJzaW9uSW5mbxInCghwbGF0Zm9ybRgDIAEoCzIVLm1hY2hpbmUuUGxhdGZvcm1JbmZvEicKCGZlYXR1cmVzGAQgASgLMhUubWFjaGluZS5GZWF0dXJlc0luZm8iKAoLVmVyc2lvbkluZm8SCwoDdGFnGAEgASgJEgwKBGFyY2gYBiABKAkiKgoMUGxhdGZvcm1JbmZvEgwKBG5hbWUYASABKAkSDAoEbW9kZRgCIAEoCSIcCgxGZWF0dXJlc0luZm8SDAoEcmJhYxgBIAEoCCLoAQoZQXBwbHlDb25maWd1cmF0aW9uUmVxdWVzdBIMCgRkYXRhGAEgASgMEjUKBG1vZGUYBCABKA4yJy5tYWNoaW5lLkFwcGx5Q29uZmlndXJhdGlvblJlcXVlc3QuTW9kZRIPCgdkcnlfcnVuGAUgASgIEjMKEHRyeV9tb2RlX3RpbWVvdXQYBiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24iQAoETW9kZRIKCgZSRUJPT1QQABIICgRBVVRPEAESDQoJTk9fUkVCT09UEAISCgoGU1RBR0VEEAMSBwoDVFJZEAQiSwoaQXBwbHlDb25maWd1cmF0aW9uUmVzcG9uc2USLQoIbWVzc2FnZXMYASADKAsyGy5tYWNoaW5lLkFwcGx5Q29uZmlndXJhdGlvbiKXAQoSQXBwbHlDb25maWd1cmF0aW9uEiIKCG1ldGFkYXRhGAEgASgLMhAuY29tbW9uLk1ldGFkYXRhEhAKCHdhcm5pbmdzGAIgAygJEjUKBG1vZGUYAyABKA4yJy5tYWNoaW5lLkFwcGx5Q29uZmlndXJhdGlvblJlcXVlc3QuTW9kZRIUCgxtb2RlX2RldGFpbHMYBCABKAkiSQoQQm9vdHN0cmFwUmVxdWVzdBIUCgxyZWNvdmVyX2V0Y2QYASABKAgSHwoXcmVjb3Zlcl9za2lwX2hhc2hfY2hlY2sYAiABKAgiOQoRQm9vdHN0cmFwUmVzcG9uc2USJAoIbWVzc2FnZXMYASADKAsyEi5tYWNoaW5lLkJvb3RzdHJhcCIvCglCb290c3RyYXASIgoIbWV0YWRhdGEYASABKAsyEC5jb21tb24uTWV0YWRhdGEiagoNUmVib290UmVxdWVzdBIpCgRtb2RlGAEgASgOMhsubWFjaGluZS5SZWJvb3RSZXF1ZXN0Lk1vZGUiLgoETW9kZRILCgdERUZBVUxUEAASDgoKUE9XRVJDWUNMRRABEgkKBUZPUkNFEAIiMwoOUmVib290UmVzcG9uc2USIQoIbWVzc2FnZXMYASADKAsyDy5tYWNoaW5lLlJlYm9vdCI+CgZSZWJvb3QSIgoIbWV0YWRhdGEYASABKAsyEC5jb21tb24uTWV0YWRhdGESEAoIYWN0b3JfaWQYAiABKAkiIAoPU2h1dGRvd25SZXF1ZXN0Eg0KBWZvcmNlGAEgASgIIjcKEFNodXRkb3duUmVzcG9uc2USIwoIbWVzc2FnZXMYASADKAsyES5tYWNoaW5lLlNodXRkb3duIkAKCFNodXRkb3duEiIKCG1ldGFkYXRhGAEgASgLMhAuY29tbW9uLk1ldGFkYXRhEhAKCGFjdG9yX2lkGAIgASgJIjEKElJlc2V0UGFydGl0aW9uU3BlYxINCgVsYWJlbBgBIAEoCRIMCgR3aXBlGAIgASgIIvABCgxSZXNldFJlcXVlc3QSEAoIZ3JhY2VmdWwYASABKAgSDgoGcmVib290GAIgASgIEj4KGXN5c3RlbV9wYXJ0aXRpb25zX3RvX3dpcGUYAyADKAsyGy5tYWNoaW5lLlJlc2V0UGFydGl0aW9uU3BlYxIaChJ1c2VyX2Rpc2tzX3RvX3dpcGUYBCADKAkSLAoEbW9kZRgFIAEoDjIeLm1hY2hpbmUuUmVzZXRSZXF1ZXN0LldpcGVNb2RlIjQKCFdpcGVNb2RlEgcKA0FMTBAAEg8KC1NZU1RFTV9ESVNLEAESDgoKVVNFUl9ESVNLUxACIjEKDVJlc2V0UmVzcG9uc2USIAoIbWVzc2FnZXMYASADKAsyDi5tYWNoaW5lLlJlc2V0Ij0KBVJlc2V0EiIKCG1ldGFkYXRhGAEgASgLMhAuY29tbW9uLk1ldGFkYXRhEhAKCGFjdG9yX2lkGAIgASgJIrMBCg5VcGdyYWRlUmVxdWVzdBINCgVpbWFnZRgBIAEoCRIQCghwcmVzZXJ2ZRgCIAEoCBINCgVzdGFnZRgDIAEoCBINCgVmb3JjZRgEIAEoCBI3CgtyZWJvb3RfbW9kZRgFIAEoDjIiLm1hY2hpbmUuVXBncmFkZVJlcXVlc3QuUmVib290TW9kZSIpCgpSZWJvb3RNb2RlEgsKB0RFRkFVTFQQABIOCgpQT1dFUkNZQ0xFEAEiNQoPVXBncmFkZVJlc3BvbnNlEiIKCG1lc3NhZ2VzGAEgAygLMhAubWFjaGluZS5VcGdyYWRlIkwKB1VwZ3JhZGUSIgoIbWV0YWRhdGEYASABKAsyEC5jb21tb24uTWV0YWRhdGESCwoDYWNrGAIgASgJEhAKCGFjdG9yX2lkGAMgASgJIhEKD1JvbGxiYWNrUmVxdWVzdCI3ChBSb2xsYmFja1Jlc3BvbnNlEiMKCG1lc3NhZ2VzGAEgAygLMhEubWFjaGluZS5Sb2xsYmFjayIuCghSb2xsYmFjaxIiCghtZXRhZGF0YRgBIAEoCzIQLmNvbW1vbi5NZXRhZGF0YSIsChVFdGNkTWVtYmVyTGlzdFJlcXVlc3QSEwoLcXVlcnlfbG9jYWwYASABKAgiQAoWRXRjZE1lbWJlckxpc3RSZXNwb25zZRImCghtZXNzYWdlcxgBIAMoCzIULm1hY2hpbmUuRXRjZE1lbWJlcnMiVwoLRXRjZE1lbWJlcnMSIgoIbWV0YWRhdGEYASABKAsyEC5jb21tb24uTWV0YWRhdGESJAoHbWVtYmVycxgDIAMoCzITLm1hY2hpbmUuRXRjZE1lbWJlciJmCgpFdGNkTWVtYmVyEgoKAmlkGAIgASgEEhAKCGhvc3RuYW1lGAMgASgJEhEKCXBlZXJfdXJscxgEIAMoCRITCgtjbGllbnRfdXJscxgFIAMoCRISCgppc19sZWFybmVyGAYgASgIIjsKEkV0Y2RTdGF0dXNSZXNwb25zZRIlCghtZXNzYWdlcxgBIAMoCzITLm1hY2hpbmUuRXRjZFN0YXR1cyJiCgpFdGNkU3RhdHVzEiIKCG1ldGFkYXRhGAEgASgLMhAuY29tbW9uLk1ldGFkYXRhEjAKDW1lbWJlcl9zdGF0dXMYAiABKAsyGS5tYWNoaW5lLkV0Y2RNZW1iZXJTdGF0dXMirQEKEEV0Y2RNZW1iZXJTdGF0dXMSDwoHZGJfc2l6ZRgCIAEoAxIOCgZsZWFkZXIYBCABKAQSEgoKcmFmdF9pbmRleBgFIAEoBBIRCglyYWZ0X3Rlcm0YBiABKAQSGgoScmFmdF9hcHBsaWVkX2luZGV4GAcgASgEEg4KBmVycm9ycxgIIAMoCRISCgppc19sZWFybmVyGAkgASgIEhEKCW1lbWJlcl9pZBgKIAEoBCI9ChVFdGNkQWxhcm1MaXN0UmVzcG9uc2USJAoIbWVzc2FnZXMYASADKAsyEi5tYWNoaW5lLkV0Y2RBbGFybSJgCglFdGNkQWxhcm0SIgoIbWV0YWRhdGEYASABKAsyEC5jb21tb24uTWV0YWRhdGESLwoNbWVtYmVyX2FsYXJtcxgCIAMoCzIYLm1hY2hpbmUuRXRjZE1lbWJlckFsYXJtIogBCg9FdGNkTWVtYmVyQWxhcm0SEQoJbWVtYmVyX2lkGAEgASgEEjEKBWFsYXJtGAIgASgOMiIubWFjaGluZS5FdGNkTWVtYmVyQWxhcm0uQWxhcm1UeXBlIi8KCUFsYXJtVHlwZRIICgROT05FEAASCwoHTk9TUEFDRRABEgsKB0NPUlJVUFQQAiIVChNFdGNkU25hcHNob3RSZXF1ZXN0Ij0KE0V0Y2RSZWNvdmVyUmVzcG9uc2USJgoIbWVzc2FnZXMYASADKAsyFC5tYWNoaW5lLkV0Y2RSZWNvdmVyIjEKC0V0Y2RSZWNvdmVyEiIKCG1ldGFkYXRhGAEgASgLMhAuY29tbW9uLk1ldGFkYXRhIh4KHEV0Y2RGb3JmZWl0TGVhZGVyc2hpcFJlcXVlc3QiUQodRXRjZEZvcmZlaXRMZWFkZXJzaGlwUmVzcG9uc2USMAoIbWVzc2FnZXMYASADKAsyHi5tYWNoaW5lLkV0Y2RGb3JmZWl0TGVhZGVyc2hpcCJLChVFdGNkRm9yZmVpdExlYWRlcnNoaXASIgoIbWV0YWRhdGEYASABKAsyEC5jb21tb24uTWV0YWRhdGESDgoGbWVtYmVyGAIgASgJIhkKF0V0Y2RMZWF2ZUNsdXN0ZXJSZXF1ZXN0IkcKGEV0Y2RMZWF2ZUNsdXN0ZXJSZXNwb25zZRIrCghtZXNzYWdlcxgBIAMoCzIZLm1hY2hpbmUuRXRjZExlYXZlQ2x1c3RlciI2ChBFdGNkTGVhdmVDbHVzdGVyEiIKCG1ldGFkYXRhGAEgASgLMhAuY29tbW9uLk1ldGFkYXRhIjAKG0V0Y2RSZW1vdmVNZW1iZXJCeUlEUmVxdWVzdBIRCgltZW1iZXJfaWQYASABKAQiTwocRXRjZFJlbW92ZU1lbWJlckJ5SURSZXNwb25zZRIvCghtZXNzYWdlcxgBIAMoCzIdLm1hY2hpbmUuRXRjZFJlbW92ZU1lbWJlckJ5SUQiOgoURXRjZFJlbW92ZU1lbWJlckJ5SUQSIgoIbWV0YWRhdGEYASABKAsyEC5jb21tb24uTWV0YWRhdGEiLAoMRG1lc2dSZXF1ZXN0Eg4KBmZvbGxvdxgBIAEoCBIMCgR0YWlsGAIgASgIIhsKC0xpc3RSZXF1ZXN0EgwKBHJvb3QYASABKAkicAoIRmlsZUluZm8SIgoIbWV0YWRhdGEYASABKAsyEC5jb21tb24uTWV0YWRhdGESDAoEbmFtZRgCIAEoCRINCgVlcnJvchgHIAEoCRIMCgRsaW5rGAggASgJEhUKDXJlbGF0aXZlX25hbWUYCSABKAkiGwoLUmVhZFJlcXVlc3QSDAoEcGF0aBgBIAEoCSJVChBJbWFnZVB1bGxSZXF1ZXN0Ei4KCW5hbWVzcGFjZRgBIAEoDjIbLmNvbW1vbi5Db250YWluZXJkTmFtZXNwYWNlEhEKCXJlZmVyZW5jZRgCIAEoCSI5ChFJbWFnZVB1bGxSZXNwb25zZRIkCghtZXNzYWdlcxgBIAMoCzISLm1hY2hpbmUuSW1hZ2VQdWxsIi8KCUltYWdlUHVsbBIiCghtZXRhZGF0YRgBIAEoCzIQLmNvbW1vbi5NZXRhZGF0YSJiCg1FdmVudHNSZXF1ZXN0EhMKC3RhaWxfZXZlbnRzGAEgASgFEg8KB3RhaWxfaWQYAiABKAkSFAoMdGFpbF9zZWNvbmRzGAMgASgFEhUKDXdpdGhfYWN0b3JfaWQYBCABKAkiLAoJRXZlbnREYXRhEhAKCHR5cGVfdXJsGAEgASgJEg0KBXZhbHVlGAIgASgMImsKBUV2ZW50EiIKCG1ldGFkYXRhGAEgASgLMhAuY29tbW9uLk1ldGFkYXRhEiAKBGRhdGEYAiABKAsyEi5tYWNoaW5lLkV2ZW50RGF0YRIKCgJpZBgDIAEoCRIQCghhY3Rvcl9pZBgEIAEoCSIjChVTZXJ2aWNlUmVzdGFydFJlcXVlc3QSCgoCaWQYASABKAkiQwoWU2VydmljZVJlc3RhcnRSZXNwb25zZRIpCghtZXNzYWdlcxgBIAMoCzIXLm1hY2hpbmUuU2VydmljZVJlc3RhcnQiQgoOU2VydmljZVJlc3RhcnQSIgoIbWV0YWRhdGEYASABKAsyEC5jb21tb24uTWV0YWRhdGESDAoEcmVzcBgCIAEoCSIhChNTZXJ2aWNlU3RhcnRSZXF1ZXN0EgoKAmlkGAEgASgJIj8KFFNlcnZpY2VTdGFydFJlc3BvbnNlEicKCG1lc3NhZ2VzGAEgAygLMhUubWFjaGluZS5TZXJ2aWNlU3RhcnQiQAoMU2VydmljZVN0YXJ0EiIKCG1ldGFkYXRhGAEgASgLMhAuY29tbW9uLk1ldGFkYXRhEgwKBHJlc3AYAiABKAkiIAoSU2VydmljZVN0b3BSZXF1ZXN0EgoKAmlkGAEgASgJIj0KE1NlcnZpY2VTdG9wUmVzcG9uc2USJgoIbWVzc2FnZXMYASADKAsyFC5tYWNoaW5lLlNlcnZpY2VTdG9wIj8KC1NlcnZpY2VTdG9wEiIKCG1ldGFkYXRhGAEgASgLMhAuY29tbW9uLk1ldGFkYXRhEgwKBHJlc3AYAiABKAkiaQoLTG9nc1JlcXVlc3QSEQoJbmFtZXNwYWNlGAEgASgJEgoKAmlkGAIgASgJEicKBmRyaXZlchgDIAEoDjIXLmNvbW1vbi5Db250YWluZXJEcml2ZXISEgoKdGFpbF9saW5lcxgFIAEoBSI9ChNTZXJ2aWNlTGlzdFJlc3BvbnNlEiYKCG1lc3NhZ2VzGAEgAygLMhQubWFjaGluZS5TZXJ2aWNlTGlzdCJZCgtTZXJ2aWNlTGlzdBIiCghtZXRhZGF0YRgBIAEoCzIQLmNvbW1vbi5NZXRhZGF0YRImCghzZXJ2aWNlcxgCIAMoCzIULm1hY2hpbmUuU2VydmljZUluZm8ieAoLU2VydmljZUluZm8SCgoCaWQYASABKAkSDQoFc3RhdGUYAiABKAkSJgoGZXZlbnRzGAMgASgLMhYubWFjaGluZS5TZXJ2aWNlRXZlbnRzEiYKBmhlYWx0aBgEIAEoCzIWLm1hY2hpbmUuU2VydmljZUhlYWx0aCI2Cg1TZXJ2aWNlRXZlbnRzEiUKBmV2ZW50cxgBIAMoCzIVLm1hY2hpbmUuU2VydmljZUV2ZW50IkMKDFNlcnZpY2VFdmVudBILCgNtc2cYASABKAkSJgoCdHMYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIiAKDVNlcnZpY2VIZWFsdGgSDwoHaGVhbHRoeRgCIAEoCDK/DgoOTWFjaGluZVNlcnZpY2USOwoHVmVyc2lvbhIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRoYLm1hY2hpbmUuVmVyc2lvblJlc3BvbnNlEl0KEkFwcGx5Q29uZmlndXJhdGlvbhIiLm1hY2hpbmUuQXBwbHlDb25maWd1cmF0aW9uUmVxdWVzdBojLm1hY2hpbmUuQXBwbHlDb25maWd1cmF0aW9uUmVzcG9uc2USQgoJQm9vdHN0cmFwEhkubWFjaGluZS5Cb290c3RyYXBSZXF1ZXN0GhoubWFjaGluZS5Cb290c3RyYXBSZXNwb25zZRI5CgZSZWJvb3QSFi5tYWNoaW5lLlJlYm9vdFJlcXVlc3QaFy5tYWNoaW5lLlJlYm9vdFJlc3BvbnNlEj8KCFNodXRkb3duEhgubWFjaGluZS5TaHV0ZG93blJlcXVlc3QaGS5tYWNoaW5lLlNodXRkb3duUmVzcG9uc2USNgoFUmVzZXQSFS5tYWNoaW5lLlJlc2V0UmVxdWVzdBoWLm1hY2hpbmUuUmVzZXRSZXNwb25zZRI8CgdVcGdyYWRlEhcubWFjaGluZS5VcGdyYWRlUmVxdWVzdBoYLm1hY2hpbmUuVXBncmFkZVJlc3BvbnNlEj8KCFJvbGxiYWNrEhgubWFjaGluZS5Sb2xsYmFja1JlcXVlc3QaGS5tYWNoaW5lLlJvbGxiYWNrUmVzcG9uc2USNAoKS3ViZWNvbmZpZxIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRoMLmNvbW1vbi5EYXRhMAESUQoORXRjZE1lbWJlckxpc3QSHi5tYWNoaW5lLkV0Y2RNZW1iZXJMaXN0UmVxdWVzdBofLm1hY2hpbmUuRXRjZE1lbWJlckxpc3RSZXNwb25zZRJBCgpFdGNkU3RhdHVzEhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5GhsubWFjaGluZS5FdGNkU3RhdHVzUmVzcG9uc2USRwoNRXRjZEFsYXJtTGlzdBIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRoeLm1hY2hpbmUuRXRjZEFsYXJtTGlzdFJlc3BvbnNlEjwKDEV0Y2RTbmFwc2hvdBIcLm1hY2hpbmUuRXRjZFNuYXBzaG90UmVxdWVzdBoMLmNvbW1vbi5EYXRhMAESOwoLRXRjZFJlY292ZXISDC5jb21tb24uRGF0YRocLm1hY2hpbmUuRXRjZFJlY292ZXJSZXNwb25zZSgBEmYKFUV0Y2RGb3JmZWl0TGVhZGVyc2hpcBIlLm1hY2hpbmUuRXRjZEZvcmZlaXRMZWFkZXJzaGlwUmVxdWVzdBomLm1hY2hpbmUuRXRjZEZvcmZlaXRMZWFkZXJzaGlwUmVzcG9uc2USVwoQRXRjZExlYXZlQ2x1c3RlchIgLm1hY2hpbmUuRXRjZExlYXZlQ2x1c3RlclJlcXVlc3QaIS5tYWNoaW5lLkV0Y2RMZWF2ZUNsdXN0ZXJSZXNwb25zZRJjChRFdGNkUmVtb3ZlTWVtYmVyQnlJRBIkLm1hY2hpbmUuRXRjZFJlbW92ZU1lbWJlckJ5SURSZXF1ZXN0GiUubWFjaGluZS5FdGNkUmVtb3ZlTWVtYmVyQnlJRFJlc3BvbnNlEkMKC1NlcnZpY2VMaXN0EhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5GhwubWFjaGluZS5TZXJ2aWNlTGlzdFJlc3BvbnNlElEKDlNlcnZpY2VSZXN0YXJ0Eh4ubWFjaGluZS5TZXJ2aWNlUmVzdGFydFJlcXVlc3QaHy5tYWNoaW5lLlNlcnZpY2VSZXN0YXJ0UmVzcG9uc2USSwoMU2VydmljZVN0YXJ0EhwubWFjaGluZS5TZXJ2aWNlU3RhcnRSZXF1ZXN0Gh0ubWFjaGluZS5TZXJ2aWNlU3RhcnRSZXNwb25zZRJICgtTZXJ2aWNlU3RvcBIbLm1hY2hpbmUuU2VydmljZVN0b3BSZXF1ZXN0GhwubWFjaGluZS5TZXJ2aWNlU3RvcFJlc3BvbnNlEiwKBExvZ3MSFC5tYWNoaW5lLkxvZ3NSZXF1ZXN0GgwuY29tbW9uLkRhdGEwARIyCgZFdmVudHMSFi5tYWNoaW5lLkV2ZW50c1JlcXVlc3QaDi5tYWNoaW5lLkV2ZW50MAESLgoFRG1lc2cSFS5tYWNoaW5lLkRtZXNnUmVxdWVzdBoMLmNvbW1vbi5EYXRhMAESMQoETGlzdBIULm1hY2hpbmUuTGlzdFJlcXVlc3QaES5tYWNoaW5lLkZpbGVJbmZvMAESLAoEUmVhZBIULm1hY2hpbmUuUmVhZFJlcXVlc3QaDC5jb21tb24uRGF0YTABEkIKCUltYWdlUHVsbBIZLm1hY2hpbmUuSW1hZ2VQdWxsUmVxdWVzdBoaLm1hY2hpbmUuSW1hZ2VQdWxsUmVzcG9uc2ViBnByb3RvMw", [file_common, file_google_protobuf_duration, file_google_protobuf_empty, file_google_protobuf_timestamp]);
 
 /**
  * @generated from message machine.VersionResponse
@@ -1239,6 +1239,60 @@ export const DmesgRequestSchema: GenMessage<DmesgRequest> = /*@__PURE__*/
   messageDesc(file_machine, 49);
 
 /**
+ * @generated from message machine.ListRequest
+ */
+export type ListRequest = Message<"machine.ListRequest"> & {
+  /**
+   * @generated from field: string root = 1;
+   */
+  root: string;
+};
+
+/**
+ * Describes the message machine.ListRequest.
+ * Use `create(ListRequestSchema)` to create a new message.
+ */
+export const ListRequestSchema: GenMessage<ListRequest> = /*@__PURE__*/
+  messageDesc(file_machine, 50);
+
+/**
+ * @generated from message machine.FileInfo
+ */
+export type FileInfo = Message<"machine.FileInfo"> & {
+  /**
+   * @generated from field: common.Metadata metadata = 1;
+   */
+  metadata?: Metadata | undefined;
+
+  /**
+   * @generated from field: string name = 2;
+   */
+  name: string;
+
+  /**
+   * @generated from field: string error = 7;
+   */
+  error: string;
+
+  /**
+   * @generated from field: string link = 8;
+   */
+  link: string;
+
+  /**
+   * @generated from field: string relative_name = 9;
+   */
+  relativeName: string;
+};
+
+/**
+ * Describes the message machine.FileInfo.
+ * Use `create(FileInfoSchema)` to create a new message.
+ */
+export const FileInfoSchema: GenMessage<FileInfo> = /*@__PURE__*/
+  messageDesc(file_machine, 51);
+
+/**
  * @generated from message machine.ReadRequest
  */
 export type ReadRequest = Message<"machine.ReadRequest"> & {
@@ -1253,7 +1307,7 @@ export type ReadRequest = Message<"machine.ReadRequest"> & {
  * Use `create(ReadRequestSchema)` to create a new message.
  */
 export const ReadRequestSchema: GenMessage<ReadRequest> = /*@__PURE__*/
-  messageDesc(file_machine, 50);
+  messageDesc(file_machine, 52);
 
 /**
  * @generated from message machine.ImagePullRequest
@@ -1275,7 +1329,7 @@ export type ImagePullRequest = Message<"machine.ImagePullRequest"> & {
  * Use `create(ImagePullRequestSchema)` to create a new message.
  */
 export const ImagePullRequestSchema: GenMessage<ImagePullRequest> = /*@__PURE__*/
-  messageDesc(file_machine, 51);
+  messageDesc(file_machine, 53);
 
 /**
  * @generated from message machine.ImagePullResponse
@@ -1292,7 +1346,7 @@ export type ImagePullResponse = Message<"machine.ImagePullResponse"> & {
  * Use `create(ImagePullResponseSchema)` to create a new message.
  */
 export const ImagePullResponseSchema: GenMessage<ImagePullResponse> = /*@__PURE__*/
-  messageDesc(file_machine, 52);
+  messageDesc(file_machine, 54);
 
 /**
  * @generated from message machine.ImagePull
@@ -1309,7 +1363,7 @@ export type ImagePull = Message<"machine.ImagePull"> & {
  * Use `create(ImagePullSchema)` to create a new message.
  */
 export const ImagePullSchema: GenMessage<ImagePull> = /*@__PURE__*/
-  messageDesc(file_machine, 53);
+  messageDesc(file_machine, 55);
 
 /**
  * @generated from message machine.EventsRequest
@@ -1341,7 +1395,7 @@ export type EventsRequest = Message<"machine.EventsRequest"> & {
  * Use `create(EventsRequestSchema)` to create a new message.
  */
 export const EventsRequestSchema: GenMessage<EventsRequest> = /*@__PURE__*/
-  messageDesc(file_machine, 54);
+  messageDesc(file_machine, 56);
 
 /**
  * A google.protobuf.Any whose type URL is talos/runtime/<message name>, declared by its fields so that nothing tries to resolve it.
@@ -1365,7 +1419,7 @@ export type EventData = Message<"machine.EventData"> & {
  * Use `create(EventDataSchema)` to create a new message.
  */
 export const EventDataSchema: GenMessage<EventData> = /*@__PURE__*/
-  messageDesc(file_machine, 55);
+  messageDesc(file_machine, 57);
 
 /**
  * @generated from message machine.Event
@@ -1397,7 +1451,7 @@ export type Event = Message<"machine.Event"> & {
  * Use `create(EventSchema)` to create a new message.
  */
 export const EventSchema: GenMessage<Event> = /*@__PURE__*/
-  messageDesc(file_machine, 56);
+  messageDesc(file_machine, 58);
 
 /**
  * @generated from message machine.ServiceRestartRequest
@@ -1414,7 +1468,7 @@ export type ServiceRestartRequest = Message<"machine.ServiceRestartRequest"> & {
  * Use `create(ServiceRestartRequestSchema)` to create a new message.
  */
 export const ServiceRestartRequestSchema: GenMessage<ServiceRestartRequest> = /*@__PURE__*/
-  messageDesc(file_machine, 57);
+  messageDesc(file_machine, 59);
 
 /**
  * @generated from message machine.ServiceRestartResponse
@@ -1431,7 +1485,7 @@ export type ServiceRestartResponse = Message<"machine.ServiceRestartResponse"> &
  * Use `create(ServiceRestartResponseSchema)` to create a new message.
  */
 export const ServiceRestartResponseSchema: GenMessage<ServiceRestartResponse> = /*@__PURE__*/
-  messageDesc(file_machine, 58);
+  messageDesc(file_machine, 60);
 
 /**
  * @generated from message machine.ServiceRestart
@@ -1453,7 +1507,7 @@ export type ServiceRestart = Message<"machine.ServiceRestart"> & {
  * Use `create(ServiceRestartSchema)` to create a new message.
  */
 export const ServiceRestartSchema: GenMessage<ServiceRestart> = /*@__PURE__*/
-  messageDesc(file_machine, 59);
+  messageDesc(file_machine, 61);
 
 /**
  * @generated from message machine.ServiceStartRequest
@@ -1470,7 +1524,7 @@ export type ServiceStartRequest = Message<"machine.ServiceStartRequest"> & {
  * Use `create(ServiceStartRequestSchema)` to create a new message.
  */
 export const ServiceStartRequestSchema: GenMessage<ServiceStartRequest> = /*@__PURE__*/
-  messageDesc(file_machine, 60);
+  messageDesc(file_machine, 62);
 
 /**
  * @generated from message machine.ServiceStartResponse
@@ -1487,7 +1541,7 @@ export type ServiceStartResponse = Message<"machine.ServiceStartResponse"> & {
  * Use `create(ServiceStartResponseSchema)` to create a new message.
  */
 export const ServiceStartResponseSchema: GenMessage<ServiceStartResponse> = /*@__PURE__*/
-  messageDesc(file_machine, 61);
+  messageDesc(file_machine, 63);
 
 /**
  * @generated from message machine.ServiceStart
@@ -1509,7 +1563,7 @@ export type ServiceStart = Message<"machine.ServiceStart"> & {
  * Use `create(ServiceStartSchema)` to create a new message.
  */
 export const ServiceStartSchema: GenMessage<ServiceStart> = /*@__PURE__*/
-  messageDesc(file_machine, 62);
+  messageDesc(file_machine, 64);
 
 /**
  * @generated from message machine.ServiceStopRequest
@@ -1526,7 +1580,7 @@ export type ServiceStopRequest = Message<"machine.ServiceStopRequest"> & {
  * Use `create(ServiceStopRequestSchema)` to create a new message.
  */
 export const ServiceStopRequestSchema: GenMessage<ServiceStopRequest> = /*@__PURE__*/
-  messageDesc(file_machine, 63);
+  messageDesc(file_machine, 65);
 
 /**
  * @generated from message machine.ServiceStopResponse
@@ -1543,7 +1597,7 @@ export type ServiceStopResponse = Message<"machine.ServiceStopResponse"> & {
  * Use `create(ServiceStopResponseSchema)` to create a new message.
  */
 export const ServiceStopResponseSchema: GenMessage<ServiceStopResponse> = /*@__PURE__*/
-  messageDesc(file_machine, 64);
+  messageDesc(file_machine, 66);
 
 /**
  * @generated from message machine.ServiceStop
@@ -1565,7 +1619,7 @@ export type ServiceStop = Message<"machine.ServiceStop"> & {
  * Use `create(ServiceStopSchema)` to create a new message.
  */
 export const ServiceStopSchema: GenMessage<ServiceStop> = /*@__PURE__*/
-  messageDesc(file_machine, 65);
+  messageDesc(file_machine, 67);
 
 /**
  * @generated from message machine.LogsRequest
@@ -1599,7 +1653,7 @@ export type LogsRequest = Message<"machine.LogsRequest"> & {
  * Use `create(LogsRequestSchema)` to create a new message.
  */
 export const LogsRequestSchema: GenMessage<LogsRequest> = /*@__PURE__*/
-  messageDesc(file_machine, 66);
+  messageDesc(file_machine, 68);
 
 /**
  * @generated from message machine.ServiceListResponse
@@ -1616,7 +1670,7 @@ export type ServiceListResponse = Message<"machine.ServiceListResponse"> & {
  * Use `create(ServiceListResponseSchema)` to create a new message.
  */
 export const ServiceListResponseSchema: GenMessage<ServiceListResponse> = /*@__PURE__*/
-  messageDesc(file_machine, 67);
+  messageDesc(file_machine, 69);
 
 /**
  * @generated from message machine.ServiceList
@@ -1638,7 +1692,7 @@ export type ServiceList = Message<"machine.ServiceList"> & {
  * Use `create(ServiceListSchema)` to create a new message.
  */
 export const ServiceListSchema: GenMessage<ServiceList> = /*@__PURE__*/
-  messageDesc(file_machine, 68);
+  messageDesc(file_machine, 70);
 
 /**
  * @generated from message machine.ServiceInfo
@@ -1672,7 +1726,7 @@ export type ServiceInfo = Message<"machine.ServiceInfo"> & {
  * Use `create(ServiceInfoSchema)` to create a new message.
  */
 export const ServiceInfoSchema: GenMessage<ServiceInfo> = /*@__PURE__*/
-  messageDesc(file_machine, 69);
+  messageDesc(file_machine, 71);
 
 /**
  * @generated from message machine.ServiceEvents
@@ -1691,7 +1745,7 @@ export type ServiceEvents = Message<"machine.ServiceEvents"> & {
  * Use `create(ServiceEventsSchema)` to create a new message.
  */
 export const ServiceEventsSchema: GenMessage<ServiceEvents> = /*@__PURE__*/
-  messageDesc(file_machine, 70);
+  messageDesc(file_machine, 72);
 
 /**
  * @generated from message machine.ServiceEvent
@@ -1713,7 +1767,7 @@ export type ServiceEvent = Message<"machine.ServiceEvent"> & {
  * Use `create(ServiceEventSchema)` to create a new message.
  */
 export const ServiceEventSchema: GenMessage<ServiceEvent> = /*@__PURE__*/
-  messageDesc(file_machine, 71);
+  messageDesc(file_machine, 73);
 
 /**
  * @generated from message machine.ServiceHealth
@@ -1730,7 +1784,7 @@ export type ServiceHealth = Message<"machine.ServiceHealth"> & {
  * Use `create(ServiceHealthSchema)` to create a new message.
  */
 export const ServiceHealthSchema: GenMessage<ServiceHealth> = /*@__PURE__*/
-  messageDesc(file_machine, 72);
+  messageDesc(file_machine, 74);
 
 /**
  * @generated from service machine.MachineService
@@ -1931,6 +1985,14 @@ export const MachineService: GenService<{
     methodKind: "server_streaming";
     input: typeof DmesgRequestSchema;
     output: typeof DataSchema;
+  },
+  /**
+   * @generated from rpc machine.MachineService.List
+   */
+  list: {
+    methodKind: "server_streaming";
+    input: typeof ListRequestSchema;
+    output: typeof FileInfoSchema;
   },
   /**
    * @generated from rpc machine.MachineService.Read

@@ -1,0 +1,96 @@
+import { groupByPlace, lightsout, listed, type Problem, type RuntimeContext } from "#events";
+import type { Ports } from "../define.ts";
+import { readFacts } from "../fleet/read-facts.ts";
+import { type MachineFacts, shouldServe } from "../fleet/status.ts";
+import { nodesSeen } from "../operator/fleet-view.ts";
+import type { Baseline, Expected } from "./rules/baseline.ts";
+import { lossText, unreadText } from "./rules/kinds.ts";
+
+const unreadAfterMs = 30 * 60_000;
+const maxDescribed = 5;
+
+/** Missing GPUs are the diagnosis `gpus-missing`, which can lead to a repair. */
+const isReported = ({ kind, loss }: Expected): boolean => loss?.isConfirmed === true && kind !== "gpus";
+const isPort = ({ kind }: Expected): boolean => kind === "links" || kind === "rdma";
+
+const groups = [
+  {
+    kind: "links-lost",
+    domain: "switch:",
+    includes: isPort,
+    what: "missing network links or link speed",
+    hands: "Check the switch, the cables and the network cards, or accept the change if it is intended",
+  },
+  {
+    kind: "baseline",
+    domain: "rack",
+    includes: (item: Expected): boolean => !isPort(item),
+    what: "providing less than before",
+    hands: "Check the missing hardware and its driver, device plugin or storage pod, or accept the change if it is intended",
+  },
+] as const;
+
+/** Confirmed losses, and comparisons that keep failing. Removes the keys of records that have neither from `suspects`. */
+export async function findBaselineProblems(suspects: Set<string>, runtime: RuntimeContext, ports: Ports): Promise<Problem[] | undefined> {
+  if (!ports.cluster.seen()?.reachable) return undefined;
+  const seen = await runtime.picture.records<Baseline>("seen");
+  const affected: string[] = [];
+  for (const key of suspects) {
+    const baseline = seen.get(key)?.value;
+    if (baseline && ports.inventory.has(baseline.machine) && (baseline.unread || baseline.items.some(isReported)))
+      affected.push(baseline.machine);
+    else suspects.delete(key);
+  }
+  if (affected.length === 0) return [];
+  const factsOf = await readFacts({ runtime, ports }, { nodes: nodesSeen(ports.cluster) });
+  // A sleeping machine will wake with its loss.
+  const inUse = affected
+    .sort()
+    .map((name) => factsOf(ports.inventory.machine(name)))
+    .filter((facts) => !facts.hold && (shouldServe(facts) || facts.entry.asleep));
+  return [...groups.flatMap((group) => lossProblems(group, inUse, ports)), ...unreadProblems(inUse)];
+}
+
+function lossProblems(group: (typeof groups)[number], all: readonly MachineFacts[], { inventory }: Ports): Problem[] {
+  const found = all.flatMap(({ baseline, machine, now }) => {
+    const lost = baseline?.items.filter(isReported).filter(group.includes) ?? [];
+    if (lost.length === 0) return [];
+    const since = new Date(Math.min(...lost.map(({ loss }) => loss?.since ?? now))).toISOString();
+    return { machine: machine.name, since, text: listed(lost.map(lossText)) };
+  });
+  const texts = new Map(found.map(({ machine, text }) => [machine, text]));
+  return groupByPlace(group.kind, group.domain, found, (name) => inventory.machine(name)).map(({ first, who, ...shared }) => {
+    const described = [...Map.groupBy(shared.machines, (name) => texts.get(name))].map(([text, names]) => `${listed(names)}: ${text}`);
+    const more = described.length > maxDescribed ? "; and more" : "";
+    return {
+      ...shared,
+      severity: "normal",
+      what: `${who} ${group.what}`,
+      why: shared.machines.length === 1 ? first.text : `${described.slice(0, maxDescribed).join("; ")}${more}`,
+      hands: group.hands,
+      commands: [lightsout("baseline show", first.machine), lightsout("baseline accept", first.machine)],
+    };
+  });
+}
+
+function unreadProblems(all: readonly MachineFacts[]): Problem[] {
+  const found = all.flatMap(({ baseline, health, machine, node, now }) => {
+    // A machine that does not serve has its own problem.
+    if (node?.ready !== "true" || health?.trouble?.downSince !== undefined) return [];
+    const unread = baseline?.unread?.filter(({ boot, since }) => boot === node.bootID && now - since >= unreadAfterMs) ?? [];
+    return unread.length > 0 ? { machine: machine.name, unread } : [];
+  });
+  const [first] = found;
+  if (!first) return [];
+  const machines = found.map(({ machine }) => machine);
+  return [
+    {
+      kind: "baseline-unread",
+      severity: "normal",
+      machines,
+      what: `Lightsout cannot check ${listed(machines)} for lost devices`,
+      why: `${first.machine}: ${unreadText(first.unread)}`,
+      commands: [lightsout("baseline show", first.machine), lightsout("doctor")],
+    },
+  ];
+}

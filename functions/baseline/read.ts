@@ -1,0 +1,112 @@
+import { keepsGpuPodsOff, type NodeView } from "#adapters/cluster/port.ts";
+import type { Machine } from "#adapters/inventory/port.ts";
+import { type BaselineKind, baselineKinds } from "#adapters/operator/port.ts";
+import type { Talos } from "#adapters/os/port.ts";
+import type { StorageDevice, StorageKind } from "#adapters/storage/port.ts";
+import { cut, explain, ignoreDeviceFailure, withTimeout } from "#events";
+import type { Ports } from "../define.ts";
+import { runsOtherOs } from "../probes/talos-health.ts";
+import { otherAddresses } from "../rules/addresses.ts";
+import type { Baseline, Item, Reading, Unread } from "./rules/baseline.ts";
+import { gpuItem, gpuSetup } from "./rules/gpus.ts";
+
+export type BaselinePorts = Pick<Ports, "inventory" | "cluster" | "talos" | "storage">;
+
+/** Reads the storage devices of one Node; `undefined` if this kind of storage is not checked. */
+export type ReadStorage = (kind: StorageKind, node: string, signal: AbortSignal) => Promise<readonly StorageDevice[] | undefined>;
+
+/** The items of one kind, or why they are unknown, or `undefined` if they cannot be judged in the Node's present state. */
+type Answer = readonly Omit<Item, "kind">[] | string | undefined;
+
+/** Below the timeout of a step, so that a silent Talos costs only its own kinds. */
+const timeoutMs = 20_000;
+const maxText = 320;
+
+function whyUnread(error: unknown): string {
+  ignoreDeviceFailure(error);
+  return cut(explain(error), maxText);
+}
+
+/** Reads what a Ready machine provides. A device that fails makes its kinds unknown. */
+export async function readProvided(
+  baseline: Baseline,
+  node: NodeView,
+  ports: BaselinePorts,
+  signal: AbortSignal,
+  readStorage: ReadStorage = async (...request) => ports.storage.devices?.(...request),
+): Promise<Reading> {
+  const machine = ports.inventory.machine(baseline.machine);
+  const ofStorage = async (kind: StorageKind): Promise<Answer> => {
+    // Neither an OSD nor Longhorn's instance manager starts on a cordoned Node.
+    if (node.unschedulable) return undefined;
+    const devices = await readStorage(kind, node.name, signal);
+    return devices?.map(({ id, isReady, name }) => ({ id, name, ...(!isReady && { amount: 0 }) })) ?? "the setting `storage` excludes them";
+  };
+  const mayUseDra = node.gpus.capacity === 0 && baseline.items.some(({ kind }) => kind === "gpus");
+  const [devices, longhorn, ceph, draGpus] = await Promise.all([
+    readDevices(machine, node, ports, signal),
+    ofStorage("longhorn").catch(whyUnread),
+    ofStorage("ceph").catch(whyUnread),
+    mayUseDra ? ports.cluster.draGpus(machine.name, signal).catch(ignoreDeviceFailure) : 0,
+  ]);
+  signal.throwIfAborted();
+  const answers = { ...answersOfNode(node), ...devices, longhorn, ceph };
+  return { ...collect(answers), boot: node.bootID, gpuSetup: gpuSetup(machine, node), hasMovedToDra: Boolean(draGpus) };
+}
+
+function answersOfNode(node: NodeView): Record<"gpus" | "resources" | "memory" | "cores", Answer> {
+  const single = (id: string, amount: number | undefined): Answer => (amount ? [{ id, name: id, amount }] : "its Node reports none");
+  return {
+    gpus: keepsGpuPodsOff(node) ? undefined : [gpuItem(node.gpus.allocatable)],
+    resources: Object.entries(node.resources ?? {}).map(([id, amount]) => ({ id, name: id, amount })),
+    memory: single("memory", node.memory),
+    cores: single("cores", node.cores),
+  };
+}
+
+async function readDevices(
+  machine: Machine,
+  node: NodeView,
+  ports: BaselinePorts,
+  outer: AbortSignal,
+): Promise<Record<"disks" | "links" | "rdma", Answer>> {
+  const talos = await findTalos(machine, node, ports, outer).catch(whyUnread);
+  if (typeof talos === "string") return { disks: talos, links: talos, rdma: talos };
+  const signal = withTimeout(outer, timeoutMs);
+  const [disks, links, rdma] = await Promise.all([
+    talos.localDisks?.(signal).catch(whyUnread),
+    talos.links?.(signal).catch(whyUnread),
+    talos.rdmaPorts?.(signal).catch(whyUnread),
+  ]);
+  return { disks, links, rdma };
+}
+
+/** The machine's Talos, or why there is none. DHCP may have given its address to another machine, whose devices must not be learned. */
+async function findTalos(machine: Machine, node: NodeView, { talos }: BaselinePorts, signal: AbortSignal): Promise<Talos | string> {
+  if (talos.absent) return "no talosconfig is configured";
+  if (runsOtherOs(node)) return "it does not run Talos";
+  const others = otherAddresses(machine, node);
+  if (!others) return talos.of(machine.name);
+  for (const address of [undefined, ...others]) {
+    const candidate = talos.of(machine.name, address);
+    const system = await candidate.system(withTimeout(signal, timeoutMs / 4)).catch(ignoreDeviceFailure);
+    if (system && (!system.uuid || [node.systemUUID, machine.uuid].includes(system.uuid))) return candidate;
+  }
+  return "its Talos answers neither at its configured address nor at an address of its Node";
+}
+
+function collect(answers: Record<BaselineKind, Answer>): Pick<Reading, "items" | "read" | "unread"> {
+  const items: Item[] = [];
+  const read: BaselineKind[] = [];
+  const unread: Unread[] = [];
+  for (const kind of baselineKinds) {
+    const answer = answers[kind];
+    if (typeof answer === "string") unread.push({ kind, why: answer });
+    if (typeof answer !== "object") continue;
+    read.push(kind);
+    // Cheap disks share one serial, so devices with the same id are numbered.
+    for (const [id, same] of Map.groupBy(answer, (item) => cut(item.id, maxText)))
+      items.push(...same.map((item, index) => ({ ...item, kind, id: index > 0 ? `${id}#${index}` : id, name: cut(item.name, maxText) })));
+  }
+  return { items, read, unread };
+}

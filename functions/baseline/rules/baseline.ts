@@ -1,0 +1,65 @@
+import type { BaselineKind } from "#adapters/operator/port.ts";
+import { encodeToken } from "#events";
+
+/** Something that a machine provides. */
+export interface Item {
+  readonly kind: BaselineKind;
+  /** Stays the same across boots. Unique within its kind. */
+  readonly id: string;
+  readonly name: string;
+  /** A count, bytes or Mbit/s. 0 if the item is there and does not work; absent if it works and has no known amount. */
+  readonly amount?: number;
+}
+
+export interface Loss {
+  /** The amount that is left; `null` if the item is gone. */
+  readonly left: number | null;
+  readonly since: number;
+  /** The boot in which it was first seen. */
+  readonly boot: string;
+  /** It has lasted too long to be a slow start. */
+  readonly isConfirmed?: true;
+  /** What was left before the latest upgrade or configuration change, which therefore did not cause this much of the loss. */
+  readonly leftBeforeChange?: number;
+}
+
+/** An item of a baseline. */
+export interface Expected extends Item {
+  readonly loss?: Loss;
+}
+
+/** A kind whose reading has failed. */
+export interface Unread {
+  readonly kind: BaselineKind;
+  readonly why: string;
+}
+
+/** What a Ready machine provides now. A kind that is neither `read` nor `unread` cannot be judged in the Node's present state. */
+export interface Reading {
+  readonly boot: string;
+  readonly items: readonly Item[];
+  readonly read: readonly BaselineKind[];
+  readonly unread: readonly Unread[];
+  readonly gpuSetup: string;
+  /** A DRA driver offers the GPUs that a device plugin offered before. */
+  readonly hasMovedToDra: boolean;
+}
+
+/** The most that a machine has provided. The record changes only when the machine does, so a steady fleet costs no writes. */
+export interface Baseline {
+  readonly machine: string;
+  readonly items: readonly Expected[];
+  /** Only kinds that have items. */
+  readonly unread?: readonly (Unread & Pick<Loss, "since" | "boot">)[];
+  /** Kinds and names of items that are not compared. */
+  readonly ignored?: readonly string[];
+  readonly acceptedAt?: number;
+  readonly gpuSetup?: { readonly is: string; readonly changedAt?: number };
+}
+
+const keyPrefix = "baseline.";
+/** In the bucket `seen`. */
+export const baselineKey = (machine: string): string => `${keyPrefix}${encodeToken(machine)}`;
+export const isBaselineKey = (key: string): boolean => key.startsWith(keyPrefix);
+
+export const isIgnored = ({ ignored = [] }: Baseline, { kind, name }: Item): boolean => ignored.includes(kind) || ignored.includes(name);
