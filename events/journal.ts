@@ -79,6 +79,24 @@ export interface Verdict {
   readonly outage?: true;
 }
 
+/** Why a run's end points to a faulty function or program: its code failed, it is in a loop, or it requested too many restarts. */
+export interface RunFault {
+  readonly kind: "error" | "loop" | "budget";
+  /** The functions that are responsible. */
+  readonly functions: readonly string[];
+  /** The name of the program that is responsible, if no function is. */
+  readonly sender?: string;
+}
+
+/** Why a run did not call its function at once. */
+export interface Blocked {
+  readonly reason: string;
+  /** The run waits until its function is resumed. Otherwise it is refused. */
+  readonly waits?: true;
+  /** The functions of the loop that it would have continued. */
+  readonly loop?: readonly string[];
+}
+
 /** The content of a journal entry. Steps are identified by name. */
 export type Fact =
   | {
@@ -89,6 +107,7 @@ export type Fact =
       readonly key: string;
       readonly event: CloudEvent;
       readonly position: number;
+      readonly blocked?: Blocked;
     }
   /** The steps before this are not replayed, and an open question is withdrawn. `position` is the last event of a restored backup. */
   | { readonly is: "interrupted"; readonly cause: InterruptionCause; readonly reason: string; readonly position?: number }
@@ -195,6 +214,9 @@ export type Fact =
       readonly result?: string;
       readonly reason?: string;
       readonly position?: number;
+      readonly fault?: RunFault;
+      /** The function was not called, or it ignored the end of another run. */
+      readonly idle?: true;
     };
 
 /** A fact with its writer. If a response of the store was lost, `id` shows whether a stored entry is our own. */

@@ -87,7 +87,7 @@ export {
 } from "./installers.ts";
 export type { PastAct } from "./interruptions.ts";
 export { interruptionOf, isCommitted, pastActs, revisionOf, whyNotReplayed, withValidApprovals } from "./interruptions.ts";
-export type { Entry, Fact, Obligation, OutcomeCode, ResumeDecision, RunStatus, Verdict } from "./journal.ts";
+export type { Entry, Fact, Obligation, OutcomeCode, ResumeDecision, RunFault, RunStatus, Verdict } from "./journal.ts";
 export { isFinished, journalSubject, proposalSource, readJournal, runIdOf, runOfSource, sourceOfRun } from "./journal.ts";
 export { hasActed, hasCut, lastAct, lastDisruption, lastStart, openObligations, outcomeOf, waitsFor } from "./journal-queries.ts";
 export type { Json, StepResult } from "./json.ts";
@@ -115,6 +115,7 @@ export { cached, memoize, shareReadings } from "./memoize.ts";
 export { createMemoryStore } from "./memory-store.ts";
 export { whyNotAt } from "./ordered-time.ts";
 export { endingText, isEndedByPerson, outcomeOfEnd, outcomeOfRun, outcomeText, type RunOutcome } from "./outcome.ts";
+export { type PauseSetting, pausesIn } from "./pauses.ts";
 export { personText } from "./person-text.ts";
 export { bmcFailureText, type PowerFailure, powerFailureOf, powerFailureText } from "./power-failure.ts";
 export { latestPower, type Switched } from "./power-latest.ts";
@@ -173,7 +174,7 @@ export { askGuards, previews, verdictOfError, worst as worstVerdict } from "./ru
 export { forgetMarks } from "./runtime/run/marks.ts";
 export { planEvent } from "./runtime/run/plan.ts";
 export { withTimeout } from "./runtime/run/waits.ts";
-export { leavesGateUnawaited } from "./runtime/unawaited-gate.ts";
+export { codeOf, leavesGateUnawaited } from "./runtime/unawaited-gate.ts";
 export { type Accepted, refuseReserved, reservedField } from "./runtime/worker/accept.ts";
 export { defaultRetention, type Retention } from "./runtime/worker/housekeeping.ts";
 export { intakeConsumers } from "./runtime/worker/intake.ts";

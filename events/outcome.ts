@@ -1,4 +1,4 @@
-import type { Entry, OutcomeCode, RunStatus } from "./journal.ts";
+import type { Entry, OutcomeCode, RunFault, RunStatus } from "./journal.ts";
 
 /** How a run ended. Decisions read `status` and `code`; `detail` is only for people. */
 export interface RunOutcome {
@@ -7,6 +7,9 @@ export interface RunOutcome {
   readonly detail?: string;
   /** What a successful run has changed or found, for people. */
   readonly result?: string;
+  readonly fault?: RunFault;
+  /** The function was not called, or it ignored the end of another run. */
+  readonly idle?: true;
 }
 
 /** How a run ended, from its summary in the index; `undefined` while it is open. */
@@ -22,10 +25,17 @@ export function outcomeOfRun(run: {
 }
 
 /** How a run ended, from the last entry of its journal. */
-export function outcomeOfEnd({ code, reason, result, status, v }: Extract<Entry, { is: "finished" }>): RunOutcome {
+export function outcomeOfEnd({ code, fault, idle, reason, result, status, v }: Extract<Entry, { is: "finished" }>): RunOutcome {
   return v < 2
     ? fromOldText(status, reason)
-    : { status, ...(code && { code }), ...(reason && { detail: reason }), ...(result && { result }) };
+    : {
+        status,
+        ...(code && { code }),
+        ...(reason && { detail: reason }),
+        ...(result && { result }),
+        ...(fault && { fault }),
+        ...(idle && { idle }),
+      };
 }
 
 /** An outcome in one line, such as `failed: its BMC does not answer`. */

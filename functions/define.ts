@@ -206,6 +206,6 @@ export function defineFunction<Data, const Use extends keyof GivenPorts>(
     timeout: options.timeout,
     limit: options.limit,
     notes: options.notes as FunctionSpec["notes"],
-    handler: withOldResult(handler as unknown as FunctionSpec["handler"]),
+    handler: withOldResult(handler as unknown as FunctionSpec["handler"], apiVersion),
   };
 }

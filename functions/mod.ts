@@ -42,6 +42,7 @@ export {
   bootstrapRequested, 
   checkRequested, clusterSeen, coldStartRequested, componentUpgradeRequested, configApplyRequested, configRolloutRequested,driftCheckRequested, driftFound, driftGone, drillPassed,
   drillRequested, drillsRequested, etcdBootstrapRequested, etcdRestoreRequested, etcdSnapshotRequested, etcdSnapshotTaken, freezeReleased, freezeRequested,
+  functionPaused, functionResumed,
   gpuFault, gpuFaultsDismissed, gpuReleaseRequested, gpuRepairDue, gpuRepairRequested, holdReleased, holdRequested, installRequested,
   inventoryAccepted, kubernetesUpgradeRequested, machineBooted, machineFoundOff, machineIdentified, machineQuarantined, maintenanceEntered,
   nodeLost, nodeLostBefore, nodeReady, nodeRetired, nodeSick, offAttested, peakCorrected, powerChanged, powerCycle, powerOffRequested,

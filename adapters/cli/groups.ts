@@ -45,6 +45,7 @@ export const groups: Readonly<Record<string, Readonly<Record<string, () => Promi
     cancel: async () => (await import("./commands/runs.ts")).cancelCommand,
     resume: async () => (await import("./commands/runs.ts")).resumeCommand,
     events: async () => (await import("./commands/events.ts")).eventsCommand,
+    functions: async () => (await import("./commands/functions.ts")).functionsCommand,
     emit: async () => (await import("./commands/emit.ts")).emitCommand,
     dead: async () => (await import("./commands/dead.ts")).deadCommand,
   },

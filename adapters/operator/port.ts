@@ -5,6 +5,7 @@ import type { CapacityView, SleepShadow, WhyPod } from "./capacity.ts";
 import type { ConsoleApi } from "./console.ts";
 import type { EventFeed } from "./feed.ts";
 import type { Figures, Summary } from "./figures.ts";
+import type { FunctionView } from "./functions.ts";
 import type { GpuFilter, GpuList } from "./gpus.ts";
 import type { InventoryEntry, MachineFilter, MachineList, Outage, Way, Why } from "./machines.ts";
 import type { NetbootApi } from "./netboot.ts";
@@ -19,6 +20,7 @@ export type * from "./console.ts";
 export * from "./diagnosis.ts";
 export type * from "./feed.ts";
 export type * from "./figures.ts";
+export type * from "./functions.ts";
 export type * from "./gpus.ts";
 export type * from "./hardware.ts";
 export type * from "./machines.ts";
@@ -91,6 +93,8 @@ export interface OperatorApi extends ConsoleApi {
   whyPod(pod: string): Promise<WhyPod>;
   /** What each function would do for this event now: its steps, every guard's verdict, and why it would stop. Nothing is done or stored. */
   plan(incoming: Incoming): Promise<readonly PlannedRun[]>;
+  /** Every function, the site's own first. */
+  functions(): Promise<readonly FunctionView[]>;
   /** Dead letters, newest first: at most `limit`, and only those whose number is below `before`. */
   dead(page: { readonly limit: number; readonly before?: number | undefined }): Promise<DeadLetters>;
   /** The event of a dead letter, for sending it again; `cause` is the event's id. Throws LO_DEAD_UNKNOWN and LO_DEAD_UNUSABLE. */

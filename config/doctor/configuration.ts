@@ -8,6 +8,7 @@ import type { Config } from "../schema/schema.ts";
 import type { Environment } from "../schema/secret.ts";
 import { isBuiltin, loadFunctions, shadowedBy } from "../wire/functions.ts";
 import { stopFile } from "../wire/policy.ts";
+import { checkApiVersion } from "./api-versions.ts";
 import { type Finding, findings, ok, warning } from "./check.ts";
 import { checkFiles, checkStop } from "./files.ts";
 import { checkSettings } from "./settings.ts";
@@ -63,7 +64,7 @@ async function checkFunctions({ functions: folder }: Config): Promise<Finding[]>
   const own = functions.flatMap((spec) => (isBuiltin(spec) ? [] : spec.id));
   const shadowed = shadowedBy(functions);
   const instead = shadowed.length === 0 ? "" : `; in place of Lightsout's: ${listed(shadowed)}`;
-  return [ok("functions", `${folder} has ${own.length === 0 ? "none" : listed(own)}${instead}`)];
+  return [ok("functions", `${folder} has ${own.length === 0 ? "none" : listed(own)}${instead}`), ...functions.flatMap(checkApiVersion)];
 }
 
 function checkMachines({ machines }: Config): Finding {

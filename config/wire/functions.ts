@@ -9,6 +9,7 @@ import {
   type EventDefinition,
   type FunctionSpec,
   LightsoutError,
+  leavesGateUnawaited,
   type Precedence,
   shadowsBuiltin,
 } from "#events";
@@ -55,7 +56,7 @@ import sleep from "#functions/sleep.ts";
 import upgrade from "#functions/upgrade.ts";
 import wake from "#functions/wake.ts";
 import type { Config } from "../schema/schema.ts";
-import { hasUnawaitedGate } from "./unawaited-gates.ts";
+import { readSources } from "./function-sources.ts";
 
 const builtinFunctions: readonly FunctionSpec[] = [
   nodeLost,
@@ -130,7 +131,7 @@ export async function loadFunctions(folder: string | undefined): Promise<readonl
     .filter((name) => /\.(ts|js|mjs)$/.test(name) && !/\.(test|d)\.\w+$/.test(name))
     .sort()) {
     const path = join(folder, file);
-    const gatesEarly = hasUnawaitedGate(path);
+    const sources = readSources(path);
     // Node caches modules by URL. The time in the URL makes it load a changed file again.
     const loaded = await import(`${pathToFileURL(path).href}?at=${statSync(path).mtimeMs}`).catch((error: unknown) => {
       throw notLoaded(path, error);
@@ -138,7 +139,8 @@ export async function loadFunctions(folder: string | undefined): Promise<readonl
     const spec = (loaded as { default?: Partial<FunctionSpec> }).default;
     const [why, hint = ""] = mistakeIn(spec, own) ?? [];
     if (why) throw new LightsoutError("LO_FUNCTION", `${path}: ${why}`, { hint });
-    own.push({ ...withImpliedPorts(spec as FunctionSpec), ...(gatesEarly && { gatesEarly }) });
+    const gatesEarly = !spec?.apiVersion && sources.some(leavesGateUnawaited);
+    own.push({ ...withImpliedPorts(spec as FunctionSpec), file: path, ...(gatesEarly && { gatesEarly }) });
   }
   return [...builtinFunctions.filter((builtin) => !own.some((spec) => spec.id === builtin.id)), ...own];
 }

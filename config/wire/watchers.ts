@@ -50,6 +50,7 @@ import { signalBaselinesController } from "#functions/recovery/signal-baselines.
 import { stormsController } from "#functions/recovery/storms.ts";
 import { repairController } from "#functions/repair/controller.ts";
 import { scalingController } from "#functions/scaling/controller.ts";
+import { functionProblems } from "#functions/supervision/problems.ts";
 import type { Config } from "../schema/schema.ts";
 import { differentMachines, expiringLogins, missingSnapshots, type RefusedConfig, refusedConfiguration } from "./attention.ts";
 import { attestationsController } from "./attested.ts";
@@ -204,6 +205,7 @@ function otherSources(config: Config, options: WatcherOptions): Record<string, P
     ...options.sources,
     snapshots: missingSnapshots(config, ports.snapshots, runtime.clock),
     logins: expiringLogins(config, ports.talos, runtime.clock),
+    functions: functionProblems(runtime),
     workers: () => differentMachines(runtime.store),
     "new-nodes": async () =>
       config.cluster?.newNodes === "ignore" ? [] : findNewNodes(ports.cluster.seen()?.nodes ?? [], ports.inventory, runtime.clock.now()),

@@ -116,6 +116,12 @@ const kinds = {
   unprotected: {},
   quorum: {},
 
+  // Functions
+  "function-paused": {},
+  "function-error": {},
+  "function-loop": {},
+  "function-budget": {},
+
   // Lightsout itself
   store: { explains: ["controller", "store-space"] },
   kubeconfig: { explains: ["cluster"] },

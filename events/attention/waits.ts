@@ -55,7 +55,7 @@ function rootOf(run: RunSummary, byId: ReadonlyMap<string, RunSummary>): RunSumm
 }
 
 /** Guards that hold back many machines for one reason. */
-const fleetGuards = ["freeze", "storm", "gpu-storm", "sick-storm", "budget", "burst", "quorum", "watts"];
+const fleetGuards = ["freeze", "pause", "storm", "gpu-storm", "sick-storm", "budget", "burst", "quorum", "watts"];
 
 /** What a run waits for. `undefined` for a run that is working, or that waits for something that happens by itself. */
 function causeOf({ guard, key, run, status }: RunSummary, { freeze, holds, placeOf }: SiteRecords): Cause | undefined {
@@ -137,6 +137,7 @@ function ofWait({ cause, root, runs }: Wait, site: SiteRecords): Problem[] {
       // A used-up budget is listed at once, because a person may request one more recovery.
       const spent = guard === "budget";
       const isForPerson = spent || guard === "gpu-storm" || guard === "sick-storm";
+      if (guard === "pause") return [{ ...about, ...why, what, commands: [lightsout("functions resume", root.function), cancel] }];
       const hands = handsForGuard[guard];
       const advice = isForPerson
         ? byHand(

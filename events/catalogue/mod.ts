@@ -35,6 +35,8 @@ export {
   auditNoted,
   freezeReleased,
   freezeRequested,
+  functionPaused,
+  functionResumed,
   holdReleased,
   holdRequested,
   inventoryAccepted,

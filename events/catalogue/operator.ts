@@ -103,3 +103,17 @@ export const auditNoted = defineEvent("audit-noted", {
   }),
   key: (data) => data.what,
 });
+
+/** Pause a function: no new run of it starts. Runs that have started continue. */
+export const functionPaused = defineEvent("function-paused", {
+  origin: "operator",
+  schema: z.strictObject({ function: z.string().min(1), reason }),
+  key: (data) => data.function,
+});
+
+/** Resume a paused function, and clear the reports of its past failures. */
+export const functionResumed = defineEvent("function-resumed", {
+  origin: "operator",
+  schema: z.strictObject({ function: z.string().min(1) }),
+  key: (data) => data.function,
+});

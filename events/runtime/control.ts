@@ -20,6 +20,8 @@ export type End =
       readonly result?: string;
       readonly reason: string;
       readonly urgent?: true;
+      /** The function threw an error that only a bug causes, such as a `TypeError`. */
+      readonly isBug?: true;
     }
   /** The run waits for a person's decision. */
   | { readonly kind: "parked" }

@@ -3,6 +3,8 @@ import {
   attestationEnded,
   freezeReleased,
   freezeRequested,
+  functionPaused,
+  functionResumed,
   holdReleased,
   holdRequested,
   offAttested,
@@ -11,13 +13,14 @@ import {
 } from "../catalogue/operator.ts";
 import type { EventDefinition } from "../define-event.ts";
 import { setDesired } from "../ledger.ts";
+import { setPause } from "../pauses.ts";
 import { type Watts, wattsKey } from "../power-seen.ts";
 import { createRecords } from "../records.ts";
 import { frozenByLightsout, type Hold } from "../settings.ts";
 import type { RuntimeContext } from "./context.ts";
 
 /**
- * Applies what an event sets as soon as the event is accepted or emitted, ahead of every queue: freezes, holds, trust, attestations, peaks
+ * Applies what an event sets as soon as the event is accepted or emitted, ahead of every queue: freezes, pauses, holds, trust, attestations, peaks
  * and desired power. The desired power is reverted if the run that the event starts ends without an act.
  */
 export async function takeEffect(
@@ -67,6 +70,9 @@ export async function takeEffect(
     const { machine, reason, until } = data;
     await settings.setAttestation(machine, { by: about.by, reason, since, until });
   } else if (is(attestationEnded, data)) await settings.setAttestation(data.machine, undefined);
+  else if (is(functionPaused, data))
+    await setPause(runtime.store, key, { isPaused: true, by: about.by, since, ...(data.reason && { reason: data.reason }) });
+  else if (is(functionResumed, data)) await setPause(runtime.store, key, { isPaused: false, by: about.by, since });
 }
 
 /** Whether a setting that is to be released already existed at `asOf`. Without `asOf`, whether it exists now. */

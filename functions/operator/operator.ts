@@ -35,6 +35,7 @@ import { createEventFeed } from "./feed.ts";
 import { createFigures } from "./figures.ts";
 import type { FleetSources } from "./fleet-view.ts";
 import { viewFleet } from "./fleet-view.ts";
+import { createFunctionList } from "./functions.ts";
 import { listGpus } from "./gpus.ts";
 import { readLosses } from "./losses.ts";
 import { heldByStore, waysNow } from "./machine-state.ts";
@@ -136,6 +137,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     identify: identifyOver(runtime, ports, ingress),
     testMessages: options.testMessages,
     ...createDeadLetters(runtime),
+    functions: createFunctionList(runtime),
     frozen,
     shadow: async (days) => ({ ...(await scorecard(worker, days)), sleep: await shadowOfSleep(ports, days) }),
     capacity: (only) => viewCapacity(runtime, ports, only),

@@ -161,17 +161,17 @@ export function createStories(
     const [first] = await store.log.read("journal", summary.subject, { limit: 1 });
     const entry = first?.data as Entry | undefined;
     const own = entry?.is === "started" ? ownCause(entry.event, site) : bareCause(summary.event, site);
-    const cause = await withParent(own, summary, depth);
+    const cause = await withParent(own, summary, depth, entry?.is === "started" && entry.event.lsauto === true);
     // A run is listed a moment before its journal begins.
     return entry || summary.status === "finished" ? keep(causes, summary.run, cause) : cause;
   }
 
-  async function withParent(own: RunCause, { event }: RunSummary, depth: number): Promise<RunCause> {
+  async function withParent(own: RunCause, { event }: RunSummary, depth: number, isAuto: boolean): Promise<RunCause> {
     const id = runOfSource(site, event.source);
     if (id === undefined) return own;
     const parent = depth < maxParents ? (parents.get(id) ?? keep(parents, id, await runs.get(id))) : undefined;
     const before = parent && (await causeOf(parent, depth + 1));
-    const part = `part of ${parent ? parent.function : "another run"}`;
+    const part = `${isAuto ? "caused by" : "part of"} ${parent ? parent.function : "another run"}`;
     const why = own.reason === undefined || own.reason === parent?.function ? part : `${own.reason}; ${part}`;
     const origin = before ?? (own.is === "person" ? { by: own.by, text: `ordered by ${personText(own.by)}` } : undefined);
     return { ...own, is: "run", by: origin?.by ?? own.by, parent: id, text: origin ? `${why}, ${origin.text}` : why };

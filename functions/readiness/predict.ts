@@ -1,5 +1,5 @@
 import type { Readiness } from "#adapters/operator/port.ts";
-import { controllerHealth, failedRevival, isBroken, nodeLost, type PowerFailure, type ProblemKind, worstVerdict } from "#events";
+import { controllerHealth, failedRevival, isBroken, nodeLost, type PowerFailure, type ProblemKind, pausesIn, worstVerdict } from "#events";
 import { lastEtcdReading } from "../control-plane/records.ts";
 import { trustNow } from "../fleet/restrictions.ts";
 import { type MachineFacts, shouldServe } from "../fleet/status.ts";
@@ -46,7 +46,8 @@ export function createPrediction(look: FleetView): (facts: MachineFacts, objecti
     // Without a current reading, the identity guard has judged an old one.
     const relevant = objections.filter(({ against, guard }) => against.includes("recovery") && !(ofPower && guard === "identity"));
     stored ??= readStored(look);
-    const { ofEtcd, trials } = await stored;
+    const { ofEtcd, paused, trials } = await stored;
+    if (paused) return paused;
     const ofWork = occupiedBy(facts, trials.get(trialKey(machine.name))?.value);
     if (relevant.length === 0 && !ofPower && !ofWork && !ofEtcd) return recovers;
     const ofGuards = await Promise.all(relevant.map((objection) => obstacleOf(machine.name, objection)));
@@ -57,6 +58,7 @@ export function createPrediction(look: FleetView): (facts: MachineFacts, objecti
 
 /** What is read once for all machines. */
 interface Stored {
+  readonly paused: Readiness | undefined;
   readonly ofEtcd: Obstacle | undefined;
   readonly trials: ReadonlyMap<string, { readonly value: Trial }>;
 }
@@ -64,7 +66,18 @@ interface Stored {
 async function readStored({ runtime }: FleetView): Promise<Stored> {
   const alarm = (await lastEtcdReading(runtime))?.lastAlarms[0]?.alarm;
   const reason = `etcd has the alarm ${alarm} and accepts no writes, so no Node can be marked as lost or cordoned`;
-  return { ofEtcd: alarm && { says: "wait", code: "etcd-alarm", reason }, trials: await runtime.picture.records<Trial>("seen") };
+  return {
+    ofEtcd: alarm && { says: "wait", code: "etcd-alarm", reason },
+    paused: await readPaused(runtime),
+    trials: await runtime.picture.records<Trial>("seen"),
+  };
+}
+
+/** The readiness of all machines while the function that recovers them is paused. */
+async function readPaused({ picture, specs }: FleetView["runtime"]): Promise<Readiness | undefined> {
+  const pauseOf = await pausesIn(picture);
+  const paused = specs.find(({ id, on, own }) => on === nodeLost && own !== "added" && pauseOf(id)?.isPaused);
+  return paused && { state: "blocked", code: "paused", reason: `the function ${paused.id} is paused` };
 }
 
 /** Why no new recovery would start for this machine now. */

@@ -39,6 +39,7 @@ const reportedElsewhere = [
   "bmc-error",
   "bmc-unreachable",
   "etcd-alarm",
+  "paused",
   "kubeconfig",
   "rbac",
   "talosconfig",

@@ -8,6 +8,7 @@ import { consoleRoutes } from "./console.ts";
 import { deadRoutes, eventRoutes } from "./events.ts";
 import { feedRoutes } from "./feed.ts";
 import { freezeRoutes } from "./freeze.ts";
+import { functionRoutes } from "./functions.ts";
 import { gpuRoutes } from "./gpus.ts";
 import { healthRoutes, openapiRoutes } from "./health.ts";
 import { holdRoutes } from "./holds.ts";
@@ -31,6 +32,7 @@ export const routes: readonly Route[] = [
   ...feedRoutes,
   ...triggerRoutes,
   ...runRoutes,
+  ...functionRoutes,
   ...attentionRoutes,
   ...questionRoutes,
   ...notifyRoutes,

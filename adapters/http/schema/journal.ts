@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { CloudEvent, Entry, Json } from "#events";
 import { component } from "./component.ts";
-import { obligation, outcomeCode, runResult, runStatus, verb, verdict } from "./run.ts";
+import { conduct, obligation, outcomeCode, runResult, runStatus, verb, verdict } from "./run.ts";
 
 const json = z.custom<Json>().describe("any JSON");
 const step = z.string();
@@ -36,6 +36,11 @@ const storedEvent = component<CloudEvent>()(
     .describe("a CloudEvent as it is stored"),
 );
 
+const blocked = z
+  .strictObject({ reason: z.string(), waits: z.literal(true).exactOptional(), loop: z.array(z.string()).exactOptional() })
+  .exactOptional()
+  .describe("the function was paused, or in a loop");
+
 /** The fields of every entry. */
 const written = {
   v: z.int(),
@@ -52,7 +57,14 @@ export const entry = component<Entry>()(
   "JournalEntry",
   z
     .discriminatedUnion("is", [
-      entryOf("started", { function: z.string(), revision: revision.exactOptional(), key: z.string(), event: storedEvent, position }),
+      entryOf("started", {
+        function: z.string(),
+        revision: revision.exactOptional(),
+        key: z.string(),
+        event: storedEvent,
+        blocked,
+        position,
+      }),
       entryOf("interrupted", { cause: z.enum(["revision", "restored"]), reason, position: position.exactOptional() }),
       entryOf("restarted", { revision, position }),
       entryOf("fenced", { victim: z.string() }),
@@ -115,6 +127,7 @@ export const entry = component<Entry>()(
         status: runStatus,
         code: outcomeCode,
         result: runResult,
+        ...conduct,
         reason: z.string().exactOptional(),
         position: position.exactOptional(),
       }),

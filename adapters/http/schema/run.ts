@@ -35,10 +35,25 @@ export const switched = component<Switched>()(
   z.strictObject({ to: z.enum(["on", "off", "unknown"]), at: timestamp }).describe("what a run has seen of the power after it switched it"),
 );
 
-const outcome = component<RunOutcome>()(
+/** The fields of a run's end that say how its function behaved. */
+export const conduct = {
+  fault: z
+    .strictObject({ kind: z.enum(["error", "loop", "budget"]), functions: z.array(z.string()), sender: z.string().exactOptional() })
+    .exactOptional()
+    .describe("the end points to these faulty functions, or to this program"),
+  idle: z.literal(true).exactOptional().describe("the function was not called, or it ignored the end of another run"),
+};
+
+export const outcome = component<RunOutcome>()(
   "RunOutcome",
   z
-    .strictObject({ status: runStatus, code: outcomeCode, detail: z.string().exactOptional().describe("for people"), result: runResult })
+    .strictObject({
+      status: runStatus,
+      code: outcomeCode,
+      detail: z.string().exactOptional().describe("for people"),
+      result: runResult,
+      ...conduct,
+    })
     .describe("how a run ended"),
 );
 

@@ -15,8 +15,10 @@ import { type End, RunEnd } from "../control.ts";
 import type { HandlerContext, Step } from "../function.ts";
 import { consequenceOf } from "../provenance.ts";
 import { noAnswer } from "./approve.ts";
+import { untilUnblocked } from "./blocked.ts";
 import { claimMachine } from "./claim.ts";
 import { withDiagnosis } from "./diagnosis.ts";
+import { conductOf, withLocation } from "./faults.ts";
 import { epilogue } from "./finish.ts";
 import { goOn, interruptIfNeeded, settleIntents } from "./interrupt.ts";
 import { createStepMemory, type StepMemory } from "./step-memory.ts";
@@ -50,6 +52,7 @@ export async function executeRun(context: RunContext): Promise<RunLeft> {
         ...(end.result && { result: end.result }),
         ...(end.reason ? { reason: end.reason } : {}),
         ...position,
+        ...conductOf(context, end),
       });
     }
     await persist(context, unwritten, () => epilogue(runtime, context.spec, name, journal.entries));
@@ -89,7 +92,10 @@ type Steps = (context: RunContext, step: Step) => Promise<End>;
 async function runSteps(context: RunContext, steps: Steps, needsMachine: boolean): Promise<End> {
   const stopWatching = watchTimeout(context);
   try {
-    if (needsMachine) await claimMachine(context);
+    if (needsMachine) {
+      await untilUnblocked(context);
+      await claimMachine(context);
+    }
     for (;;) {
       const end = await runFromTop(context, steps);
       if (end.kind !== "replay") return end;
@@ -111,7 +117,7 @@ async function runFromTop(context: RunContext, steps: Steps): Promise<End> {
   try {
     end = await steps(context, createStep(memory));
   } catch (error) {
-    end = endOfError(error);
+    end = withLocation(endOfError(error), error, context.spec);
   }
   if (end.kind === "finish") end = withCode(end, memory);
   if (memory.open) end = await endOpenStep(memory, memory.open, end);

@@ -47,6 +47,7 @@ export async function epilogue(
       ...(machine === undefined ? {} : { machine }),
       status,
       ...(reason === undefined ? {} : { reason }),
+      ...(finished.idle && { idle: finished.idle }),
     },
     { id: stableId("finished", name.run), source: sourceOfRun(runtime.site, name.run), ...consequenceOf(runtime, entries) },
   );

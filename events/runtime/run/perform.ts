@@ -30,7 +30,7 @@ export async function perform(
   const { spec, name } = context;
   const { intent, observed, timeoutMs } = about;
   const gate = createGate(context, intent, observed);
-  const isEarly = spec.gatesEarly === true || leavesGateUnawaited(String(act.perform));
+  const isEarly = spec.apiVersion ? spec.apiVersion === 1 : spec.gatesEarly === true || leavesGateUnawaited(String(act.perform));
   let permit: Permit | undefined;
   let answered: Promise<void> | undefined;
   let answer: Omit<Performed, "since"> | undefined;

@@ -1,6 +1,6 @@
 import { invalidEvent } from "../../bus.ts";
 import { nodeLost } from "../../catalogue/node.ts";
-import { freezeReleased, holdReleased } from "../../catalogue/operator.ts";
+import { freezeReleased, functionPaused, functionResumed, holdReleased } from "../../catalogue/operator.ts";
 import { type EventDefinition, type Incoming, type Origin, type StoredCloudEvent, stableId } from "../../define-event.ts";
 import { humanDuration } from "../../duration.ts";
 import { LightsoutError } from "../../errors.ts";
@@ -60,6 +60,7 @@ export async function accept(
   const key = definition.key(parsed.data);
   how.check?.(definition, parsed.data);
   refusePast(runtime, parsed.data);
+  if (definition === functionPaused || definition === functionResumed) requireFunction(runtime, key);
   const outside = incoming.origin === "external";
   if (outside) refuseReserved(incoming.type, parsed.data);
 
@@ -141,6 +142,14 @@ async function isKnown(
   // An event without a sender's id is always new.
   if (id === undefined || definition.origin !== "operator") return false;
   return (await bus.since(definition, key, 0)).some(({ event }) => event.id === id && event.source === source);
+}
+
+/** A pause with a typo would stop nothing. */
+function requireFunction({ specs }: Pick<BaseContext, "specs">, id: string): void {
+  if (specs.some((spec) => spec.id === id)) return;
+  throw new LightsoutError("LO_EVENT_INVALID", `no function has the id ${JSON.stringify(id)}`, {
+    hint: "`lightsout functions` lists them",
+  });
 }
 
 /** Refuses an `until` in the past, because the setting would expire immediately. */

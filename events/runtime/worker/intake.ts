@@ -3,10 +3,10 @@ import type { Lane } from "../../define-event.ts";
 import { createJournal, type Entry, journalSubject, RunLostError, runIdOf } from "../../journal.ts";
 import type { Json } from "../../json.ts";
 import { eventInSummary } from "../../runs.ts";
-import { isEventOf } from "../../shadowing.ts";
 import { encodeToken, type LogRecord, type Stop } from "../../store.ts";
 import type { FunctionSpec } from "../function.ts";
 import { eventFor } from "../provenance.ts";
+import { triggers } from "./admission.ts";
 import type { WorkerParts } from "./takeover.ts";
 
 /**
@@ -48,7 +48,7 @@ async function take(parts: WorkerParts, record: LogRecord): Promise<void> {
     return;
   }
   await leased();
-  await Promise.all(runtime.specs.filter((spec) => isEventOf(spec.on, item.event)).map((spec) => begin(parts, spec, item)));
+  await Promise.all(runtime.specs.filter((spec) => triggers(spec, item.event)).map((spec) => begin(parts, spec, item)));
 }
 
 /**
@@ -63,6 +63,8 @@ async function begin(parts: WorkerParts, spec: FunctionSpec, item: StoredEvent):
   const { active, halted, orphans, runs, runtime, signals } = parts;
   const { store, clock } = runtime;
   const worker = runtime.worker();
+  const event = eventFor(spec, item.event);
+  const blocked = await parts.admission(spec, event);
   const key = spec.on.key(item.event.data);
   const run = runIdOf(runtime.site, spec.id, item.event.source, item.event.id);
   const subject = journalSubject(spec.id, run);
@@ -76,7 +78,7 @@ async function begin(parts: WorkerParts, spec: FunctionSpec, item: StoredEvent):
   const revision = listedLater ? 0 : await list();
   const journal = createJournal({ store, clock, worker, run, subject, entries: [], last: 0, signal: halted });
   const of = { function: spec.id, revision: spec.revision ?? 0 };
-  const started = { is: "started", ...of, key, event: eventFor(spec, item.event) as never, position: item.position } as const;
+  const started = { is: "started", ...of, key, event: event as never, position: item.position, ...(blocked && { blocked }) } as const;
   const ours = await journal.append(started).then(
     () => true,
     (error: unknown) => {

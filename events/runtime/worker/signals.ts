@@ -1,6 +1,6 @@
 import type { StoredEvent } from "../../bus.ts";
 import { clusterSeen } from "../../catalogue/node.ts";
-import { runCancelRequested, runResumeRequested, trustChanged } from "../../catalogue/operator.ts";
+import { functionResumed, runCancelRequested, runResumeRequested, trustChanged } from "../../catalogue/operator.ts";
 import { runFinished, runSuperseded } from "../../catalogue/run.ts";
 import { isEventOf } from "../../shadowing.ts";
 import type { RunContext, RuntimeContext } from "../context.ts";
@@ -21,7 +21,7 @@ export interface RunSignals {
 }
 
 /** Events, besides releases, that may end any run's wait: a machine or budget is free, trust has changed, or the cluster is reachable. */
-const endsWaits: ReadonlySet<string> = new Set([runFinished.type, trustChanged.type, clusterSeen.type]);
+const endsWaits: ReadonlySet<string> = new Set([runFinished.type, trustChanged.type, clusterSeen.type, functionResumed.type]);
 
 /** How many events are kept in memory, for runs that start after an event about them has arrived. */
 const maxRecent = 1000;

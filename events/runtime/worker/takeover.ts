@@ -9,6 +9,7 @@ import type { Runs } from "../../runs.ts";
 import { isEventOf } from "../../shadowing.ts";
 import type { RuntimeContext } from "../context.ts";
 import type { ActiveRuns } from "./active-runs.ts";
+import type { Admission } from "./admission.ts";
 import type { OrphanScan } from "./orphan-scan.ts";
 import type { RunSignals } from "./signals.ts";
 import { forgetStranded, handleStranded } from "./stranded.ts";
@@ -21,6 +22,7 @@ export interface WorkerParts {
   readonly runtime: RuntimeContext;
   readonly runs: Runs;
   readonly active: ActiveRuns;
+  readonly admission: Admission;
   readonly signals: RunSignals;
   readonly orphans: OrphanScan;
   /** Resolves as soon as this worker holds a lease. */

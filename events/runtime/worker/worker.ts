@@ -17,6 +17,7 @@ import type { Approvals, FunctionSpec, Guard, Precedence } from "../function.ts"
 import { leaveToPeople, type MakeSafe } from "../interruption.ts";
 import { type Accepted, accept, type Prepare } from "./accept.ts";
 import { createActiveRuns } from "./active-runs.ts";
+import { createAdmission } from "./admission.ts";
 import { cleanupController, defaultRetention, type Retention } from "./housekeeping.ts";
 import { startIntake } from "./intake.ts";
 import { createWorkerLease } from "./lease.ts";
@@ -162,7 +163,8 @@ export function createWorkerOn(base: WorkerBase, options: WorkerOptions): Worker
   };
   const signals = createRunSignals(runtime, active, orphans);
   const halted = new AbortController();
-  const parts: WorkerParts = { runtime, runs, active, signals, orphans, leased: lease.held, halted: halted.signal };
+  const admission = createAdmission(runtime, options.machines?.count ?? 0);
+  const parts: WorkerParts = { runtime, runs, active, admission, signals, orphans, leased: lease.held, halted: halted.signal };
   let stops: Stop[] = [];
   let stopSignals: Stop | undefined;
 

@@ -1,0 +1,14 @@
+import type { RunOutcome } from "#events";
+
+/** A function with its trigger and its recent results. */
+export interface FunctionView {
+  readonly id: string;
+  readonly builtin: boolean;
+  /** What starts it, for people. */
+  readonly trigger: string;
+  readonly paused?: { readonly by: string; readonly since: string; readonly reason?: string };
+  /** How many of its runs have not finished. */
+  readonly open: number;
+  /** Up to ten finished runs, the newest first. */
+  readonly recent: readonly { readonly run: string; readonly at: string; readonly outcome: RunOutcome }[];
+}

@@ -1,0 +1,29 @@
+import { RefusedError } from "../../errors.ts";
+import type { Blocked, Entry } from "../../journal.ts";
+import { readPause } from "../../pauses.ts";
+import type { RunContext } from "../context.ts";
+import { pauseOf, retryStore } from "./waits.ts";
+
+const step = "wait until the function is resumed";
+const recheckMs = 15_000;
+
+/** What blocked a run when it was started. */
+export const blockedIn = ([started]: readonly Entry[]): Blocked | undefined => (started?.is === "started" ? started.blocked : undefined);
+
+/** Refuses a blocked run, or waits until its function is resumed. The run holds no machine meanwhile. */
+export async function untilUnblocked(context: RunContext): Promise<void> {
+  const { control, journal, runtime, spec } = context;
+  const blocked = blockedIn(journal.entries);
+  if (!blocked || journal.entries.some((entry) => entry.is === "done" && entry.step === step)) return;
+  if (!blocked.waits) throw new RefusedError(blocked.reason);
+  const wait = { step, guard: "pause", reason: `pause: ${blocked.reason}` };
+  await journal.append({ is: "waiting", ...wait, paused: true });
+  const since = runtime.clock.now();
+  while ((await retryStore(context, () => readPause(runtime.store, spec.id)))?.isPaused) {
+    const waitMs = pauseOf(context, since, recheckMs);
+    context.show({ status: "waiting", ...wait, nextWake: runtime.clock.now() + waitMs });
+    await control.wait(waitMs);
+    control.boundary();
+  }
+  await journal.append({ is: "done", step });
+}

@@ -1,0 +1,65 @@
+// What the end of a run says about its function.
+import { dirname, sep } from "node:path";
+import { fileURLToPath } from "node:url";
+import { runFinished } from "../../catalogue/run.ts";
+import { functionsIn } from "../../chain.ts";
+import { cut } from "../../harmless.ts";
+import type { RunOutcome } from "../../outcome.ts";
+import type { RunContext } from "../context.ts";
+import type { End } from "../control.ts";
+import type { FunctionSpec } from "../function.ts";
+import { blockedIn } from "./blocked.ts";
+
+/** Whether a run was idle, and whose fault its end is. */
+export function conductOf(
+  { event, journal: { entries }, runtime, spec }: RunContext,
+  end: Extract<End, { kind: "finish" }>,
+): Pick<RunOutcome, "fault" | "idle"> {
+  const blocked = blockedIn(entries);
+  if (blocked && !blocked.waits) return { idle: true, ...(blocked.loop && { fault: { kind: "loop", functions: blocked.loop } }) };
+  if (end.status === "failed" && (spec.own || end.isBug)) return { fault: { kind: "error", functions: [spec.id] } };
+  if (end.status === "ok") return spec.on === runFinished && !entries.some((entry) => "step" in entry) ? { idle: true } : {};
+  const verdicts = entries.findLast((entry) => entry.is === "judged")?.verdicts ?? [];
+  if (!verdicts.some(({ guard, says }) => guard === "budget" && says === "refuse")) return {};
+  const causes = [...functionsIn(event), spec.id];
+  const functions = runtime.specs.filter(({ id, own }) => own && causes.includes(id)).map(({ id }) => id);
+  return { fault: { kind: "budget", functions, ...(functions.length === 0 && event.lsactor && { sender: event.lsactor }) } };
+}
+
+/** Adds the file and line to the reason of a failure, if a site's function threw or a built-in one has a bug. */
+export function withLocation(end: End, error: unknown, spec: FunctionSpec): End {
+  const isBug = error instanceof TypeError || error instanceof ReferenceError || error instanceof RangeError;
+  if (end.kind !== "finish" || end.status !== "failed" || !(spec.own || isBug)) return end;
+  const frames = framesOf(error);
+  const location = spec.own ? ownFrame(frames, spec.file) : frames[0];
+  // The journal truncates long reasons at their end.
+  return { ...end, ...(isBug && { isBug }), ...(location && { reason: `${cut(end.reason, 1500)} (at ${location})` }) };
+}
+
+const product = ["adapters", "config", "events", "functions"].map((folder) =>
+  fileURLToPath(new URL(`../../../${folder}/`, import.meta.url)),
+);
+
+/** The innermost frame in the site's code. A thrown string has no stack, so then only the file is known. */
+function ownFrame(frames: readonly string[], file: string | undefined): string | undefined {
+  const isProduct = (frame: string): boolean => product.some((folder) => frame.startsWith(folder));
+  const isBeside = (frame: string): boolean => file !== undefined && frame.startsWith(dirname(file) + sep);
+  return frames.find((frame) => !frame.includes(`${sep}node_modules${sep}`) && (isBeside(frame) || !isProduct(frame))) ?? file;
+}
+
+/** The frames of an error's stack as `path:line`, the innermost first. */
+function framesOf(error: unknown): string[] {
+  const stack = error instanceof Error ? String(error.stack) : "";
+  return Array.from(
+    stack.matchAll(/^ +at (?:async )?(?:.*? \()??((?:file:\/\/)?\/.*):(\d+):\d+\)?$/gm),
+    ([, file = "", line]) => `${pathOf(file)}:${line}`,
+  );
+}
+
+function pathOf(file: string): string {
+  try {
+    return fileURLToPath(file);
+  } catch {
+    return file;
+  }
+}

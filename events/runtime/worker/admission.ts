@@ -1,0 +1,41 @@
+// Decides which functions an event starts, and whether a pause or a loop blocks their runs.
+import { commandText, lightsout } from "../../attention/command.ts";
+import { runFinished, runParked } from "../../catalogue/run.ts";
+import type { StoredCloudEvent } from "../../define-event.ts";
+import type { Blocked } from "../../journal.ts";
+import { pausesIn } from "../../pauses.ts";
+import { personText } from "../../person-text.ts";
+import { isEventOf } from "../../shadowing.ts";
+import type { BaseContext } from "../context.ts";
+import type { FunctionSpec } from "../function.ts";
+import { createLoopLimits } from "./loop-limits.ts";
+
+/** Whether an event starts a run of the function. Its own end does not, nor does the end of a run that did nothing. */
+export function triggers(spec: FunctionSpec, event: StoredCloudEvent): boolean {
+  if (!isEventOf(spec.on, event)) return false;
+  if (spec.on !== runFinished && spec.on !== runParked) return true;
+  const ended = event.data as { readonly function: string; readonly idle?: true };
+  return ended.function !== spec.id && !ended.idle;
+}
+
+/** Says what blocks a new run, if anything. A blocked run still gets a journal, because senders and parent runs wait for its result. */
+export type Admission = (spec: FunctionSpec, event: StoredCloudEvent) => Promise<Blocked | undefined>;
+
+export function createAdmission(runtime: BaseContext, machines: number): Admission {
+  const loopLimits = createLoopLimits(runtime, machines);
+  return async (spec, event) => {
+    const pause = (await pausesIn(runtime.picture))(spec.id);
+    if (!pause?.isPaused) return loopLimits(spec, event);
+    const reason = `${spec.id} is paused by ${personText(pause.by)}. To resume it: ${commandText(lightsout("functions resume", spec.id))}`;
+    return { reason, ...(outlastsPause(spec, event) && { waits: true }) };
+  };
+}
+
+/**
+ * Work that Lightsout starts for a machine, such as a recovery or a part of a rollout, is still needed after a pause, and checks the
+ * machine again first. A request would be out of date.
+ */
+function outlastsPause({ acts }: FunctionSpec, { lsactor, lsapproved, lsauto, lschain }: StoredCloudEvent): boolean {
+  if (acts.length === 0) return false;
+  return lsauto ? lsapproved === true : lsactor === undefined || lschain !== undefined;
+}

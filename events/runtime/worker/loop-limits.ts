@@ -1,0 +1,91 @@
+// Detects loops of functions. Rates are counted in memory, so each instance has its own.
+
+import { recoveriesRequested } from "../../catalogue/node.ts";
+import { batteryBackRequested, batteryOffRequested } from "../../catalogue/power.ts";
+import { runFinished } from "../../catalogue/run.ts";
+import { type Link, linksOf } from "../../chain.ts";
+import type { Clock } from "../../clock.ts";
+import type { StoredCloudEvent } from "../../define-event.ts";
+import { isRecovery } from "../../incidents.ts";
+import type { Blocked } from "../../journal.ts";
+import { isBuiltinThat } from "../../shadowing.ts";
+import type { BaseContext } from "../context.ts";
+import type { FunctionSpec } from "../function.ts";
+
+const maxDepth = 32;
+/** Runs per minute of one function: in one loop, for one key, and for all keys of a small fleet. */
+const maxRate = { loop: 100, key: 300, total: 600 };
+/** The total may be exceeded for fewer minutes than this, because a burst is no loop. */
+const sustainedMinutes = 3;
+/** A loop that exceeded its rate stays stopped for this long, so that its slow branches end too. */
+const stoppedMinutes = 24 * 60;
+
+const otherVital: readonly string[] = [recoveriesRequested.type, batteryOffRequested.type, batteryBackRequested.type];
+const isVital = ({ on }: FunctionSpec): boolean => isBuiltinThat((type) => isRecovery(type) || otherVital.includes(type), on);
+
+/** Counts a run, and says why it must not start if it continues a loop. */
+export type LoopLimits = (spec: FunctionSpec, event: StoredCloudEvent) => Blocked | undefined;
+
+export function createLoopLimits({ clock, specs }: Pick<BaseContext, "clock" | "specs">, machines: number): LoopLimits {
+  const rates = createRates(clock);
+  const endHooks = new Set(specs.filter(({ on }) => on === runFinished).map(({ id }) => id));
+  const maxTotal = Math.max(maxRate.total, 2 * machines);
+
+  /** @param loop the links since the function's last run */
+  const judgeRepeat = (loop: readonly Link[], depth: number): string | undefined => {
+    if (loop.every((link) => endHooks.has(link.function)))
+      return "the end of each starts the next. Let them return early on each other's runs";
+    if (depth >= maxDepth) return `${maxDepth} runs have started each other, and none lasted a minute`;
+    const id = loop[0]?.repeatedBy;
+    const isTooFast = id !== undefined && rates.count(`loop/${id}`, maxRate.loop, stoppedMinutes) > 0;
+    return isTooFast ? `it started more than ${maxRate.loop} runs in a minute` : undefined;
+  };
+  /** A loop through HTTP or NATS loses its chain, so only its rate shows. */
+  const judgeRate = (id: string, key: string): string | undefined => {
+    if (rates.count(`key/${id}/${key}`, maxRate.key, 0) > 0) return `it got more than ${maxRate.key} events about ${key} in a minute`;
+    const isSustained = rates.count(`total/${id}`, maxTotal, 1) >= sustainedMinutes;
+    return isSustained ? `it got more than ${maxTotal} events a minute for ${sustainedMinutes} minutes` : undefined;
+  };
+
+  return (spec, event) => {
+    const links = linksOf(event);
+    const lastRun = links.findIndex((link) => link.function === spec.id);
+    // Only a site's function that has caused such an event itself can be refused. The built-in one still gets the event.
+    if (isVital(spec) && !(spec.own && lastRun >= 0)) return undefined;
+    if (lastRun >= 0) {
+      const loop = links.slice(lastRun);
+      const ids = loop.map((link) => link.function);
+      const why = judgeRepeat(loop, event.lsdepth ?? 0);
+      return why ? { reason: `stopped the loop ${[...ids, spec.id].join(" → ")}: ${why}`, loop: ids } : undefined;
+    }
+    // What a run fans out to, such as the machines of a rollout, is not counted.
+    const isFresh = links.length <= (spec.on === runFinished ? 1 : 0);
+    const why = spec.own && isFresh && judgeRate(spec.id, event.subject);
+    return why ? { reason: `${spec.id} may be in a loop: ${why}`, loop: [...links.map((link) => link.function), spec.id] } : undefined;
+  };
+}
+
+interface Rates {
+  /** Counts one run. Returns in how many minutes `key` has exceeded `max`. That is forgotten after `keepMinutes` without an excess. */
+  count(key: string, max: number, keepMinutes: number): number;
+}
+
+function createRates(clock: Clock): Rates {
+  const counts = new Map<string, number>();
+  const excesses = new Map<string, { readonly minutes: number; readonly until: number }>();
+  let current = 0;
+  return {
+    count(key, max, keepMinutes) {
+      const minute = Math.floor(clock.mono() / 60_000);
+      if (minute !== current) {
+        current = minute;
+        counts.clear();
+        for (const [old, { until }] of excesses) if (until < minute) excesses.delete(old);
+      }
+      const count = (counts.get(key) ?? 0) + 1;
+      counts.set(key, count);
+      if (count === max + 1) excesses.set(key, { minutes: (excesses.get(key)?.minutes ?? 0) + 1, until: minute + keepMinutes });
+      return excesses.get(key)?.minutes ?? 0;
+    },
+  };
+}

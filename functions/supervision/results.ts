@@ -1,0 +1,41 @@
+import { type EventStore, outcomeOfRun, type RunSummary, shareReadings } from "#events";
+
+/** What the finished runs say about the functions. */
+export interface Results {
+  /** The latest runs by function, the newest first. Runs in which the function did nothing are left out. */
+  readonly recent: ReadonlyMap<string, readonly RunSummary[]>;
+  /** The latest run that a loop limit or a budget refused, for each cause. For a budget, also for each machine. */
+  readonly refused: readonly RunSummary[];
+}
+
+const perFunction = 10;
+/** How many finished runs one reading looks back at most. */
+const maxRead = 5000;
+const pageSize = 500;
+
+/** Returns a function that reads the results. Each call reads only the runs that have finished since the last call. */
+export function followResults({ log }: EventStore): () => Promise<Results> {
+  const recent = new Map<string, RunSummary[]>();
+  const refused = new Map<string, RunSummary>();
+  let after = 0;
+  const add = (run: RunSummary): void => {
+    const { fault, idle } = outcomeOfRun(run) ?? {};
+    if (!idle) recent.set(run.function, [run, ...(recent.get(run.function) ?? [])].slice(0, perFunction));
+    if (fault && fault.kind !== "error") refused.set(JSON.stringify([fault, fault.kind === "budget" && run.key]), run);
+  };
+  return shareReadings(async () => {
+    const end = await log.position("runs");
+    // An index that was rebuilt begins at a lower position.
+    if (end < after) {
+      after = 0;
+      recent.clear();
+    }
+    after = Math.max(after, end - maxRead);
+    while (after < end) {
+      const records = await log.read("runs", ">", { after, limit: pageSize });
+      for (const { data } of records) add(data as unknown as RunSummary);
+      after = records.at(-1)?.seq ?? end;
+    }
+    return { recent, refused: [...refused.values()] };
+  });
+}
