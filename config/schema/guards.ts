@@ -31,5 +31,7 @@ export const guards = section({
       ),
   })
     .prefault({})
-    .describe("How often machines are recovered, also by your own functions that declare a limit. What people order does not count."),
+    .describe(
+      "How often machines are restarted by recoveries, repairs, programs and your own functions. What people order does not count.",
+    ),
 });

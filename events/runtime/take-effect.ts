@@ -11,6 +11,7 @@ import {
   peakCorrected,
   trustChanged,
 } from "../catalogue/operator.ts";
+import { powerCycle } from "../catalogue/power.ts";
 import type { EventDefinition } from "../define-event.ts";
 import { setDesired } from "../ledger.ts";
 import { setPause } from "../pauses.ts";
@@ -28,7 +29,7 @@ export async function takeEffect(
   definition: EventDefinition,
   key: string,
   data: unknown,
-  about: { readonly id: string; readonly by: string; readonly emitted?: true },
+  about: { readonly id: string; readonly by: string; readonly emitted?: true; readonly isAuto?: boolean | undefined },
 ): Promise<void> {
   const { settings, ledger, incidents, clock } = runtime;
   const since = new Date(clock.now()).toISOString();
@@ -39,9 +40,14 @@ export async function takeEffect(
     const why = reason ?? definition.type;
     const want = definition.intends;
     const acting = runtime.specs.some((spec) => spec.on === definition && spec.acts.length > 0);
-    const { id: event, ...orderedBy } = about;
-    await ledger.change(key, (now) => setDesired(now, { want, why, since, event, ...orderedBy }, acting));
-    if (want === "on") await incidents.resume(key);
+    const { id: event, isAuto, ...orderedBy } = about;
+    // Only a person's restart overrides a power-off. The guard `ledger` refuses any other.
+    const keepsOff = isAuto && definition === powerCycle;
+    await ledger.change(key, (now) =>
+      keepsOff && now.want === "off" ? now : setDesired(now, { want, why, since, event, ...orderedBy }, acting),
+    );
+    // Only a person undoes a person's decision to stop a recovery.
+    if (want === "on" && !isAuto) await incidents.resume(key);
   } else if (is(freezeRequested, data))
     await settings.setFreeze({ reason: data.reason, by: about.emitted ? frozenByLightsout : about.by, since });
   else if (is(freezeReleased, data)) {
@@ -62,7 +68,7 @@ export async function takeEffect(
         return existedAt(quarantine, asOf) ? rest : now;
       });
     }
-  } else if (is(recoveryRequested, data)) await incidents.resume(data.machine);
+  } else if (is(recoveryRequested, data) && !about.isAuto) await incidents.resume(data.machine);
   else if (is(trustChanged, data)) await settings.setTrust(data.scope, data.name, data.trust, about.by);
   else if (is(peakCorrected, data))
     await createRecords<Watts>(runtime.store.kv, "capacity").change(wattsKey(data.machine), (now) => ({ ...now, most: data.watts }));

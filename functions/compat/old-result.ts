@@ -24,7 +24,7 @@ function expectsText(source: string): boolean {
 }
 
 /** Uses that need no guess: the result is dropped or destructured, or one of its fields is read. */
-const clearUse = new RegExp(String.raw`(?:[;{})]|\belse|\}\s*=)\s*${call}\s*(?:[;}]|$)|\(${call}\)\??\.(?:${fields})\b`, "gm");
+const clearUse = new RegExp(String.raw`(?:[;{})]|\belse|\}\s*=)\s*${call}\s*(?=[;}]|$)|\(${call}\)\??\.(?:${fields})\b`, "gm");
 
 /** How many calls of `takeOutOfService` in this source text may expect the old result. */
 export function countUnclearResults(source: string): number {

@@ -69,6 +69,31 @@ test("an act that awaits its gate may still take its time before it", async () =
   expect([await rig.ended(run), sent]).toEqual(["ok", [1]]);
 });
 
+test("with API version 2, source text that looks old changes nothing", async () => {
+  const perform =
+    (send, { clock }) =>
+    async (permit) => {
+      const garden = { gate: () => undefined };
+      garden.gate();
+      await clock.sleep(10_000);
+      await permit.gate();
+      send();
+      return "sent";
+    };
+  const { rig, run, sent } = await start(perform, { apiVersion: 2 });
+  expect([await rig.ended(run), sent]).toEqual(["ok", [1]]);
+});
+
+test("with API version 1, the intent is stored first however the gate is called", async () => {
+  const perform = (send) => async (permit) => {
+    Reflect.apply(permit.gate, permit, []);
+    send();
+    return "sent";
+  };
+  const { rig, run, sent } = await start(perform, { apiVersion: 1 });
+  expect([await rig.ended(run), sent]).toEqual(["ok", [1]]);
+});
+
 test("a gate that is called in an imported file is found when the function is loaded", async () => {
   const folder = mkdtempSync(join(tmpdir(), "lightsout-gate-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
@@ -94,6 +119,15 @@ test.each([
   ["if (ready) permit.gate();", true],
   ["{ gate: () => { permit.gate() } }", true],
   ["  this.permit.gate() // last", true],
+  ["async ({ gate }) => { gate(); send(); }", true],
+  ["const { signal, gate: pass } = permit;\npass();", true],
+  ['get("https://pdu"); permit.gate();', true],
+  ["split(/'/); permit.gate(); send('');", true],
+  ["async ({ gate }) => { await gate(); }", false],
+  ["// connect(); permit.gate(); send();\nawait permit.gate();", false],
+  ["/*\n permit.gate();\n*/", false],
+  ['log("connect(); permit.gate(); send();");', false],
+  ["const passing =\n  permit.gate();", false],
   ["await permit.gate();", false],
   ["if (theirs) await permit.gate();", false],
   ["return permit.gate();", false],

@@ -74,7 +74,8 @@ export async function approveStep(memory: StepMemory, step: string, approval: Ap
   const wipes = kinds.includes("wipes");
   const question = { ask, plan, ...asked, wipes, needless, outlastsEvent, withinMs: milliseconds(within) };
   const { approvals, site } = context.runtime;
-  const lacksOrderer = context.event.source === proposalSource(site) && kinds.some((kind) => approvals[kind] === "somebody-else");
+  const isProposed = context.event.lsauto || context.event.source === proposalSource(site);
+  const lacksOrderer = isProposed && kinds.some((kind) => approvals[kind] === "somebody-else");
   const decided = await (lacksOrderer ? decideByTwo : decide)(context, step, question);
   if (decided.who === overtaken && !approval.doneWhenOvertaken)
     throw new RefusedError(
@@ -124,7 +125,7 @@ export async function decide(context: RunContext, step: string, question: Questi
   return decided;
 }
 
-/** Nobody knows who has merged what Lightsout proposes. So whoever agrees first has ordered it, and somebody else must approve. */
+/** Nobody knows who has merged what Lightsout proposes, or who is behind a program. So whoever agrees first has ordered it, and somebody else must approve. */
 async function decideByTwo(context: RunContext, step: string, question: Question): Promise<Decided> {
   const { ask, from } = question;
   const first = await decide(context, `${step}: order it`, {

@@ -152,7 +152,7 @@ export function createStep(memory: StepMemory): Step {
         }
         const source = sourceOfRun(runtime.site, context.name.run);
         const id = stableId(context.name.run, name);
-        const about = { id, by: orderedBy(context.event) ?? source, emitted: true } as const;
+        const about = { id, by: orderedBy(context.event) ?? source, emitted: true, isAuto: context.event.lsauto } as const;
         await retryStore(context, () => takeEffect(runtime, event as EventDefinition, event.key(data), data, about));
         await retryStore(context, () => runtime.bus.publish(event, data, { id, source, ...emittedBy(context) }));
         await memory.record(name, undefined);

@@ -81,7 +81,7 @@ export async function accept(
     incoming.id !== undefined && releases.includes(definition.type) && !shadowsBuiltin(definition) ? stableId(source, id) : undefined;
   const asOf = release && (await runtime.settings.releaseBegins(release, runtime.clock.now()));
   const data = asOf === undefined ? parsed.data : { asOf, ...(parsed.data as object) };
-  await takeEffect(runtime, definition, key, data, { id, by: actor ?? source });
+  await takeEffect(runtime, definition, key, data, { id, by: actor ?? source, isAuto: incoming.isProgram });
   const stored = await runtime.bus
     .publish(definition, parsed.data, {
       id,

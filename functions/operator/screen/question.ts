@@ -68,7 +68,7 @@ function orderIn([started]: readonly Entry[]): Evidence[] {
   if (started?.is !== "started") return [];
   const { openedAt, reason } = fieldsOf(started.event.data);
   return [
-    ...line("Ordered by", started.event.lsactor && personText(started.event.lsactor), started.at),
+    ...line(started.event.lsauto ? "Caused by" : "Ordered by", started.event.lsactor && personText(started.event.lsactor), started.at),
     ...(typeof openedAt === "string" ? line("Kubernetes", reason, Date.parse(openedAt)) : line("Reason", reason, started.at)),
   ];
 }

@@ -212,6 +212,7 @@ export function createFakeOperator(): FakeOperator {
       dead: [{ seq: 7, at: "2026-01-01T00:00:00Z", reason: "no such machine", event: { type: "node-lost" } }],
       older: true,
     }),
+    functions: async () => [{ id: "node-lost", builtin: true, trigger: "node-lost", open: 0, recent: [] }],
     async deadEvent(seq) {
       if (seq === 7) return { type: "node-lost", data: { machine: machineRow.name }, cause: "dead-7" };
       if (seq === 8) return { type: "trust-changed", data: { scope: "machine", name: machineRow.name, trust: "auto" }, cause: "dead-8" };

@@ -46,7 +46,7 @@ function intercept(target, methods: readonly string[], before: (method: string) 
 }
 
 /** A whole Lightsout with drilled machines and a chat service, in fake time. Each key of `faults` breaks a dependency. */
-export async function startSite({ names = defaultNames, worker = {}, pace = defaultPace } = {}) {
+export async function startSite({ names = defaultNames, worker = {}, pace = defaultPace, own = [] } = {}) {
   const config = configOf(names, worker);
   const time = createFakeTime({ turns: 0 });
   const clock = time.clock();
@@ -93,7 +93,7 @@ export async function startSite({ names = defaultNames, worker = {}, pace = defa
     log: { fact: () => undefined, note: () => undefined },
     wallOffsetMs: 0,
     chats: [phones.chat],
-    sabotage: { controller },
+    sabotage: { controller, functions: (builtin) => [...builtin, ...own] },
     onTyped: (_, deliver) => deliver(`typed-${++typed}`),
   });
   onTestFinished(() => {
