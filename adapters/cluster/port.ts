@@ -217,6 +217,8 @@ export interface NodeView {
   readonly unschedulable: boolean;
   /** `<site>/<run>` when we cordoned it. */
   readonly cordonedBy?: string;
+  /** The keys of its annotations that show the work of kured or Talos. */
+  readonly workMarks?: readonly string[];
   readonly outOfService: boolean;
   /** `lightsout.dev/hold=<reason>` and `lightsout.dev/hold-until`, as a person set them: Lightsout must leave this machine alone. */
   readonly hold?: { readonly reason: string; readonly until?: string };
@@ -237,6 +239,9 @@ export interface NodeView {
   readonly leaseSeconds?: number;
   readonly addresses: readonly string[];
 }
+
+/** The annotations with which other programs mark their work on a Node. */
+export const workAnnotations = { kured: "weave.works/kured-reboot-in-progress", talos: "talos.dev/cordoned" } as const;
 
 /** A condition of a Node, from its kubelet or from a program such as node-problem-detector. */
 export interface NodeCondition {

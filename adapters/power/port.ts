@@ -199,6 +199,8 @@ export interface Activity {
   readonly update?: string;
   /** The name of an update that waits for the next boot. It is no sign of life, but that boot will flash. */
   readonly stagedUpdate?: string;
+  /** The BMC failed to list its updates, so this reading does not show that one has ended. */
+  readonly updatesUnknown?: boolean;
   /** True while the machine is in its firmware, and false if its BMC only rests in such a state; `undefined` if the BMC does not report it. */
   readonly booting?: boolean;
   /** Another reason to leave the machine alone, such as a backup of a VM. */

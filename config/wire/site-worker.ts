@@ -25,6 +25,7 @@ import { createBaselines } from "#functions/baseline/baselines.ts";
 import { oldPortsOf } from "#functions/compat/deprecated.ts";
 import type { Ports } from "#functions/define.ts";
 import { createDiagnoses, explainOutage } from "#functions/diagnosis/diagnoses.ts";
+import { withFlashRecords } from "#functions/firmware/records.ts";
 import { createChildRuns } from "#functions/fleet/child-runs.ts";
 import { createDrills } from "#functions/fleet/drills.ts";
 import { createHistory } from "#functions/fleet/history.ts";
@@ -101,7 +102,7 @@ export function createSiteWorker(
   const inventory = withLearnedPatience(options.inventory, runtime, (machine) => written.get(machine));
   const stopped = stopFile(config);
 
-  const powers = withOutlets(world.power, { mains: world.mains, inventory, clock });
+  const powers = withOutlets(withFlashRecords(world.power, store, now), { mains: world.mains, inventory, clock });
   const others = {
     ...world,
     inventory,

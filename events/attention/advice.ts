@@ -152,6 +152,7 @@ export function withObstacles(problem: Problem, site: SiteRecords, refused?: Rea
 /** What a person must do before these guards let a run go on. The others end by themselves, or wait for something with its own entry. */
 export const handsForGuard: Readonly<Record<string, string>> = {
   burst: "Find out why the machine that was lost at the same time did not come back",
+  firmware: "Check the update on the BMC or the console, and leave the power on while it makes progress",
   freeze: "Remove the STOP file when it is safe",
   hold: "Remove the annotation lightsout.dev/hold from its Node when the work on it is done",
   lost: "Look at its console: it is not certain that it is dead",

@@ -63,6 +63,7 @@ const kinds = {
   "bmc-lost": { covers: "down" },
   "outlets-lost": { covers: "down" },
   bmc: {},
+  firmware: { explains: ["bmc"] },
   outlets: {},
   "bmc-hands": {},
   "bmc-critical": {},

@@ -61,7 +61,7 @@ const fleetGuards = ["freeze", "pause", "storm", "gpu-storm", "sick-storm", "bud
 function causeOf({ guard, key, run, status }: RunSummary, { freeze, holds, placeOf }: SiteRecords): Cause | undefined {
   if (status === "asking") return { kind: "question", subject: run };
   if (status === "parked") return { kind: "parked", subject: run };
-  if (status !== "waiting" || guard === undefined || guard === "quiet") return undefined;
+  if (status !== "waiting" || guard === undefined || guard === "quiet" || guard === "maintenance") return undefined;
   const place = guard === "hold" ? placeOf(key) : undefined;
   const hold = place && holds.find((one) => covers(one, { name: key, ...place }));
   if (hold) return causeOfHold(hold);

@@ -2,10 +2,16 @@ import { z } from "zod";
 import { defineEvent } from "../define-event.ts";
 import { machine, machineOrder } from "./fields.ts";
 
+const stopOrder = machineOrder.extend({
+  hard: z.boolean().default(false),
+  /** The name of a firmware flash that this request may interrupt. */
+  interruptFlash: z.string().min(1).optional(),
+});
+
 /** Power a machine off, confirm that it is off, then power it on and confirm that it is on. */
 export const powerCycle = defineEvent("power-cycle", {
   origin: "operator",
-  schema: machineOrder.extend({ hard: z.boolean().default(false) }),
+  schema: stopOrder,
   key: (data) => data.machine,
   intends: "on",
 });
@@ -21,7 +27,7 @@ export const powerOnRequested = defineEvent("power-on-requested", {
 /** Take a machine out of service and power it off. `hard` cuts the power; otherwise the operating system is asked to shut down. */
 export const powerOffRequested = defineEvent("power-off-requested", {
   origin: "operator",
-  schema: machineOrder.extend({ hard: z.boolean().default(false) }),
+  schema: stopOrder,
   key: (data) => data.machine,
   intends: "off",
 });
@@ -55,7 +61,7 @@ export const drillsRequested = defineEvent("drills-requested", {
 /** Revive a silent BMC by cutting the mains of its machine. `hard` is for a machine that hangs while the cluster does not answer. */
 export const reviveRequested = defineEvent("revive-requested", {
   origin: "operator",
-  schema: machineOrder.extend({ hard: z.boolean().default(false) }),
+  schema: stopOrder,
   key: (data) => data.machine,
 });
 

@@ -63,7 +63,7 @@ export function batteryGuard(
 }
 
 /** The guards that judge a shutdown for a battery. What the others protect is lost anyway when the battery is empty. */
-const judgeShedding = ["freeze", "hold", "trust", "self-protection", "identity"];
+const judgeShedding = ["freeze", "hold", "trust", "self-protection", "identity", "firmware"];
 
 /** Makes a guard treat `ups` in the configuration as a person's order: it asks nobody, and most guards do not judge the shutdown. */
 export function obeyingBattery(guard: Guard): Guard {

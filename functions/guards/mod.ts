@@ -10,11 +10,13 @@ import { batteryGuard, obeyingBattery } from "./battery.ts";
 import { budgetGuard } from "./budget.ts";
 import { burstGuard } from "./burst.ts";
 import { capacityGuard } from "./capacity.ts";
+import { firmwareGuard } from "./firmware.ts";
 import { gpuStormGuard } from "./gpu-storm.ts";
 import { freezeGuard, holdGuard, ledgerGuard } from "./holds.ts";
 import { identityGuard } from "./identity.ts";
 import { createJustFound, lostGuard } from "./lost.ts";
 import { mainsGuard } from "./mains.ts";
+import { maintenanceGuard } from "./maintenance.ts";
 import { oldEtcdGuard } from "./old-etcd.ts";
 import { againGuard } from "./one-cycle-per-loss.ts";
 import { quietGuard } from "./quiet.ts";
@@ -90,6 +92,9 @@ export function createGuards(
     }),
     ...(ports.inventory.machines().some(({ mains }) => mains) ? [mainsGuard(ports)] : []),
     lostGuard(ports, incident, createJustFound(runs, runtime.store, now)),
+    // After `lost`, whose reading of the BMC it uses.
+    firmwareGuard(ports, runtime),
+    maintenanceGuard(ports, options, node),
     againGuard({
       incident,
       async repairs(machine) {

@@ -11,6 +11,7 @@ import {
   type Verdict,
   verdictOfError,
 } from "#events";
+import { preflightRun } from "../rules/acts.ts";
 
 /**
  * What a person wants to know in advance: whether Lightsout could recover the machine by itself, and whether they could switch it off or
@@ -84,7 +85,7 @@ export function createPreflight(
 const nothing: ReadonlyMap<string, number> = new Map();
 
 const intentOf = (machine: string, { on, person, verb }: Case, spec: FunctionSpec): ActIntent => ({
-  run: "preflight",
+  run: preflightRun,
   function: spec,
   event: {
     specversion: "1.0",

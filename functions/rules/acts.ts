@@ -1,5 +1,6 @@
 import {
   type ActIntent,
+  type ActVerb,
   batteryOffRequested,
   builtinTypeOf,
   type CloudEvent,
@@ -95,6 +96,19 @@ export const mayStopWork = (intent: Observed): boolean => disrupts(intent) && in
 /** Acts that take a running machine down in an orderly way, after a drain. Below Talos 1.13 an upgrade does so by itself. */
 export const takesDown = ({ verb }: Pick<ActIntent, "verb">): boolean =>
   ["os-shutdown", "power-off", "os-reboot", "os-reset", "upgrade"].includes(verb);
+
+const restarts: readonly ActVerb[] = ["reset", "reset-controller", "os-reboot", "os-reset", "upgrade", "rollback"];
+
+/** Acts that stop or restart a machine or its BMC. */
+export const stopsOrRestarts = (verb: ActVerb): boolean => switchesOff(verb) || restarts.includes(verb);
+
+/** Whether the act takes a machine out of service for one of those. */
+export const preparesStop = ({ function: { acts }, verb }: ActIntent): boolean =>
+  (verb === "cordon" || verb === "etcd-remove-member") && acts.some(stopsOrRestarts);
+
+/** The run of the acts that lists ask the guards about, for every machine. */
+export const preflightRun = "preflight";
+export const isPreflight = ({ run }: ActIntent): boolean => run === preflightRun;
 
 /** The id of the incident in an event's data, if there is one. */
 export const incidentOf = ({ data }: { readonly data?: unknown }): string | undefined =>

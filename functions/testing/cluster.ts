@@ -254,6 +254,8 @@ function viewOf(machine: FakeMachine, now: number): NodeView {
   if (node.cordonedBy !== undefined) view.cordonedBy = node.cordonedBy;
   if (machine.sickness.of("full-disk")) view.conditions = pressuresOf(machine);
   if (machine.gpus.conditions.length > 0) view.gpuReports = [...machine.gpus.conditions];
+  if (node.workMarks) view.workMarks = node.workMarks;
+  if (node.conditions) view.conditions = [...(view.conditions ?? []), ...node.conditions];
   if (node.hold !== undefined) view.hold = node.hold;
   if (node.reported) return view;
   const { leaseRenewed: _none, ...bare } = view;

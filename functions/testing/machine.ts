@@ -139,6 +139,9 @@ export interface NodeMarks {
   cordonedBy: string | undefined;
   taintedAt: number | undefined;
   hold: NodeView["hold"];
+  workMarks?: NodeView["workMarks"];
+  /** The conditions that other programs have set to True. */
+  conditions?: NodeView["conditions"];
   labels: Record<string, string>;
   /** Key to `value:Effect`, without the out-of-service taint, which `taintedAt` records. */
   taints: Record<string, string>;
@@ -151,6 +154,8 @@ export const unmarked = () => ({
   cordonedBy: undefined,
   taintedAt: undefined,
   hold: undefined,
+  workMarks: undefined,
+  conditions: undefined,
   labels: {},
   taints: {},
 });

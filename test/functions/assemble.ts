@@ -17,6 +17,7 @@ import { createSettings } from "#events/settings.ts";
 import { createBaselines } from "#functions/baseline/baselines.ts";
 import type { Ports } from "#functions/define.ts";
 import { createDiagnoses, explainOutage } from "#functions/diagnosis/diagnoses.ts";
+import { withFlashRecords } from "#functions/firmware/records.ts";
 import { createChildRuns } from "#functions/fleet/child-runs.ts";
 import { createDrills } from "#functions/fleet/drills.ts";
 import { createHistory } from "#functions/fleet/history.ts";
@@ -77,7 +78,10 @@ export function assemble(options: {
   const others = {
     ...world.ports,
     ...(options.written && { inventory: withLearnedPatience(world.ports.inventory, base.runtime, () => options.written) }),
-    power: withOutlets(world.ports.power, { ...world.ports, clock }),
+    power: withOutlets(
+      withFlashRecords(world.ports.power, store, () => clock.now()),
+      { ...world.ports, clock },
+    ),
     drills,
     restrictions,
     supplies: options.supplies ?? [],

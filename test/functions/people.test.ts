@@ -40,7 +40,9 @@ test("a person's cordon is kept", async () => {
   const rig = await startRig({ machines: rack });
   const box = rig.world.machine("gpu-02");
   box.node.unschedulable = true;
-  expect(await rig.ended(await lost(rig))).toBe("ok");
+  const run = await lost(rig);
+  await rig.answer(run, true);
+  expect(await rig.ended(run)).toBe("ok");
   expect(box.node).toMatchObject({ unschedulable: true, cordonedBy: undefined });
   expect(await rig.ended(await rig.say("power-cycle", { machine: "gpu-02" }))).toBe("ok");
   expect(box.node).toMatchObject({ unschedulable: true, cordonedBy: undefined });

@@ -8,6 +8,7 @@ import { inGpus } from "./gpus.ts";
 import { atOutlets } from "./mains.ts";
 import { inMaintenance } from "./maintenance.ts";
 import { onPhones } from "./on-call.ts";
+import { byOthers } from "./others-work.ts";
 import { fed } from "./outlets.ts";
 import { byPeople } from "./people.ts";
 import { gpuMachines } from "./pool.ts";
@@ -65,6 +66,7 @@ const kinds = {
   ...withHiddenDemands,
   ...sideBySide,
   ...inSystems,
+  ...byOthers,
 };
 export type What = keyof typeof kinds;
 
@@ -246,6 +248,23 @@ export function withMistakes(history: History): History {
       : [],
   );
   return { ...history, happenings: [...history.happenings, ...mistakes].toSorted((one, other) => one.at - other.at) };
+}
+
+/** Tests name lower seeds, so those must stay as they are. */
+const firstWithOthersWork = 2_000_000;
+
+/** Adds firmware flashes and the maintenance of other controllers, with their own dice. Half of them come just before another happening. */
+export function withOthersWork(history: History): History {
+  const { days, happenings, machines, seed } = history;
+  if (seed < firstWithOthersWork) return history;
+  const dice = createDice(seed + 61_000_000);
+  const names = machineNames(machines);
+  const more = draw(dice, days, names, byOthers).flatMap((one, index) => {
+    const other = index % 8 === 0 ? happenings[dice(happenings.length)] : undefined;
+    if (other && names.includes(other.machine)) return { ...one, at: Math.max(600, other.at - dice(5 * minutes)), machine: other.machine };
+    return index % 8 === 4 ? one : [];
+  });
+  return { ...history, happenings: [...happenings, ...more].toSorted((one, other) => one.at - other.at) };
 }
 
 function draw(dice: Dice, days: number, machines: readonly string[], from: Readonly<Record<string, Kind>>): readonly Happening[] {

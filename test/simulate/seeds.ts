@@ -4,6 +4,7 @@ import {
   withBadDays,
   withMistakes,
   withOddSigns,
+  withOthersWork,
   withPoweroffs,
   withProofs,
   withRefusals,
@@ -33,6 +34,7 @@ const additions: readonly ((history: History) => History)[] = [
   withRollouts,
   withSystems,
   withProofs,
+  withOthersWork,
 ];
 
 /** The history that `npm run simulate` plays for a seed. */

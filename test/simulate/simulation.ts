@@ -33,6 +33,7 @@ import { createMessageJudge } from "./messages.ts";
 import { createObserved, type Observed } from "./observed.ts";
 import { createOnCall, withPeople } from "./on-call.ts";
 import { adviceWorks, createOperator } from "./operator.ts";
+import { othersWorkInvariants } from "./others-work.ts";
 import { fed } from "./outlets.ts";
 import { type Capacity, preparePool } from "./pool.ts";
 import { poweroffInvariants } from "./poweroffs.ts";
@@ -156,6 +157,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
         ...badDayInvariants,
         ...proofInvariants,
         ...budgetInvariants,
+        ...othersWorkInvariants,
         ...(history.repair && repairInvariants),
         ...maintenanceInvariants,
         ...capacity?.ofRequests,

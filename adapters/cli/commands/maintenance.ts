@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { type DrillOptions, drillGroup } from "../drills.ts";
+import { type FlashOptions, interruptFlashOption, requireOneFlash } from "../interrupt-flash.ts";
 import { addSelectOptions, addSendOptions, type SelectOptions, type SendOptions, sendToEach } from "../orders.ts";
 import type { Shell } from "../shell.ts";
 
@@ -68,15 +69,14 @@ export function maintenanceCommands(program: Command, shell: Shell): void {
     "runs Lightsout",
   )
     .option("--hard", "for a machine that hangs: do not wait for a cluster that does not answer")
+    .addOption(interruptFlashOption())
     .action(
-      shell.action(async (names: readonly string[], { confirm, hard, ...given }: Options & { readonly hard?: boolean }) =>
-        sendToEach(
-          shell,
-          names,
-          { what: "revive", type: "revive-requested", data: { confirm, hard }, asks: "Before it cuts the power it asks you" },
-          given,
-        ),
-      ),
+      shell.action(async (names: readonly string[], options: Options & FlashOptions & { readonly hard?: boolean }) => {
+        const { confirm, hard, interruptFlash, ...given } = options;
+        requireOneFlash(interruptFlash, names, given);
+        const asks = "Before it cuts the power it asks you";
+        return sendToEach(shell, names, { what: "revive", type: "revive-requested", data: { confirm, hard, interruptFlash }, asks }, given);
+      }),
     );
 
   command(

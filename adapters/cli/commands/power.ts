@@ -1,11 +1,12 @@
 import { Argument, type Command } from "commander";
 import { Failure } from "../failure.ts";
+import { type FlashOptions, interruptFlashOption, requireOneFlash } from "../interrupt-flash.ts";
 import { addSelectOptions, addSendOptions, type SelectOptions, type SendOptions, sendToEach } from "../orders.ts";
 import type { Shell } from "../shell.ts";
 
 const types = { on: "power-on-requested", off: "power-off-requested", cycle: "power-cycle" } as const;
 
-type Options = SendOptions & SelectOptions & { readonly hard?: boolean; readonly confirm?: string };
+type Options = SendOptions & SelectOptions & FlashOptions & { readonly hard?: boolean; readonly confirm?: string };
 
 /** `power`: switches machines on or off, or off and on again. All guards apply. */
 export function powerCommand(program: Command, shell: Shell): void {
@@ -18,11 +19,15 @@ export function powerCommand(program: Command, shell: Shell): void {
     .option(
       "--confirm <machine>",
       "the machine's name again; needed if it runs Lightsout, would be left half installed, may be needed by etcd, or has old etcd data",
-    );
+    )
+    .addOption(interruptFlashOption());
   addSelectOptions(addSendOptions(command)).action(
-    shell.action(async (action: keyof typeof types, names: readonly string[], { confirm, hard, ...given }: Options) => {
+    shell.action(async (action: keyof typeof types, names: readonly string[], { confirm, hard, interruptFlash, ...given }: Options) => {
       if (action === "on" && hard) throw new Failure("usage", "--hard is for `off` and `cycle`", { hint: "Leave it out" });
-      return sendToEach(shell, names, { what: `power ${action}`, type: types[action], data: { confirm, hard } }, given);
+      if (action === "on" && interruptFlash !== undefined)
+        throw new Failure("usage", "--interrupt-flash is for `off` and `cycle`", { hint: "Leave it out" });
+      requireOneFlash(interruptFlash, names, given);
+      return sendToEach(shell, names, { what: `power ${action}`, type: types[action], data: { confirm, hard, interruptFlash } }, given);
     }),
   );
 }

@@ -1,5 +1,5 @@
 import { cut } from "#events";
-import { countsGpus, type NodeCondition, type NodeView } from "../port.ts";
+import { countsGpus, type NodeCondition, type NodeView, workAnnotations } from "../port.ts";
 import { conditionReports, isGpuCondition } from "./gpu-reports.ts";
 import { entries, field, items, strings, text } from "./json.ts";
 import { quantity } from "./requests.ts";
@@ -33,6 +33,7 @@ export function nodeView(node: unknown, lease: unknown, machineOf: (node: string
   const taints = items(field(node, "spec", "taints")).flatMap(taintText);
   const createdAt = text(field(node, "metadata", "creationTimestamp"));
   const cordonedBy = cordonOwner(node);
+  const workMarks = Object.values(workAnnotations).filter((key) => Object.hasOwn(annotations, key));
   const memory = quantity(field(node, "status", "capacity", "memory"));
   const cores = quantity(field(node, "status", "capacity", "cpu"));
   const resources = extendedResources(field(node, "status", "allocatable"));
@@ -57,6 +58,7 @@ export function nodeView(node: unknown, lease: unknown, machineOf: (node: string
     ...(cordonedBy === undefined ? {} : { cordonedBy }),
     outOfService: items(field(node, "spec", "taints")).some((taint) => field(taint, "key") === OUT_OF_SERVICE),
     ...holdOf(annotations),
+    ...(workMarks.length > 0 && { workMarks }),
     taints,
     labels,
     gpus: { allocatable: gpus(field(node, "status", "allocatable")), capacity: gpus(field(node, "status", "capacity")) },

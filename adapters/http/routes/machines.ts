@@ -14,12 +14,23 @@ const power = z
       .string()
       .optional()
       .describe("the machine's name again; needed if it runs Lightsout, would be left half installed, or etcd may need it"),
+    interruptFlash: z.string().min(1).optional().describe("the name of a stuck firmware flash to interrupt; this can destroy the board"),
+  })
+  .refine(({ action, interruptFlash }) => action !== "on" || interruptFlash === undefined, {
+    path: ["interruptFlash"],
+    message: "interruptFlash does not apply to powering on: leave it out",
   })
   .refine(({ action, hard }) => action !== "on" || hard === undefined, {
     path: ["hard"],
     message: "hard does not apply to powering on: leave it out",
   })
-  .meta({ not: { properties: { action: { const: "on" } }, required: ["action", "hard"] } });
+  .meta({
+    not: {
+      properties: { action: { const: "on" } },
+      required: ["action"],
+      anyOf: [{ required: ["hard"] }, { required: ["interruptFlash"] }],
+    },
+  });
 const types = { on: powerOnRequested.type, off: powerOffRequested.type, cycle: powerCycle.type } as const;
 
 const repair = z.strictObject({

@@ -56,7 +56,8 @@ export function withOutlets(powers: Powers, sources: { mains: Mains; inventory: 
         ...power,
         state: why === "bmc-only" ? ofBmc : ofBoth,
         identity: (signal) => failFast(machine, (signal) => power.identity(signal), signal),
-        activity: withTimeout((signal) => power.activity(signal)),
+        // A BMC that flashes may be slow, so the guard `firmware` sets its own timeout.
+        activity: why === "bmc-only" ? (signal) => power.activity(signal) : withTimeout((signal) => power.activity(signal)),
       };
     },
   };

@@ -42,12 +42,13 @@ export async function readActivity(
     manager === undefined ? undefined : timeOf(await optional(client, manager, signal).catch(doWithout), "DateTime");
   const booting = await progress.isBooting(system, quirks, bmcTime);
 
-  const { running, staged, state } = await readUpdates(client, service, system, signal);
+  const { isIncomplete, running, staged, state } = await readUpdates(client, service, system, signal);
   const raw = [stageOf(system, quirks).raw ?? "no boot progress", state, running, staged && `staged: ${staged}`];
   return {
     firmwareUpdate: running !== undefined,
     ...(running !== undefined && { update: running }),
     ...(staged !== undefined && { stagedUpdate: staged }),
+    ...(isIncomplete && { updatesUnknown: true }),
     ...(booting === undefined ? {} : { booting }),
     raw: raw.filter((part) => part !== undefined).join("; "),
   };

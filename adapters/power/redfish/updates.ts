@@ -2,6 +2,7 @@ import { type Fields, link, list, text } from "../fields.ts";
 import { type Client, optional } from "./client.ts";
 import { listedIn } from "./collection.ts";
 import type { Service } from "./discovery.ts";
+import { statusOfError } from "./reply.ts";
 import type { Quirks } from "./vendors.ts";
 
 /** The firmware updates that a BMC reports, by name. */
@@ -10,6 +11,8 @@ export interface Updates {
   readonly staged: string | undefined;
   /** The state of the update service, for evidence. */
   readonly state: string | undefined;
+  /** A resource failed, as it does while the BMC restarts. */
+  readonly isIncomplete?: boolean;
 }
 
 interface Update {
@@ -26,8 +29,22 @@ const phases = new Map<string | undefined, Update["phase"]>([
 /** Ids in DMTF's message registries which say that a task waits for a restart. */
 const awaitsRestart = /\.(AwaitToUpdate|AwaitToActivate|ResetRequired|TaskPaused)$/;
 
+/** The statuses of a resource that this BMC never hands out. */
+const lasting: readonly unknown[] = [400, 403, 404, 405, 410, 501];
+
 /** Reads the update service, its queue and the tasks. A resource that the BMC lacks or denies reports no update. */
 export async function readUpdates(client: Client, service: Service, system: Fields, signal?: AbortSignal): Promise<Updates> {
+  let isIncomplete = false;
+  const get: Client["get"] = (path, within) =>
+    client.get(path, within).catch((error: unknown) => {
+      isIncomplete ||= !lasting.includes(statusOfError(error));
+      throw error;
+    });
+  const updates = await findUpdates({ ...client, get }, service, system, signal);
+  return { ...updates, isIncomplete };
+}
+
+async function findUpdates(client: Client, service: Service, system: Fields, signal?: AbortSignal): Promise<Updates> {
   const { quirks } = service;
   const { updating, updateQueue } = quirks;
   const updates = service.updates === undefined ? {} : await optional(client, service.updates, signal);

@@ -131,7 +131,9 @@ export async function judge(
       switchesOn(act.verb) || sinceBeginning(journal.entries).some((entry) => entry.is === "intent" && entry.verb !== "cordon");
     const ask = `${(!hasBegun && spec.question?.(act.machine)) || `${spec.id} wants to ${act.verb} ${act.machine}.`} ${held.reason}`;
     const wipes = spec.acts.some((verb) => verb === "os-reset" || verb === "configure");
-    const answer = await decide(context, `${asks}${held.guard}`, { ask, plan, wipes, withinMs: askMs });
+    const asker = runtime.guards.find(({ name, withdrawsQuestions }) => withdrawsQuestions && name === held.guard);
+    const needless = asker && (async () => (await asker.check(intent)).says === "allow");
+    const answer = await decide(context, `${asks}${held.guard}`, { ask, plan, wipes, needless, withinMs: askMs });
     if (!answer.approved && answer.who !== overtaken) throw new DeniedError(`${act.verb} on ${act.machine}: refused by ${answer.who}`);
     return undefined;
   }

@@ -17,7 +17,7 @@ import { approveStep } from "./approve.ts";
 import { judge, wouldHold } from "./ask-guards.ts";
 import { gateDeadlineMs } from "./perform.ts";
 import type { StepMemory } from "./step-memory.ts";
-import { countdown, deadline, inSlot, outage, outageMs, probeOnce, retryStore, showWait, unlessEnded } from "./waits.ts";
+import { bootDelay, countdown, deadline, inSlot, outage, outageMs, probeOnce, retryStore, showWait, unlessEnded } from "./waits.ts";
 
 /** How often an unreachable cluster is asked again. This can go on for hours. */
 const outageEveryMs = 10_000;
@@ -82,16 +82,18 @@ export function createStep(memory: StepMemory): Step {
           const met = "found" in probed ? probed.found : undefined;
           const isMet = met !== undefined && met !== null && met !== false;
           if (!isMet && !countsOutages) await countOutage("error" in probed ? outage(context, probed.error) : undefined);
-          if (isMet || left() <= 0) {
+          const isOver = !isMet && left() <= 0;
+          const delay = isOver && !expectsTimeout ? await bootDelay(context, name) : undefined;
+          if (isMet || (isOver && delay === undefined)) {
             const result = isMet ? (met as Json) : undefined;
             await memory.record(name, result, isMet || expectsTimeout ? {} : { timedOut: true });
             return result as never;
           }
           // Lists show the last error, not only the name of the step.
-          const seen = "error" in probed ? explain(probed.error) : name;
+          const seen = delay ?? ("error" in probed ? explain(probed.error) : name);
           if (seen !== shown) context.show({ status: "waiting", reason: seen, step: name, nextWake: clock.now() + left() });
           shown = seen;
-          const pause = isPaused() ? Math.max(milliseconds(every), outageEveryMs) : Math.min(milliseconds(every), left());
+          const pause = isPaused() || isOver ? Math.max(milliseconds(every), outageEveryMs) : Math.min(milliseconds(every), left());
           const next = clock.mono() + pause;
           for (;;) {
             const wait = next - clock.mono();

@@ -92,6 +92,18 @@ export async function showWait(
   await context.journal.append({ is: "waiting", step, reason });
 }
 
+/** Why a wait goes on after its deadline: a guard knows that the machine's boot takes longer. That time does not count as working time. */
+export async function bootDelay(context: RunContext, step: string): Promise<string | undefined> {
+  const { journal, name, runtime } = context;
+  if (!journal.entries.some((entry) => entry.is === "intent" && entry.verb !== "cordon")) return undefined;
+  const reasons = await retryStore(context, () => Promise.all(runtime.guards.map((guard) => guard.delaysBoot?.(name.key))));
+  const reason = reasons.find((one) => one !== undefined);
+  const last = journal.entries.at(-1);
+  if (reason !== undefined && (last?.is !== "waiting" || last.reason !== reason))
+    await journal.append({ is: "waiting", step, reason, paused: true });
+  return reason;
+}
+
 /** Calls `probe` once. Returns what it found, or the error, which means "not yet". */
 export async function probeOnce<Result>(
   context: RunContext,

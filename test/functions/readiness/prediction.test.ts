@@ -16,6 +16,7 @@ const cases: [readiness: string, result: string, prepare: (site: Site) => unknow
   ["ask drill-lapsed", "asking", ({ box }) => Object.assign(box.bmc.identity, { firmware: "2.0" })],
   ["ask pet", "asking", ({ box }) => Object.assign(box, { pods: [{ name: "db", irreplaceable: "pet" }] })],
   ["ask bmc-unreachable", "asking", ({ box }) => Object.assign(box.bmc, { silent: true }), outlet],
+  ["ask maintenance", "waiting", ({ box }) => Object.assign(box.node, { unschedulable: true })],
   ["observe trust", "observed", ({ cli }) => cli("trust w-1 observe")],
   ["blocked hold", "refused", ({ cli }) => cli("hold w-1 --reason disks")],
   ["blocked freeze", "waiting", ({ cli }) => cli("freeze --reason audit")],

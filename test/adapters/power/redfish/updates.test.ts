@@ -1,12 +1,15 @@
 import { expect, test } from "vitest";
 import type { Activity } from "#adapters/power/port.ts";
+import { problem } from "#test/lab/redfish-replay.ts";
 import { listing, ref, sample } from "#test/lab/redfish-samples.ts";
 import { replayed } from "./replayed.ts";
 
-async function activityOf(Manufacturer: string, resources: Parameters<typeof sample>[1]): Promise<Activity> {
+async function activityOf(Manufacturer: string, resources: Parameters<typeof sample>[1], status?: number): Promise<Activity> {
   const recording = sample({ Manufacturer }, { TaskService: { Tasks: ref("Tasks") }, ...resources });
   Object.assign(recording.resources["/redfish/v1"] ?? {}, { Tasks: ref("TaskService"), UpdateService: ref("UpdateService") });
-  return (await replayed(recording)).power.activity();
+  const { bmc, power } = await replayed(recording);
+  bmc.intercept = ({ url }) => (status && String(url).endsWith("/Tasks") ? problem(status, "GeneralError") : undefined);
+  return power.activity();
 }
 
 const Name = "Firmware Update: BIOS";
@@ -47,4 +50,12 @@ test.each([0, 29])("a running update is found at position %i of 30 staged ones",
   const tasks = Array.from({ length: 30 }, (_, n) => [`Tasks/${n}`, { Name, TaskState: n === position ? "Running" : "Pending" }] as const);
   const activity = await activityOf("Lenovo", { Tasks: listing(...tasks.map(([path]) => path)), ...Object.fromEntries(tasks) });
   expect(summary(activity)).toEqual([true, Name, Name]);
+});
+
+test.each([
+  [500, true],
+  [404, undefined],
+  [403, undefined],
+])("if the tasks answer %i, updatesUnknown is %s", async (status, expected) => {
+  expect((await activityOf("Lenovo", {}, status)).updatesUnknown).toBe(expected);
 });

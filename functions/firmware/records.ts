@@ -1,0 +1,70 @@
+import type { Powers } from "#adapters/power/port.ts";
+import { createRecords, type EventStore, encodeToken, isSameJson } from "#events";
+import { afterReading, type FlashRecord } from "./rules/flash.ts";
+
+const prefix = "flash.";
+const keyOf = (machine: string): string => `${prefix}${encodeToken(machine)}`;
+
+/** The flash records among the entries of the bucket `seen`. */
+export const flashesIn = (seen: ReadonlyMap<string, { readonly key: string; readonly value: FlashRecord }>): FlashRecord[] =>
+  seen
+    .values()
+    .filter(({ key }) => key.startsWith(prefix))
+    .map(({ value }) => value)
+    .toArray();
+
+/** The firmware flashes that Lightsout started or saw. They outlast runs, restarts and a silent BMC. */
+export interface Flashes {
+  of(machine: string): Promise<FlashRecord>;
+  /** Call this before an image is sent. Until `finish`, the guard `firmware` blocks every run, including this one. Idempotent. */
+  start(machine: string, flash: { readonly name: string; readonly run: string }): Promise<void>;
+  /** Ends the flash that this run started. */
+  finish(machine: string, run: string): Promise<void>;
+  /** Writes only if something changes. A record without any update is deleted. */
+  change(machine: string, change: (record: FlashRecord) => FlashRecord): Promise<void>;
+}
+
+export function createFlashes({ kv }: Pick<EventStore, "kv">, now: () => number): Flashes {
+  const records = createRecords<FlashRecord>(kv, "seen");
+  const change: Flashes["change"] = async (machine, next) => {
+    await records.change(keyOf(machine), (known = { machine }) => {
+      const { boot, running, staged } = next(known);
+      if (!boot && !running && !staged) return null;
+      const record = { machine, ...(running && { running }), ...(staged && { staged }), ...(boot && { boot }) };
+      return isSameJson(record, known) ? undefined : record;
+    });
+  };
+  return {
+    change,
+    of: async (machine) => (await records.get(keyOf(machine)))?.value ?? { machine },
+    start: (machine, { name, run }) =>
+      change(machine, (record) => {
+        const isKnown = record.running?.run === run && record.running.name === name;
+        return isKnown ? record : { ...record, running: { name, run, since: now() } };
+      }),
+    finish: (machine, run) => change(machine, (record) => (record.running?.run === run ? { ...record, running: undefined } : record)),
+  };
+}
+
+/** Records the updates that any reading of `activity` shows. Wrap the devices themselves: an attestation must not end a flash. */
+export function withFlashRecords(powers: Powers, store: Pick<EventStore, "kv">, now: () => number): Powers {
+  const flashes = createFlashes(store, now);
+  return {
+    of(machine, why) {
+      const power = powers.of(machine, why);
+      return {
+        ...power,
+        async activity(signal) {
+          const before = await flashes.of(machine);
+          const activity = await power.activity(signal);
+          await flashes.change(machine, (record) => {
+            // A slow answer must not end an update that another reading has found meanwhile.
+            const reading = isSameJson(record, before) ? activity : { ...activity, updatesUnknown: true };
+            return afterReading(record, reading, now());
+          });
+          return activity;
+        },
+      };
+    },
+  };
+}

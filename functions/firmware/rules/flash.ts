@@ -1,0 +1,72 @@
+import type { NodeView } from "#adapters/cluster/port.ts";
+import type { Activity } from "#adapters/power/port.ts";
+
+/** A period in which a machine must keep its power. */
+export interface Flash {
+  /** The name of the update. A person repeats it to override the guard. */
+  readonly name: string;
+  /** Wall clock milliseconds. */
+  readonly since: number;
+  /** The run that started it. Absent if Lightsout only saw it. */
+  readonly run?: string;
+}
+
+/** The unfinished firmware updates of one machine. */
+export interface FlashRecord {
+  readonly machine: string;
+  readonly running?: Flash | undefined;
+  /** The name of an update that waits for the next boot. It blocks nothing. */
+  readonly staged?: string | undefined;
+  /** The boot that applies a staged update: the act that started it, and the boot id before. */
+  readonly boot?: (Flash & { readonly step?: string; readonly bootId?: string }) | undefined;
+}
+
+const minuteMs = 60_000;
+/** Ironic allows an update this long. */
+export const longestFlashMs = 120 * minuteMs;
+/** How long a boot is protected while the BMC shows neither a flash nor POST. Firmware can flash without telling the BMC. */
+const bootMs = 30 * minuteMs;
+/** The same, once the BMC says that the update is gone and POST is over. */
+const osStartMs = 10 * minuteMs;
+/** A Node can still be Ready this long after its reboot was requested. */
+const staleNodeMs = 3 * minuteMs;
+
+/** The record after a reading of the BMC. Time alone ends nothing, so a silent BMC keeps a flash unfinished. */
+export function afterReading(record: FlashRecord, activity: Activity, now: number): FlashRecord {
+  const isUncertain = activity.updatesUnknown === true;
+  const running = runningAfter(record, activity, now);
+  const staged = activity.stagedUpdate ?? (isUncertain ? record.staged : undefined);
+  const applied = staged ?? record.staged;
+  const isApplying = activity.booting || (activity.firmwareUpdate && staged === undefined);
+  let { boot } = record;
+  if (!boot) boot = applied !== undefined && isApplying ? { name: applied, since: now } : undefined;
+  // The firmware restarts the machine after the flash, so the boot gets its time again.
+  else if (record.running && !running) boot = { ...boot, since: now };
+  else if (!running && !activity.booting && !isUncertain) {
+    const isApplied = activity.booting === false && staged === undefined;
+    if (now - boot.since >= (isApplied ? osStartMs : bootMs)) boot = undefined;
+  }
+  return { machine: record.machine, running, staged, boot };
+}
+
+function runningAfter({ running }: FlashRecord, activity: Activity, now: number): Flash | undefined {
+  // A BMC shows no task during an upload, and forgets its tasks when it restarts. So our own flash lasts until its run finishes it.
+  if (running?.run !== undefined && now - running.since < longestFlashMs) return running;
+  if (activity.firmwareUpdate) return { name: activity.update ?? "firmware update", since: running?.since ?? now };
+  return activity.updatesUnknown ? running : undefined;
+}
+
+/** The record without its boot, if the kubelet shows that the boot is over. */
+export function afterNode(record: FlashRecord, node: NodeView | undefined, now: number): FlashRecord {
+  const { boot } = record;
+  if (!boot || (node?.ready !== "true" && node?.ready !== "false")) return record;
+  const isOver = (boot.bootId !== undefined && node.bootID !== boot.bootId) || now - boot.since >= staleNodeMs;
+  return isOver ? { ...record, boot: undefined } : record;
+}
+
+/** The flash that a power cut would interrupt. */
+export const flashOf = ({ boot, running }: FlashRecord): Flash | undefined => running ?? boot;
+
+/** Describes the flash of a record that has one. */
+export const flashText = ({ boot, running }: FlashRecord): string =>
+  running ? `the firmware flash "${running.name}" has not finished` : `the machine is booting to apply "${boot?.name}"`;

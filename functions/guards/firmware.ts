@@ -1,0 +1,129 @@
+import type { NodeView } from "#adapters/cluster/port.ts";
+import type { Activity } from "#adapters/power/port.ts";
+import {
+  type ActIntent,
+  type ActVerb,
+  commandText,
+  type Guard,
+  type GuardSources,
+  lightsout,
+  type PowerSeen,
+  powerKey,
+  powerOffRequested,
+  switchesOff,
+} from "#events";
+import type { Ports } from "../define.ts";
+import { createFlashes } from "../firmware/records.ts";
+import { afterNode, afterReading, type FlashRecord, flashOf, flashText, longestFlashMs } from "../firmware/rules/flash.ts";
+import { answerOrReason } from "../probes/lost.ts";
+import { byOperator, isHardOrder, isPreflight, isShedding, preparesStop, recovers, revives, stopsOrRestarts } from "../rules/acts.ts";
+import { type Answer, allow, held, wait } from "../rules/verdict.ts";
+
+/** Acts after which the firmware may apply a staged update. */
+const startsBoot: readonly ActVerb[] = ["power-on", "mains-on", "reset", "os-reboot", "os-reset", "rollback"];
+/** These need the BMC anyway, so they wait for its reading. A BMC that flashes is often slow. */
+const throughBmc: readonly ActVerb[] = ["power-off", "force-off", "reset", "reset-controller"];
+/** How long other acts wait for the reading: usually, on battery, and if the BMC was silent at its last poll. */
+const timeoutsMs = { usual: 30_000, battery: 5000, silent: 1000 };
+/** At the gate every guard must answer within a second. */
+const gateMs = 500;
+
+const confirmedIn = ({ data }: { readonly data?: unknown }): string | undefined =>
+  (data as { interruptFlash?: string } | undefined)?.interruptFlash;
+
+const concerns = (intent: ActIntent): boolean =>
+  intent.observed.is !== "done" && (stopsOrRestarts(intent.verb) || (intent.first && preparesStop(intent)));
+
+/**
+ * Nothing shuts down, resets or cuts a machine, or restarts its BMC, during a firmware flash or the boot that applies a staged update. A
+ * person's request is refused unless `--interrupt-flash` names the flash. Other runs wait. A BMC that cannot report updates blocks only
+ * while a flash that Lightsout started or saw is unfinished.
+ */
+export function firmwareGuard(
+  { cluster, inventory, power }: Pick<Ports, "cluster" | "inventory" | "power">,
+  { clock, store }: Pick<GuardSources["runtime"], "clock" | "store">,
+): Guard {
+  const flashes = createFlashes(store, () => clock.now());
+  const nodeOf = (machine: string): Promise<NodeView | undefined> =>
+    cluster.node(machine, AbortSignal.timeout(gateMs)).catch(() => undefined);
+
+  /** `undefined` if the BMC does not answer in time. The port records what it reads. */
+  const read = async (intent: ActIntent): Promise<Activity | undefined> => {
+    const { machine, verb } = intent;
+    if (!inventory.machine(machine).bmc) return undefined;
+    const isSilent = ((await store.kv.get("seen", powerKey(machine)))?.value as PowerSeen | undefined)?.silent;
+    const timeoutMs = timeoutsMs[isSilent ? "silent" : isShedding(intent) ? "battery" : "usual"];
+    const over = new AbortController();
+    const reading = answerOrReason(() => power.of(machine, "bmc-only").activity(over.signal));
+    const timeout = throughBmc.includes(verb) ? [] : [clock.sleep(timeoutMs, over.signal)];
+    const answer = await Promise.race([reading, ...timeout]).finally(() => over.abort());
+    return typeof answer === "object" ? answer : undefined;
+  };
+
+  const recordOf = async (machine: string, activity?: Activity): Promise<FlashRecord> => {
+    const stored = await flashes.of(machine);
+    const record = stored.boot ? afterNode(stored, await nodeOf(machine), clock.now()) : stored;
+    return activity ? afterReading(record, activity, clock.now()) : record;
+  };
+
+  /** Written before the request is sent, so that a crash cannot leave the boot unprotected. */
+  const protectBoot = async ({ machine, run, step }: ActIntent, name: string): Promise<void> => {
+    const bootId = (await nodeOf(machine))?.bootID;
+    await flashes.change(machine, (record) => ({ ...record, boot: { name, since: clock.now(), run, step, ...(bootId && { bootId }) } }));
+  };
+
+  return {
+    name: "firmware",
+    concerns,
+    async check(intent) {
+      const { machine, observed, planned, verb } = intent;
+      // An update may have been staged while the machine was off.
+      if (verb === "power-on" && observed.is !== "done" && !planned && !intent.hasCut) await read(intent);
+      if (!concerns(intent)) return allow("this act interrupts no flash");
+      // Lists read no device. In a recovery, the guard `lost` has just read the BMC.
+      const usesRecord = isPreflight(intent) || (recovers(intent) && (verb === "cordon" || switchesOff(verb)));
+      return judge(intent, await recordOf(machine, usesRecord ? undefined : await read(intent)));
+    },
+    async atGate(intent) {
+      const { machine, verb } = intent;
+      if (!stopsOrRestarts(verb) && !startsBoot.includes(verb)) return allow("this act interrupts no flash");
+      const record = await recordOf(machine);
+      const answer = stopsOrRestarts(verb) ? judge(intent, record) : allow("this act interrupts no flash");
+      if (answer.says === "allow" && startsBoot.includes(verb) && record.staged !== undefined) await protectBoot(intent, record.staged);
+      return answer;
+    },
+    async delaysBoot(machine) {
+      const record = await flashes.of(machine);
+      return record.boot && clock.now() - record.boot.since < longestFlashMs ? flashText(record) : undefined;
+    },
+    /** Forgets a flash that a person has interrupted. Otherwise a BMC that stays silent would block its machine for ever. */
+    async ended({ machine }, entries) {
+      const [start] = entries;
+      const name = start?.is === "started" ? confirmedIn(start.event) : undefined;
+      const stop = name && entries.find((entry) => entry.is === "intent" && stopsOrRestarts(entry.verb));
+      if (!stop || !entries.some((entry) => entry.is === "outcome" && entry.result === "done" && entry.at >= stop.at)) return;
+      await flashes.change(machine, (record) => {
+        const flash = flashOf(record);
+        return flash && flash.name === name && flash.since <= stop.at ? { machine, staged: record.staged } : record;
+      });
+    },
+  };
+}
+
+function judge(intent: ActIntent, record: FlashRecord): Answer {
+  const { boot, running, staged } = record;
+  const flash = flashOf(record);
+  const isOwnBoot = !running && boot?.run === intent.run && boot.step === intent.step;
+  if (!flash || isOwnBoot) return allow(staged === undefined ? "no firmware flash is known" : `"${staged}" is only staged`);
+  const person = byOperator(intent);
+  if (person !== undefined && confirmedIn(intent.event) === flash.name) return allow(`${person} confirmed interrupting "${flash.name}"`);
+  const reason = `${flashText(record)}. Interrupting it can destroy the board. If it is stuck: ${overrideFor(intent, flash.name)}`;
+  return person === undefined || recovers(intent) ? wait(reason) : held(intent, reason);
+}
+
+function overrideFor(intent: ActIntent, name: string): string {
+  const isRevival = revives(intent) || (recovers(intent) && intent.verb === "mains-off");
+  const verb = isRevival ? "revive" : intent.function.on === powerOffRequested || isShedding(intent) ? "power off" : "power cycle";
+  const hard = isHardOrder(intent) || recovers(intent) ? ["--hard"] : [];
+  return commandText(lightsout(verb, intent.machine, ...hard, "--interrupt-flash", name));
+}

@@ -1,0 +1,87 @@
+import type { NodeView } from "#adapters/cluster/port.ts";
+import { type ActIntent, type Guard, type GuardSources, maxClockSkewMs, readJournal, rebootLabelled } from "#events";
+import { type MaintenanceMark, maintenanceMarks } from "../cordons/rules/maintenance.ts";
+import type { Ports } from "../define.ts";
+import { answerOrReason } from "../probes/lost.ts";
+import { byOperator, isPlanned, isPreflight, preparesStop, recovers, sleeps, stopsOrRestarts, takesDown } from "../rules/acts.ts";
+import { allow, ask, refuse, wait } from "../rules/verdict.ts";
+
+/** Most upgrades and reboots end within this time, so nobody is asked about them. */
+const askAfterMinutes = 15;
+/** How long Talos may drain and shut down before its Node stops being Ready. */
+const shutdownMs = 15 * 60_000;
+/** At the gate every guard must answer within a second. */
+const gateMs = 700;
+
+function concerns(intent: ActIntent): boolean {
+  const { hasCut, observed, verb } = intent;
+  const isRequested = byOperator(intent) !== undefined || (sleeps(intent) && !isPlanned(intent));
+  // A cut that has begun is completed, for example at a second outlet.
+  if (isRequested || observed.is === "done" || (verb === "mains-off" && (hasCut || observed.isDown))) return false;
+  return stopsOrRestarts(verb) || verb === "service-restart" || preparesStop(intent);
+}
+
+/**
+ * A Node that a person or another controller has cordoned or marked for maintenance gets no automatic restart or repair. The run waits for
+ * 15 minutes, and then asks. A person's request, a UPS shutdown, a requested scale-down and a cordon that Talos set during a run of
+ * Lightsout are exempt.
+ */
+export function maintenanceGuard(
+  { cluster, inventory, power }: Pick<Ports, "cluster" | "inventory" | "power">,
+  { runs, runtime: { clock, store } }: GuardSources,
+  nodeOf: (machine: string) => Promise<NodeView | undefined>,
+): Guard {
+  /** Whether this run has told Talos to go down, or an earlier one did so just before the Node stopped being Ready. */
+  const hasCausedCordon = async ({ machine, run }: ActIntent, { ready, readySince }: NodeView): Promise<boolean> => {
+    const downAt = ready === "true" ? Number.NaN : Date.parse(readySince ?? "");
+    const isNear = (at: number): boolean => at >= downAt - shutdownMs && at <= downAt + maxClockSkewMs;
+    const others = Number.isNaN(downAt) ? [] : await runs.since(downAt - shutdownMs, machine);
+    for (const summary of [await runs.get(run, machine), ...others]) {
+      const entries = summary ? (await readJournal(store, summary.subject)).entries : [];
+      // A run that brought the machine back has also seen Talos remove its cordon.
+      if (summary?.run !== run && entries.some((entry) => entry.is === "cleared" && entry.kind === "cordon")) continue;
+      if (entries.some((entry) => entry.is === "intent" && takesDown(entry) && (summary?.run === run || isNear(entry.at)))) return true;
+    }
+    return false;
+  };
+
+  const marksFor = async (intent: ActIntent, node: NodeView | undefined): Promise<MaintenanceMark[]> => {
+    const marks = node ? maintenanceMarks(node, inventory.site) : [];
+    if (!node || marks.length === 0) return marks;
+    const isOurs = marks.some(({ kind }) => kind === "talos-cordon") && (await hasCausedCordon(intent, node));
+    // NVSentinel cordons a Node before it asks for the reboot.
+    const exempt = isOurs ? "talos-cordon" : intent.function.on === rebootLabelled && "cordon";
+    return marks.filter(({ kind }) => kind !== exempt);
+  };
+
+  /** The pods of a machine that is off may move. Its recovery asks before it powers the machine on. */
+  const onlyFreesPods = async (intent: ActIntent): Promise<boolean> => {
+    if (!recovers(intent) || intent.verb !== "cordon") return false;
+    const status = await answerOrReason(() => power.of(intent.machine).state());
+    return typeof status !== "string" && status.state === "off";
+  };
+
+  return {
+    name: "maintenance",
+    concerns,
+    withdrawsQuestions: true,
+    async check(intent) {
+      if (!concerns(intent)) return allow("no automatic restart or repair");
+      const marks = await marksFor(intent, await nodeOf(intent.machine));
+      if (marks.length === 0) return allow("nobody else has marked its Node");
+      if (await onlyFreesPods(intent)) return allow("it is off already");
+      const reason = `it may be in maintenance: ${marks.map(({ text }) => text).join(", and ")}`;
+      if (sleeps(intent)) return refuse(reason);
+      const run = isPreflight(intent) ? undefined : await runs.get(intent.run, intent.machine);
+      if (run && Math.abs(clock.now() - Date.parse(run.startedAt)) < askAfterMinutes * 60_000)
+        return wait(`${reason}. You are asked if this lasts for ${askAfterMinutes} minutes`);
+      return { ...ask(`${reason}. A restart could interrupt that work`), about: marks.map(({ kind }) => kind) };
+    },
+    /** Other guards and a slow BMC can delay the act by many seconds. */
+    async atGate(intent) {
+      if (!concerns(intent) || intent.verb === "cordon" || intent.approved.has("maintenance")) return allow("no new mark matters");
+      const [mark] = await marksFor(intent, await cluster.node(intent.machine, AbortSignal.timeout(gateMs)).catch(() => undefined));
+      return mark ? wait(mark.text) : allow("nobody else has marked its Node");
+    },
+  };
+}

@@ -1,0 +1,35 @@
+import { expect, test } from "vitest";
+import { createFlashes, type Flashes, withFlashRecords } from "#functions/firmware/records.ts";
+import powerOn from "#functions/power-on.ts";
+import { crashEverywhere, createFakeWorld, type FakeWorld } from "#functions/testing/mod.ts";
+import { machine, notTheSameLookAgain } from "../everywhere.ts";
+import { guardsOf } from "../rig.ts";
+
+test("wherever the instance crashes, the boot that applies an update is recorded, and waited for", { timeout: 60_000 }, async () => {
+  const histories = await crashEverywhere<{ fakes: FakeWorld; flashes: Flashes }>(
+    powerOn,
+    {
+      world(clock, store) {
+        const fakes = createFakeWorld(clock, { machines: [machine] });
+        const box = fakes.machine(machine);
+        box.press("off");
+        box.host.bootMs = 6 * 60_000;
+        Object.assign(box.bmc, { losesAnswers: true, activity: { firmwareUpdate: false, stagedUpdate: "BIOS", raw: "idle" } });
+        return { fakes, flashes: createFlashes(store, () => clock.now()) };
+      },
+      ports: ({ fakes }) => ({ ...fakes.ports }),
+      guards(runtime, { fakes: { ports } }) {
+        const power = withFlashRecords(ports.power, runtime.store, () => runtime.clock.now());
+        return guardsOf(runtime, { ports: { ...ports, power } });
+      },
+      data: { machine },
+    },
+    () => undefined,
+    { how: "crash", at: notTheSameLookAgain(2) },
+  );
+  expect(histories.length).toBeGreaterThan(20);
+  for (const { hit, status, world } of histories) {
+    const { boot } = await world.flashes.of(machine);
+    expect([status, boot?.name, world.fakes.machine(machine).did.on], hit?.label).toEqual(["ok", "BIOS", 1]);
+  }
+});
