@@ -45,7 +45,7 @@ export {
   functionPaused, functionResumed,
   gpuFault, gpuFaultsDismissed, gpuReleaseRequested, gpuRepairDue, gpuRepairRequested, holdReleased, holdRequested, installRequested,
   inventoryAccepted, kubernetesUpgradeRequested, machineBooted, machineFoundOff, machineIdentified, machineQuarantined, maintenanceEntered,
-  nodeLost, nodeLostBefore, nodeReady, nodeRetired, nodeSick, offAttested, peakCorrected, powerChanged, powerCycle, powerOffRequested,
+  nodeLost, nodeLostBefore, nodeReady, nodeRetired, nodeReturnedLate, nodeSick, offAttested, peakCorrected, powerChanged, powerCycle, powerOffRequested,
   powerOnRequested, rebootLabelled, rebuildRequested, recoveriesRequested, recoveryRequested, repairDue, repairRequested,
   reviveRequested, rolloutRequested,
   runCancelRequested, runFinished, runParked, runReleased, runResumeRequested, runSuperseded, scaleUpRequested, servingRequested,

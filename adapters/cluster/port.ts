@@ -41,6 +41,8 @@ export interface Cluster {
   ): Promise<ReadonlyMap<string, number>>;
   /** Names of the volumes still attached to the Node (VolumeAttachments). */
   attachments(machine: string, signal?: AbortSignal, options?: AttachmentFilter): Promise<string[]>;
+  /** Whether ceph-csi would blocklist the Node if the out-of-service taint detached its volumes now. */
+  isFencedByCeph?(machine: string, signal?: AbortSignal): Promise<boolean>;
   /**
    * Sets `node.kubernetes.io/out-of-service=nodeshutdown:NoExecute`. `proof` is called immediately before the write and must throw if the
    * machine is not proven off. Needs a permit, because the taint force-detaches storage.

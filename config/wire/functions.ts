@@ -39,6 +39,7 @@ import gpuRepair from "#functions/gpu-repair.ts";
 import gpuRepairNow from "#functions/gpu-repair-now.ts";
 import install from "#functions/install.ts";
 import kubernetesUpgrade from "#functions/kubernetes-upgrade.ts";
+import lateReturn from "#functions/late-return.ts";
 import nodeLost from "#functions/node-lost.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import powerOff from "#functions/power-off.ts";
@@ -60,6 +61,7 @@ import { readSources } from "./function-sources.ts";
 
 const builtinFunctions: readonly FunctionSpec[] = [
   nodeLost,
+  lateReturn,
   recover,
   recoverEach,
   repair,

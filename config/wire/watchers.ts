@@ -45,6 +45,8 @@ import type { SurveySources } from "#functions/readiness/survey.ts";
 import { recoveryController } from "#functions/recovery/controller.ts";
 import { createIsCovered } from "#functions/recovery/covered.ts";
 import { lateLeasesController } from "#functions/recovery/late-leases.ts";
+import { findFailedTaint } from "#functions/recovery/failed-taint.ts";
+import { lateReturnsController } from "#functions/recovery/late-returns.ts";
 import { findNewNodes } from "#functions/recovery/new-nodes.ts";
 import { findInCluster } from "#functions/recovery/problems.ts";
 import { signalBaselinesController } from "#functions/recovery/signal-baselines.ts";
@@ -136,6 +138,7 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
     },
     { controller: probes && signalBaselinesController(probes) },
     { controller: watchesCluster && { ...recoveryController(losses), problems: inCluster.find }, source: "cluster" },
+    { controller: watchesCluster && lateReturnsController(runtime, runs, ports) },
     { controller: watchesCluster && kubeletCertificatesController({ cluster, inventory, runtime, ...every("serving") }) },
     { controller: watchesCluster && etcdController(runtime, ports), source: "etcd" },
     { controller: watchesCluster && staticPodsController(runtime, ports), source: "static-pods" },
@@ -212,6 +215,7 @@ function otherSources(config: Config, options: WatcherOptions): Record<string, P
     "new-nodes": async () =>
       config.cluster?.newNodes === "ignore" ? [] : findNewNodes(ports.cluster.seen()?.nodes ?? [], ports.inventory, runtime.clock.now()),
     "bmc-events": findInBmcEvents(runtime, placeOf),
+    "failed-taint": () => findFailedTaint(runtime, ports),
     "gpus-aside": () => findSetAside(ports),
     // Ends the entry of a broker that was removed from the configuration.
     ...(!config.mqtt && { mqtt: async () => [] }),

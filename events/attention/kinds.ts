@@ -56,6 +56,7 @@ const kinds = {
   order: { unfinished: "request" },
   cordon: {},
   taint: {},
+  "failed-taint": {},
   "on-since-backup": {},
   "removed-asleep": {},
 

@@ -26,6 +26,7 @@ export {
   nodeLostBefore,
   nodeReady,
   nodeRetired,
+  nodeReturnedLate,
   nodeSick,
   recoveriesRequested,
   recoveryRequested,

@@ -31,6 +31,12 @@ export const nodeReady = defineEvent("node-ready", {
   key: (data) => data.machine,
 });
 
+/** A machine has returned after its recovery timed out. `bootBefore` and `systemBefore` are what that run noted before the restart. */
+export const nodeReturnedLate = defineEvent("node-returned-late", {
+  schema: z.strictObject({ machine, recovery: z.string(), bootBefore: z.string().nullable(), systemBefore: z.string().nullable() }),
+  key: (data) => data.machine,
+});
+
 /** A machine was lost before Lightsout ever saw it healthy. It is listed for people, and not recovered. */
 export const nodeLostBefore = defineEvent("node-lost-before", {
   schema: z.strictObject({ machine, reason: z.string() }),

@@ -50,6 +50,8 @@ export interface Act {
    * the run continues without it and nobody is asked.
    */
   readonly within?: Duration;
+  /** The run continues without the act if every attempt fails, or its outcome is unknown. Unlike `within`, this limits no wait. */
+  readonly mayFail?: boolean;
   /** The mark that the act leaves on the machine. It is recorded before the act is performed. */
   readonly leaves?: Obligation;
   /** Decides from the response of `perform` whether the act left no mark after all, for example on a node that a person had cordoned. */
@@ -60,6 +62,8 @@ export interface ActOutcome {
   /** `already`: the machine was in this state before, so nothing was sent. `left-undone`: the run continues without the act. */
   readonly result: "done" | "already" | "left-undone";
   readonly seen: string;
+  /** With `left-undone` and `mayFail`: why the last attempt failed. Absent if there was none, or its outcome is unknown. */
+  readonly failure?: string;
 }
 
 export interface RunOptions<Result> {

@@ -19,6 +19,7 @@ import {
   switchedOffBy,
 } from "#events";
 import { annotationText, holdText, isCorrectable } from "../rules/holds.ts";
+import { createFences, type Fences } from "./fences.ts";
 import { createTrials, type Trials } from "./trials.ts";
 
 /** Which machines must be left alone or are meant to be off. Functions that work on many machines skip them. */
@@ -27,6 +28,9 @@ export interface MachineRestrictions {
   whyLeftAlone(machine: string, purpose?: { readonly isCorrection?: boolean | undefined }): Promise<string | undefined>;
   /** Ends a quarantine for a failed boot or check. Such a quarantine does not keep a corrected configuration from its machine. */
   endCorrectableQuarantine?(machine: string): Promise<void>;
+  /** Ends the quarantine that this run has caused, and no other. */
+  endQuarantineOf?(machine: string, run: string): Promise<void>;
+  readonly fences?: Fences;
   /** A machine is neither recovered nor repaired while a configuration is on trial. */
   readonly trials?: Trials;
   /** Whether the machine is meant to be off or asleep. */
@@ -82,6 +86,13 @@ export function createRestrictions(options: {
   const [claims, ledger, settings] = [createClaims(store), createLedger(store), createSettings(store, options.clock)];
   return {
     trials: createTrials(store),
+    fences: createFences(store, now),
+    async endQuarantineOf(machine, run) {
+      await ledger.change(machine, (entry) => {
+        const { quarantine, ...rest } = entry;
+        return quarantine?.run === run ? rest : entry;
+      });
+    },
     async endCorrectableQuarantine(machine) {
       await ledger.change(machine, withoutCorrectable);
     },

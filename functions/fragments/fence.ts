@@ -3,13 +3,14 @@ import { servingNodes } from "../probes/cut.ts";
 import { answerOrReason } from "../probes/lost.ts";
 import { askBmc, bmcAnswers, hasNoMains, requireOutlets } from "../probes/mains.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
+import { cordonLost } from "./cordon-lost.ts";
 import { agreeToCut, cutMains, type PowerCutPorts } from "./mains.ts";
 import { offUnlessUnproven } from "./off.ts";
 import { leasesOf, onlyItWentSilent } from "./other-nodes.ts";
 import { forceOff } from "./power.ts";
 import { patience, releaseStorage } from "./release-storage.ts";
 import { nodeIfReachable } from "./restarted.ts";
-import { cordon, uncordon } from "./service.ts";
+import { uncordon } from "./service.ts";
 import { outageAttempts } from "./steps.ts";
 
 /** How long a BMC has to cut the power before a person is asked to allow the use of the outlets. A BMC that restarts is back sooner. */
@@ -40,7 +41,7 @@ export async function fence(
   wasOffLongEnough?: () => Promise<boolean>,
 ): Promise<{ readonly isRevival: boolean }> {
   const ports = given as PowerCutPorts;
-  await cordon(machine, step, ports);
+  await cordonLost(machine, step, ports);
   const others = await step.read("note which other nodes serve", (signal) => servingNodes(machine, ports, signal), {
     attempts: outageAttempts,
   });

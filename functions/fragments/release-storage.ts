@@ -1,6 +1,5 @@
 import type { PodRemoval } from "#adapters/cluster/port.ts";
-import { type Duration, explain, type Step, TerminalError, withTimeout } from "#events";
-import type { Ports } from "../define.ts";
+import { type Duration, explain, type Permit, type Step, TerminalError, withTimeout } from "#events";
 import { isMovedByTaint, notYetEvicted } from "../probes/evicted.ts";
 import type { PowerCutPorts } from "./mains.ts";
 import { mustBeOff, mustBeOffAndUnreported } from "./off.ts";
@@ -9,10 +8,23 @@ import { outageAttempts } from "./steps.ts";
 /** How long a machine stays off after its power was cut while the cluster does not answer. */
 export const patience: Duration = "5m";
 
+/** Less than the time limit of a step. */
+const requestsMs = 20_000;
+
 /** Taints a machine that is proven off, removes its pods, and waits for a limited time until its volumes are detached. */
 export async function releaseStorage(machine: string, step: Step, ports: PowerCutPorts): Promise<void> {
-  const { result } = await step.act("taint it out of service", outOfService(machine, ports));
+  const { cluster, restrictions } = ports;
+  // The taint removes the pods and attachments that show this. A cluster that does not answer must not keep the machine off.
+  const usesCeph = await step.read(
+    "check for Ceph fencing",
+    async (signal) => (await cluster.isFencedByCeph?.(machine, withTimeout(signal, requestsMs)).catch(() => false)) ?? false,
+  );
+  const noteBlocklisted = (name: string): Promise<void> =>
+    step.run(name, () => restrictions.fences?.noteBlocklisted(machine), { attempts: outageAttempts });
+  const { failure, result } = await step.act("taint it out of service", outOfService(machine, ports));
+  if (failure !== undefined) await reportFailedTaint(machine, failure, step, ports);
   if (result === "left-undone") return;
+  if (usesCeph) await noteBlocklisted("note Ceph's blocklist");
   await removePods(machine, step, ports);
   const gone = await step.until("its pods and volumes are gone", (signal) => detached(machine, ports, signal), {
     every: "2s",
@@ -20,10 +32,20 @@ export async function releaseStorage(machine: string, step: Step, ports: PowerCu
     countsOutages: true,
   });
   if (gone === "reads on") await takeTaintBack(machine, step, ports);
+  // Each detach restarts the cool-down. The first note is for a run that takes the machine over before this point.
+  if (usesCeph) await noteBlocklisted("note Ceph's blocklist after the detach");
 }
 
-/** Less than the time limit of a step. */
-const removalMs = 20_000;
+async function reportFailedTaint(machine: string, why: string, step: Step, { cluster, restrictions }: PowerCutPorts): Promise<void> {
+  const report = async (signal: AbortSignal): Promise<void> => {
+    await restrictions.fences?.setFailedTaint({ machine, run: step.self.run, why });
+    const message = `its volumes were not freed, because the out-of-service taint failed: ${why}`;
+    await cluster
+      .report(machine, { type: "Warning", reason: "LightsoutTaintFailed", message }, withTimeout(signal, requestsMs))
+      .catch(() => undefined);
+  };
+  await step.run("report that its volumes were not freed", report, { attempts: outageAttempts });
+}
 
 /** Removes the pods that the taint has marked for deletion. This only saves time: after a failure, pod GC removes them. */
 async function removePods(machine: string, step: Step, ports: PowerCutPorts): Promise<void> {
@@ -45,7 +67,7 @@ async function removePods(machine: string, step: Step, ports: PowerCutPorts): Pr
   if (found === "reads on" || found === "none left") return;
 
   const remove = async (stepSignal: AbortSignal): Promise<PodRemoval | { skipped: string; isAlive: boolean } | undefined> => {
-    const signal = withTimeout(stepSignal, removalMs);
+    const signal = withTimeout(stepSignal, requestsMs);
     try {
       return await cluster.removeTerminatingPods?.(machine, () => mustBeOff(machine, ports, signal), signal);
     } catch (error) {
@@ -88,10 +110,15 @@ const outOfService = (machine: string, ports: PowerCutPorts) => ({
       ? { is: "done" as const, seen: "tainted" }
       : { is: node ? ("not-done" as const) : ("done" as const), seen: node ? "not tainted" : "no Node, so it holds no storage" };
   },
-  perform: (permit: Parameters<Ports["cluster"]["taintOutOfService"]>[1]) =>
-    ports.cluster.taintOutOfService(machine, permit, () => mustBeOffAndUnreported(machine, ports, permit.signal)),
+  async perform(permit: Permit): Promise<string> {
+    const answer = await ports.cluster.taintOutOfService(machine, permit, () => mustBeOffAndUnreported(machine, ports, permit.signal));
+    // If this fails, the old report only stays until it expires.
+    await ports.restrictions.fences?.setFailedTaint(undefined).catch(() => undefined);
+    return answer;
+  },
   settle: "30s" as const,
   patient: true,
+  mayFail: true,
   within: patience,
   undo: `kubectl taint node ${ports.inventory.machine(machine).node} node.kubernetes.io/out-of-service-`,
   leaves: {

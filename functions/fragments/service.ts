@@ -6,6 +6,7 @@ import { bootTimeout } from "../probes/lost.ts";
 import { outletStates } from "../probes/mains.ts";
 import { readySteps } from "../rules/journals.ts";
 import { clearNextStart } from "./boot.ts";
+import { untilCephUnblocks } from "./ceph-blocklist.ts";
 import { nodeIfReachable } from "./restarted.ts";
 import { outageAttempts } from "./steps.ts";
 import { failIfMisconfigured, hasTalosAccess, requireTalosRunning, type TalosHealthPorts } from "./talos-health.ts";
@@ -17,7 +18,7 @@ type Switching = Serving & Pick<Ports, "power">;
 /**
  * Keeps new pods off a machine. This is an act although no power is switched: it is the first change to a machine, so the guards must be
  * asked before it. A cordon that a person has set is left alone. With `unlessAway`, the run does not wait for a cluster that does not
- * answer.
+ * answer, and continues if the cluster rejects the cordon.
  */
 export async function cordon(machine: string, step: Step, ports: Serving, options: { unlessAway?: boolean } = {}): Promise<void> {
   await step.act("cordon", cordoning(machine, step, ports, options));
@@ -62,6 +63,7 @@ export function cordoning(machine: string, step: Step, ports: Serving, options: 
     timeout: "15s",
     settle: "25s",
     patient: true,
+    ...(options.unlessAway && { mayFail: true }),
     undo,
     leaves: { kind: "cordon", machine, undo },
     leftNothing: (whose) => whose === "theirs",
@@ -74,6 +76,7 @@ export function cordoning(machine: string, step: Step, ports: Serving, options: 
  * await uncordon(machine, step, ports);
  */
 export async function uncordon(machine: string, step: Step, ports: Serving): Promise<void> {
+  await untilCephUnblocks(machine, step, ports);
   await step.run("uncordon", (signal) => ports.cluster.uncordon(machine, step.self, signal), {
     clears: "cordon",
     attempts: outageAttempts,

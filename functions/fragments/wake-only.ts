@@ -1,9 +1,10 @@
 import { RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { cannotBeCut, wakesOnly } from "../rules/ways.ts";
+import { cordonLost } from "./cordon-lost.ts";
 import { powerOn } from "./power.ts";
 import { nodeIfReachable } from "./restarted.ts";
-import { cordon, orBackInService, proveReturned, uncordon } from "./service.ts";
+import { orBackInService, proveReturned, uncordon } from "./service.ts";
 import { prefixed } from "./steps.ts";
 import { channelOf, requireShutdown } from "./switch-off.ts";
 
@@ -49,7 +50,7 @@ export async function wakeLost(machine: string, run: Step, ports: Pick<Ports, "i
     return (await ports.power.of(machine).state(signal)).state === "off" ? "attested" : null;
   };
   if ((await step.read("see whether it is attested off", look)) === "attested") return false;
-  await cordon(machine, step, ports);
+  await cordonLost(machine, step, ports);
 
   // Somebody may be working inside a silent machine, so only its owner can allow a start without a question.
   const unasked = { ...powerOn(machine, ports), within: "1m" } as const;

@@ -17,6 +17,7 @@ import {
 } from "#events";
 import { incidentOf, mayStopWork } from "../rules/acts.ts";
 import { powerOnQuestion } from "../rules/journals.ts";
+import { cephBlocklistStep } from "../rules/journals.ts";
 import { type Answer, allow, wait } from "../rules/verdict.ts";
 
 /** The reservation key that records which recovery runs have begun. */
@@ -70,6 +71,7 @@ export function burstGuard(options: {
     if (summary.status !== "finished" && summary.guard === "hold") return undefined;
     // Nor does a machine that was found off, and stays off until a person answers.
     if (summary.status === "asking" && summary.step === powerOnQuestion) return undefined;
+    if (summary.status === "waiting" && summary.step?.endsWith(cephBlocklistStep)) return { lostTogether, is: "proven" };
     if (summary.status !== "finished")
       return { lostTogether, is: "under-way", why: `${about} is recovered first (run ${run})`, behind: run };
     const { entries } = await readJournal(store, summary.subject);

@@ -11,7 +11,7 @@ import {
   UnsupportedError,
   verdictOfError,
 } from "#events";
-import { disrupts, isNonDisruptive, isShedding, revives, worksWithoutCluster } from "../rules/acts.ts";
+import { disrupts, isNonDisruptive, isShedding, returnsLate, revives, worksWithoutCluster } from "../rules/acts.ts";
 import { judgeIdentity, judgeNode, twinsIn } from "../rules/identity.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { type Answer, allow, ask, refuse } from "../rules/verdict.ts";
@@ -114,5 +114,6 @@ export function identityGuard(options: {
   };
 }
 
-/** Acts that do not interrupt the machine, such as powering it on, do not need the Node to be identified. */
-const settled = (answer: Answer, intent: ActIntent): Answer => (answer.says === "ask" && !disrupts(intent) ? allow(answer.reason) : answer);
+/** Acts that do not interrupt the machine, such as powering it on, do not need the Node to be identified. A late return does. */
+const settled = (answer: Answer, intent: ActIntent): Answer =>
+  answer.says === "ask" && !disrupts(intent) && !returnsLate(intent) ? allow(answer.reason) : answer;

@@ -1,7 +1,7 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { Guard, Settings } from "#events";
 import { type Lapsed, trustNow } from "../fleet/restrictions.ts";
-import { byOperator, disrupts, sleeps, wakes } from "../rules/acts.ts";
+import { byOperator, disrupts, returnsLate, sleeps, wakes } from "../rules/acts.ts";
 import { allow, ask } from "../rules/verdict.ts";
 
 /**
@@ -22,6 +22,7 @@ export function trustGuard(options: { settings: Settings; inventory: Inventory; 
       const person = byOperator(intent);
       if (person !== undefined) return allow(`${why}, and ${person} asked for it`);
       if (sleeps(intent) || wakes(intent)) return allow(`${why}, and scale: in its pool is the order`);
+      if (returnsLate(intent)) return allow(`${why}, and it finishes a recovery that was allowed`);
       // A run that was allowed to power the machine off may power it on again.
       if (!intent.first && !disrupts(intent)) return allow(`${why}, and its run is under way`);
       return ask(`For ${machine}, ${why}`);

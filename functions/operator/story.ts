@@ -27,6 +27,7 @@ const phrases: Readonly<Record<string, Phrases>> = {
   "node-lost": ["is being recovered", "was lost, and is back in service", "was not recovered"],
   // An order also ends well for a machine that was never lost.
   recover: ["is being recovered", "is in service", "was not recovered"],
+  "late-return": ["is back, and is being verified", "returned late, and is back in service", "was not returned to service"],
   "recover-each": ["are being recovered, one at a time", "were recovered, one at a time", "were not recovered"],
   repair,
   "repair-now": repair,

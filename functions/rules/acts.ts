@@ -9,6 +9,7 @@ import {
   drillRequested,
   isBuiltinThat,
   isRecovery,
+  nodeReturnedLate,
   orderedBy,
   reviveRequested,
   sleepRequested,
@@ -27,6 +28,10 @@ export const isUnattended = ({ event }: Pick<ActIntent, "event">): boolean => ev
 
 /** Whether the function recovers a lost machine, started by Lightsout itself or by a person. */
 export const recovers = ({ function: { on } }: Pick<ActIntent, "function">): boolean => isBuiltinThat(isRecovery, on);
+
+/** Whether the function finishes a recovery that timed out. A site's function that may do more on this event does not count. */
+export const returnsLate = ({ function: { acts, on } }: Pick<ActIntent, "function">): boolean =>
+  on === nodeReturnedLate && acts.every((verb) => verb === "settle-node");
 
 /** Whether the function revives a silent BMC on a person's order. */
 export const revives = ({ function: { on } }: Pick<ActIntent, "function">): boolean => on === reviveRequested;

@@ -105,6 +105,9 @@ export const targetIn = (entries: readonly Entry[]): string | null =>
 export const witnessesIn = (entries: readonly Entry[]): ReadonlySet<unknown> =>
   new Set(entries.flatMap((entry) => (entry.is === "done" && entry.step === "note which other nodes serve" ? [entry.result].flat() : [])));
 
+/** The step in which a machine is back and verified, and only its uncordon waits. */
+export const cephBlocklistStep = "Ceph's blocklist has cooled down";
+
 /** The step that takes a snapshot of etcd. */
 export const snapshotStep = "take a snapshot of etcd and verify it";
 

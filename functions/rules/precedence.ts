@@ -11,6 +11,7 @@ import {
   isSickRepair,
   lastDisruption,
   lastStart,
+  nodeReturnedLate,
   openObligations,
   orderedBy,
   type Precedence,
@@ -25,11 +26,11 @@ import { foundOff, installerStep, isInTrial } from "./journals.ts";
  * These functions only change what the cluster stores about a machine. Runs that work on the machine itself may take it over from them at
  * any time, even while they wait for a person.
  */
-const clusterOnly = ["csr-approver", "drift-repair"];
+const clusterOnly = ["csr-approver", "drift-repair", "late-return"];
 
 /** Whether a function is one of those, and not only a site's function with the same id. */
 export const isClusterOnly = ({ id, on }: FunctionSpec): boolean =>
-  clusterOnly.includes(id) && [servingRequested.type, driftFound.type].some((type) => type === builtinTypeOf(on));
+  clusterOnly.includes(id) && [servingRequested.type, driftFound.type, nodeReturnedLate.type].some((type) => type === builtinTypeOf(on));
 
 /**
  * Which functions may take a machine over from which others, whatever the other run is doing: the newer order says the opposite, or is

@@ -40,6 +40,7 @@ test("node-lost: the machine is fenced, switched on and proven to be back", asyn
       "done "read Off a second time"",
       "waiting "every other node still renews its lease"",
       "done "every other node still renews its lease" true",
+      "done "check for Ceph fencing" false",
       "obliged out-of-service-taint",
       "intent "taint it out of service" taint-out-of-service #1",
       "outcome "taint it out of service" done: tainted",

@@ -119,7 +119,7 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
       drain(access, machine, { ...asked, clock: options.drainClock ?? clock, everyMs: drainEvery, signal }),
     pods: async (machine, signal) => (await readPods(access, machine, signal)).map(podView),
     replicas: (workloads, signal, only) => countReplicas(access, workloads, signal, only && access.nodeOf(only.readyWithout)),
-    attachments: createAttachments(access, clock),
+    ...createAttachments(access, clock),
     taintOutOfService: (machine, permit, proof) => taintOutOfService(access, machine, permit, proof),
     removeTerminatingPods: (machine, proof, signal) => removeTerminatingPods(access, machine, proof, signal),
     untaintOutOfService: (machine, signal) => untaintOutOfService(access, machine, signal),

@@ -52,7 +52,9 @@ export function refusedError(call: ApiCall, status: number, body: unknown, raw: 
   const reason = text(field(body, "reason")) ?? "";
   const message = text(field(body, "message")) ?? raw.slice(0, 200);
   const unreachable = status >= 500;
-  const effect: Effect = unreachable && call.method !== "GET" ? "unknown" : "none";
+  // Admission comes before storage, and only this text tells a dead webhook from other internal errors.
+  const isWebhookDown = status === 500 && message.includes("failed calling webhook");
+  const effect: Effect = unreachable && call.method !== "GET" && !isWebhookDown ? "unknown" : "none";
   const causes = items(field(body, "details", "causes")).map((one) => text(field(one, "message")) ?? "");
   const about = { target: call.target, operation: call.operation, effect };
   const said = `HTTP ${status}${reason ? ` ${reason}` : ""}${message ? `: ${message}` : ""}`;

@@ -26,7 +26,7 @@ const lateForMs = 15 * 60_000;
 export async function actStep(context: RunContext, step: string, act: Act, attempts: number): Promise<ActOutcome> {
   const times = validate(context, step, act);
   await applyDecision(context, step);
-  if (latest(context, step, "done")) return leftUndone;
+  if (latest(context, step, "done")) return leftUndone(context, step, act);
   const settled = latest(context, step, "outcome");
   if (settled?.result === "done" || settled?.result === "already") return { result: settled.result, seen: settled.seen };
 
@@ -37,24 +37,29 @@ export async function actStep(context: RunContext, step: string, act: Act, attem
     // The order that takes over answers what a person would be asked.
     if (context.control.isUrgent) context.control.boundary();
     const tried = attemptsOf(context, step);
-    if (act.within !== undefined && (last?.result === "cannot-tell" || tried >= attempts)) return skipAct(context, step);
+    if ((act.within !== undefined || act.mayFail) && (last?.result === "cannot-tell" || tried >= attempts))
+      return skipAct(context, step, act);
     if (last?.result === "cannot-tell") return park(context, step, `it is unknown whether ${act.verb} happened (${last.seen})`, [act.undo]);
     if (tried >= attempts)
       return park(context, step, `${act.verb} did not happen in ${tried} attempts (last seen: ${last?.seen ?? "nothing"})`, [act.undo]);
     if (lateMs(context, step) > lateForMs) {
       const late = `${act.verb} could not be sent for ${humanDuration(lateForMs)}: ${last?.seen ?? "something is too slow"}`;
-      return act.within === undefined ? park(context, step, late) : skipAct(context, step);
+      return act.within === undefined && !act.mayFail ? park(context, step, late) : skipAct(context, step, act);
     }
-    if ((await attempt(context, step, act, times)) === "unobservable") return skipAct(context, step);
+    if ((await attempt(context, step, act, times)) === "unobservable") return skipAct(context, step, act);
   }
 }
 
-const leftUndone: ActOutcome = { result: "left-undone", seen: "it was not done or could not be confirmed in time" };
+function leftUndone(context: RunContext, step: string, { mayFail }: Act): ActOutcome {
+  const last = latest(context, step, "outcome");
+  const hasFailed = mayFail && last?.result === "not-done" && last.sent !== false;
+  return { result: "left-undone", seen: "it was not done or could not be confirmed in time", ...(hasFailed && { failure: last.seen }) };
+}
 
 /** Continues the run without the act. This is recorded, so that a resumed run does not perform the act later. */
-async function skipAct(context: RunContext, step: string): Promise<ActOutcome> {
-  await context.journal.append({ is: "done", step, result: leftUndone.result });
-  return leftUndone;
+async function skipAct(context: RunContext, step: string, act: Act): Promise<ActOutcome> {
+  await context.journal.append({ is: "done", step, result: "left-undone" });
+  return leftUndone(context, step, act);
 }
 
 /** Returns the times of an act. Throws if they are unsafe, or if this run may not perform the act. */

@@ -157,6 +157,17 @@ export const stories = {
     order: ["gpu-repair-requested", { machine }],
     done: isRepaired,
   },
+  "late-return": {
+    machines: rack(),
+    async prepare({ worker, world }) {
+      Object.assign(box(world).node, { unschedulable: true, cordonedBy: "test/earlier", taintedAt: 0 });
+      const obligations = (["cordon", "out-of-service-taint"] as const).map((kind) => ({ kind, machine, undo: "" }));
+      const quarantine = { run: "earlier", reason: "timed out", since: "2026-01-01T00:00:00Z" };
+      await worker.runtime.ledger.change(machine, (entry) => ({ ...entry, quarantine, left: { run: "earlier", obligations } }));
+    },
+    order: ["node-returned-late", { recovery: "earlier", bootBefore: "earlier", systemBefore: null, machine }],
+    done: isServing,
+  },
   "gpu-release": {
     machines: gpus,
     prepare: (stage) => failGpu(stage, "reboot"),

@@ -66,6 +66,7 @@ const asleep = { watch: true, prepare: after("sleep") };
 const stories: Record<string, readonly Story[]> = {
   "node-lost": [{ prepare: lose }, { prepare: lose, box: { withoutBmc: true, outlets: 1 } }],
   recover: [{ prepare: lose }],
+  "late-return": [{ data: { recovery: "earlier", bootBefore: "earlier", systemBefore: null } }],
   "recover-each": [{ prepare: lose, data: { ...noMachine, machines: [machine] } }],
   repair: [
     { box: { repair: "restart" }, prepare: sick("dead-kubelet"), data: { reason: "sick" } },

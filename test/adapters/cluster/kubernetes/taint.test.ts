@@ -112,6 +112,13 @@ describe("the effect of a failure", () => {
     expect(patches(rack)).toHaveLength(1);
   });
 
+  test("is none if an admission webhook is down", async () => {
+    const rack = await quietRack();
+    const body = { reason: "InternalError", message: 'Internal error occurred: failed calling webhook "nodes.example.org": no endpoints' };
+    rack.api.intercept(({ method }) => (method === "PATCH" ? { code: 500, body } : undefined));
+    expect((await fails(rack)).error).toMatchObject({ effect: "none" });
+  });
+
   test("is unknown if no answer arrives", async () => {
     const rack = await quietRack({ timeouts: { request: 30_000 } });
     const proof = () => rack.api.mode("hang");
@@ -160,4 +167,31 @@ describe("the effect of a failure", () => {
     });
     expect((await fails(rack)).error).toMatchObject({ code: "LO_CLUSTER_REFUSED", effect: "none" });
   });
+});
+
+test.each([
+  ["rook-ceph.rbd.csi.ceph.com", "--type=rbd --enable-fencing=true", true],
+  ["cephfs.csi.ceph.com", "--type=cephfs --enable-fencing", true],
+  ["disks.example", "--type=rbd --drivername=disks.example --enable-fencing=$(FENCING)", true],
+  ["rbd.csi.ceph.com", "--not-a-plugin", true],
+  ["rbd.csi.ceph.com", "--type=rbd --enable-fencing=false", false],
+  ["rbd.csi.ceph.com", "--type=rbd", false],
+  ["driver.longhorn.io", "--type=rbd --enable-fencing=true", false],
+])("a volume of %s beside a container with %s: Ceph fencing is %s", async (attacher, args, expected) => {
+  const { api, cluster } = await quietRack();
+  const spec = { nodeName: "w1", containers: [{ name: "plugin", args: args.split(" ") }] };
+  api.put("pods", {
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: { name: "csi", namespace: "default" },
+    spec,
+    status: { phase: "Running" },
+  } as never);
+  api.put("volumeattachments", {
+    apiVersion: "storage.k8s.io/v1",
+    kind: "VolumeAttachment",
+    metadata: { name: "one" },
+    spec: { attacher, nodeName: "w1" },
+  } as never);
+  expect([await cluster.isFencedByCeph?.("m1"), await cluster.isFencedByCeph?.("m2")]).toEqual([expected, false]);
 });

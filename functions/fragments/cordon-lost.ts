@@ -1,0 +1,42 @@
+import { DeniedError, DeviceError, RefusedError, type Step } from "#events";
+import type { Ports } from "../define.ts";
+import { cordoning, uncordon } from "./service.ts";
+
+type CordonPorts = Pick<Ports, "inventory" | "cluster">;
+
+/**
+ * Cordons a machine that is about to be fenced, or continues without the cordon if the API rejects it. The pod of a dead admission webhook
+ * may be on this very machine, and then only the restart helps.
+ *
+ * An API that stores nothing, as when etcd is full, is waited for: no lease could show that the cut has hit the right machine.
+ */
+export async function cordonLost(machine: string, step: Step, ports: CordonPorts): Promise<void> {
+  const act = { ...cordoning(machine, step, ports), mayFail: true };
+  const { failure, result, seen } = await step.act("cordon", act);
+  if (result !== "left-undone") return;
+  try {
+    const why = failure ?? seen;
+    if (!(await step.until("the cluster's API accepts writes", seesRenewal(machine, why, ports), { every: "5s", within: "10m" })))
+      throw new RefusedError(`${machine} cannot be cordoned, and no Node renews its lease: ${why}`, {
+        hint: "Check etcd: lightsout status",
+      });
+    await step.act("cordon again", act, { attempts: 1 });
+  } catch (error) {
+    // A write that got an error may have been stored.
+    if ((error instanceof RefusedError || error instanceof DeniedError) && !step.self.marks.includes("cordon"))
+      await uncordon(machine, step, ports);
+    throw error;
+  }
+}
+
+/** A probe that succeeds once another Node has renewed its lease. Until then it reports an outage, which pauses the run's timeouts. */
+function seesRenewal(machine: string, why: string, { cluster }: CordonPorts): (signal: AbortSignal) => Promise<true> {
+  let before: ReadonlyMap<string, string | undefined> | undefined;
+  return async (signal) => {
+    const others = (await cluster.nodes(signal)).filter((node) => node.machine !== machine && node.ready !== "unknown");
+    before ??= new Map(others.map(({ leaseRenewed, name }) => [name, leaseRenewed]));
+    if (others.length === 0 || others.some(({ leaseRenewed, name }) => leaseRenewed !== before?.get(name))) return true;
+    const about = { target: machine, operation: "wait until the API accepts writes", effect: "none" } as const;
+    throw new DeviceError("LO_CLUSTER_UNREACHABLE", about, `no Node has renewed its lease since the cordon failed (${why})`);
+  };
+}

@@ -1,0 +1,45 @@
+import { nodeRetired, nodeReturnedLate, RefusedError } from "#events";
+import { defineFunction, type Ports } from "./define.ts";
+import { beginningAnew } from "./fragments/bring-back.ts";
+import { untilCephUnblocks } from "./fragments/ceph-blocklist.ts";
+import { proveReturned, uncordon } from "./fragments/service.ts";
+import { outageAttempts, prefixed } from "./fragments/steps.ts";
+import nodeLost from "./node-lost.ts";
+import { whyNotReturned } from "./probes/late-return.ts";
+
+/**
+ * Finish a recovery that timed out, once its machine is back: verify the machine, and remove that recovery's taint, cordon and quarantine.
+ * Nothing is restarted.
+ */
+export default defineFunction(
+  {
+    id: "late-return",
+    revision: 1,
+    ifInterrupted: beginningAnew,
+    on: nodeReturnedLate,
+    uses: nodeLost.uses as readonly (keyof Ports)[],
+    acts: ["settle-node"],
+    aim: "on",
+    cancelOn: nodeRetired,
+    question: (machine) => `${machine} is back after its recovery timed out. May Lightsout return it to service?`,
+    timeout: "2h",
+  },
+  async ({ event, step, ports }) => {
+    const { bootBefore, machine, recovery, systemBefore } = event.data;
+    const check = async (signal: AbortSignal): Promise<void> => {
+      const why = await whyNotReturned(event.data, await ports.cluster.node(machine, signal), ports, signal);
+      if (why !== undefined) throw new RefusedError(`${machine} stays out of service: ${why}`);
+    };
+    await step.run("check that it may return", check, { guarded: true });
+    await proveReturned(machine, step, ports, bootBefore, systemBefore);
+    await untilCephUnblocks(machine, prefixed(step, "before the last check: "), ports);
+    // Minutes may have passed, in which somebody may have held the machine.
+    await step.run("check that it may still return", check, { guarded: true });
+    await uncordon(machine, step, ports);
+    await step.run("end its quarantine", () => ports.restrictions.endQuarantineOf?.(machine, recovery), { attempts: outageAttempts });
+
+    const message = `returned late, and was verified by run ${step.self.run}`;
+    await step.run("report", () => ports.cluster.report(machine, { reason: "LightsoutRecovered", message, type: "Normal" }));
+    step.endsAs(undefined, "it returned after its recovery had timed out");
+  },
+);

@@ -1,0 +1,33 @@
+import type { NodeView } from "#adapters/cluster/port.ts";
+import { listed } from "#events";
+import type { Ports } from "../define.ts";
+import { judgeNode } from "../rules/identity.ts";
+import { notYetEvicted } from "./evicted.ts";
+
+/** A recovery that timed out, and what it noted before the restart. */
+export interface TimedOutRecovery {
+  readonly machine: string;
+  readonly recovery: string;
+  readonly bootBefore: string | null;
+  readonly systemBefore: string | null;
+}
+
+/** Whether a kubelet reports. Ready is not required: the pod network may not tolerate the out-of-service taint. */
+export const isReporting = (node: NodeView | undefined): node is NodeView => node?.ready === "true" || node?.ready === "false";
+
+/** Why the marks of that recovery must stay; `undefined` if the machine may be verified. */
+export async function whyNotReturned(
+  { bootBefore, machine, systemBefore }: TimedOutRecovery,
+  node: NodeView | undefined,
+  ports: Pick<Ports, "inventory" | "cluster">,
+  signal?: AbortSignal,
+): Promise<string | undefined> {
+  if (!isReporting(node)) return "its kubelet does not report";
+  const identity = judgeNode(ports.inventory.machine(machine), node);
+  if (identity.says === "refuse") return identity.reason;
+  if (node.bootID === bootBefore)
+    return "its boot id has not changed, so it was never off. Check its volumes, and that its BMC belongs to it";
+  if (systemBefore !== null && node.osImage !== systemBefore) return `it runs ${node.osImage} instead of ${systemBefore}`;
+  const left = node.outOfService ? await notYetEvicted(machine, ports, signal) : [];
+  return left.length > 0 ? `its Node still has ${listed(left)}` : undefined;
+}

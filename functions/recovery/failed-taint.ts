@@ -1,0 +1,31 @@
+import { lightsout, type Problem, program, type RuntimeContext } from "#events";
+import type { Ports } from "../define.ts";
+import { type FailedTaint, failedTaintKey } from "../fleet/fences.ts";
+
+const hourMs = 3_600_000;
+
+/** Reports a failed out-of-service taint for a day. Only the next fence can show that the cause is fixed, so after an hour it is news. */
+export async function findFailedTaint(
+  { clock, picture }: Pick<RuntimeContext, "clock" | "picture">,
+  { inventory }: Pick<Ports, "inventory">,
+): Promise<Problem[]> {
+  const failed = (await picture.records<FailedTaint>("seen")).get(failedTaintKey)?.value;
+  if (!failed || !inventory.has(failed.machine) || clock.now() - failed.at > 24 * hourMs) return [];
+  const { at, machine, run, why } = failed;
+  return [
+    {
+      kind: "failed-taint",
+      subject: machine,
+      severity: clock.now() - at < hourMs ? "normal" : "news",
+      machines: [machine],
+      what: `The out-of-service taint on ${machine} failed, so its pods and volumes could not move to other Nodes`,
+      why,
+      hands: "If an admission webhook or policy rejected the taint, exempt Lightsout's service account from it",
+      commands: [
+        lightsout("show", run),
+        program("kubectl", "get", "validatingwebhookconfigurations,mutatingwebhookconfigurations,validatingadmissionpolicies"),
+      ],
+      since: new Date(at).toISOString(),
+    },
+  ];
+}
