@@ -5,12 +5,14 @@ import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import { field, items, textAt } from "#adapters/cluster/kubernetes/json.ts";
+import { createKubernetesCluster } from "#adapters/cluster/kubernetes/mod.ts";
 import { workloadOf } from "#adapters/cluster/port.ts";
 import { type Lab, startLab } from "#config/demo/lab.ts";
 import { checkCluster } from "#config/doctor/cluster.ts";
 import { makeAccount } from "#config/init/cluster/account.ts";
 import { parseConfig } from "#config/load.ts";
 import { type RuntimeLog, readJournal, systemClock } from "#events";
+import { permitFor } from "#test/adapters/cluster/kubernetes/rack.ts";
 import { createCsr, servingRequest } from "#test/lab/kube-csr.ts";
 import { OUT_OF_SERVICE, type SimNode } from "#test/lab/kube-objects.ts";
 import type { Rack, RackMachine } from "#test/lab/rack.ts";
@@ -221,6 +223,55 @@ describe.skipIf(!hasKubernetes || !kubectl)("Lightsout on a real control plane, 
     host.faults.firmwareUpdate = false;
     await expectBack("w3", "node-lost", { starts });
     expect((await node("w3")).metadata.uid).not.toBe(uid);
+  });
+
+  test("a terminating pod is removed and its volume detached while its Node says Ready, in spite of its budget", async ({
+    onTestFinished,
+  }) => {
+    // This Node has no kubelet that could remove the pod, and its heartbeat keeps pod GC away.
+    const name = "ready";
+    const annotations = { "volumes.kubernetes.io/controller-managed-attach-detach": "true" };
+    await kube.apply({ apiVersion: "v1", kind: "Node", metadata: { name, annotations } });
+    const beat = () => {
+      const conditions = [{ type: "Ready", status: "True", lastHeartbeatTime: new Date().toISOString() }];
+      return kube.call("PATCH", `/api/v1/nodes/${name}/status`, {
+        status: { conditions, volumesInUse: [`kubernetes.io/csi/disks.example^${name}`] },
+      });
+    };
+    await beat();
+    const heartbeat = setInterval(() => void beat().catch(() => undefined), 1000);
+    const kubeconfig = { file: join(folder, "lightsout.kubeconfig") };
+    const adapter = createKubernetesCluster({ kubeconfig, site: "lab", nodeOf: String, machineOf: String, clock: systemClock });
+    onTestFinished(async () => {
+      clearInterval(heartbeat);
+      await adapter.close();
+      await kube.call("DELETE", `/api/v1/nodes/${name}`);
+      await kube.call("DELETE", `/apis/policy/v1/namespaces/default/poddisruptionbudgets/${name}`);
+    });
+    const disk = { accessModes: ["ReadWriteOnce"], storageClassName: "" };
+    const csi = { driver: "disks.example", volumeHandle: name };
+    const spec = { nodeName: name, containers: [{ name, image: name }], volumes: [{ name, persistentVolumeClaim: { claimName: name } }] };
+    await kube.apply(
+      { ...object("v1", "PersistentVolume", name, { ...disk, capacity: { storage: "1Gi" }, csi }), metadata: { name } },
+      object("v1", "PersistentVolumeClaim", name, { ...disk, volumeName: name, resources: { requests: { storage: "1Gi" } } }),
+      object("policy/v1", "PodDisruptionBudget", name, { minAvailable: 1, selector: { matchLabels: { name } } }),
+      { apiVersion: "v1", kind: "Pod", metadata: { name, namespace: "default", labels: { name } }, spec },
+    );
+    const containerStatuses = [{ name, image: name, imageID: name, ready: true, restartCount: 0, state: { running: {} } }];
+    await kube.call("PATCH", `/api/v1/namespaces/default/pods/${name}/status`, { status: { phase: "Running", containerStatuses } });
+    await soon(() => adapter.attachments(name)).toEqual([name]);
+    const attachment = (await list(attachments)).find((one) => nodeOf(one) === name);
+    await kube.call("PATCH", `${attachments}/${textAt(attachment, "metadata", "name")}/status`, { status: { attached: true } });
+    await soon(() => node(name)).toHaveProperty("status.volumesAttached");
+
+    const proven = async (): Promise<void> => undefined;
+    await adapter.taintOutOfService(name, permitFor(name), proven);
+    await soon(() => adapter.pods(name)).toMatchObject([{ deleting: true }]);
+    expect(await adapter.attachments(name)).toEqual([name]);
+    expect(await adapter.removeTerminatingPods?.(name, proven)).toEqual({ removed: [`default/${name}`], left: [] });
+    expect(await adapter.pods(name)).toEqual([]);
+    await soon(() => adapter.attachments(name)).toEqual([]);
+    expect((await adapter.node(name))?.ready).toBe("true");
   });
 
   test("with rbac-approve.yaml a kubelet gets its serving certificate, but none for the address of another", async () => {
