@@ -142,7 +142,7 @@ function stepsOf(name: string, journal: readonly Entry[], member: Planned | unde
   if (name === "config-apply")
     return [...wake, ...snapshotOf(run, sources), ...ofConfiguration(run), look("Compare it with what is declared")];
   if (name === "check") return ofCheck(run);
-  if (name === "late-return") return [act("Remove its out-of-service taint"), ...lastSteps(run)];
+  if (name === "late-return") return [act("Remove its out-of-service taint, if needed"), ...lastSteps(run)];
   if (name === "gpu-release") return [act("Allow GPU pods on it"), act(`${uncordon}, if needed`)];
   if (spec.acts.length === 0) return journal.some(({ is }) => is === "decided") ? [] : [...(ofFleet[name] ?? [])];
   const cordons = spec.acts.includes("cordon");
