@@ -16,8 +16,7 @@ import {
   type Use,
 } from "#events";
 import { incidentOf, mayStopWork } from "../rules/acts.ts";
-import { powerOnQuestion } from "../rules/journals.ts";
-import { cephBlocklistStep } from "../rules/journals.ts";
+import { cephBlocklistStep, powerOnQuestion } from "../rules/journals.ts";
 import { type Answer, allow, wait } from "../rules/verdict.ts";
 
 /** The reservation key that records which recovery runs have begun. */
