@@ -21,6 +21,7 @@ import {
   stableId,
 } from "#events";
 import { createTrials, isOnTrial } from "../fleet/trials.ts";
+import { awaitsManualReboot } from "../rules/journals.ts";
 import { createBootWatcher } from "./boot-watcher.ts";
 import type { Evidence } from "./evidence.ts";
 import { leastGraceMs, noteGrace, shortGrace } from "./grace.ts";
@@ -249,7 +250,9 @@ export function recoveryController(options: {
     if (isOnTrial(await trials.of(machine), clock.now())) return true;
     const holder = await runtime.claims.holder(machine);
     if (!holder || recovery.includes(holder.function)) return false;
-    const taken = lastDisruption((await readJournal(runtime.store, holder.subject)).entries);
+    const { entries } = await readJournal(runtime.store, holder.subject);
+    if (awaitsManualReboot(entries)) return true;
+    const taken = lastDisruption(entries);
     return taken !== undefined && healthyAt < taken.until + shutdownMs;
   };
 

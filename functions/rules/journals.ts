@@ -130,3 +130,10 @@ export const restorePrefix = "restore its old configuration: ";
 
 /** The step in which a recovery asks whether to power on a machine that it has found off. */
 export const powerOnQuestion = "bring it back";
+
+/** The step in which a drill waits for an operator's reboot. */
+export const manualRebootStep = "waiting for you to reboot it from inside";
+
+/** Whether a run is in that step, so that its machine's silence is expected. */
+export const awaitsManualReboot = (entries: readonly Entry[]): boolean =>
+  entries.findLast((entry) => "step" in entry && entry.step === manualRebootStep)?.is === "waiting";

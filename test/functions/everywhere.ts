@@ -10,6 +10,7 @@ import {
 } from "#events";
 import { createIncidents } from "#events/incidents.ts";
 import { createLedger } from "#events/ledger.ts";
+import type { Evidence } from "#functions/recovery/evidence.ts";
 import type { FakeMachineOptions } from "#functions/testing/fakes.ts";
 import { type BmcFaults, crashEverywhere, createFakeWorld, type FakeWorld, type History, type Point } from "#functions/testing/mod.ts";
 import { guardsOf } from "./rig.ts";
@@ -32,6 +33,8 @@ export interface Story {
   readonly data: unknown;
   readonly facts?: Partial<FakeMachineOptions>;
   readonly prepare?: (world: FakeWorld) => void;
+  /** What each worker knows about the machine. */
+  readonly evidence?: (scene: Scene) => Evidence;
   /** What people do while it runs. */
   readonly meanwhile?: typeof agreeing;
   /** The power in the end, when all went well. */
@@ -68,7 +71,7 @@ export function tellEverywhere(
 }
 
 async function everywhere(
-  { spec, data, facts, prepare, meanwhile, looks }: Story,
+  { spec, data, evidence, facts, prepare, meanwhile, looks }: Story,
   faults: Partial<BmcFaults>,
   how: "crash" | "stop",
 ): Promise<History<Scene>[]> {
@@ -90,7 +93,10 @@ async function everywhere(
         prepare?.(world);
         return { world, store };
       },
-      ports: ({ world }) => ({ ...world.ports }),
+      ports: ({ store, world }) => ({
+        ...world.ports,
+        ...(evidence && { history: { ...world.ports.history, evidence: evidence({ store, world }) } }),
+      }),
       guards: (runtime, { world }) => guardsOf(runtime, world),
       data,
       ...(meanwhile && { meanwhile }),

@@ -3,6 +3,7 @@ import { byMonitoring } from "./alerts.ts";
 import { onBadDays } from "./bad-days.ts";
 import { whenRefused } from "./budgets.ts";
 import { onDemand } from "./demand.ts";
+import { forFastPaths } from "./fast-paths.ts";
 import { byTheWorld } from "./faults.ts";
 import { inGpus } from "./gpus.ts";
 import { atOutlets } from "./mains.ts";
@@ -59,6 +60,7 @@ const kinds = {
   ...inGpus,
   ...atTheConsole,
   ...byThemselves,
+  ...forFastPaths,
   ...inSickness,
   ...onBadDays,
   ...againstProof,

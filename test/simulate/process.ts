@@ -21,6 +21,7 @@ import type { Accepted, Controller, EventStore, FunctionSpec, Guard, Incoming, R
 import type { Ports } from "#functions/define.ts";
 import { createOperatorApi } from "#functions/operator/operator.ts";
 import { createIncarnation, type FakeTime, type Incarnation } from "#functions/testing/mod.ts";
+import { withCutRestarting } from "./fast-paths.ts";
 import { withChecks } from "./proof.ts";
 // Loaded now, because fake time would run on while a process loads it.
 import "#functions/ups/controller.ts";
@@ -58,6 +59,7 @@ type Shape = {
   readonly gpus?: boolean;
   readonly repair?: Repairs;
   readonly checks?: boolean;
+  readonly fastPaths?: boolean;
 };
 
 const known = new Map<string, Config>();
@@ -72,7 +74,7 @@ export function configOf(site: Shape, changes = 0): Config {
   const key = JSON.stringify([machines, soak, capacity, wol, outlets, gpus, site.repair, site.maxUnavailable, site.checks]);
   const config = known.get(key) ?? (site.checks ? withChecks(parse(site, soak)) : parse(site, soak));
   known.set(key, config);
-  return config;
+  return site.fastPaths ? withCutRestarting(config) : config;
 }
 
 function parse({ capacity, gpus: sickGpus, machines, maxUnavailable = 1, outlets, repair, wol }: Shape, soak: string): Config {
@@ -155,6 +157,11 @@ export const paces = {
   /** For random histories, where speed matters most. */
   quick: {
     lookMs: { nodes: 25_000, serving: 60_000, power: 300_000, talos: 900_000, scaler: 300_000, ups: 50_000 },
+    leases: { heartbeatMs: 20_000, ttlMs: 65_000 },
+  },
+  /** Like `quick`, but every renewal of a lease is seen, as the fast paths need. */
+  leases: {
+    lookMs: { nodes: 10_000, serving: 60_000, power: 300_000, talos: 900_000, scaler: 300_000, ups: 50_000 },
     leases: { heartbeatMs: 20_000, ttlMs: 65_000 },
   },
   /** For defects that depend on exact timing. */

@@ -37,7 +37,8 @@ export const byThemselves = {
       observed.failed(machine);
       box.panic(panicMs, wayOf(nth));
       const isRecovered = (await unfinished()).some(({ event, key }) => key === machine && isRecovery(event.type));
-      if (isFirstLoss && !isRecovered) restarts.set(box, { at, until: at + panicMs + bootMs + box.host.readyMs });
+      const isOptedIn = box.facts.cutRestarting && wayOf(nth) === "firmware";
+      if (isFirstLoss && !isRecovered && !isOptedIn) restarts.set(box, { at, until: at + panicMs + bootMs + box.host.readyMs });
     },
     tell: ({ machine, nth }) => `the kernel of ${machine} panics, and it restarts by itself (${wayOf(nth)})`,
   },

@@ -1,4 +1,5 @@
 import { withAlerts } from "./alerts.ts";
+import { withFastPaths } from "./fast-paths.ts";
 import {
   historyOf,
   withBadDays,
@@ -35,6 +36,7 @@ const additions: readonly ((history: History) => History)[] = [
   withSystems,
   withProofs,
   withOthersWork,
+  withFastPaths,
 ];
 
 /** The history that `npm run simulate` plays for a seed. */

@@ -22,6 +22,7 @@ import { diskInvariants, maintenanceInvariants } from "./agreed.ts";
 import { badDayInvariants } from "./bad-days.ts";
 import { budgetInvariants } from "./budgets.ts";
 import { createCapacityJudge } from "./capacity.ts";
+import { prepareFastPaths } from "./fast-paths.ts";
 import { createRepairJudge, gpuInvariants } from "./gpus.ts";
 import { type Happening, kindOf } from "./happenings.ts";
 import { requestInvariants } from "./invariants.ts";
@@ -79,6 +80,8 @@ export interface History {
   readonly systems?: boolean;
   /** Its ordinary workers have a condition and a Job as `checks`. */
   readonly checks?: boolean;
+  /** Its boot signals are calibrated, and one worker has `cutRestarting`. It needs the pace `leases`. */
+  readonly fastPaths?: boolean;
   /** Two people are told on their phones. */
   readonly phones?: boolean;
   /** How often its processes look at the site. Default `quick`. */
@@ -185,6 +188,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   const pace = paces[history.pace ?? "quick"];
   world.api.watchMs = pace.lookMs.nodes;
   await passDrills(world, store, clock, config);
+  if (history.fastPaths) await prepareFastPaths(world, store);
 
   const processes: Process[] = [];
   let changes = 0;

@@ -8,6 +8,7 @@ import { prefixed } from "../../fragments/steps.ts";
 import { rebootThroughFirmware } from "../../fragments/talos-role.ts";
 import { answerOrReason, bootTimeout } from "../../probes/lost.ts";
 import type { Measured } from "../../recovery/evidence.ts";
+import { manualRebootStep } from "../../rules/journals.ts";
 import { chooseSignal, type Sample } from "../rules/calibration.ts";
 
 type Calibrating = Pick<Ports, "inventory" | "power" | "cluster" | "os" | "talos" | "storage" | "history"> &
@@ -87,7 +88,7 @@ async function measure(
   };
   const notRebooted: Measured = { whyNot: "it did not reboot in time" };
   const withinMs = milliseconds(bootTimeout(machine, ports)) + (isManual ? manualMs : 0);
-  const name = isManual ? "waiting for you to reboot it from inside" : "watch its boot signals";
+  const name = isManual ? manualRebootStep : "watch its boot signals";
   const measured = await run.until(name, sample, { every: "2s", within: `${withinMs}ms`, planned: notRebooted });
   await proveReturned(machine, step, ports, isManual && !measured ? null : bootId, system);
   return measured ?? notRebooted;

@@ -132,3 +132,15 @@ test("if you decline the power-on, the machine stays off and can serve when some
   expect(await rig.ended(await recovery())).toBe("denied");
   expect([box.power(), box.node.taintedAt, box.node.unschedulable]).toEqual(["off", undefined, false]);
 });
+
+test("early cuts keep to the budget", async () => {
+  const { box, cuts, pass } = await fastSite({ post: 30 });
+  const { pods } = box;
+  for (let count = 0; count < 3; count += 1) {
+    box.pods = pods.map(({ name }) => ({ name }));
+    box.hang();
+    await pass(75);
+    expect(cuts()).toBe(Math.min(count + 1, 2));
+    await pass(205);
+  }
+});
