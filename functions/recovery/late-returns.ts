@@ -61,6 +61,12 @@ async function readAwaited(machine: string, id: string, runs: Runs, { store }: R
   };
 }
 
+/** Whether the boot that was proven off reports again. A Ready condition from before the timeout may only be stale. */
+function hasOutlivedFence({ endedAt, timedOut }: Awaited, node: NodeView | undefined): boolean {
+  if (!isReporting(node) || !node.outOfService || node.bootID !== timedOut.bootBefore) return false;
+  return node.readySince === undefined || Date.parse(node.readySince) > endedAt;
+}
+
 const isAttempt = ({ event }: RunSummary): boolean => builtinTypeOf(event) === nodeReturnedLate.type;
 
 /** Whether a person has ended an attempt, or another run has found a fault. A quarantine records only its first cause. */
@@ -124,6 +130,7 @@ export function lateReturnsController(runtime: RuntimeContext, runs: Runs, ports
       reason = `it is back after its recovery timed out, ${why === undefined ? "and is being verified" : `but ${why}`}`;
     }
     if (!quarantine || reason === quarantine.reason) return;
+    if (hasOutlivedFence(awaited, node)) await ports.history.evidence?.disprove(machine);
     await ledger.change(machine, (now) => (now.quarantine?.run === run ? { ...now, quarantine: { ...now.quarantine, reason } } : now));
   };
 

@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import lateReturn from "#functions/late-return.ts";
 import nodeLost from "#functions/node-lost.ts";
 import powerCycle from "#functions/power-cycle.ts";
+import { findFalseProofs } from "#functions/recovery/false-proofs.ts";
 import type { FakeMachine } from "#functions/testing/mod.ts";
 import { serves } from "../mains-site.ts";
 import { type Rig, startRig } from "../rig.ts";
@@ -84,6 +85,8 @@ test.each(Object.entries(obstacles))("it stays out of service while %s, and its 
   await plugIn();
   expect(await reason()).toContain(`it is back after its recovery timed out, but ${why}`);
   expect(box.did).toMatchObject({ untaint: 0, uncordon: 0 });
+  const falseProofs = await findFalseProofs(rig.runtime, rig.ports.inventory)();
+  expect(falseProofs).toHaveLength(why === "its boot id has not changed" ? 1 : 0);
   await remove();
   await rig.clock.sleep(2 * minutes);
   expect([serves(box), await reason()]).toEqual([true, undefined]);
