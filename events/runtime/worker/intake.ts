@@ -48,7 +48,13 @@ async function take(parts: WorkerParts, record: LogRecord): Promise<void> {
     return;
   }
   await leased();
-  await Promise.all(runtime.specs.filter((spec) => triggers(spec, item.event)).map((spec) => begin(parts, spec, item)));
+  const start = (spec: FunctionSpec): Promise<void> =>
+    begin(parts, spec, item).catch((error: unknown) => {
+      // The run may have been listed again after its end. If another worker has settled the event, only a search removes that entry.
+      parts.orphans.request();
+      throw error;
+    });
+  await Promise.all(runtime.specs.filter((spec) => triggers(spec, item.event)).map(start));
 }
 
 /**
