@@ -18,6 +18,7 @@ export const groups: Readonly<Record<string, Readonly<Record<string, () => Promi
     attention: async () => (await import("./commands/attention.ts")).attentionCommand,
     machines: async () => (await import("./commands/machines.ts")).machinesCommand,
     why: async () => (await import("./commands/why.ts")).whyCommand,
+    report: async () => (await import("./commands/report.ts")).reportCommand,
     shadow: async () => (await import("./commands/shadow.ts")).shadowCommand,
     audit: async () => (await import("./commands/audit.ts")).auditCommand,
   },

@@ -3,6 +3,7 @@ import { createPause, isBroken, kindOfEntry, type PartHealth } from "#events";
 import { type Figures, type FleetFigures, type MachineFigures, machineStates } from "../operator/figures.ts";
 import { gpuStates } from "../operator/gpus.ts";
 import type { HardwareRow, OperatorApi, UpsRow } from "../operator/port.ts";
+import { encodeOutageHistograms } from "./outage-metrics.ts";
 
 type Value = number | boolean | undefined;
 type Labels = Readonly<Record<string, string>>;
@@ -189,4 +190,5 @@ export async function* exposition(figures: Figures, { site, version }: Pick<Oper
       await pause();
     }
   }
+  yield* encodeOutageHistograms(figures.outages ?? []);
 }

@@ -3,6 +3,7 @@ import type { Saving, UpsRow } from "./capacity.ts";
 import type { Diagnosis } from "./diagnosis.ts";
 import type { GpuRow } from "./gpus.ts";
 import type { HardwareRow } from "./hardware.ts";
+import type { OutageHistogram } from "./outages.ts";
 import type { Readiness } from "./readiness.ts";
 
 // What is unknown is absent, never 0.
@@ -56,6 +57,7 @@ export interface Figures {
   /** Whether the newest `lightsout.yaml` is in force. */
   readonly upToDate: boolean;
   readonly controllers?: readonly Pick<ControllerHealth, "lastSuccessAt" | "name" | "state">[];
+  readonly outages?: readonly OutageHistogram[];
   readonly counts?: Counts | undefined;
   /** Absent while the store does not work. */
   readonly fleet?: FleetFigures | undefined;

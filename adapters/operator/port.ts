@@ -9,6 +9,7 @@ import type { FunctionView } from "./functions.ts";
 import type { GpuFilter, GpuList } from "./gpus.ts";
 import type { InventoryEntry, MachineFilter, MachineList, Outage, Way, Why } from "./machines.ts";
 import type { NetbootApi } from "./netboot.ts";
+import type { OutageReport, ReportQuery } from "./outages.ts";
 import type { SiteStatus } from "./readiness.ts";
 import type { Queued, RolloutTable } from "./rollout.ts";
 import type { RunStory } from "./story.ts";
@@ -124,6 +125,10 @@ export interface OperatorApi extends ConsoleApi {
   readonly feed?: EventFeed;
   /** Who did what, and what Lightsout did by itself. */
   audit(filter: AuditFilter): Promise<AuditPage>;
+  /** Availability and outages in a period. Throws `LO_UNKNOWN_POOL` or `LO_UNKNOWN_MACHINE`. */
+  report?(query: ReportQuery): Promise<OutageReport>;
+  /** Stops counting a machine's past outages as repeated. */
+  clearOutages?(machine: string): Promise<void>;
   /** Adds to the audit log. Neither waits nor throws. */
   note(note: Note): void;
   /** The values behind the metrics, from the fleet picture. Like `summary`, it works while the store is down. */

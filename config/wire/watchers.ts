@@ -39,6 +39,9 @@ import { findInGpus } from "#functions/gpus/problems.ts";
 import { findSetAside } from "#functions/gpus/repair-needs.ts";
 import { clockController, expiryController } from "#functions/host/clock.ts";
 import { storeController } from "#functions/host/store.ts";
+import { outagesController } from "#functions/outages/controller.ts";
+import { outagePatternsController } from "#functions/outages/patterns-controller.ts";
+import { outageRetentionController } from "#functions/outages/retention.ts";
 import { accessController, isKnownRefusal } from "#functions/readiness/access.ts";
 import { readinessController } from "#functions/readiness/controller.ts";
 import type { SurveySources } from "#functions/readiness/survey.ts";
@@ -132,6 +135,9 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
     { controller: roundsController(runtime, runs) },
     { controller: diagnosisController(runtime, ports, diagnosis) },
     { controller: watchesCluster && baselineController(runtime, ports, observed), source: "baseline" },
+    { controller: watchesCluster && outagesController(runtime, ports, observed) },
+    { controller: watchesCluster && outagePatternsController(runtime, ports), source: "outage-patterns" },
+    { controller: watchesCluster && outageRetentionController(runtime, ports) },
     { controller: watchesCluster && stormsController({ cluster: observed, runtime, inventory, limits: stormLimits(config) }) },
     {
       controller: probes && lateLeasesController({ ...probes, limits: stormLimits(config), tickMs: intervalsMs && intervalsMs.nodes / 2 }),

@@ -42,6 +42,10 @@ const kinds = {
   down: { followsDecline: true },
   sick: {},
 
+  // Patterns in past outages
+  "repeat-offender": {},
+  "shared-outages": {},
+
   // Runs that wait
   question: { ...wait, inheritsUrgency: true },
   parked: wait,

@@ -35,6 +35,8 @@ export interface Member {
   readonly drill: Drill | undefined;
   /** As last measured by a wake or a drill, else as configured. */
   readonly bootMs: number;
+  /** It has had repeated unplanned outages. */
+  readonly isOffender?: boolean;
   /** The open run that switches it. Of several, the one that waits for a person, or else a wake. */
   readonly run: RunSummary | undefined;
   readonly planned: PlannedWake | undefined;

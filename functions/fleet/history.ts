@@ -15,6 +15,7 @@ import {
   upgradeRolledBack,
 } from "#events";
 import type { ConfigChange } from "../diagnosis/rules/diagnosis-facts.ts";
+import { readPatterns } from "../outages/records.ts";
 import { createEvidence, type Evidence } from "../recovery/evidence.ts";
 import { longestBoot } from "../recovery/rules/patience.ts";
 import { targetIn } from "../rules/journals.ts";
@@ -33,6 +34,8 @@ export interface History {
   lastBuild?(machine: string): Promise<Build | undefined>;
   /** The version of Talos that it ran then. */
   lastVersion?(machine: string): Promise<string | undefined>;
+  /** The machines with repeated unplanned outages. */
+  repeatOffenders?(): Promise<readonly string[]>;
   /** The last known change of the machine's configuration. */
   lastConfigChange?(machine: string): Promise<ConfigChange | undefined>;
   /** The run that last restarted the machine, with the event positions of the restart and of the run's end. */
@@ -93,6 +96,7 @@ export function createHistory(store: EventStore, now: () => number): History {
       return seen?.build ?? (seen?.boot && { schematic: seen.boot.schematic ?? null });
     },
     lastVersion: async (machine) => (await lastSeen(machine))?.boot?.version,
+    repeatOffenders: async () => (await readPatterns(store)).offenders,
     lastConfigChange: (machine) => readLastConfigChange(store, machine),
     async cutAgo(machine) {
       const { cut } = await ledger.of(machine);

@@ -26,6 +26,7 @@ import {
   wattsKey,
 } from "#events";
 import { setAside } from "../gpus/rules/gpu-repair.ts";
+import { readPatterns } from "../outages/records.ts";
 import { annotationText } from "../rules/holds.ts";
 import type { Policy, Scale } from "../rules/policy.ts";
 import { type Fleet, isSleep, type MachineState, type Member, type Pool, takesPods, waitsForPerson } from "./fleet.ts";
@@ -100,6 +101,7 @@ async function readSite({ runtime: { clock, picture, specs }, ports, stopFile }:
     ...{ now, records, ledger, seen, settings, holds, aims, demands, batteryOf },
     load: ports.scheduling.seen(),
     supplies: ports.supplies,
+    offenders: new Set((await readPatterns(store)).offenders),
     frozen: stop === undefined ? freeze && `frozen by ${personText(freeze.by)}: ${freeze.reason}` : `the STOP file ${stop} exists`,
     wakes: planned ?? ((records.get(wakesKey)?.value ?? {}) as PlannedWakes),
     open: new Set(open.map(({ run }) => run)),
@@ -132,6 +134,7 @@ function memberOf(machine: Machine, scale: Scale | undefined, site: Site): Membe
     power: site.seen.get(powerKey(name))?.value,
     watts: records.get(wattsKey(name))?.value as Watts | undefined,
     bootMs: learned.bootMs ?? drill?.bootMs ?? milliseconds(machine.bootTime),
+    isOffender: site.offenders.has(name),
     run: sleepsOn ? undefined : (runs?.find(waitsForPerson) ?? runs?.find(isWake) ?? runs?.[0]),
     planned: Object.hasOwn(wakes, name) ? wakes[name] : undefined,
     restricted: frozen ?? leftAlone({ hold, annotated: annotationText(nodeHold, now), entry }, "may be woken") ?? battery,

@@ -81,11 +81,13 @@ export async function planRollout(
   // Machines under different limits are never away together, so those of one limit follow each other.
   const due = [...Map.groupBy(all("due"), ({ group }) => group).values()].flat();
   const diagnoses = await ports.diagnoses.all();
+  const offenders = new Set(await ports.history.repeatOffenders?.());
   const members = due.map(({ group, machine, planned, role }) => ({
     machine,
     role,
     profile: configs.declared(machine).profile,
     ...sickness(diagnoses.get(machine)),
+    ...(offenders.has(machine) && { offender: true as const }),
     ...planned,
     ...(group !== otherPools && { pool: group }),
   }));

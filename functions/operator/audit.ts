@@ -95,7 +95,7 @@ async function toldBy(runtime: Runtime, event: StoredCloudEvent): Promise<Told |
   if (!isEventOf(auditNoted, event)) return { kind: "request", ...sender, what: type, data };
   const { what, ...rest } = data;
   return {
-    kind: what === "refused" ? "refusal" : what === "disarm" || what === "console" ? "request" : "access",
+    kind: what === "refused" ? "refusal" : isRequestNote(what) ? "request" : "access",
     ...sender,
     what: String(what),
     data: rest,
@@ -142,7 +142,7 @@ export function createNotes({ bus, clock, log, site }: Runtime, usualIngress: st
       since = clock.mono();
       counts.clear();
     }
-    const key = `${by} ${data.what} ${data.what === "disarm" || data.what === "console" ? data.machine : ""}`;
+    const key = `${by} ${data.what} ${isRequestNote(data.what) ? data.machine : ""}`;
     const count = (counts.get(key) ?? 0) + 1;
     counts.set(key, count);
     if (count > maxPerHour) return;
@@ -153,3 +153,6 @@ export function createNotes({ bus, clock, log, site }: Runtime, usualIngress: st
       .catch((error: unknown) => log.note("warn", `the audit log lacks "${by}: ${data.what}": ${explain(error)}`));
   };
 }
+
+/** Whether a note records a request about a machine. */
+const isRequestNote = (what: unknown): boolean => what === "disarm" || what === "console" || what === "clear-outages";

@@ -11,6 +11,7 @@ import {
 import { activeSettings, cached, controllerHealth, createAttention, createRuns, explain, powerReadSince } from "#events";
 import type { Member } from "../fleet/fleet.ts";
 import { type MachineFacts, statusOf } from "../fleet/status.ts";
+import { durationsOf } from "../outages/durations.ts";
 import { isFault } from "../readiness/problems.ts";
 import { lastReadiness } from "../readiness/survey.ts";
 import { drawOf, savedBy, sum, upsRows } from "./capacity.ts";
@@ -36,6 +37,7 @@ export function createFigures(sources: Sources): Pick<OperatorApi, "figures" | "
       clusterUp: sources.clusterHealth().ok && ports.cluster.seen()?.reachable,
       upToDate: sources.configs.refused() === undefined,
       controllers: controllerHealth(runtime),
+      outages: [...new Set(ports.inventory.machines().map(({ pool }) => pool))].flatMap((pool) => durationsOf(runtime, pool)),
       counts: sources.tally?.read(runtime.specs),
     };
   });

@@ -25,6 +25,7 @@ import {
 import { createBaselines } from "../baseline/baselines.ts";
 import type { Ports } from "../define.ts";
 import { readReports } from "../gpus/report.ts";
+import { clearOutages, readReport } from "../outages/report.ts";
 import { readSiteStatus } from "../readiness/status.ts";
 import type { StormLimits } from "../rules/storms.ts";
 import { createNotes, readAudit } from "./audit.ts";
@@ -140,6 +141,8 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     functions: createFunctionList(runtime),
     frozen,
     shadow: async (days) => ({ ...(await scorecard(worker, days)), sleep: await shadowOfSleep(ports, days) }),
+    report: (query) => readReport(sources, query),
+    clearOutages: (machine) => clearOutages(sources, machine),
     capacity: (only) => viewCapacity(runtime, ports, only),
     baseline: (machine) =>
       createBaselines({ clock: runtime.clock, store: runtime.store, ports }).view(machine, AbortSignal.timeout(60_000)),

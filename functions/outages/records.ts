@@ -1,4 +1,4 @@
-import type { CrashEvidence } from "#adapters/operator/port.ts";
+import type { CrashEvidence, OutagePattern } from "#adapters/operator/port.ts";
 import { createRecords, type EventStore, encodeToken, type Records, type RuntimeContext } from "#events";
 import type { Coverage, MachineLog, OutageRecord } from "./rules/outage.ts";
 
@@ -78,3 +78,15 @@ export function followOutages(
   }
   return { read, stop };
 }
+
+/** The current patterns. This record is in the bucket `seen`, so that scaling and rollouts need not read the log. */
+export interface PatternsRecord {
+  readonly offenders: readonly string[];
+  readonly patterns: readonly OutagePattern[];
+}
+
+export const patternsKey = "outages.patterns";
+
+/** Reads the patterns from the store or the fleet picture. */
+export const readPatterns = async ({ kv }: Store): Promise<PatternsRecord> =>
+  (await createRecords<PatternsRecord>(kv, "seen").get(patternsKey))?.value ?? { offenders: [], patterns: [] };

@@ -222,8 +222,8 @@ export function asHost({ entry, learned, name, node, state }: Member): Host[] {
 }
 
 /** What a sleeper offers and costs; nothing if it has no template. */
-export const asSleeper = ({ bootMs, learned: { idleWatts, template, wakes = 0 }, machine, name, watts }: Member): Sleeper[] =>
-  template ? [{ machine: name, template, watts: idleWatts ?? peakWatts(machine.watts, watts?.most), bootMs, wakes }] : [];
+export const asSleeper = ({ bootMs, isOffender, learned: { idleWatts, template, wakes = 0 }, machine, name, watts }: Member): Sleeper[] =>
+  template ? [{ machine: name, template, watts: idleWatts ?? peakWatts(machine.watts, watts?.most), bootMs, wakes, isOffender }] : [];
 
 /**
  * Labels and devices may come some time after a wake. Until that wake is judged, its pods wait for them instead of waking more machines.

@@ -5,6 +5,7 @@ import { latency } from "./latency.ts";
 import { netboot } from "./netboot.ts";
 import { plan } from "./plan.ts";
 import { quietDay } from "./quiet-day.ts";
+import { report } from "./report.ts";
 import { rollout } from "./rollout.ts";
 import { runs } from "./runs.ts";
 import { slowReaders } from "./slow-readers.ts";
@@ -20,6 +21,7 @@ const benches: Readonly<Record<string, () => Promise<Readonly<Record<string, num
   netboot,
   plan,
   "quiet-day": quietDay,
+  report,
   rollout,
   runs,
   "slow-readers": slowReaders,

@@ -6,6 +6,7 @@ import { type Lab, startLab } from "#config/demo/lab.ts";
 import { createReferee } from "#test/adapters/http/referee.ts";
 import { bearer, tokens } from "#test/adapters/http/rig.ts";
 import { scale, startScene } from "#test/e2e/lab.ts";
+import { writeHistory } from "#test/functions/outages/history.ts";
 import { findChromium, startChromium } from "./chromium.ts";
 import { button, everyOrder, expectUsable, openPage, phone, sees, startLine } from "./dashboard.ts";
 
@@ -301,5 +302,19 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
     await scene.rack.kube.mode("refused");
     await sees(page, "The cluster does not answer.");
     await button(page, "Unknown 1,000").waitFor();
+  });
+
+  test("the report shows a timeline, and narrows to a period and a machine, also on a phone", async () => {
+    await writeHistory(lab.lightsout.store, ["gpu", "a", "b"], 2, lab.clock.now());
+    for (const options of [{}, phone]) {
+      const page = await open("viewer", "report", options);
+      await sees(page, /available, \d+ unplanned outages/);
+      await sees(page, "Stopped responding");
+      await expectUsable(page);
+      await button(page, "90 days").click();
+      await sees(page, /did not observe 65/);
+      await page.locator("a.report-lane", { hasText: "gpu" }).click();
+      await expect.poll(() => page.locator("a.report-lane").count(), patiently).toBe(1);
+    }
   });
 });

@@ -11,6 +11,7 @@ import { exposition } from "#adapters/http/metrics.ts";
 import { createPinnedFetch } from "#adapters/http/pinned.ts";
 import type { FleetFigures } from "#adapters/operator/port.ts";
 import { startLab } from "#config/demo/lab.ts";
+import { durationsOf } from "#functions/outages/durations.ts";
 import { bearer, tokens } from "#test/adapters/http/rig.ts";
 import { startNut } from "#test/lab/nut.ts";
 import { startAlertmanager } from "./alertmanager.ts";
@@ -56,11 +57,14 @@ test.skipIf(!promtool)("promtool accepts every metric of a large fleet, and the 
     ...{ runs: [], frozen: false, holds: 0, readAt: "2026-01-01T00:00Z", watts: { now: 1, limit: 1, price: 1 }, saved: { kWh: 1 } },
   };
   const counts = { runs: [{ function: "wake", status: "ok", count: 0 }], acts: [{ verb: "power-on", count: 0 }] };
-  const all = await text(exposition({ fleet, counts, controllers, clusterUp: true, upToDate: true }, { site: "hall", version: "1" }));
+  const outages = durationsOf({ picture: {} }, one.pool);
+  const all = await text(
+    exposition({ fleet, outages, counts, controllers, clusterUp: true, upToDate: true }, { site: "hall", version: "1" }),
+  );
   expectAccepted(["check", "metrics"], all);
   expect(all.match(/^lightsout_machine_watts/gm)).toHaveLength(1001);
   expect(all).toContain('lightsout_attention_causes{cause="parked"} 1');
-  const names = (where: string) => new Set(where.match(/\blightsout_\w+/g));
+  const names = (where: string) => new Set(where.replace(/_seconds_(bucket|sum|count)\b/g, "_seconds").match(/\blightsout_\w+/g));
   expect(names(read("docs/metrics.md"))).toEqual(names(all));
   expect(names(all + read(rules))).toEqual(names(all));
 });

@@ -11,7 +11,7 @@ export interface Shown {
   readonly holds: ReadonlySet<string>;
   /** Why everything is frozen, if it is. */
   readonly freeze: { readonly reason: string; readonly since: string } | undefined;
-  /** The list of what needs a person, without drift. That says nothing about why a machine is down, so it must not count as telling. */
+  /** The list of what needs a person, without drift and past outages. Those do not say that a machine is down now. */
   readonly attention: readonly AttentionEntry[];
   /** The rest of the list. */
   readonly drift: readonly AttentionEntry[];

@@ -100,7 +100,9 @@ export async function keepJudging(judging: Judging): Promise<void> {
     }
     wrong(keepsItsSystem, judgeSystems({ world, observed }));
     if (look % checksPerStoreRead !== 0) continue;
-    const { drift = [], other = [] } = Object.groupBy(await attention.all(), ({ id }) => (id.startsWith("drift/") ? "drift" : "other"));
+    const { drift = [], other = [] } = Object.groupBy(await attention.all(), ({ id }) =>
+      /^(drift|repeat-offender|shared-outages)(\/|$)/.test(id) ? "drift" : "other",
+    );
     const shown: Shown = {
       runs: await allRuns(),
       ledger: new Map((await ledger.all()).map((entry) => [entry.machine, entry])),

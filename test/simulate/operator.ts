@@ -23,7 +23,7 @@ const turnMs = 25 * minuteMs;
 /** The operator works in the first half of each day, so that questions also go unanswered. */
 const isOnDuty = (ms: number): boolean => ms % (24 * hourMs) < 12 * hourMs;
 
-const onlyShows = /^lightsout (why|show|doctor|capacity|machines|runs|config check|recover$|gpus (report|--faults|\S+$))/;
+const onlyShows = /^lightsout (why|show|doctor|capacity|machines|runs|config check|recover$|report($| --)|gpus (report|--faults|\S+$))/;
 const wipesOrOverrides = /^lightsout (rebuild|install|attest|trust)\b|--confirm|--force|talosctl .*reset/;
 /** Orders that no storm and no budget holds back. */
 const passesLimits = /^lightsout (recover|repair|gpus repair) \S/;

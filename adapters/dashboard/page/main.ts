@@ -15,6 +15,7 @@ import { Fleet } from "./views/fleet.ts";
 import { Login, logInByLink } from "./views/login.ts";
 import { Machine } from "./views/machine.ts";
 import { Now } from "./views/now.ts";
+import { Report } from "./views/report.ts";
 import { Run } from "./views/run.ts";
 import { Runs } from "./views/runs.ts";
 
@@ -27,6 +28,7 @@ function Content({ board }: { board: Board }): View {
   if (view === "machines") return id ? h(Machine, { board, name: id }) : h(Fleet, { board });
   if (view === "runs") return id ? h(Run, { board, id }) : h(Runs, { board });
   if (view === "audit") return h(Audit, { machine: id });
+  if (view === "report") return h(Report, {});
   if (view === "capacity") return h(Capacity, { board });
   return say("unknown", "There is no such page.", html`<a class="to" href="#/">Go to Now</a>`);
 }

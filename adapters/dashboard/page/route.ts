@@ -47,4 +47,5 @@ export const views = [
   { view: "machines", name: "Machines", key: "m", mark: "machines" },
   { view: "runs", name: "Runs", key: "r", mark: "runs" },
   { view: "capacity", name: "Capacity", key: "c", mark: "asleep" },
+  { view: "report", name: "Report", key: "o", mark: "report" },
 ] as const;

@@ -18,6 +18,7 @@ import { monitoringRoutes } from "./monitoring.ts";
 import { netbootRoutes } from "./netboot.ts";
 import { notifyRoutes } from "./notify.ts";
 import { recoverRoutes } from "./recover.ts";
+import { reportRoutes } from "./report.ts";
 import { runRoutes } from "./runs.ts";
 import { sessionRoutes } from "./session.ts";
 import { snapshotRoutes } from "./snapshots.ts";
@@ -38,6 +39,7 @@ export const routes: readonly Route[] = [
   ...notifyRoutes,
   ...machineRoutes,
   ...capacityRoutes,
+  ...reportRoutes,
   ...gpuRoutes,
   ...baselineRoutes,
   ...recoverRoutes,

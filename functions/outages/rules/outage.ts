@@ -64,7 +64,7 @@ export interface MachineLog {
   readonly upgradedAt?: Partial<Record<keyof NodeVersions, number>> | undefined;
   readonly off?: { readonly since: number; readonly kind: OffKind } | undefined;
   readonly offPeriods?: readonly OffPeriod[] | undefined;
-  /** When it last passed a requested check. Earlier outages do not make it a repeat offender. */
+  /** When an operator last cleared it. Earlier outages do not count toward patterns. */
   readonly clearedAt?: number | undefined;
 }
 

@@ -22,6 +22,8 @@ export interface Sleeper {
   bootMs: number;
   /** How often it was woken: its wear. */
   wakes: number;
+  /** It has had repeated unplanned outages, so it is woken only if no other sleeper fits. */
+  isOffender?: boolean | undefined;
 }
 
 /** The pods that wait, and the machines that could take them. */
@@ -48,9 +50,13 @@ export interface Placement {
   vetoed: ReadonlyMap<string, string>;
 }
 
-/** Sorts sleepers by watts (unknown last), boot time, wear and name. */
+/** Sorts sleepers by watts (unknown last), boot time, wear and name. Repeat offenders come last. */
 export const byCost = (a: Sleeper, b: Sleeper): number =>
-  (a.watts ?? Number.MAX_VALUE) - (b.watts ?? Number.MAX_VALUE) || a.bootMs - b.bootMs || a.wakes - b.wakes || byText(a.machine, b.machine);
+  Number(a.isOffender ?? false) - Number(b.isOffender ?? false) ||
+  (a.watts ?? Number.MAX_VALUE) - (b.watts ?? Number.MAX_VALUE) ||
+  a.bootMs - b.bootMs ||
+  a.wakes - b.wakes ||
+  byText(a.machine, b.machine);
 
 type Asleep = Candidate & { readonly sleeper: Sleeper };
 
@@ -67,7 +73,9 @@ const least = <One>(all: readonly One[], by: (a: One, b: One) => number) => all.
 const bestComing = (offers: readonly Offer<Candidate>[]) =>
   least(offers, (a, b) => byWaste(a.packed, b.packed) || byText(a.one.kind.key, b.one.kind.key));
 
-function bestSleeper(offers: readonly Offer<Asleep>[]): Offer<Asleep> {
+function bestSleeper(all: readonly Offer<Asleep>[]): Offer<Asleep> {
+  const reliable = all.filter(({ one }) => !one.sleeper.isOffender);
+  const offers = reliable.length > 0 ? reliable : all;
   const best = least(offers, (a, b) => byWaste(a.packed, b.packed));
   const close = offers.filter(({ packed }) => !wastesMore(packed, best.packed));
   return least(close, (a, b) => b.packed.pods - a.packed.pods || byCost(a.one.sleeper, b.one.sleeper));
@@ -220,6 +228,7 @@ export function whyNotOthers(pod: Pod, placing: Placing, placement: Placement): 
 function whyWorse({ one: { sleeper: it }, packed }: Offer<Asleep>, { one: { sleeper: chosen }, packed: best }: Offer<Asleep>): string {
   const than = (what: string, its: string | number, theirs: string | number) =>
     `it ${what} than ${chosen.machine} (${its} against ${theirs})`;
+  if (it.isOffender && !chosen.isOffender) return "it has had repeated unplanned outages";
   if (packed.pods < best.pods) return than("takes fewer of the pods", packed.pods, best.pods);
   if (packed.idleDevices > best.idleDevices) return than("leaves more devices idle", packed.idleDevices, best.idleDevices);
   if (wastesMore(packed, best)) return than("wastes more cores and memory", `${percent(packed)} used`, percent(best));

@@ -3,7 +3,7 @@ import type { MaxUnavailable, Policy } from "../../rules/policy.ts";
 import type { Placed } from "./waves.ts";
 
 /** One machine that a rollout will change. */
-export type Planned = Pick<Placed, "machine" | "role" | "profile" | "canary" | "soaks" | "sick" | "corrects" | "atBoot"> & {
+export type Planned = Pick<Placed, "machine" | "role" | "profile" | "canary" | "soaks" | "sick" | "offender" | "corrects" | "atBoot"> & {
   /** Versions of Talos, or the fingerprints of configurations. */
   readonly from: string;
   readonly to: string;

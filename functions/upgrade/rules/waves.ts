@@ -5,6 +5,8 @@ export interface RolloutMachine {
   readonly profile: string;
   /** Why it did not serve when the plan was made. */
   readonly sick?: string;
+  /** It has had repeated unplanned outages, so it goes last and is never a canary. */
+  readonly offender?: true;
   /** It is broken, and the change is to correct that. It goes first, and is no canary. */
   readonly corrects?: true;
   /** The changed settings that Talos accepts now, and reads only at boot. */
@@ -28,14 +30,16 @@ export interface Placed extends RolloutMachine {
  */
 export function wavesOf<Member extends RolloutMachine>(given: readonly Member[]): (Member & Placed)[] {
   // A sick machine shows little about a version, and its failure would keep those after it waiting.
-  const members = given.toSorted((a, b) => Number(a.sick !== undefined) - Number(b.sick !== undefined));
+  const rank = ({ offender, sick }: Member): number => (offender ? 2 : Number(sick !== undefined));
+  const members = given.toSorted((a, b) => rank(a) - rank(b));
   const byKind = Map.groupBy(
     members.filter(({ corrects }) => !corrects),
     kindOf,
   );
   const placed = members.map((one) => {
     const [first, second] = byKind.get(kindOf(one)) ?? [];
-    return { ...one, canary: first === one, soaks: first === one && second !== undefined };
+    const canary = first === one && !one.offender;
+    return { ...one, canary, soaks: canary && second !== undefined };
   });
   const wave = ({ canary, role }: Placed) => (role === "control-plane" ? (canary ? 1 : 2) : canary ? 0 : 3);
   return placed.toSorted((a, b) => Number(!a.corrects) - Number(!b.corrects) || wave(a) - wave(b));

@@ -6,6 +6,7 @@ import { controlPlanesOf, etcdOf, pictureOf } from "../../probes/etcd-picture.ts
 import { hasEtcdFailedToStart } from "../../probes/etcd-service.ts";
 import { judgeQuorum, memberNameOf } from "../../rules/etcd.ts";
 import { type Planned, type RolloutPlan, subjects } from "../rules/rollout-plan.ts";
+import { kindOf } from "../rules/waves.ts";
 import { type ConfigChange, readChange } from "./config-change.ts";
 import { ownFlaw, unlessUnreadable } from "./config-health.ts";
 import { hasOpenTrial } from "./config-trial.ts";
@@ -24,7 +25,9 @@ export interface ConfigRequest extends Scope {
 /** Plans the rollout of the declared configuration. */
 export async function planConfigRollout(request: ConfigRequest, ports: PlanPorts, signal: AbortSignal): Promise<RolloutPlan> {
   const found = await planRollout(request, (machine) => examine(machine, request, ports, signal), ports, signal);
-  const order = found.order.map((one) => (one.canary && needsBootTest(one, request) ? { ...one, reboots: true } : one));
+  const withCanary = new Set(found.order.filter(({ canary }) => canary).map(kindOf));
+  const isTested = (one: Planned): boolean => one.canary || (!one.corrects && !withCanary.has(kindOf(one)));
+  const order = found.order.map((one) => (isTested(one) && needsBootTest(one, request) ? { ...one, reboots: true } : one));
   const plan: RolloutPlan = { ...found, order, ...(order.some(({ reboots }) => reboots) && { cycleIfHung: true }) };
   const obstacle = await obstacleOf(plan, ports, signal);
   return obstacle === undefined ? plan : { ...plan, obstacle };

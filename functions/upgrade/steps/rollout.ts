@@ -140,7 +140,8 @@ async function begin(next: Planned, progress: Progress, step: Step, ports: Rollo
   const ended = await dispatch({ ...child, within: perMachine, pause: quietPause(step, ports) }, step, ports);
   noteEnd(next, ended, progress);
   if (ended.status !== "ok" || !isCanary || !progress.hasTested(ended)) return;
-  tested.add(kindOf(next));
+  // A repeat offender without a canary is tested like one, but the next machine cannot rely on that.
+  if (!next.offender) tested.add(kindOf(next));
   if (lastOfKind.get(kindOf(next)) === next) return;
   const flaw = await flawOfCanary(next, progress.keeps, step, ports);
   if (flaw) failures.push(`${machine} did not stay healthy after its ${subject.is} to ${to}${flaw.why ? `: ${flaw.why}` : ""}`);

@@ -39,6 +39,8 @@ const matrix: readonly {
   { route: "GET /v1/machines/:name/gpu-reports", path: "/v1/machines/gpu-01/gpu-reports", least: "viewer" },
   { route: "GET /v1/gpus", path: "/v1/gpus", least: "viewer" },
   { route: "GET /v1/machines/:name/baseline", path: "/v1/machines/gpu-01/baseline", least: "viewer" },
+  { route: "GET /v1/report", path: "/v1/report", least: "viewer" },
+  { route: "POST /v1/machines/:name/clear-outages", path: "/v1/machines/gpu-01/clear-outages", least: "operator" },
   { route: "GET /v1/capacity", path: "/v1/capacity", least: "viewer" },
   { route: "GET /v1/pods/:namespace/:pod/why", path: "/v1/pods/ml/train/why", least: "viewer" },
   { route: "GET /v1/machines/:name/why", path: "/v1/machines/r740-01/why", least: "viewer" },

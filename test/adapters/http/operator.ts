@@ -9,6 +9,7 @@ import {
   LightsoutError,
   type RunSummary,
 } from "#events";
+import { availabilityOf } from "#functions/outages/rules/availability.ts";
 
 /** An operator in memory that remembers what it was told. Its runs are written by the test. */
 export interface FakeOperator extends OperatorApi {
@@ -255,6 +256,19 @@ export function createFakeOperator(): FakeOperator {
       { name: "lab-1.db", bytes: 4096, sha256: "0".repeat(64), at: "2026-01-01T00:00:00.000Z", where: "/srv/etcd/lab-1.db" },
     ],
     frozen: async () => state.frozen,
+    clearOutages: async () => undefined,
+    report: async ({ since }) => ({
+      since: new Date(since).toISOString(),
+      until: new Date(at).toISOString(),
+      total: { machines: 0, ...availabilityOf([], { span: [since, at], observedMs: () => 0 }) },
+      unobserved: [],
+      pools: [],
+      machines: [],
+      causes: [],
+      patterns: [],
+      timeline: [],
+      outages: [],
+    }),
     capacity: async () => ({ now: new Date(at).toISOString(), pools: [], machines: [], causes: [], watts: { unmeasured: 0 }, ups: [] }),
     baseline: async (machine) => ({ machine, items: [], ignored: [] }),
     gpus: async () => ({ now: new Date(at).toISOString(), table: { url: "", read: "" }, gpus: [] }),

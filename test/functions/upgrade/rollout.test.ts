@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { planEvent } from "#events";
+import { patternsKey } from "#functions/outages/records.ts";
 import rollout from "#functions/rollout.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
 import { wavesOf } from "#functions/upgrade/rules/waves.ts";
@@ -262,4 +263,19 @@ test("every machine comes exactly once, one canary of each kind before the other
       }
     }),
   );
+});
+
+test("a repeat offender is upgraded last and is never a canary, even if all machines of its kind are offenders", async () => {
+  const rig = await start();
+  await rig.runtime.store.kv.put("seen", patternsKey, { offenders: ["gpu-01", "ssd-01", "ssd-02"], patterns: [] }, 0);
+  const run = await begin(rig);
+  const order = ["gpu-02", "cp-01", "cp-02", "cp-03", "gpu-01", "ssd-01", "ssd-02"];
+  expect((await planOf(rig, run))?.plan).toMatchObject({ order: order.map((machine, index) => ({ machine, canary: index < 2 })) });
+  await rig.answer(run, true);
+  expect(await rig.ended(run)).toBe("ok");
+  // Without a canary, each gets the cold boot that tests the version.
+  for (const [machine, cold] of Object.entries({ "gpu-01": false, "ssd-01": true, "ssd-02": true })) {
+    const [child] = await rig.runsOf(machine);
+    expect((await rig.journal(child?.run ?? ""))[0]).toMatchObject({ event: { data: { cold } } });
+  }
 });

@@ -60,6 +60,7 @@ export function about({ id, system, versions: { drift } }: Tile, row: MachineRow
   const links = [
     bmc !== "none" && [link("Ask its BMC now", h(LiveReading, { id })), link("BMC log", h(EventLog, { id }))],
     mayAct.value && [link("Declared configuration", h(Declared, { id })), link("Differences", h(Differences, { id, drift }))],
+    html`<a class="to small" href=${path`#/report?machine=${id}`}>Outages</a>`,
     me.value?.role === "admin" && html`<a class="to small" href=${path`#/audit/${id}`}>Audit log</a>`,
   ];
   return section("About it", html`<p class="bar">${links}</p>${tree(known)}`);

@@ -42,6 +42,7 @@ const shapes = {
   now: { fill: "M1 3h2.2v10H1zm4 0h2.2v10H5zm4 0h2.2v10H9zm4 8h2.2v2H13z" },
   machines: { line: "M2 2.8h12v4H2zm0 6.4h12v4H2zM4.5 4.8h.01m-.01 6.4h.01" },
   find: { line: `${circle(4.5, 7, 7)}M10.5 10.5 14 14` },
+  report: { line: "M3 13.5v-5m5 5v-11m5 11V6" },
   runs: { line: "M2 4h5m-1 4h6m-2 4h4" },
 };
 

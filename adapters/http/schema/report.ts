@@ -1,0 +1,68 @@
+import { z } from "zod";
+import { diagnosisCodes, logCauses, type OutageReport } from "../../operator/port.ts";
+import { component, rows } from "./component.ts";
+import { timestamp } from "./run.ts";
+
+const text = z.string();
+const ms = z.number();
+const cause = z.enum([...diagnosisCodes, ...logCauses]);
+const durations = z.strictObject({ count: z.int(), medianMs: ms, maxMs: ms }).optional();
+
+const availability = {
+  availability: z.number().optional().describe("upMs / (upMs + unplannedMs)"),
+  upMs: ms,
+  unplannedMs: ms,
+  plannedMs: ms,
+  asleepMs: ms,
+  offMs: ms,
+  unknownMs: ms,
+  waitingMs: ms.describe("how long unplanned outages waited for a person"),
+  unplannedOutages: z.int(),
+  plannedOutages: z.int(),
+  endedWithoutPerson: z.int(),
+  timeToRecover: durations,
+  timeToFreePods: durations,
+  savedKWh: z.number().optional(),
+};
+
+const outages = rows({
+  machine: text,
+  start: timestamp,
+  podsFreedAt: timestamp.optional(),
+  end: timestamp.optional(),
+  durationMs: ms.optional().describe("absent if its start or its end was not observed"),
+  waitingMs: ms,
+  planned: z.boolean(),
+  cause,
+  summary: text,
+  causedBy: z.strictObject({ run: text, function: text }).optional(),
+  endedBy: z.strictObject({ kind: z.enum(["lightsout", "person", "itself"]), name: text.optional(), run: text.optional() }).optional(),
+  abandoned: z.literal(true).optional().describe("it ended because the machine was powered off or removed"),
+  versions: z.strictObject({ os: text, kubelet: text }),
+  workloads: z.array(text),
+  evidence: z.strictObject({ source: text, line: text, signature: text }).optional(),
+});
+
+const segments = rows({ state: z.enum(["unplanned", "planned", "asleep", "off", "unknown"]), from: timestamp, to: timestamp });
+const patternKind = z.enum(["machine", "workload", "version", "signature"]);
+
+export const outageReport = component<OutageReport>()(
+  "OutageReport",
+  z
+    .strictObject({
+      since: timestamp,
+      until: timestamp,
+      total: z.strictObject({ machines: z.int(), ...availability }),
+      savedMoney: z.number().optional().describe("by watts.price"),
+      unobserved: rows({ from: timestamp, to: timestamp }),
+      pools: rows({ pool: text, machines: z.int(), ...availability }),
+      machines: rows({ machine: text, pool: text, ...availability }).describe("the most unplanned downtime first"),
+      causes: rows({ cause, signature: text.optional(), summary: text, outages: z.int(), machines: z.int(), downMs: ms }),
+      patterns: rows({ kind: patternKind, subject: text, machines: z.array(text), outages: z.int(), summary: text }).describe(
+        "of the last 30 days",
+      ),
+      timeline: rows({ machine: text, segments }).describe("for the first 50 machines"),
+      outages: outages.describe("newest first"),
+    })
+    .describe("availability and outages in a period"),
+);

@@ -1,0 +1,123 @@
+import { hasEnded, isShuttingDown, workloadsOn } from "#adapters/cluster/port.ts";
+import { diagnosisCodes, type OutageCause } from "#adapters/operator/port.ts";
+import { createRuns, createStorms, ignoreDeviceFailure, type RuntimeContext, readJournal } from "#events";
+import { maintenanceMarks } from "../cordons/rules/maintenance.ts";
+import type { Ports } from "../define.ts";
+import { type MachineFacts, statusOf } from "../fleet/status.ts";
+import { fleet } from "../rules/storms.ts";
+import { newVersionsAt } from "./rules/machine-log.ts";
+import type { MachineLog, OutageRecord } from "./rules/outage.ts";
+import {
+  causeInRuns,
+  enderOf,
+  hasDisrupted,
+  hasFailed,
+  hasFenced,
+  type JournaledRun,
+  podsFreedAt,
+  waitsIn,
+  wasFoundOff,
+} from "./rules/runs.ts";
+import type { Sighting } from "./sightings.ts";
+
+/** Derives the fields of an outage from the machine's facts and journals. */
+export interface Describer {
+  /** @param cause overrides what the journals and the Node suggest */
+  begin(log: MachineLog, sighting: Sighting, facts: MachineFacts, cause?: OutageCause): Promise<OutageRecord>;
+  /** The fields that change while an outage lasts. With `end`, their final values. */
+  update(outage: OutageRecord, facts: MachineFacts, end?: Sighting): Promise<Partial<OutageRecord>>;
+}
+
+const maxWorkloads = 30;
+/** A machine can renew its lease for this long after the run that shut it down has ended. */
+const shutdownMs = 60_000;
+
+/** Kubernetes dates the last change of Ready, also one that Lightsout did not see. */
+function timeOf({ at, isFirst, node }: Sighting, after: number): { readonly at: number; readonly isPartial?: true } {
+  if (!isFirst) return { at };
+  const unnoticedMs = node?.ready === "unknown" ? (node.leaseSeconds ?? 40) * 1000 : 0;
+  const dated = Date.parse(node?.readySince ?? "") - unnoticedMs;
+  return dated > after && dated <= at ? { at: dated } : { at, isPartial: true };
+}
+
+function causeOnNode({ node }: Sighting, facts: MachineFacts, site: string): Pick<OutageRecord, "cause" | "planned"> {
+  const marked = node ?? facts.node;
+  if (facts.hold || (marked && maintenanceMarks(marked, site).length > 0)) return { planned: true, cause: "maintenance" };
+  if (node && isShuttingDown(node)) return { planned: true, cause: "announced" };
+  if (!node && !facts.node) return { planned: false, cause: "no-node" };
+  return { planned: false, cause: node?.ready === "false" ? "not-ready" : "silent" };
+}
+
+/** Diagnoses are ordered from cause to symptom, and the earliest is kept. Two of them describe a series of outages, not this one. */
+function diagnosedCause({ bootId, cause }: OutageRecord, facts: MachineFacts): OutageCause {
+  const { diagnosis, power } = statusOf(facts);
+  const isBooting = facts.node?.ready !== "false" || facts.node.bootID !== bootId;
+  const diagnosed = diagnosis && (diagnosis.lasting || !isBooting) ? diagnosis.code : undefined;
+  const candidates = [cause, power === "off" && "off", diagnosed !== "restarting" && diagnosed !== "flapping" && diagnosed];
+  return diagnosisCodes.some((code) => code === cause) ? (diagnosisCodes.find((code) => candidates.includes(code)) ?? cause) : cause;
+}
+
+export function createDescriber({ clock, picture, site, store }: RuntimeContext, { cluster }: Pick<Ports, "cluster">): Describer {
+  const index = createRuns(store);
+
+  async function runsSince(since: number, machine: string): Promise<JournaledRun[]> {
+    const runs = (await index.since(since - shutdownMs, machine)).toReversed();
+    return Promise.all(runs.map(async (run) => ({ ...run, entries: (await readJournal(store, run.subject)).entries })));
+  }
+
+  async function isInStorm(start: number, { machine }: MachineFacts): Promise<boolean> {
+    const storms = await createStorms(await picture.read()).all();
+    return storms.some(({ calm, group }) => (group === fleet || machine.domains.includes(group)) && (!calm || start < Date.parse(calm)));
+  }
+
+  return {
+    async begin(log, sighting, facts, given): Promise<OutageRecord> {
+      const { bootId, lastEnd, machine, next: number, versions } = log;
+      const { at, isPartial } = timeOf(sighting, lastEnd);
+      const start = Math.min(clock.now(), Math.max(at, lastEnd));
+      const cause = facts.entry.shed ? "power-failure" : given;
+      const why = cause
+        ? { planned: false, cause }
+        : (causeInRuns(await runsSince(isPartial ? lastEnd : start, machine), [lastEnd, start]) ?? causeOnNode(sighting, facts, site));
+      // A fence may have removed the pods already.
+      const known = facts.incident?.bootID === bootId && facts.incident.openedAt >= start ? facts.incident : undefined;
+      const pods = known?.workloads ? [] : ((await cluster.pods(machine).catch(ignoreDeviceFailure)) ?? []);
+      const { suspects = [], workloads = [] } = known?.workloads ? known : workloadsOn(pods.filter((pod) => !hasEnded(pod)));
+      return {
+        machine,
+        number,
+        start,
+        isPartial,
+        ...why,
+        bootId,
+        versions,
+        newVersions: newVersionsAt(log, start),
+        workloads: [...new Set([...suspects, ...workloads])].slice(0, maxWorkloads),
+        suspects: suspects.slice(0, maxWorkloads),
+      };
+    },
+
+    async update(outage, facts, ending): Promise<Partial<OutageRecord>> {
+      const { bootId, causedBy, machine, start } = outage;
+      const dated = ending && timeOf(ending, start);
+      const until = Math.max(start, dated?.at ?? Number.POSITIVE_INFINITY);
+      const runs = await runsSince(start, machine);
+      // After Lightsout's own power cut, "off" and a new boot say nothing about the cause.
+      const isUntouched = !runs.some((run) => hasDisrupted(run, [start, until]));
+      const isFailed =
+        outage.planned && runs.some((run) => (run.run === causedBy?.run ? hasFailed(run, until) : hasFenced(run, [start, until])));
+      const endBootId = ending?.state === "up" ? ending.node?.bootID : undefined;
+      let cause = isUntouched && !ending ? diagnosedCause(outage, facts) : outage.cause;
+      if (cause === "silent" && wasFoundOff(runs, [start, until])) cause = "off";
+      if (isUntouched && endBootId && endBootId !== bootId && (cause === "silent" || cause === "not-ready")) cause = "restarted";
+      return {
+        planned: outage.planned && !isFailed,
+        cause: isFailed ? "failed-run" : cause,
+        inStorm: outage.inStorm || (await isInStorm(start, facts)) || undefined,
+        podsFreedAt: outage.podsFreedAt ?? podsFreedAt(runs, outage, until),
+        ...waitsIn(runs, outage, until),
+        ...(dated && { end: until, endBootId, endedBy: enderOf(runs, outage, until), isPartial: outage.isPartial ?? dated.isPartial }),
+      };
+    },
+  };
+}

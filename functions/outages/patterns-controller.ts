@@ -1,0 +1,69 @@
+import {
+  type Controller,
+  type ControllerContext,
+  createRecords,
+  ignoreDeviceFailure,
+  isSameJson,
+  type Problem,
+  type RuntimeContext,
+} from "#events";
+import type { Ports } from "../define.ts";
+import { patternRow, problemsOfPatterns } from "./problems.ts";
+import { coverageKey, type PatternsRecord, patternsKey, readOutageLog } from "./records.ts";
+import type { OutageRecord } from "./rules/outage.ts";
+import { countedOutages, findPatterns, sharedTraits, stableWorkload } from "./rules/patterns.ts";
+
+const maxStored = 100;
+const settleMs = 3 * 60_000;
+
+/** Finds repeat offenders, and causes that the outages of several machines share. */
+export function outagePatternsController(
+  runtime: RuntimeContext,
+  { cluster, inventory }: Pick<Ports, "cluster" | "inventory">,
+): Controller {
+  const { clock, picture, store } = runtime;
+  const records = createRecords<PatternsRecord>(store.kv, "seen");
+  let problems: Problem[] | undefined;
+  /** Each owner is counted once, because that lists the pods of its namespace. */
+  let podsByOwner = new Map<string, number>();
+
+  async function countPods(counted: readonly OutageRecord[], signal: AbortSignal): Promise<Map<string, number>> {
+    const owners = sharedTraits("workload", counted).flatMap(
+      ({ outages, subject }) => outages.at(-1)?.suspects.find((name) => stableWorkload(name) === subject) ?? [],
+    );
+    const missing = owners.filter((name) => !podsByOwner.has(name));
+    const read = missing.length > 0 ? await cluster.replicas(missing, signal).catch(ignoreDeviceFailure) : undefined;
+    const wanted = new Set(owners);
+    podsByOwner = new Map([...podsByOwner, ...(read ?? [])].filter(([name]) => wanted.has(name)));
+    return new Map([...podsByOwner].map(([name, pods]) => [stableWorkload(name), pods]));
+  }
+
+  return {
+    name: "outage-patterns",
+    task: "find repeated outages",
+    runsOn: "leader",
+    everyMs: 5 * 60_000,
+    minPauseMs: () => 60_000,
+    lead({ wake }: ControllerContext): () => void {
+      const unsubscribe = picture.onChange((bucket, key) => bucket === "outages" && key !== coverageKey && wake());
+      return () => {
+        problems = undefined;
+        unsubscribe();
+      };
+    },
+    async reconcile({ signal }): Promise<number | undefined> {
+      const { machines, outages } = await readOutageLog(runtime);
+      // A new outage may still turn out to be part of a storm, and has its own problem meanwhile.
+      const isSettled = ({ end, start }: OutageRecord): boolean => end !== undefined || clock.now() - start > settleMs;
+      const all = countedOutages(outages, machines, clock.now()).filter(({ machine }) => inventory.has(machine));
+      const counted = all.filter(isSettled);
+      const patterns = findPatterns(counted, machines, await countPods(counted, signal));
+      const offenders = patterns.flatMap(({ kind, subject }) => (kind === "machine" ? subject : []));
+      const next = { offenders, patterns: patterns.slice(0, maxStored).map(patternRow) };
+      await records.change(patternsKey, (known = { offenders: [], patterns: [] }) => (isSameJson(known, next) ? undefined : next));
+      problems = problemsOfPatterns(patterns, clock.now());
+      return counted.length < all.length ? settleMs : undefined;
+    },
+    problems: async () => problems,
+  };
+}

@@ -1,0 +1,111 @@
+import type { Availability, DurationSummary, OutageReport } from "#adapters/operator/port.ts";
+import { outageCauseText } from "#adapters/operator/port.ts";
+import { podsFreedMs, recoveryMs, waitedMs } from "./durations.ts";
+import type { MachineLog, OffPeriod, OutageRecord, Span } from "./outage.ts";
+import { clip, lengthOf } from "./spans.ts";
+
+/** The period of a report. */
+export interface Period {
+  readonly span: Span;
+  /** How much of a span lies in the period, and was observed. */
+  observedMs(span: Span): number;
+}
+
+/** A machine's history within the period. */
+export interface MachineHistory {
+  readonly machine: string;
+  readonly pool: string;
+  readonly log: MachineLog | undefined;
+  readonly outages: readonly OutageRecord[];
+  readonly offPeriods: readonly OffPeriod[];
+}
+
+const spanOf = ({ end = Number.POSITIVE_INFINITY, start }: OutageRecord): Span => [start, end];
+
+/** The part of the period for which the machine has a log. */
+export const loggedSpan = ({ log }: MachineHistory, { span }: Period): Span =>
+  clip([log?.since ?? span[1], log?.removedAt ?? span[1]], span);
+
+/** A machine that was down before and after a gap this short was down during it. */
+const bridgedMs = 15 * 60_000;
+
+/** The downtime of an outage within a part of the period. */
+function downtimeOf(outage: OutageRecord, part: Span, { observedMs }: Period): number {
+  const span = clip(spanOf(outage), part);
+  const observed = observedMs(span);
+  return outage.end !== undefined && !outage.isPartial && lengthOf(span) - observed <= bridgedMs ? lengthOf(span) : observed;
+}
+
+function summarise(values: readonly number[]): DurationSummary | undefined {
+  const { length } = values;
+  if (length === 0) return undefined;
+  const sorted = Float64Array.from(values).sort();
+  const medianMs = ((sorted[(length - 1) >> 1] ?? 0) + (sorted[length >> 1] ?? 0)) / 2;
+  return { count: length, medianMs, maxMs: sorted[length - 1] ?? 0 };
+}
+
+/** Adds up the histories of some machines. Each moment of a machine is in exactly one of the six times. */
+export function availabilityOf(histories: readonly MachineHistory[], period: Period): Availability {
+  const { observedMs, span } = period;
+  const times = { unplannedMs: 0, plannedMs: 0, asleepMs: 0, offMs: 0 };
+  const sums = { unknownMs: 0, waitingMs: 0, unplannedOutages: 0, plannedOutages: 0, endedWithoutPerson: 0 };
+  const recoveries: number[] = [];
+  const releases: number[] = [];
+  let knownMs = 0;
+  let savedWh: number | undefined;
+
+  function addOutage(outage: OutageRecord, logged: Span): void {
+    const downMs = downtimeOf(outage, logged, period);
+    const inGapsMs = downMs - observedMs(clip(spanOf(outage), logged));
+    knownMs += inGapsMs;
+    sums.unknownMs -= inGapsMs;
+    times[outage.planned ? "plannedMs" : "unplannedMs"] += downMs;
+    sums[outage.planned ? "plannedOutages" : "unplannedOutages"] += 1;
+    if (outage.planned) return;
+    sums.waitingMs += waitedMs(outage, span);
+    if (outage.endedBy && outage.endedBy.kind !== "person" && !outage.isAbandoned && !outage.waits?.length) sums.endedWithoutPerson += 1;
+    const recovery = recoveryMs(outage);
+    if (recovery !== undefined) recoveries.push(recovery);
+    const release = podsFreedMs(outage);
+    if (release !== undefined) releases.push(release);
+  }
+
+  for (const history of histories) {
+    const logged = loggedSpan(history, period);
+    knownMs += observedMs(logged);
+    sums.unknownMs += lengthOf([span[0], logged[1]]) - observedMs(logged);
+    for (const outage of history.outages) addOutage(outage, logged);
+    for (const [from, to, kind, wattHours] of history.offPeriods) {
+      const ms = observedMs(clip([from, to], logged));
+      times[kind === "asleep" ? "asleepMs" : "offMs"] += ms;
+      if (wattHours !== null && ms > 0) savedWh = (savedWh ?? 0) + (wattHours * ms) / (to - from);
+    }
+  }
+  const upMs = Math.max(0, knownMs - times.unplannedMs - times.plannedMs - times.asleepMs - times.offMs);
+  return {
+    availability: upMs + times.unplannedMs > 0 ? upMs / (upMs + times.unplannedMs) : undefined,
+    upMs,
+    ...times,
+    ...sums,
+    timeToRecover: summarise(recoveries),
+    timeToFreePods: summarise(releases),
+    savedKWh: savedWh === undefined ? undefined : Math.round(savedWh) / 1000,
+  };
+}
+
+/** The causes of unplanned outages, the most downtime first. Each crash signature is a cause of its own. */
+export function topCauses(outages: readonly OutageRecord[], period: Period): OutageReport["causes"] {
+  const unplanned = outages.filter(({ planned }) => !planned);
+  const groups = Map.groupBy(unplanned, ({ cause, evidence }) => evidence?.signature || cause);
+  const rows = [...groups.values()].flatMap((group) =>
+    group.slice(0, 1).map(({ cause, evidence }) => ({
+      cause,
+      signature: evidence?.signature,
+      summary: evidence?.signature ? `crash: ${evidence.signature}` : outageCauseText({ cause }),
+      outages: group.length,
+      machines: new Set(group.map(({ machine }) => machine)).size,
+      downMs: group.reduce((sum, one) => sum + downtimeOf(one, period.span, period), 0),
+    })),
+  );
+  return rows.sort((a, b) => b.downMs - a.downMs || b.outages - a.outages);
+}

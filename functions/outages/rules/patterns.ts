@@ -1,0 +1,112 @@
+import type { OutageCause, OutagePattern } from "#adapters/operator/port.ts";
+import { dayMs, type MachineLog, type OutageRecord } from "./outage.ts";
+
+/** A machine with this many unexplained outages within `patternDays` is a repeat offender. */
+const offenderOutages = 3;
+export const patternDays = 30;
+
+/** This many machines that fail within `ms` have lost power or the network together. */
+const together = { machines: 3, ms: 60_000 };
+/** What runs on most machines is present at every crash. So it is blamed only if this share of its pods or machines has failed. */
+const minShare = { workload: 0.25, version: 0.1 };
+/** Repairs have their own limits and problems. */
+const notCounted: readonly OutageCause[] = ["power-failure", "failed-run", "repair", "no-node", "configuration-failed"];
+const hardwareFaults: readonly OutageCause[] = ["drive-failed", "part-failed"];
+
+/** Outages with one explanation. */
+export interface Pattern {
+  readonly kind: OutagePattern["kind"];
+  /** The machine, workload, version or signature. */
+  readonly subject: string;
+  readonly machines: readonly string[];
+  /** Oldest first. */
+  readonly outages: readonly OutageRecord[];
+}
+
+/** The outages of the last 30 days that say something about a machine or its software, oldest first. */
+export function countedOutages(all: readonly OutageRecord[], logs: ReadonlyMap<string, MachineLog>, now: number): OutageRecord[] {
+  const recent = all.filter(({ cause, planned, start }) => !planned && !notCounted.includes(cause) && start > now - patternDays * dayMs);
+  recent.sort((a, b) => a.start - b.start);
+  const simultaneous = new Set<OutageRecord>();
+  for (const [index, first] of recent.entries()) {
+    const group = recent.slice(index, index + together.machines).filter(({ start }) => start - first.start <= together.ms);
+    if (machinesOf(group).length === together.machines) for (const one of group) simultaneous.add(one);
+  }
+  return recent.filter((one) => {
+    const log = logs.get(one.machine);
+    if (!log || log.removedAt !== undefined || one.start < Math.max(log.since, log.clearedAt ?? 0)) return false;
+    // Crash evidence shows that the network was not the cause.
+    return one.evidence !== undefined || !(one.inStorm || simultaneous.has(one));
+  });
+}
+
+const machinesOf = (outages: readonly OutageRecord[]): string[] => [...new Set(outages.map(({ machine }) => machine))];
+
+/** Each release of a Deployment and each run of a CronJob has a new owner, with a generated suffix. */
+export const stableWorkload = (name: string): string =>
+  name.replace(/\/ReplicaSet\/(.+)-[b-df-hj-np-tv-xz24-9]{6,10}$/, "/Deployment/$1").replace(/\/Job\/(.+)-[2-4]\d{7}$/, "/CronJob/$1");
+
+const versionName = (part: "os" | "kubelet", version: string): string => (part === "os" ? version : `kubelet ${version}`);
+
+const traits: Readonly<Record<"workload" | "version" | "signature", (outage: OutageRecord) => readonly string[]>> = {
+  workload: ({ suspects }) => suspects.map(stableWorkload),
+  version: ({ newVersions = [], versions }) => newVersions.map((part) => versionName(part, versions[part])),
+  signature: ({ evidence }) => (evidence?.signature ? [evidence.signature] : []),
+};
+
+/** The traits of one kind that outages of several machines have in common. */
+export function sharedTraits(kind: keyof typeof traits, counted: readonly OutageRecord[]): Pattern[] {
+  const pairs = counted
+    .filter(({ cause }) => !hardwareFaults.includes(cause))
+    .flatMap((outage) => [...new Set(traits[kind](outage))].map((subject) => ({ subject, outage })));
+  return [...Map.groupBy(pairs, ({ subject }) => subject)].flatMap(([subject, group]) => {
+    const outages = group.map(({ outage }) => outage);
+    const machines = machinesOf(outages);
+    return machines.length > 1 ? [{ kind, subject, machines, outages }] : [];
+  });
+}
+
+/**
+ * Explains outages by what several machines share, and the remaining ones by their machine.
+ *
+ * @param pods the number of pods of each shared workload, where it is known
+ */
+export function findPatterns(
+  counted: readonly OutageRecord[],
+  logs: ReadonlyMap<string, MachineLog>,
+  pods: ReadonlyMap<string, number>,
+): Pattern[] {
+  const byMachine = Map.groupBy(counted, ({ machine }) => machine);
+  // A machine that also failed before its upgrade says nothing about the new version.
+  const sinceUpgrade = counted.filter(({ machine, newVersions, versions }) =>
+    newVersions?.every((part) => byMachine.get(machine)?.[0]?.versions[part] === versions[part]),
+  );
+  const versions = sharedTraits("version", sinceUpgrade);
+  const running = new Map<string, number>();
+  for (const log of versions.length > 0 ? logs.values() : [])
+    for (const name of [log.versions.os, versionName("kubelet", log.versions.kubelet)]) running.set(name, (running.get(name) ?? 0) + 1);
+  const candidates = [
+    ...sharedTraits("workload", counted).filter(({ machines, subject }) => machines.length >= minShare.workload * (pods.get(subject) ?? 0)),
+    ...versions.filter(({ machines, subject }) => machines.length >= minShare.version * (running.get(subject) ?? 0)),
+    ...sharedTraits("signature", counted),
+  ].sort((a, b) => b.machines.length - a.machines.length);
+
+  const explained = new Set<OutageRecord>();
+  const patterns: Pattern[] = [];
+  for (const candidate of candidates) {
+    if (candidate.outages.every((one) => explained.has(one))) continue;
+    for (const one of candidate.outages) explained.add(one);
+    patterns.push(candidate);
+  }
+  for (const [machine, all] of byMachine) {
+    const outages = all.filter((one) => !explained.has(one));
+    if (outages.length >= offenderOutages) patterns.push({ kind: "machine", subject: machine, machines: [machine], outages });
+  }
+  return patterns;
+}
+
+/** The other workloads and new versions that all outages of a pattern share. They explain it equally well. */
+export function alternativesOf({ outages, subject }: Pattern): string[] {
+  const [first = [], ...others] = outages.map((one) => [...traits.workload(one), ...traits.version(one)]);
+  return [...new Set(first)].filter((name) => name !== subject && others.every((names) => names.includes(name)));
+}

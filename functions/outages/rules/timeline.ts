@@ -1,0 +1,35 @@
+import type { TimelineSegment } from "#adapters/operator/port.ts";
+import { loggedSpan, type MachineHistory, type Period } from "./availability.ts";
+import type { Span } from "./outage.ts";
+import { clip, lengthOf } from "./spans.ts";
+
+/** Segments of one state that are closer than this part of the period are joined, which bounds the size of a timeline. */
+const resolution = 1 / 500;
+
+/** When a machine was not up, in drawing order: later segments cover earlier ones. */
+export function timelineOf(history: MachineHistory, period: Period, gaps: readonly Span[]): TimelineSegment[] {
+  const { span } = period;
+  const [first, last] = loggedSpan(history, period);
+  const off = (state: string): Span[] => history.offPeriods.filter(([, , kind]) => kind === state).map(([from, to]) => [from, to]);
+  const down = (isPlanned: boolean): Span[] =>
+    history.outages.filter(({ planned }) => planned === isPlanned).map(({ end = span[1], start }) => [start, end]);
+  const unknown: Span[] = [[span[0], first], ...gaps, [last, span[1]]];
+
+  function segments(state: TimelineSegment["state"], spans: readonly Span[]): TimelineSegment[] {
+    const joined: [number, number][] = [];
+    for (const [from, to] of spans.map((one) => clip(one, span)).sort((a, b) => a[0] - b[0])) {
+      const previous = joined.at(-1);
+      if (previous && from - previous[1] < lengthOf(span) * resolution) previous[1] = Math.max(previous[1], to);
+      else joined.push([from, to]);
+    }
+    return joined.map(([from, to]) => ({ state, from: new Date(from).toISOString(), to: new Date(to).toISOString() }));
+  }
+
+  return [
+    ...segments("asleep", off("asleep")),
+    ...segments("off", off("off")),
+    ...segments("unknown", unknown.filter(lengthOf)),
+    ...segments("planned", down(true)),
+    ...segments("unplanned", down(false)),
+  ];
+}
