@@ -1,4 +1,4 @@
-import { listed, milliseconds, RefusedError, scaleUpRequested, wakeRequested } from "#events";
+import { listed, milliseconds, orderedBy, RefusedError, scaleUpRequested, wakeRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { airingCause, requestCause } from "./fleet/records.ts";
 import { wakeStep } from "./scaling/planner.ts";
@@ -18,7 +18,8 @@ export default defineFunction(
   async ({ event, step, ports }) => {
     const { capacity } = ports;
     const { at, cancel, machine, pool, cause: named, for: lasts = "1h" } = event.data;
-    const [actor, forMs] = [event.lsactor, milliseconds(lasts)];
+    const actor = orderedBy(event);
+    const forMs = milliseconds(lasts);
     if (machine && cancel) return await cancelTimedWakes({ machine, actor, at }, step, ports);
     if (machine && at) return await orderTimedWake({ machine, actor, at, forMs, name: named, sentAt: event.time }, step, ports);
 

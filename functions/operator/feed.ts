@@ -29,6 +29,8 @@ const visibleFields: ReadonlyMap<string, readonly string[]> = new Map<BuiltinTyp
   ["approval-decided", ["run", "step", "approve"]],
   ["run-cancel-requested", ["run"]],
   ["run-resume-requested", ["run", "step", "word"]],
+  ["function-paused", ["function"]],
+  ["function-resumed", ["function"]],
   ["off-attested", ["machine", "until"]],
   ["attestation-ended", ["machine"]],
 ]);

@@ -144,10 +144,19 @@ describe.skipIf(!program).for(["embedded", "nats"])("programs on NATS, with the 
     await expectNoToken();
   });
 
-  test("a program's next power cycle waits for the budget", async () => {
-    const { runs } = await site.send("power-cycle.w2", {}, "ci");
+  test("a program's next power request waits for the budget", async () => {
+    const { runs } = await site.send("power-off-requested.w2", {}, "ci");
     await vi.waitFor(async () => expect((await site.get(`/v1/runs/${runs[0]}`)).summary.reason).toContain("is used up"), 15_000);
-    expect(site.rack.host("w2").count).toMatchObject({ on: 1 });
+    expect((await site.get("/v1/machines?live=true")).machines.find(({ name }) => name === "w2").powerState).toBe("on");
+  });
+
+  test("a program does not retry a cause of scaling that was stopped", async () => {
+    const retry = vi.spyOn(site.lightsout.ports.capacity, "retry");
+    const reserve = vi.spyOn(site.lightsout.ports.capacity, "reserve");
+    vi.spyOn(site.lightsout.ports.capacity, "request").mockResolvedValue(undefined);
+    await site.send("scale-up-requested.w4", {}, "ci");
+    await vi.waitFor(() => expect(reserve).toHaveBeenCalled(), 15_000);
+    expect(retry).not.toHaveBeenCalled();
   });
 
   async function expectNoToken() {

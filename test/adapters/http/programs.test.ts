@@ -41,6 +41,9 @@ test.for([
   "repair-requested",
   "gpu-repair-requested",
   "trust-changed",
+  "function-paused",
+  "function-resumed",
+  "baseline-accepted",
   "inventory-accepted",
 ])("a program's %s is refused and audited", async (type) => {
   const { emit, notes, operator } = asProgram();
