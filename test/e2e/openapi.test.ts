@@ -23,7 +23,9 @@ test("every answer of a running Lightsout matches its OpenAPI document", { timeo
   expect(await send("DELETE", "/v1/freeze", {})).toBe(202);
   expect(await send("POST", "/v1/events", { type: "power-cycle", data: { machine: "nobody" } })).toBe(404);
   expect(await send("POST", `/v1/runs/${summary.run}/cancel`)).toBe(409);
-  for (const { method, path } of referee.routes.filter((route) => route.method === "GET")) {
+  // The event feed never ends.
+  expect(await send("HEAD", "/v1/events")).toBe(200);
+  for (const { method, path } of referee.routes.filter((route) => route.method === "GET" && route.path !== "/v1/events")) {
     const asked = path.replace("{name}", "gpu").replace("{namespace}/{pod}", "ml/train").replace("{id}", summary.run);
     // Parts that are not configured are refused, and the missing Talos does not answer. Both answers are documented.
     expect([200, 409, 502], asked).toContain(await send(method, asked));

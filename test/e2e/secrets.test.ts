@@ -48,6 +48,8 @@ async function everyAnswer(worker: WorkerProcess, run: string, token: string): P
   };
   const answers: string[] = [];
   for (const { method, path } of routes) {
+    // The feed never ends. /v1/events/recent has the same events.
+    if (method === "GET" && path === "/v1/events") continue;
     const target = path
       .replace(":namespace/:pod", "ml/train")
       .replace(":name", "gpu")
