@@ -1,62 +1,114 @@
 import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
-import { type Figures, figuresOf, linesOf } from "./figures.ts";
+import { type Failure, type Measurement, postTimes } from "./figures.ts";
+import { hasRunTwice, heartbeatContainer, recordHeartbeats } from "./heartbeats.ts";
+import { startLightsout } from "./lightsout.ts";
 import { say, until } from "./programs.ts";
-import { begin, deploy, type Rack, type Scene, workerOf, workersOf } from "./scene.ts";
-import { panic, type Setting } from "./stories.ts";
+import { begin, deploy, serves } from "./scene.ts";
+import { drill, startCluster } from "./setup.ts";
+import { panic, showsPanic } from "./stories.ts";
+import type { Worker } from "./worker.ts";
+
+// `benchmark.ts <built> <folder> <part>` measures one part in a rack of its own: "alone", or Lightsout with that many seconds of POST.
 
 /** A new configuration begins a grace period, which must not be measured. */
-const graceMs = 120_000;
+const graceMs = 125_000;
+/** A machine in service has had its boot signal read. */
+const servingMs = 30_000;
 
-/** Measures how soon a pod runs again after a panic, with Lightsout's default waits and without Lightsout. */
-export async function benchmark({ app, pod, rack, scene }: Setting): Promise<Figures> {
-  const { cluster, lightsout } = rack;
-  lightsout.configure({ patience: undefined, grace: undefined });
-  await pause(graceMs);
+const [built = "", folder = "", part = ""] = process.argv.slice(2);
+process.chdir(folder);
+const { cluster, workers } = await startCluster(built);
+const [victim, spare] = workers as [Worker, Worker];
+const lifetimes = recordHeartbeats();
+const measurements: Measurement[] = [];
 
-  const failedAt = await crash(scene);
-  const isUnknown = async () =>
-    (await cluster.node(scene.worker.name))?.status.conditions?.some(({ status, type }) => type === "Ready" && status === "Unknown");
-  await scene.see("its Node is Unknown", isUnknown);
-  const unknownAt = Date.now();
-  await scene.see("its pod runs elsewhere", async () => ((await workerOf(rack, pod)) ?? scene.worker) !== scene.worker);
-  const movedAt = Date.now();
-  await scene.returns("cut", "on");
-  const recovery = await scene.run("node-lost", "finished");
-  assert.equal(recovery?.reason, "ok");
-  const journal = await lightsout.journal(recovery.run);
-
-  // Its pod has only just moved, so the next recovery would ask about it.
-  await cluster.kubectl("delete", "statefulset", app);
-  await until(`${pod} is gone`, async () => !(await cluster.pod(pod)));
-  const figures = figuresOf({ failedAt, unknownAt, movedAt, journal, aloneMs: await withoutLightsout(rack) });
-  for (const line of linesOf(figures)) say(line);
-  assert(figures.patience >= 90, "the recovery did not use the default patience");
-  return figures;
+/** Returns the time of the failure. */
+async function cause(failure: Failure): Promise<number> {
+  const now = Date.now();
+  if (failure === "power-loss" || failure === "hang") {
+    victim.monitor(failure === "hang" ? "stop" : "quit");
+    return now;
+  }
+  // Talos also restarts ten seconds after a panic. The shell pauses for a second before each command.
+  await victim.type(panic(10));
+  return now + 1000;
 }
 
-/** Returns when the kernel has panicked. */
-async function crash({ worker }: Scene): Promise<number> {
-  // The shell pauses for a second before each command.
-  const at = Date.now() + 1000;
-  await worker.type(panic(0));
-  return at;
+/** Starts a pod on the victim, causes the failure, and waits until the pod runs again. `restore` waits until the victim serves. */
+async function measure(about: Pick<Measurement, "side" | "failure" | "post">, restore: () => Promise<unknown>): Promise<void> {
+  const app = `${about.failure}-${measurements.length}`;
+  // Kubernetes alone never replaces a StatefulSet's pod.
+  const kind = about.side === "lightsout" ? "StatefulSet" : "Deployment";
+  const containers = (): typeof lifetimes => lifetimes.filter((lifetime) => lifetime.app === app);
+  await cluster.kubectl("cordon", spare.name);
+  await deploy({ cluster }, app, { kind, container: heartbeatContainer(app) });
+  await until(`${app} runs`, () => containers()[0]);
+  await cluster.kubectl("uncordon", spare.name);
+  await pause(servingMs);
+  const [original] = await cluster.pods(app);
+
+  const failedAt = await cause(about.failure);
+  const secondsUntil = (time: number): number => Math.round((time - failedAt) / 1000);
+  let deleted: Pick<Measurement, "podDeleted"> | undefined;
+  const next = await until(`${app} runs again`, async () => {
+    const exists = (await cluster.pods(app)).some(({ metadata }) => metadata.uid === original?.metadata.uid);
+    if (!exists) deleted ??= { podDeleted: secondsUntil(Date.now()) };
+    return containers()[1];
+  });
+  assert(next.from > failedAt, `${app} has restarted before the failure`);
+  if (about.failure !== "panic") assert.equal(next.worker, spare.name);
+  measurements.push({ ...about, ...deleted, podRuns: secondsUntil(next.from) });
+  say(JSON.stringify(measurements.at(-1)));
+
+  await restore();
+  if (kind === "StatefulSet") assert(!hasRunTwice(lifetimes, app), `${app} has run twice: ${JSON.stringify(containers())}`);
+  await cluster.kubectl("delete", kind, app);
+  await until(`${app} is gone`, async () => (await cluster.pods(app)).length === 0);
 }
 
-/** How long Kubernetes needs to replace a Deployment's pod. Lightsout is frozen meanwhile, because its taint would move that pod too. */
-async function withoutLightsout(rack: Rack): Promise<number> {
-  const { cluster, lightsout } = rack;
-  const app = "alone";
-  await deploy(rack, app, { kind: "Deployment" });
-  const scene = await begin(rack, await until(`the pod of ${app} runs`, async () => (await workersOf(rack, app))[0]));
-  await lightsout.command("freeze", "--reason", "Kubernetes is measured alone");
-  const failedAt = await crash(scene);
-  await scene.see("a Deployment's pod runs elsewhere", async () => (await workersOf(rack, app)).some((one) => one !== scene.worker));
-  const tookMs = Date.now() - failedAt;
-  const taints = (await cluster.node(scene.worker.name))?.spec.taints ?? [];
-  assert(!taints.some(({ key }) => key.endsWith("out-of-service")), "a taint has helped Kubernetes");
-  assert.deepEqual(scene.acts(), []);
-  await lightsout.command("unfreeze");
-  await scene.returns("cut", "on");
-  return tookMs;
+async function measureKubernetesAlone(): Promise<void> {
+  const side = "kubernetes";
+  const returns = (): Promise<boolean> => until("the worker serves", () => serves(cluster, victim));
+  const powerCycle = async (): Promise<void> => {
+    victim.monitor("quit");
+    await pause(3000);
+    await victim.powerOn();
+    await returns();
+  };
+  for (const failure of ["power-loss", "hang"] as const) await measure({ side, failure }, powerCycle);
+  for (const post of postTimes) {
+    victim.firmware.postSeconds = post;
+    await measure({ side, failure: "panic", post }, returns);
+  }
 }
+
+async function measureLightsout(post: number): Promise<void> {
+  const lightsout = await startLightsout(cluster, workers);
+  const rack = { cluster, workers, lightsout };
+  const configure = (cutRestarting: boolean): void =>
+    lightsout.configure({ patience: undefined, grace: undefined, pools: { gpu: { gpus: 1, recordConsole: true, cutRestarting } } });
+  configure(false);
+  victim.firmware.postSeconds = post;
+  await drill(rack, [victim], { learnsBootSignal: true });
+
+  const acts = { "power-loss": ["on"], hang: ["cut", "on"], panic: [], "panic-cut-early": ["cut", "on"] } as const;
+  for (const failure of Object.keys(acts) as Failure[]) {
+    if (failure === "panic-cut-early") {
+      configure(true);
+      await pause(graceMs - servingMs);
+    }
+    const scene = await begin(rack, victim);
+    await measure({ side: "lightsout", failure, post }, async () => {
+      if (failure === "power-loss")
+        await lightsout.command("approve", (await scene.see("Lightsout asks", () => scene.run("node-lost", "asking"))).run, "--yes");
+      await scene.returns(...acts[failure]);
+      if (failure === "panic") await showsPanic({ rack, scene });
+    });
+  }
+}
+
+await (part === "alone" ? measureKubernetesAlone() : measureLightsout(Number(part)));
+writeFileSync("result.json", JSON.stringify(measurements));
+process.exit(0);

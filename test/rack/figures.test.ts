@@ -1,56 +1,44 @@
 import { expect, test } from "vitest";
-import drill from "#functions/drill.ts";
-import nodeLost from "#functions/node-lost.ts";
-import { startRig } from "#test/functions/rig.ts";
-import { figuresOf, linesOf } from "./figures.ts";
+import { linesOf, type Measurement, rowsOf } from "./figures.ts";
+import { hasRunTwice } from "./heartbeats.ts";
 
-/** The benchmark in fake time, with the probes of a real network and the times of a real Kubernetes after the taint. */
-async function measure(bootSeconds: number) {
-  const rig = await startRig({ machines: ["w1", { name: "w2", bootTime: "10m" }], watch: true, functions: [nodeLost, drill], written: {} });
-  const { clock, world } = rig;
-  const box = world.machine("w2");
-  Object.assign(box.host, { bootMs: bootSeconds * 1000, readyMs: 0 });
-  const { signsOfLife } = world.ports.os;
-  world.ports.os.signsOfLife = (machine) => clock.sleep(3000).then(() => signsOfLife(machine));
-  const drilled = await rig.say("drill-requested", { machine: "w2" });
-  await rig.answer(drilled, true);
-  await rig.ended(drilled);
-  await clock.sleep(120_000 - (clock.mono() % 10_000));
+const alone: Measurement[] = [
+  { side: "kubernetes", failure: "hang", podRuns: 360 },
+  { side: "kubernetes", failure: "panic", post: 60, podRuns: 120 },
+  { side: "kubernetes", failure: "panic", post: 300, podRuns: 400 },
+];
 
-  const failedAt = clock.now();
-  box.hang();
-  await rig.until("it is Unknown", async () => (await world.ports.cluster.node("w2"))?.ready === "unknown");
-  const unknownAt = clock.now();
-  await rig.until("it is tainted", () => box.node.taintedAt !== undefined);
-  const movedAt = clock.now() + 17_000 + 8000;
-  const run = (await rig.runsOf("w2")).at(-1)?.run ?? "";
-  await rig.ended(run);
-  return figuresOf({ failedAt, unknownAt, movedAt, journal: await rig.journal(run), aloneMs: 348_000 + 8000 });
-}
-
-test("the figures of the benchmark come from a recovery's journal, and add up", async () => {
-  const figures = await measure(18);
-  expect(linesOf(figures)).toMatchInlineSnapshot(`
-    [
-      "from a panic until a StatefulSet's pod runs elsewhere: 139 s",
-      "  Kubernetes 65 s, hardware 2 s, Lightsout 72 s",
-      "  a cold boot takes 20 s, and the patience was 90 s",
-      "Kubernetes alone replaces a Deployment's pod in 356 s",
-      "ratio 0.39: the goal of at most 0.5 is met",
-      "calculated for five minutes of POST: a patience of 430 s, 479 s in all, ratio 1.35",
-    ]
-  `);
-  const { hardware, kubernetes, lightsout } = figures.split;
-  expect(kubernetes + hardware + lightsout).toBe(figures.withLightsout);
+test("each failure is compared with the same failure and POST time without Lightsout", () => {
+  const lines = linesOf(
+    rowsOf([
+      ...alone,
+      { side: "lightsout", failure: "hang", post: 60, podDeleted: 80, podRuns: 90 },
+      { side: "lightsout", failure: "hang", post: 300, podDeleted: 80, podRuns: 109 },
+      { side: "lightsout", failure: "panic", post: 60, podRuns: 120 },
+      { side: "lightsout", failure: "panic-cut-early", post: 300, podDeleted: 80, podRuns: 100 },
+    ]),
+  );
+  expect(lines.slice(0, 3)).toEqual([
+    "hang, POST 60 s: the pod is deleted after 80 s and runs elsewhere after 90 s; Kubernetes alone 360 s; ratio 0.25, goal of 0.3 met",
+    "hang, POST 300 s: the pod is deleted after 80 s and runs elsewhere after 109 s; Kubernetes alone 360 s; ratio 0.3, goal of 0.3 missed",
+    "panic, POST 60 s: the pod restarts in place after 120 s; Kubernetes alone 120 s; ratio 1",
+  ]);
+  expect(JSON.parse(lines.at(-1) ?? "").ratios).toEqual({
+    "hang-post-60": 0.25,
+    "hang-post-300": 0.3,
+    "panic-post-60": 1,
+    "panic-cut-early-post-300": 0.25,
+  });
 });
 
-test("what is calculated for five minutes of POST is what such a server takes, and the time is the hardware's", async () => {
-  const [quick, slow] = [await measure(18), await measure(318)];
-  expect(Math.abs(quick.withLongPost.withLightsout - slow.withLightsout)).toBeLessThanOrEqual(5);
-  expect(slow.isMet).toBe(false);
-  expect(slow.split.hardware).toBeGreaterThan(270);
+test("a failure without a baseline gives no ratio", () => {
+  expect(() => rowsOf([...alone, { side: "lightsout", failure: "power-loss", post: 60, podRuns: 40 }])).toThrow("not measured");
 });
 
-test("a recovery that has not fenced gives no figures", () => {
-  expect(() => figuresOf({ failedAt: 0, unknownAt: 1, movedAt: 2, journal: [], aloneMs: 3 })).toThrow("journal has no done of the step");
+test("a pod has run twice only if the heartbeats of its own containers overlap", () => {
+  const first = { app: "db", worker: "w1", from: 0, until: 10 };
+  const moved = { app: "db", worker: "w2", from: 20, until: 90 };
+  expect(hasRunTwice([first, { ...first, app: "web", until: 90 }, moved], "db")).toBe(false);
+  expect(hasRunTwice([{ ...first, until: 21 }, moved], "db")).toBe(true);
+  expect(hasRunTwice([first, moved, { ...first, from: 50, until: 51 }], "db")).toBe(true);
 });

@@ -1,9 +1,10 @@
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { homedir, tmpdir } from "node:os";
 import { join } from "node:path";
 import { Argument, Command } from "commander";
+import { linesOf, type Measurement, postTimes, rowsOf } from "./figures.ts";
 import { stories } from "./stories.ts";
 
 /** The programs that the rack needs, and how to get each. */
@@ -11,6 +12,7 @@ const needed: Readonly<Record<string, string>> = {
   "apt-get": "use Debian 12: the workers' disk is made from its packages",
   "qemu-system-x86_64": "apt-get install qemu-system-x86",
   ipmi_sim: "apt-get install openipmi",
+  ipmitool: "apt-get install ipmitool",
   etcd: "apt-get install etcd-server",
   ip: "apt-get install iproute2",
   mke2fs: "apt-get install e2fsprogs",
@@ -39,11 +41,27 @@ if (spawnSync(join(import.meta.dirname, "build.sh"), [built], { stdio: "inherit"
 
 // The rack's network has no way out. When this process ends, however it does, the kernel ends all the rack's processes and that network.
 const isolated = ["--pdeathsig", "KILL", "unshare", "--net", "--pid", "--mount-proc", "--kill-child"];
-const folder = mkdtempSync(join(tmpdir(), "lightsout-rack-"));
-const play = [process.execPath, join(import.meta.dirname, "play.ts"), built, folder, ...(command.args.length > 0 ? command.args : names)];
-console.log(`The rack's logs are in ${folder}. They are removed unless something fails.`);
-const rack = spawn("setpriv", [...isolated, ...play], { stdio: "inherit" });
-for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => rack.kill("SIGKILL"));
-const [code] = await once(rack, "exit");
-if (code === 0 || rack.killed) rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
-process.exitCode = code ?? 1;
+
+/** Runs a script in a rack of its own, and returns the result that it has written. If it fails, its logs are kept. */
+async function inRack(script: string, args: readonly string[]): Promise<string | undefined> {
+  const folder = mkdtempSync(join(tmpdir(), "lightsout-rack-"));
+  console.log(`The logs of ${args.join(", ")} are in ${folder}. They are removed unless something fails.`);
+  const program = [process.execPath, join(import.meta.dirname, script), built, folder, ...args];
+  const rack = spawn("setpriv", [...isolated, ...program], { stdio: "inherit" });
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => rack.kill("SIGKILL"));
+  const [code] = await once(rack, "exit");
+  const result = code === 0 ? readFileSync(join(folder, "result.json"), "utf8") : undefined;
+  if (code === 0 || rack.killed) rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+  if (code !== 0) process.exitCode = 1;
+  return result;
+}
+
+const chosen = command.args.length > 0 ? command.args.filter((name) => name !== "benchmark") : names;
+const played = chosen.length > 0 && (await inRack("play.ts", chosen));
+if (played) console.log(played);
+if (command.args.includes("benchmark") && !process.exitCode) {
+  // The parts mostly wait, so their racks run side by side.
+  const results = await Promise.all(["alone", ...postTimes.map(String)].map((part) => inRack("benchmark.ts", [part])));
+  const measurements = results.flatMap((result): Measurement[] => JSON.parse(result ?? "[]"));
+  if (!process.exitCode) console.log(linesOf(rowsOf(measurements)).join("\n"));
+}

@@ -44,14 +44,18 @@ const runsOn = ({ workers }: Rack, pod: SimPod | undefined): Worker | undefined 
 /** The worker on which a pod is Ready. */
 export const workerOf = async (rack: Rack, name: string): Promise<Worker | undefined> => runsOn(rack, await rack.cluster.pod(name));
 
-/** The workers on which pods of a workload are Ready. */
-export const workersOf = async (rack: Rack, app: string): Promise<Worker[]> =>
-  (await rack.cluster.pods(app)).flatMap((pod) => runsOn(rack, pod) ?? []);
+interface Workload {
+  readonly kind?: "StatefulSet" | "Deployment";
+  readonly replicas?: number;
+  readonly gpus?: number;
+  readonly container?: object;
+}
 
 /** Creates a workload: by default a StatefulSet, whose pod is replaced only when the old object is gone. Each pod takes `gpus` GPUs. */
-export async function deploy({ cluster }: Rack, name: string, { kind = "StatefulSet", replicas = 1, gpus = 0 } = {}): Promise<void> {
+export async function deploy({ cluster }: Pick<Rack, "cluster">, name: string, options: Workload = {}): Promise<void> {
+  const { kind = "StatefulSet", replicas = 1, gpus = 0 } = options;
   const limits = gpus > 0 ? { "nvidia.com/gpu": gpus } : {};
-  const container = { name, image: "rack.invalid/busybox:1", imagePullPolicy: "Never", resources: { limits } };
+  const container = { name, image: "rack.invalid/busybox:1", imagePullPolicy: "Never", resources: { limits }, ...options.container };
   const labels = { app: name };
   const template = { metadata: { labels }, spec: { containers: [container] } };
   const spec = {

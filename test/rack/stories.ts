@@ -28,6 +28,7 @@ export const stories: Readonly<Record<string, (setting: Setting) => Promise<void
   async panic(setting) {
     await setting.scene.worker.type(panic(0));
     await recovery(setting);
+    await showsPanic(setting);
   },
 
   /** An ordered power-off waits for a pod whose volume needs a minute longer to unmount than its container needs to end. */
@@ -133,6 +134,12 @@ export const stories: Readonly<Record<string, (setting: Setting) => Promise<void
     await scene.returns("button", "on", "on");
   },
 };
+
+/** The kernel's own line has come over Serial over LAN. */
+export async function showsPanic({ rack, scene }: Pick<Setting, "rack" | "scene">): Promise<void> {
+  const why = (): Promise<string> => rack.lightsout.command("why", scene.worker.name);
+  await scene.see("why shows the panic", async () => (await why()).includes("Kernel panic - not syncing: sysrq triggered crash"), 2);
+}
 
 async function podMoves({ pod, rack, scene }: Setting): Promise<void> {
   await scene.see("its pod runs elsewhere", async () => ((await workerOf(rack, pod)) ?? scene.worker) !== scene.worker);

@@ -1,7 +1,9 @@
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { kubeletToken, writeKubeconfig } from "./control-plane.ts";
+import { type Firmware, startFirmware } from "./firmware.ts";
 import { run, start, until } from "./programs.ts";
+import { startSerialLine } from "./serial.ts";
 
 /** The account on every BMC. */
 export const bmcAccount = { user: "lightsout", password: "secret" };
@@ -16,6 +18,9 @@ export type PowerAct = (typeof verbs)[keyof typeof verbs];
 export interface Worker {
   readonly name: string;
   readonly bmcAddress: string;
+  readonly firmware: Firmware;
+  /** Powers it on without its BMC. */
+  powerOn(): Promise<unknown>;
   /** What its BMC has done since a time, oldest first. The time is in milliseconds of the wall clock. */
   acts(since: number): PowerAct[];
   /** Types a command into a root shell on its serial port, which needs no network. Returns when the shell has begun it. */
@@ -30,6 +35,7 @@ export async function startWorker(name: string, number: number, built: string): 
   const chassis = join(import.meta.dirname, "chassis.sh");
   const uuid = `a1234567-89ab-4def-a123-45678900000${number}`;
   const bmcAddress = `10.77.1.${number}`;
+  const serialPort = 7100 + number;
 
   mkdirSync(file("var"), { recursive: true });
   copyFileSync("ca.crt", file("var/ca.crt"));
@@ -40,19 +46,25 @@ export async function startWorker(name: string, number: number, built: string): 
   writeFileSync(file("qemu.sh"), qemuScript(name, number, uuid, built), { mode: 0o755 });
   for (const args of [`tuntap add ${name} mode tap`, `link set ${name} master rack up`, `addr add ${bmcAddress}/32 dev lo`])
     await run("ip", args.split(" "));
+  await run("ip", ["route", "add", `10.78.1${number}.0/24`, "via", `10.77.0.1${number}`]);
+  startSerialLine(file("console.sock"), serialPort);
+  const firmware = startFirmware(file("qmp.sock"), () => void until(`the BMC of ${name} logs a boot`, () => logBoot(bmcAddress), 1));
 
   copyFileSync(chassis, file("chassis.sh"));
-  writeFileSync(file("lan.conf"), bmcConfig(name, bmcAddress, uuid));
+  writeFileSync(file("lan.conf"), bmcConfig(name, bmcAddress, uuid, serialPort));
   writeFileSync(file("bmc.emu"), bmcCommands);
   mkdirSync(file("bmc"));
   start(`bmc-${name}`, "ipmi_sim", ["-n", "-c", "lan.conf", "-f", "bmc.emu", "-s", "bmc"], name);
-  await run(chassis, [name, "set", "power", "1"]);
+  const powerOn = (): Promise<string> => run(chassis, [name, "set", "power", "1"]);
+  await powerOn();
 
   // Opened for reading too, so that a write never waits for a worker that is off.
   const send = (pipe: string, line: string): void => writeFileSync(file(pipe), `${line}\n`, { flag: "r+" });
   return {
     name,
     bmcAddress,
+    firmware,
+    powerOn,
     acts: (since) =>
       [...readFileSync(file("acts"), "utf8").matchAll(/^(\d+) (.+)$/gm)].flatMap(([, at, request = ""]) =>
         request in verbs && Number(at) >= since ? [verbs[request as keyof typeof verbs]] : [],
@@ -67,17 +79,24 @@ export async function startWorker(name: string, number: number, built: string): 
   };
 }
 
+/** Adds "System Boot Initiated: initiated by warm reset" to the BMC's log, as a server's firmware does. */
+function logBoot(bmcAddress: string): Promise<string> {
+  const login = `-I lan -L OPERATOR -H ${bmcAddress} -U ${bmcAccount.user} -P ${bmcAccount.password}`;
+  return run("ipmitool", `${login} raw 0x0a 0x44 0 0 0x02 0 0 0 0 0x01 0 0x04 0x1d 0x01 0x6f 0x02 0xff 0xff`.split(" "));
+}
+
 /** Emulated without KVM, which virtual hosts often lack. Without `panic=0`, Debian's cloud kernel restarts after a panic. */
 const qemuScript = (name: string, number: number, uuid: string, built: string): string => `#!/bin/sh
-exec qemu-system-x86_64 -accel tcg -m 512 -nodefaults -display none -uuid ${uuid} \\
+exec qemu-system-x86_64 -accel tcg -m 512 -nodefaults -display none -uuid ${uuid} -S -qmp unix:qmp.sock \\
   -kernel "${built}/vmlinuz" -initrd "${built}/initrd.img" \\
   -append "console=ttyS0 quiet panic=0 mitigations=off norandmaps init_on_alloc=0 no_timer_check tsc=reliable name=${name} address=10.77.0.1${number}" \\
   -drive "file=${built}/root.img,format=raw,if=virtio,readonly=on" -drive file=var.img,format=raw,if=virtio,cache=unsafe \\
   -netdev tap,id=net,ifname=${name},script=no,downscript=no -device virtio-net-pci,netdev=net,mac=52:54:00:77:00:1${number},romfile= \\
-  -chardev file,id=console,path=console.log,append=on -serial chardev:console -serial pipe:shell -monitor pipe:monitor
+  -chardev socket,id=console,path=console.sock,logfile=console.log,logappend=on -serial chardev:console \\
+  -serial pipe:shell -monitor pipe:monitor
 `;
 
-const bmcConfig = (name: string, address: string, uuid: string): string => `name "${name}"
+const bmcConfig = (name: string, address: string, uuid: string, serialPort: number): string => `name "${name}"
 set_working_mc 0x20
   startlan 1
     addr ${address} 623
@@ -87,6 +106,7 @@ set_working_mc 0x20
     guid ${uuid.replaceAll("-", "")}
   endlan
   chassis_control "./chassis.sh ."
+  sol "tcp:127.0.0.1:${serialPort}" 115200 nortscts
   user 2 true "${bmcAccount.user}" "${bmcAccount.password}" operator 10 md5
 `;
 
