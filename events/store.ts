@@ -123,6 +123,7 @@ export const allBuckets = [
   "sessions",
   "inventory",
   "outages",
+  "crashes",
 ] as const;
 export type Bucket = (typeof allBuckets)[number];
 

@@ -58,6 +58,8 @@ export interface Machine {
   readonly coldUpgrade?: true;
   /** It is cut early also while it restarts by itself, so that its pods do not wait for its POST. */
   readonly cutRestarting?: true;
+  /** Its serial console is recorded for crash evidence. */
+  readonly recordConsole?: true;
   /** Expected time from power on to Ready. */
   readonly bootTime: Duration;
   /** How long a power cycle keeps the machine off, at least: GPUs and power supplies hold their charge for seconds. */

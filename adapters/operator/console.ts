@@ -1,9 +1,12 @@
 import type { ConsoleListener, LogEntry } from "../power/port.ts";
+import type { Crash } from "./crashes.ts";
 
 /** What a person can see of a machine through its BMC. Each call throws LO_UNKNOWN_MACHINE, and LO_UNSUPPORTED if the BMC cannot do it. */
 export interface ConsoleApi {
   /** The newest entries of the BMC's event log, the newest last. */
   eventLog(machine: string, limit: number): Promise<readonly LogEntry[]>;
+  /** The full evidence of its last unplanned outages, the newest first. Only for operators, and never for chat. */
+  crashes(machine: string): Promise<readonly Crash[]>;
   /** Opens the serial console, and notes that in the audit log. With `write`, throws LO_REFUSED unless the machine is held. */
   openConsole(asked: ConsoleRequest, listener: ConsoleListener): Promise<{ readonly id: string; close(): Promise<void> }>;
   /** Types on a console that the same person has opened with `write`. Throws LO_CONSOLE_UNKNOWN, and LO_REFUSED once the hold has ended. */

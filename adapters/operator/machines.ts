@@ -1,4 +1,5 @@
 import type { ActVerb, AttentionEntry, Incident, LedgerEntry, RunSummary, Verdict } from "#events";
+import type { CrashSummary } from "./crashes.ts";
 import type { HardwareRow } from "./hardware.ts";
 import type { RefusedBoot } from "./netboot.ts";
 import type { Readiness } from "./readiness.ts";
@@ -179,6 +180,8 @@ export interface Why extends Trusted {
   readonly versions?: MachineVersions;
   /** Clients that asked to boot as this machine during its last arm and were refused. */
   readonly refusedBoots: readonly RefusedBoot[];
+  /** Its last unplanned outage. */
+  readonly lastCrash?: CrashSummary;
   /** What earlier runs left on the machine and no run will undo. */
   readonly left: readonly string[];
   /** What did not answer in time. Its part of the information is missing here. */

@@ -18,6 +18,7 @@ export type * from "./audit.ts";
 export * from "./baseline.ts";
 export type * from "./capacity.ts";
 export type * from "./console.ts";
+export type * from "./crashes.ts";
 export * from "./diagnosis.ts";
 export type * from "./feed.ts";
 export type * from "./figures.ts";

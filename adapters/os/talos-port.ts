@@ -129,6 +129,8 @@ export interface Talos {
   follow(actor: string, signal?: AbortSignal): Promise<SequenceEnd>;
   /** Kernel and Talos messages, one line each. `tail` skips the messages that already exist. */
   dmesg(options?: { follow?: boolean; tail?: boolean }, signal?: AbortSignal): AsyncIterable<string>;
+  /** The last kernel lines of the boot before this one. Empty before Talos 1.12, which keeps none. */
+  previousKernelLog?(signal?: AbortSignal): Promise<readonly string[]>;
 
   /** Restarts the kubelet or an extension's service (`ext-…`), or starts it if it does not run. Talos refuses all others. */
   restartService?(permit: Permit, id: string): Promise<TalosReceipt>;

@@ -176,6 +176,8 @@ export interface LogEntry {
   readonly power?: "ac-lost" | "ac-restored" | "turned-off" | "turned-on" | "button";
   /** The entry says that somebody has opened the chassis. */
   readonly opened?: true;
+  /** The entry is the text of a kernel panic. The value tells it from other panics in this log. */
+  readonly panicId?: string;
 }
 
 /** The kinds of boot signals, the cheapest and most reliable first. */

@@ -64,6 +64,7 @@ const kindOfMachine = {
     .describe("How far Lightsout goes by itself for a sick machine; default report, which changes nothing."),
   checks: checks.optional().describe("Your own proof that it works, by name: conditions on Kubernetes objects, and Jobs."),
   coldUpgrade: flag.optional().describe("Upgrades restart it through the firmware instead of by kexec, as with --cold; default false."),
+  recordConsole: flag.optional().describe("Keeps its serial console open, and stores the last lines after a crash; default false."),
   bootTime: duration("2h").optional().describe("Time from power on to Ready; default 10m with GPUs, 5m without."),
   alive: alive.optional().describe("Without a cluster, what proves that it runs: ping, a port such as tcp:22, or an HTTP URL."),
   offFor: duration("10m").optional().describe("How long it stays off, at least, in a power cycle; default 10s."),

@@ -39,6 +39,7 @@ export interface MachineConfig {
   readonly checks?: readonly Check[];
   readonly coldUpgrade?: true;
   readonly cutRestarting?: true;
+  readonly recordConsole?: true;
   readonly bootTime: Duration;
   readonly offFor: Duration;
   readonly patience: Duration;
@@ -114,6 +115,7 @@ export function mergeMachine(written: WrittenMachine, above: Inherited, report: 
     ...present({ checks: mergeChecks(defaults.checks, shared?.checks, written.checks) }),
     ...((written.coldUpgrade ?? shared?.coldUpgrade ?? defaults.coldUpgrade) && { coldUpgrade: true }),
     ...((written.cutRestarting ?? shared?.cutRestarting ?? defaults.cutRestarting) && { cutRestarting: true }),
+    ...((written.recordConsole ?? shared?.recordConsole ?? defaults.recordConsole) && { recordConsole: true }),
     ...(repair !== "report" && { repair }),
     bootTime: times.bootTime ?? usualBootTime(gpus),
     offFor: written.offFor ?? shared?.offFor ?? defaults.offFor ?? (bmc && (drivers[bmc.kind] as PowerDriver).offFor) ?? "10s",

@@ -231,6 +231,7 @@ async function startWork(config: Config, parts: Parts & Interfaces, { started }:
   const { readNow } = await startWatchers(config, {
     ...{ worker, ports, arms: netboot.arms, refused, started, stopAfterWorker },
     guardsOver: guardsForViews({ guardsOver: parts.guardsOver, stopFile: parts.stopped }),
+    bmcs: powers,
     watchesCluster: cluster.configured,
     watchesTalos: !ports.talos.absent,
     notifier,

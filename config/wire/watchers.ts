@@ -28,6 +28,9 @@ import { baselineController } from "#functions/baseline/controller.ts";
 import { etcdController } from "#functions/control-plane/etcd-controller.ts";
 import { staticPodsController } from "#functions/control-plane/static-pods-controller.ts";
 import { cordonsController } from "#functions/cordons/controller.ts";
+import { consolesController } from "#functions/crashes/console-recorder.ts";
+import { crashesController } from "#functions/crashes/controller.ts";
+import { createRecentOutput } from "#functions/crashes/recent-output.ts";
 import type { Ports } from "#functions/define.ts";
 import { diagnosisController } from "#functions/diagnosis/controller.ts";
 import { findSick } from "#functions/diagnosis/problems.ts";
@@ -62,6 +65,7 @@ import { differentMachines, expiringLogins, missingSnapshots, type RefusedConfig
 import { attestationsController } from "./attested.ts";
 import type { NatsControllers } from "./nats.ts";
 import { stormLimits } from "./policy.ts";
+import type { OpenPowers } from "./powers.ts";
 import { schedulesController, schedulesOf } from "./schedules.ts";
 
 interface WatcherOptions {
@@ -70,6 +74,8 @@ interface WatcherOptions {
   /** Creates the guards for a view of the fleet. */
   readonly guardsOver: SurveySources["guardsOver"];
   readonly arms: Arms | undefined;
+  /** What functions may not ask of a BMC. */
+  readonly bmcs?: Pick<OpenPowers, "about" | "consoleOf">;
   readonly watchesCluster: boolean;
   readonly watchesTalos: boolean;
   /** Intervals that override the defaults. */
@@ -125,6 +131,11 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
   const hasGpus = inventory.machines().some(({ gpus }) => gpus > 0);
   const ups = ports.supplies.length > 0 ? await import("#functions/ups/controller.ts") : undefined;
   const schedules = schedulesOf(config);
+  const output = { console: createRecentOutput(clock), "kernel-stream": createRecentOutput(clock) };
+  const recorded = inventory.machines().flatMap(({ name, recordConsole }) => (recordConsole ? name : []));
+  const consoles = { machines: recorded, consoleOf: options.bmcs?.consoleOf, output: output.console };
+  const bmcTime = (machine: string, signal: AbortSignal): Promise<number | undefined> =>
+    withLowPriority(async () => (await options.bmcs?.about(machine, signal))?.clock);
   return [
     { controller: storeController(runtime, hostname()), outlivesWorker: true },
     { controller: ports.cluster.clockOffset && clockController(runtime, ports.cluster, hostname()), outlivesWorker: true },
@@ -158,10 +169,12 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
     { controller: watchesTalos && talosController({ talos, machines, runtime, configs, ...every("talos") }), outlivesWorker: true },
     { controller: watchesTalos && pendingUpgradesController(talos, runtime) },
     {
-      controller: hasGpus && { ...gpusController(runtime, ports), problems: () => findInGpus(runtime, ports) },
+      controller: hasGpus && { ...gpusController(runtime, ports, output["kernel-stream"].add), problems: () => findInGpus(runtime, ports) },
       source: "gpus",
       outlivesWorker: true,
     },
+    { controller: watchesCluster && recorded.length > 0 && consolesController(runtime, consoles), source: "consoles" },
+    { controller: watchesCluster && crashesController(runtime, { ...ports, bmcTime }, output) },
     { controller: driftController(worker, ports, drift), source: driftSource },
     { controller: accessController(runtime, ports, hostname()) },
     { controller: readinessController({ runtime, runs, ports, guardsOver: options.guardsOver }, intervalsMs?.power) },

@@ -10,7 +10,7 @@ export type Verb =
   | "drift" | "drill" | "gpus" | "gpus dismiss" | "gpus release" | "gpus repair" | "gpus report" | "hold" | "identify" | "init"
   | "kubernetes-upgrade" | "machines" | "notify test" | "power cycle" | "power off" | "power on" | "rebuild" | "recover" | "release"
   | "release all" | "release pool" | "release rack" | "repair" | "resume" | "retire" | "revive" | "runs" | "scale retry" | "show" | "sleep" | "snapshot"
-  | "report" | "report clear"
+  | "console" | "report" | "report clear"
   | "status" | "trust" | "unfreeze" | "upgrade" | "wake" | "why" | "why pod";
 
 /** A command of Lightsout's own CLI. */

@@ -74,6 +74,7 @@ const kinds = {
   "bmc-critical": {},
   "bmc-warning": {},
   "bmc-subscriptions": {},
+  "console-unrecorded": {},
   ups: {},
   "battery-off": {},
   "battery-back": {},

@@ -70,7 +70,11 @@ type Runtime = Pick<RuntimeContext, "clock" | "picture" | "store" | "worker">;
  * Watches the machines with GPUs that are assigned to this worker. Following each kernel log only tells when to inspect: `Gpus.inspect`
  * reads the whole log and counts what is new in it, so a stream that breaks loses nothing.
  */
-export function gpusController(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus" | "inventory" | "power" | "talos">): Controller {
+export function gpusController(
+  runtime: Runtime,
+  ports: Pick<Ports, "cluster" | "gpus" | "inventory" | "power" | "talos">,
+  onKernelLine?: (machine: string, line: string) => void,
+): Controller {
   const { clock, picture, store } = runtime;
   const records = createGpuRecords(store);
   let wake: (() => void) | undefined;
@@ -109,6 +113,7 @@ export function gpusController(runtime: Runtime, ports: Pick<Ports, "cluster" | 
       const bootId = await bootOf(machine, ports, signal);
       inspectIn(one, delayMs.newSign);
       for await (const line of ports.talos.of(machine).dmesg({ follow: true, tail: true }, signal)) {
+        onKernelLine?.(machine, line);
         const read = readKernelLine(line);
         if (read && "sign" in read) await recordStreamed(machine, one, bootId, read.sign);
         else if (read) inspectIn(one, delayMs.repeat);

@@ -1,13 +1,12 @@
 import { randomUUID } from "node:crypto";
 import type { ConsoleApi, OperatorApi } from "#adapters/operator/port.ts";
-import type { Power, SerialConsole } from "#adapters/power/port.ts";
+import type { SerialConsole } from "#adapters/power/port.ts";
 import { covers, type Entry, explain, LightsoutError, RefusedError, type RuntimeContext, UnsupportedError } from "#events";
+import { type ConsoleOf, openInsteadOfRecorder } from "../crashes/console-sharing.ts";
+import { readCrashes } from "../crashes/records.ts";
 import type { Ports } from "../define.ts";
 
 const patienceMs = 25_000;
-
-/** How to open the console of a machine. It is not among the ports, so that no function can type. */
-export type ConsoleOf = (machine: string) => Power["openConsole"];
 
 interface Writable {
   readonly machine: string;
@@ -56,6 +55,7 @@ export function createConsoles(
           : error;
       }
     },
+    crashes: async (machine) => readCrashes(store, inventory.machine(machine).name),
     async openConsole({ by, from, machine, takeOver, write }, listener) {
       const open = consoleOf?.(machine);
       if (!open)
@@ -72,7 +72,10 @@ export function createConsoles(
         writable.delete(id);
         listener.ended(why);
       };
-      const serial = await open({ ...listener, ended }, { takeOver, signal: AbortSignal.timeout(patienceMs) });
+      const connect = (): Promise<SerialConsole> => open({ ...listener, ended }, { takeOver, signal: AbortSignal.timeout(patienceMs) });
+      const serial = await (inventory.machine(machine).recordConsole
+        ? openInsteadOfRecorder({ clock, store }, machine, connect)
+        : connect());
       tell(`opened to ${write ? "type" : "watch"}${takeOver ? ", and taken over" : ""}`);
       if (write) writable.set(id, { machine, by, serial, typed: 0 });
       if (serial.blocksCut) {

@@ -23,6 +23,7 @@ import {
   waitsFor,
 } from "#events";
 import { createBaselines } from "../baseline/baselines.ts";
+import type { ConsoleOf } from "../crashes/console-sharing.ts";
 import type { Ports } from "../define.ts";
 import { readReports } from "../gpus/report.ts";
 import { clearOutages, readReport } from "../outages/report.ts";
@@ -30,7 +31,7 @@ import { readSiteStatus } from "../readiness/status.ts";
 import type { StormLimits } from "../rules/storms.ts";
 import { createNotes, readAudit } from "./audit.ts";
 import { explainPod, shadowOfSleep, viewCapacity } from "./capacity.ts";
-import { type ConsoleOf, createConsoles } from "./console.ts";
+import { createConsoles } from "./console.ts";
 import { createDeadLetters } from "./dead-letters.ts";
 import { createEventFeed } from "./feed.ts";
 import { createFigures } from "./figures.ts";

@@ -22,6 +22,7 @@ import {
   type RunSummary,
   readJournal,
 } from "#events";
+import { readCrashSummaries } from "../crashes/records.ts";
 import { demandsIn } from "../fleet/records.ts";
 import { statusOf } from "../fleet/status.ts";
 import { hasClusterAccessProblem } from "../readiness/access.ts";
@@ -70,6 +71,7 @@ export async function explainMachine(
   const timed = await timedWakesOf(name, options);
   const objections = await createObjections(look, options.guardsOver(look), "recovery")(machine);
   const readiness = await createPrediction(look)(facts, objections);
+  const [lastCrash] = await readCrashSummaries(options.runtime.store, name);
   const failure = look.silent.get(name);
   const isRejected = hasClusterAccessProblem(runtime);
   const found: Omit<Why, "answer"> = {
@@ -95,6 +97,7 @@ export async function explainMachine(
     readiness,
     versions: (await readVersions(options))(facts, status),
     refusedBoots: (arm?.refused ?? []).map(refusedBoot),
+    ...(lastCrash && { lastCrash }),
     left: leftOn(facts),
     silent: [...(node === "silent" && !isRejected ? ["the cluster's API"] : []), ...(failure && !failure.cause ? ["its BMC"] : [])],
     runs,

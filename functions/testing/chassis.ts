@@ -128,6 +128,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
     upAt = Number.POSITIVE_INFINITY;
     system.stage = "booting";
     system.etcdFailure = undefined;
+    system.previousDmesg = system.dmesg;
     system.dmesg = system.dmesg.filter((line) => !line.includes("]: NVRM: "));
     gpus.started(by === "kexec" ? by : "reboot");
     sickness.started(wasOff ? "power-cycle" : "reboot");

@@ -63,6 +63,8 @@ export interface FakeSystem {
   /** The services that Talos has restarted on request, in order. */
   readonly restarted: string[];
   dmesg: string[];
+  /** The kernel log at the end of the previous boot. */
+  previousDmesg?: readonly string[];
   /** Called once, when the kernel next logs a line or stops. */
   readonly followers: Set<() => void>;
   /** Images that were pulled. */

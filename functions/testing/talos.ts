@@ -103,6 +103,7 @@ export function createFakeTalos(context: TalosContext): Talos {
         if (!follow) return;
       }
     },
+    previousKernelLog: () => read("read /var/log/kernel.log", () => system.previousDmesg ?? []),
     restartService: (permit, id) =>
       act(permit, "service-restart", () => {
         const extensions = [machine.sickness.of("failed-extension")?.service, ...system.extensions.map((one) => `ext-${one.name}`)];

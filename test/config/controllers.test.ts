@@ -21,7 +21,10 @@ const isClear = async (rig: Rig) => (await listed(rig)).length === 0 && !control
 /** A site that needs every controller. `broken` replaces their methods, by "<controller> <method>". */
 async function startAll() {
   const supply = { name: "ups", device: createFakeUps(), feeds: new Set(["a"]), off: [], back: { after: "5m" } };
-  const machines = [{ name: "a", gpus: 1, repair: "restart" } as const, { name: "cp", role: "control-plane", pool: "control" } as const];
+  const machines = [
+    { name: "a", gpus: 1, repair: "restart", recordConsole: true } as const,
+    { name: "cp", role: "control-plane", pool: "control" } as const,
+  ];
   const rig = await startRig({ machines, supplies: [supply], policy: { scale: scaleOf({ min: 1 }) } });
   rig.world.api.watchMs = 10_000;
   const controllers: Controller[] = [];

@@ -11,6 +11,8 @@ export interface KernelLog {
   write(message: string, facility?: "kern" | "user"): void;
   /** A new kernel starts with an empty log. */
   clear(): void;
+  /** What Talos has written to disk: here the previous boot and this one. */
+  file(path: string): string | undefined;
   /** Like Talos, works the times out anew for each reader, from an uptime in whole seconds. */
   read(options: { follow: boolean; tail: boolean }, signal: AbortSignal): AsyncIterable<string>;
 }
@@ -20,6 +22,12 @@ export function createKernelLog(clock: Clock): KernelLog {
   const lines: { readonly facility: string; readonly micros: number; readonly message: string }[] = [];
   let dropped = 0;
   let bootedAt = clock.mono();
+  let previousBoot = "";
+  const onDisk = (): string => {
+    const time = (micros: number): string => new Date(clock.now() + log.skewMs - clock.mono() + bootedAt + micros / 1000).toISOString();
+    const rest = lines.map(({ facility, message, micros }) => `${facility}: warning: [${time(micros)}]: ${message}\n`);
+    return `kern:  notice: [${time(0)}]: Linux version 6.18.1-talos\n${rest.join("")}`;
+  };
   const log: KernelLog = {
     size: 2000,
     skewMs: 0,
@@ -29,7 +37,9 @@ export function createKernelLog(clock: Clock): KernelLog {
       dropped += lines.splice(0, Math.max(0, lines.length - log.size)).length;
       written.emit("line");
     },
+    file: (path) => (path === "/var/log/kernel.log" ? previousBoot + onDisk() : undefined),
     clear() {
+      previousBoot = onDisk();
       dropped += lines.splice(0).length;
       bootedAt = clock.mono();
     },

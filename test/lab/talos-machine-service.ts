@@ -112,7 +112,9 @@ export function machineService(scene: LabScene): Partial<ServiceImpl<typeof Mach
     async *read({ path }) {
       const file = os.devices.sysfs[path];
       const gpu = os.host.nvidia.onBus().find(({ address }) => path === `/proc/driver/nvidia/gpus/${address}/information`);
-      if (gpu) yield data(`Model: \t\t ${gpu.model}\nIRQ:   \t\t 151\nGPU UUID: \t ${gpu.uuid}\nBus Location: \t ${gpu.address}\n`);
+      const kernelLog = os.host.kernelLog.file(path);
+      if (kernelLog !== undefined) yield data(kernelLog);
+      else if (gpu) yield data(`Model: \t\t ${gpu.model}\nIRQ:   \t\t 151\nGPU UUID: \t ${gpu.uuid}\nBus Location: \t ${gpu.address}\n`);
       else if (path === "/proc/sys/kernel/random/boot_id") yield data(`${os.host.bootId()}\n`);
       else if (typeof file === "string") yield data(file);
       else if (path === "/proc/uptime") yield data(`${(os.host.uptimeMs() / 1000).toFixed(2)} 1207.53\n`);

@@ -7,6 +7,7 @@ import { table } from "../layout.ts";
 import { readMachine } from "../scope.ts";
 import { createScreenFilter, resetScreen } from "../screen-filter.ts";
 import type { RawTerminal, Shell } from "../shell.ts";
+import { showCrashes } from "./crash-text.ts";
 
 /** `log` and `console`: what a machine's BMC shows of it. */
 export function consoleCommands(program: Command, shell: Shell): void {
@@ -15,7 +16,8 @@ export function consoleCommands(program: Command, shell: Shell): void {
     .description("show the event log of a machine's BMC; the newest last")
     .argument("<machine>")
     .option("--limit <count>", "how many of the newest entries, at most 1000", "32")
-    .action(shell.action((machine: string, { limit }: { limit: string }) => showLog(shell, readMachine(machine), limit)));
+    .option("--crashes", "show the kernel, console and BMC lines of its unplanned outages instead; needs an operator")
+    .action(shell.action((machine: string, given: LogOptions) => showLog(shell, readMachine(machine), given)));
   program
     .command("console")
     .description("watch a machine's serial console; Ctrl+] leaves")
@@ -25,9 +27,15 @@ export function consoleCommands(program: Command, shell: Shell): void {
     .action(shell.action((machine: string, given: Options) => attach(shell, readMachine(machine), given)));
 }
 
-async function showLog(shell: Shell, machine: string, limit: string): Promise<"ok"> {
+interface LogOptions {
+  readonly limit: string;
+  readonly crashes?: boolean;
+}
+
+async function showLog(shell: Shell, machine: string, { crashes, limit }: LogOptions): Promise<"ok"> {
   if (!/^([1-9]\d{0,2}|1000)$/.test(limit))
     throw new Failure("usage", `"${limit}" is not a number from 1 to 1000`, { hint: "Write it like --limit 100" });
+  if (crashes) return showCrashes(shell, machine, Number(limit));
   const log = await shell.client.get<{ entries: readonly LogEntry[] }>(`/v1/machines/${segment(machine)}/log?limit=${limit}`);
   const rows = log.entries.map(({ at = "clock not set", message, severity }) => [at, severity, message]);
   shell.show(log, () =>

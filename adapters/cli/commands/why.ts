@@ -11,6 +11,7 @@ import type { Shell } from "../shell.ts";
 import { paint } from "../text.ts";
 import { versionText } from "../versions.ts";
 import { attentionLines } from "./attention.ts";
+import { crashLine } from "./crash-text.ts";
 
 /** `why`: explains why Lightsout did, or did not, act on a machine. */
 export function whyCommand(program: Command, shell: Shell): void {
@@ -74,6 +75,8 @@ function lines(why: Why, all: boolean): Line[] {
     ...field("attested", [attested]),
     ...field("timed wake", why.timedWakes ?? []),
     ...field("incident", [incident && `${incident.state}, recovery attempt ${incident.round}: ${incident.reason}`]),
+    ...field("last outage", [why.lastCrash && crashLine(why.lastCrash)]),
+    ...field("full text", [why.lastCrash && `lightsout log ${why.machine} --crashes`]),
     ...field("left on it", left),
     ...field(
       "boot refused",

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { ProblemError } from "../problem.ts";
 import { json, type Route, type RouteRequest, route } from "../route.ts";
+import { crash } from "../schema/crashes.ts";
 
 const logEntry = z.strictObject({
   at: z.string().exactOptional().describe("by the BMC's clock; absent if that was not set"),
@@ -8,6 +9,7 @@ const logEntry = z.strictObject({
   message: z.string(),
   power: z.enum(["ac-lost", "ac-restored", "turned-off", "turned-on", "button"]).exactOptional(),
   opened: z.literal(true).exactOptional().describe("somebody has opened the chassis"),
+  panicId: z.string().exactOptional().describe("set if the entry is the text of a kernel panic"),
 });
 
 const consoleEvent = z.union([
@@ -38,6 +40,17 @@ export const consoleRoutes: readonly Route[] = [
     errors: ["machine", "bmc"],
     handle: async ({ operator, param, query }) =>
       json({ machine: param("name"), entries: await operator.eventLog(param("name"), query.limit ?? 32) }),
+  }),
+  route({
+    id: "readCrashes",
+    tag: "machines",
+    method: "GET",
+    path: "/v1/machines/:name/crashes",
+    needs: "operator",
+    summary: "the full evidence of its last unplanned outages, the newest first",
+    responses: { 200: z.strictObject({ machine: z.string(), crashes: z.array(crash) }) },
+    errors: ["machine"],
+    handle: async ({ operator, param }) => json({ machine: param("name"), crashes: await operator.crashes(param("name")) }),
   }),
   route({
     id: "openConsole",

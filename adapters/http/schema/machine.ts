@@ -4,6 +4,7 @@ import { type MachineStatus, nodeStates, statusStates } from "#adapters/operator
 import type { Incident, LedgerEntry } from "#events";
 import type { DrillRow, InventoryEntry, MachineRow, MachineVersions, Objection, PlannedRun, Why } from "../../operator/port.ts";
 import { component } from "./component.ts";
+import { crashSummary } from "./crashes.ts";
 import { diagnosis } from "./diagnosis.ts";
 import { attentionEntry, refusedBoot } from "./fleet.ts";
 import { hardwareRow } from "./hardware.ts";
@@ -278,6 +279,7 @@ export const why = component<Why>()(
       status: status.exactOptional(),
       readiness: readiness.exactOptional(),
       versions: versions.exactOptional(),
+      lastCrash: crashSummary.exactOptional().describe("its last unplanned outage"),
       refusedBoots: z.array(refusedBoot).describe("who asked to boot as this machine when it was last armed, and was refused"),
       left: z.array(z.string()).describe("what runs have set on it and no run will undo"),
       silent: z.array(z.string()).describe("what did not answer in time and is missing here"),

@@ -31,6 +31,7 @@ import { bytesOf, readContainerLog, readDmesg } from "./logs.ts";
 import { createMaintenance } from "./maintenance.ts";
 import { readOrigin } from "./origin.ts";
 import { askPresence, verifyMaintenance, verifyOurs } from "./presence.ts";
+import { readPreviousKernelLog } from "./previous-boot.ts";
 import { followSequence } from "./sequence.ts";
 import { readServices } from "./services.ts";
 import { createSession } from "./session.ts";
@@ -139,6 +140,7 @@ export function createMachine(options: MachineOptions): { readonly talos: Talos;
     events: (which = {}, signal) => readEvents(client, which, signal),
     follow: (actor, signal) => followSequence(readEvents(client, { actor, from: "all" }, signal), signal),
     dmesg: (which = {}, signal) => readDmesg(client, which, signal),
+    previousKernelLog: (signal) => readPreviousKernelLog(ask, signal),
     restartService: (permit, id) => restartService(client, permit, id),
     reboot: (permit, mode) => reboot(client, permit, mode),
     shutdown: (permit, { force = false } = {}) => shutdown(client, permit, force),

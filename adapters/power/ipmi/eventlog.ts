@@ -1,9 +1,20 @@
+import type { LogEntry } from "../port.ts";
 import { firstRecord, getSelEntry, getSelInfo, lastRecord, type SelRecord } from "./commands/sel.ts";
 import { completionText, noSuchRecord } from "./completion.ts";
 import type { Conversation } from "./conversation.ts";
+import { entriesOf, maxPanicRecords, panicPart } from "./panic-records.ts";
 
 /** Most records to read from one log: BMCs keep some thousands, and each record takes a request. */
 const maxRecords = 4096;
+
+/** Reads the newest `limit` entries. A kernel panic is one entry of many records. */
+export async function readEntries(bmc: Conversation, limit: number): Promise<LogEntry[]> {
+  const newest = await readNewest(bmc, limit);
+  const parts = newest.filter(panicPart);
+  // The counter of the oldest part says how many come before it. One more record has the date.
+  const missing = parts.length + Math.min(parts[0]?.bytes[4] ?? 0, maxPanicRecords);
+  return entriesOf(missing > 0 && newest.length === limit ? await readNewest(bmc, limit + missing) : newest).slice(-limit);
+}
 
 /**
  * Reads the newest `limit` records and returns them oldest first. Reads backwards from the last record by record id. If the ids have gaps,

@@ -8,10 +8,10 @@ import { createBootSignals } from "./boot-signals.ts";
 import { getDeviceId } from "./commands/app.ts";
 import { getBootFlags, inForce } from "./commands/boot.ts";
 import { chassisIdentify, getChassisStatus, getPowerReading } from "./commands/chassis.ts";
-import { lastPowerEvent, readSelRecord } from "./commands/sel.ts";
+import { lastPowerEvent } from "./commands/sel.ts";
 import { completionText, firmwareUpdating, insufficientPrivilege, isUnavailable } from "./completion.ts";
 import type { Conversation } from "./conversation.ts";
-import { readNewest } from "./eventlog.ts";
+import { readEntries, readNewest } from "./eventlog.ts";
 import { readHardware } from "./health.ts";
 import { checkIdentity, type Expectation, fruOf, readUuids } from "./identity.ts";
 import { createLink } from "./link.ts";
@@ -160,7 +160,7 @@ export function createIpmiPower(options: IpmiPowerOptions): Power & SelfDescribi
     eventLog: (asked, signal) =>
       read("read event log", signal, async (bmc) => {
         if (!(await bmc.need(getDeviceId)).hasSel) throw new UnsupportedError(machine, "event-log", "its BMC keeps no system event log");
-        return (await readNewest(bmc, asked?.limit ?? 32)).map(readSelRecord);
+        return await readEntries(bmc, asked?.limit ?? 32);
       }),
     powerReading: (signal) =>
       read("read power draw", signal, async (bmc) => {

@@ -5,6 +5,7 @@ import type { Terminal } from "#adapters/cli/shell.ts";
 import type { Note } from "#adapters/operator/port.ts";
 import { basicPower } from "#adapters/power/unsupported.ts";
 import { createMemoryStore, createSettings, systemClock } from "#events";
+import { saveFindings } from "#functions/crashes/records.ts";
 import { createConsoles } from "#functions/operator/console.ts";
 import { createFakeWorld } from "#functions/testing/mod.ts";
 import { createFakeOperator } from "#test/adapters/http/operator.ts";
@@ -13,7 +14,7 @@ import { eventually } from "#test/eventually.ts";
 import { createRig } from "./rig.ts";
 
 const makeBmc = rigsPerTest();
-const roles = ["operator", "admin"] as const;
+const roles = ["viewer", "operator", "admin"] as const;
 const tokens = roles.map((role) => ({ name: role, role, sha256: createHash("sha256").update(role).digest("hex") }));
 
 /** The command line, the API and an IPMI BMC of `m1`. The BMC of `plain` can do little, and `bare` has none. */
@@ -53,7 +54,7 @@ async function start({ atTerminal = true, pass }: { atTerminal?: boolean; pass?:
   const as = (role: (typeof roles)[number], ...argv: string[]) => run("--token", role, ...argv);
   const opened = () => eventually(() => expect(notes.at(-1)?.detail).toContain("opened"));
   const raw = () => eventually(() => expect(screen.isRaw).toBe(true));
-  return { as, bmc, client, consoles, host, logged, notes, opened, raw, screen, served, site };
+  return { as, bmc, client, consoles, host, logged, notes, opened, raw, screen, served, site, store };
 }
 
 it("log shows the BMC's event log, and says so where there is none", async () => {
@@ -70,6 +71,21 @@ it("log shows the BMC's event log, and says so where there is none", async () =>
     expect(await as("operator", command, "bare")).toMatchObject({ exit: 1, err: expect.stringContaining("it has no BMC") });
   }
   expect((await as("operator", "log", "m1", "--limit", "0")).exit).toBe(2);
+});
+
+it("log --crashes shows the full text to operators only", async () => {
+  const { as, store } = await start();
+  expect((await as("operator", "log", "m1", "--crashes")).out).toBe("No crash evidence is stored for m1");
+  const telling = { line: "Oops: 0000", signature: "Oops: #", rank: 2 };
+  const findings = [
+    { source: "console", lines: ["Call Trace:"], telling },
+    { source: "bmc-log", lines: [], error: "timeout" },
+  ];
+  await saveFindings(store, { machine: "m1", number: 1, start: 0 }, findings, true);
+  expect((await as("operator", "log", "m1", "--crashes")).out).toContain(
+    "Oops: 0000 (serial console)\n\nserial console:\n  Call Trace:\n\nBMC log: not read: timeout",
+  );
+  expect(await as("viewer", "log", "m1", "--crashes")).toMatchObject({ exit: 4, out: "" });
 });
 
 it("console only watches by default; leaving restores the terminal and frees the BMC", async () => {

@@ -202,6 +202,10 @@ export function createFakeOperator(): FakeOperator {
       known(machine);
       return [{ at: "2026-01-01T00:00:00Z", severity: "critical", message: "AC lost", power: "ac-lost" }];
     },
+    async crashes(machine) {
+      known(machine);
+      return [{ outage: 1, start: "2026-01-01T00:00:00Z", texts: [{ source: "console", lines: ["POST"] }] }];
+    },
     async openConsole({ machine }, { ended, output }) {
       known(machine);
       output(Buffer.from("POST\r\n"));

@@ -53,6 +53,7 @@ export function about({ id, system, versions: { drift } }: Tile, row: MachineRow
     certificate: pinned,
     attested: why?.attested,
     pendingCleanup: left,
+    lastCrash: why?.lastCrash?.line && `${why.lastCrash.line}, ${age(Date.parse(why.lastCrash.start))} ago`,
     refusedBoots: why?.refusedBoots,
   };
   const link = (label: string, content: View) =>

@@ -1,0 +1,15 @@
+import { z } from "zod";
+import { crashSources } from "#adapters/operator/crashes.ts";
+
+const source = z.enum(crashSources);
+
+export const crashSummary = z.strictObject({
+  outage: z.int().describe("its number among the outages of the machine"),
+  start: z.string(),
+  line: z.string().exactOptional().describe("the log line that best explains it"),
+  source: source.exactOptional(),
+});
+
+export const crash = crashSummary.extend({
+  texts: z.array(z.strictObject({ source, lines: z.array(z.string()), error: z.string().exactOptional().describe("why it was not read") })),
+});

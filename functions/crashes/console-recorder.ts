@@ -1,0 +1,147 @@
+import type { SerialConsole } from "#adapters/power/port.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  createRecords,
+  encodeToken,
+  explain,
+  ignoreDeviceFailure,
+  type LedgerEntry,
+  type Round,
+  type RuntimeContext,
+  shareOf,
+  UnsupportedError,
+  withTimeout,
+} from "#events";
+import { type ConsoleOf, type ConsoleWanted, isConsoleBusy, wantedKey, wantedPrefix } from "./console-sharing.ts";
+import { findUnrecorded, type Unrecorded, unrecordedKey } from "./problems.ts";
+import type { RecentOutput } from "./recent-output.ts";
+import { maxLineLength } from "./rules/lines.ts";
+
+const retryMs = 60_000;
+const openTimeoutMs = 25_000;
+const opensAtOnce = 32;
+
+interface Recording {
+  readonly machine: string;
+  serial?: SerialConsole | undefined;
+  /** Set while the console is being opened. */
+  opening?: AbortController | undefined;
+  retryAt: number;
+}
+
+/** Keeps the serial consoles of these machines open, and their last lines in `output`. It never takes a console from anyone. */
+export function consolesController(
+  runtime: Pick<RuntimeContext, "clock" | "picture" | "store" | "worker">,
+  {
+    consoleOf,
+    machines,
+    output,
+  }: { readonly machines: readonly string[]; readonly consoleOf: ConsoleOf | undefined; readonly output: RecentOutput },
+): Controller {
+  const { clock, picture, store } = runtime;
+  const failures = createRecords<Unrecorded>(store.kv, "outages");
+  const recordings = machines.map((machine): Recording => ({ machine, retryAt: 0 }));
+
+  async function connect(recording: Recording, signal: AbortSignal): Promise<void> {
+    const { machine } = recording;
+    const openConsole = consoleOf?.(machine);
+    if (!openConsole) throw new UnsupportedError(machine, "the serial console", "it has no BMC that offers one");
+    const ended = (): void => {
+      // Whoever has disconnected the recorder needs time to connect.
+      if (recording.serial) recording.retryAt = clock.mono() + retryMs;
+      recording.serial = undefined;
+    };
+    const listener = { output: splitLines((line) => output.add(machine, line)), ended };
+    recording.serial = await openConsole(listener, { takeOver: false, signal: withTimeout(signal, openTimeoutMs) });
+    if (signal.aborted) await close(recording);
+  }
+
+  async function open(recording: Recording, signal: AbortSignal): Promise<void> {
+    let failure: Unrecorded | null = null;
+    try {
+      await connect(recording, signal);
+    } catch (error) {
+      if (signal.aborted) return;
+      recording.retryAt = clock.mono() + retryMs;
+      ignoreDeviceFailure(error);
+      failure = { since: clock.now(), why: explain(error), isBusy: isConsoleBusy(error) };
+    }
+    await failures.change(unrecordedKey(recording.machine), (old) => (failure && old?.isBusy === failure.isBusy ? undefined : failure));
+  }
+
+  /** A round waits for no BMC, so that it can close a console at any time. */
+  function startOpening(recording: Recording, { track, wake }: ControllerContext): void {
+    const opening = new AbortController();
+    recording.opening = opening;
+    void track(recording.machine, () => open(recording, opening.signal)).then(() => {
+      recording.opening = undefined;
+      wake();
+    });
+  }
+
+  async function close(recording: Recording): Promise<void> {
+    const { opening, serial } = recording;
+    recording.serial = undefined;
+    opening?.abort();
+    await serial?.close().catch(ignoreDeviceFailure);
+  }
+
+  async function reconcile(round: Round): Promise<void> {
+    const [share, claims, ledger, wanted] = await Promise.all([
+      shareOf(runtime.worker(), store),
+      picture.records("claims"),
+      picture.records<LedgerEntry>("ledger"),
+      picture.records<ConsoleWanted>("outages"),
+    ]).catch(async (error: unknown) => {
+      // Without the store, a cut by another instance would go unnoticed.
+      await Promise.all(recordings.filter(({ serial }) => serial?.blocksCut).map(close));
+      throw error;
+    });
+    round.signal.throwIfAborted();
+    const due: Recording[] = [];
+    for (const recording of recordings) {
+      const { machine, opening, retryAt, serial } = recording;
+      const key = encodeToken(machine);
+      const isWanted = (wanted.get(wantedKey(machine))?.value.until ?? 0) > clock.now();
+      // A run claims its machine before any cut.
+      const isInTheWay = claims.has(key) && (!serial || serial.blocksCut);
+      const mayRecord = share.isMine(machine) && ledger.get(key)?.value.want !== "off" && !isWanted && !isInTheWay;
+      if (serial || opening) {
+        if (!mayRecord) void round.track(`closing ${machine}`, () => close(recording));
+      } else if (mayRecord && retryAt <= clock.mono()) due.push(recording);
+    }
+    const free = opensAtOnce - recordings.filter(({ opening }) => opening).length;
+    for (const recording of due.sort((one, other) => one.retryAt - other.retryAt).slice(0, free)) startOpening(recording, round);
+  }
+
+  return {
+    name: "consoles",
+    task: "record serial consoles",
+    runsOn: "share",
+    everyMs: 20_000,
+    minPauseMs: (tookMs) => Math.min(1000, 20 * tookMs),
+    watch({ wake }): () => Promise<unknown> {
+      const unwatch = picture.onChange((bucket, key) => {
+        if (bucket === "claims" || key.startsWith(wantedPrefix)) wake();
+      });
+      return () => {
+        unwatch();
+        return Promise.all(recordings.map(close));
+      };
+    },
+    reconcile,
+    problems: () => findUnrecorded(runtime, machines),
+  };
+}
+
+/** Firmware draws whole screens without a line break, so a long line is passed on unfinished. */
+function splitLines(onLine: (line: string) => void): (bytes: Uint8Array) => void {
+  const decoder = new TextDecoder();
+  let rest = "";
+  return (bytes) => {
+    const lines = (rest + decoder.decode(bytes, { stream: true })).split(/[\r\n]/);
+    rest = (lines.at(-1)?.length ?? 0) > maxLineLength ? "" : (lines.pop() ?? "");
+    for (const line of lines) onLine(line);
+  };
+}

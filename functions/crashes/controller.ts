@@ -1,0 +1,105 @@
+import { type Controller, type Round, type RuntimeContext, shareOf, withTimeout } from "#events";
+import type { Ports } from "../define.ts";
+import { followOutages, outageKey, outageRecords, type RecentOutages } from "../outages/records.ts";
+import { dayMs, type OutageRecord } from "../outages/rules/outage.ts";
+import type { RecentOutput } from "./recent-output.ts";
+import { crashesOf, type Finding, removeExpiredCrashes, saveFindings } from "./records.ts";
+import { findTellingLine } from "./rules/telling-line.ts";
+import { attempt, type CrashDevices, readBmcLog, readKernelLog } from "./sources.ts";
+
+const minuteMs = 60_000;
+/** How long before an outage a line can still explain it. */
+const lookBackMs = 15 * minuteMs;
+/** How long after the end of an outage a source that failed is retried. */
+const retryForMs = 5 * minuteMs;
+/** An outage of this age is not being fenced right now. */
+const stalledMs = 30 * minuteMs;
+const atOnce = 8;
+
+/** No device is asked while an outage is `new`, so that nothing delays its fence. */
+type Stage = "new" | "stalled" | "ended";
+
+function stageOf({ end, start, waitingSince }: OutageRecord, now: number): Stage {
+  if (end !== undefined) return "ended";
+  return waitingSince !== undefined || now - start > stalledMs ? "stalled" : "new";
+}
+
+/** The output that other controllers of this instance record. */
+export type RecordedOutput = Readonly<Record<"console" | "kernel-stream", RecentOutput>>;
+
+/** Collects the evidence of unplanned outages, whoever ends them. */
+export function crashesController(
+  runtime: Pick<RuntimeContext, "clock" | "picture" | "store" | "worker">,
+  ports: CrashDevices & Pick<Ports, "inventory">,
+  recorded: RecordedOutput,
+): Controller {
+  const { clock, store } = runtime;
+  const collected = new Map<string, { readonly stage: Stage; readonly retryAt: number }>();
+  let outages: RecentOutages | undefined;
+  let sweepAt = 0;
+
+  const fromMemory = (machine: string, since: number): Finding[] =>
+    (["console", "kernel-stream"] as const).flatMap((source) => {
+      const lines = recorded[source].since(machine, since);
+      return lines.length > 0 ? { source, lines, telling: findTellingLine(lines) } : [];
+    });
+
+  /** Returns whether this stage is done. */
+  async function collect(outage: OutageRecord, stage: Stage, signal: AbortSignal): Promise<boolean> {
+    const { end, machine, number, start } = outage;
+    const known = await crashesOf(store, machine);
+    // After a later crash, the sources tell of that one.
+    if (known.some((crash) => crash.start > start || (crash.number === number && crash.isComplete))) return true;
+    const previous = await outageRecords(store).get(outageKey({ machine, number: number - 1 }));
+    const since = Math.max(start - lookBackMs, previous?.value.end ?? 0);
+    const earlierPanicIds = known.filter((crash) => crash.number !== number).map(({ panicId }) => panicId);
+    const inquiry = { outage, since, earlierPanicIds, signal: withTimeout(signal, minuteMs) };
+    const isBack = stage === "ended" && !outage.isAbandoned;
+    const readings = await Promise.all([
+      fromMemory(machine, since),
+      stage === "new" ? [] : attempt("bmc-log", () => readBmcLog(inquiry, ports, clock)),
+      isBack && !ports.talos.absent ? attempt("kernel-log", () => readKernelLog(inquiry, ports)) : [],
+    ]);
+    signal.throwIfAborted();
+    const findings = readings.flat();
+    const isComplete = end !== undefined && (clock.now() - end > retryForMs || !findings.some(({ error }) => error));
+    if (stage !== "new" || findings.length > 0) await saveFindings(store, outage, findings, isComplete);
+    if (stage === "ended") for (const output of Object.values(recorded)) output.forget(machine);
+    return stage !== "ended" || isComplete;
+  }
+
+  function isDue(outage: OutageRecord): boolean {
+    const last = collected.get(outageKey(outage));
+    return last?.stage !== stageOf(outage, clock.now()) || last.retryAt <= clock.mono();
+  }
+
+  async function reconcile(round: Round): Promise<void> {
+    const recent = ((await outages?.read()) ?? []).filter(({ machine, planned }) => !planned && ports.inventory.has(machine));
+    const keys = new Set(recent.map(outageKey));
+    for (const key of collected.keys()) if (!keys.has(key)) collected.delete(key);
+    const due = recent.filter(isDue);
+    const share = due.length > 0 ? await shareOf(runtime.worker(), store) : undefined;
+    const mine = due.filter(({ machine }) => share?.isMine(machine));
+    await round.each(mine, atOnce, async (outage) => {
+      const stage = stageOf(outage, clock.now());
+      const isDone = await collect(outage, stage, round.signal);
+      collected.set(outageKey(outage), { stage, retryAt: isDone ? Number.POSITIVE_INFINITY : clock.mono() + minuteMs });
+    });
+    if (clock.mono() < sweepAt) return;
+    await removeExpiredCrashes(runtime);
+    sweepAt = clock.mono() + dayMs;
+  }
+
+  return {
+    name: "crashes",
+    task: "collect crash evidence",
+    runsOn: "share",
+    everyMs: minuteMs,
+    gatherMs: 1000,
+    watch({ wake }): () => void {
+      outages = followOutages(runtime, 60 * minuteMs, wake);
+      return outages.stop;
+    },
+    reconcile,
+  };
+}
