@@ -68,6 +68,15 @@ async function measure(about: Pick<Measurement, "side" | "failure" | "post">, re
   await until(`${app} is gone`, async () => (await cluster.pods(app)).length === 0);
 }
 
+/** QEMU translates code when it first runs, which slows a worker's first pod. */
+async function warmUpSpare(): Promise<void> {
+  await cluster.kubectl("cordon", victim.name);
+  await deploy({ cluster }, "warm-up", { container: heartbeatContainer("warm-up") });
+  await until("the first pod runs", () => lifetimes[0]);
+  await cluster.kubectl("delete", "statefulset", "warm-up");
+  await cluster.kubectl("uncordon", victim.name);
+}
+
 async function measureKubernetesAlone(): Promise<void> {
   const side = "kubernetes";
   const returns = (): Promise<boolean> => until("the worker serves", () => serves(cluster, victim));
@@ -109,6 +118,7 @@ async function measureLightsout(post: number): Promise<void> {
   }
 }
 
+await warmUpSpare();
 await (part === "alone" ? measureKubernetesAlone() : measureLightsout(Number(part)));
 writeFileSync("result.json", JSON.stringify(measurements));
 process.exit(0);
