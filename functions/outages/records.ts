@@ -8,7 +8,7 @@ import type { Coverage, MachineLog, OutageRecord } from "./rules/outage.ts";
 export type OutageId = Pick<OutageRecord, "machine" | "number">;
 
 export const outageKey = ({ machine, number }: OutageId): string => `outage.${encodeToken(machine)}.${number}`;
-export const isOutageKey = (key: string): boolean => key.startsWith("outage.");
+const isOutageKey = (key: string): boolean => key.startsWith("outage.");
 export const machineLogKey = (machine: string): string => `machine.${encodeToken(machine)}`;
 export const coverageKey = "coverage";
 
