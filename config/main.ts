@@ -66,6 +66,10 @@ const cli = createCli({
     const { record } = await import("./doctor/record.ts");
     return record(asked, process.env);
   },
+  async newFunction(asked) {
+    const { newFunction } = await import("./init/function.ts");
+    return newFunction(asked);
+  },
   async personLink(asked) {
     const { personLink } = await import("./person-link.ts");
     return personLink(asked, process.env);

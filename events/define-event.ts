@@ -24,6 +24,21 @@ export interface EventDefinition<Type extends string = string, Data = unknown> {
   readonly upcasters: Readonly<Record<number, (old: unknown) => unknown>>;
   /** Set for events that make Lightsout act on a machine: the machine's desired power once the event is accepted. */
   readonly intends: Intent | undefined;
+  /** Set by `defineSchedule`. */
+  readonly schedule?: { readonly cron: string; readonly timezone: string | undefined; readonly catchUpMs: number };
+  /** Set by `defineCommand`. */
+  readonly command?: ChatCommand;
+}
+
+/** A chat command that a site's function offers. */
+export interface ChatCommand {
+  readonly name: string;
+  readonly role: "viewer" | "operator" | "admin";
+  readonly does: string;
+  /** Its arguments for help, such as `<machine> [reason]`. */
+  readonly takes: string;
+  /** The fields of the event that its words fill, in order. */
+  readonly args: readonly string[];
 }
 
 export type Lane = "op" | "std";

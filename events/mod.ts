@@ -24,6 +24,7 @@ export { type Controller, type ControllerContext, type Round, type RunningContro
 export { allowForRealTimeouts, type ControllerHealth, controllerHealth, isBroken, registerController } from "./controller-health.ts";
 export { controllerProblem } from "./controller-problems.ts";
 export type {
+  ChatCommand,
   CloudEvent,
   EventDefinition,
   Incoming,
@@ -166,6 +167,7 @@ export type {
   Sequel,
   Step,
 } from "./runtime/function.ts";
+export type { FunctionStep, Notice, Notify, NotifyOptions, RestartOptions } from "./runtime/function-step.ts";
 export type { Interrupted, MakeSafe } from "./runtime/interruption.ts";
 export type { ActVerb, Permit } from "./runtime/permit.ts";
 export { admit, cutsPower, reboots, switchesOff, switchesOn } from "./runtime/permit.ts";
@@ -195,5 +197,6 @@ export { allBuckets, allStreams, checkName, decodeToken, encodeToken, hasWildcar
 export { checkFormat, checkUsable, type StoreState, storeFormat } from "./store-format.ts";
 export type { Cursor, ReadableStore, StoreFiller, StoreReader } from "./store-transfer.ts";
 export { createStorms, type Storm, type Storms } from "./storms.ts";
+export { type CommandOptions, defineCommand, defineMachineEvent, defineSchedule, type ScheduleOptions } from "./triggers.ts";
 export { fullVersion, isAtLeast, isOlder, minorOf, parseVersion, talosVersionIn, versionPattern } from "./versions.ts";
 export { withWriteHealth } from "./write-health.ts";

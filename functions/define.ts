@@ -16,13 +16,13 @@ import type {
   Duration,
   EventDefinition,
   FunctionSpec,
+  FunctionStep,
   IfInterrupted,
   Intent,
   InterruptedRun,
   Json,
   Obligation,
   Rate,
-  Step,
 } from "#events";
 import { LightsoutError } from "#events";
 import type { Baselines } from "./baseline/port.ts";
@@ -114,6 +114,7 @@ export type Unfinished<Use extends keyof GivenPorts> = Omit<InterruptedRun, "por
 
 /** How a function is declared. Ids are explicit and permanent: they are part of every run's identity. */
 export interface FunctionOptions<Data, Use extends keyof GivenPorts> {
+  /** The permanent name of the function. */
   readonly id: string;
   /** The version of the API that the code is written for: 2, or 1 for that of Lightsout 0.1.0. Default: guessed from the source text. */
   readonly apiVersion?: 1 | 2;
@@ -124,8 +125,10 @@ export interface FunctionOptions<Data, Use extends keyof GivenPorts> {
   readonly revision?: number;
   /** How a run of another revision goes on. Default: it begins anew if it has done no more than cordon its machine, and parks otherwise. */
   readonly ifInterrupted?: IfInterrupted<Unfinished<NoInfer<Use>>>;
+  /** The event that starts a run. */
   readonly on: EventDefinition<string, Data>;
-  readonly uses: readonly Use[];
+  /** The only ports that the handler gets. Default none. */
+  readonly uses?: readonly Use[];
   /** The only acts the function may perform; default none. A function with acts claims its event's machine for the whole run. */
   readonly acts?: readonly ActVerb[];
   /** The acts that the function always performs. If a guard refuses one of them, the run is refused before its first act. Default none. */
@@ -136,6 +139,7 @@ export interface FunctionOptions<Data, Use extends keyof GivenPorts> {
   readonly recovery?: boolean;
   /** The marks (such as a cordon) that the function leaves on the machine on purpose when it succeeds. */
   readonly keeps?: readonly Obligation["kind"][];
+  /** Cancels a run when this event arrives with the same key. */
   readonly cancelOn?: EventDefinition;
   /**
    * When this event arrives for the machine, the run's open question no longer needs an answer. If a guard asked it, the act is checked
@@ -147,8 +151,8 @@ export interface FunctionOptions<Data, Use extends keyof GivenPorts> {
    * act.
    */
   readonly question?: FunctionSpec["question"];
-  /** Working time. Waiting for people, guards and claims does not count. */
-  readonly timeout: Duration;
+  /** Working time. Waiting for people, guards and claims does not count. Default 1 h. */
+  readonly timeout?: Duration;
   /** How often the function may restart machines, by its own acts or through the events that it emits. The site's budgets apply too. */
   readonly limit?: { readonly perMachine?: readonly Rate[]; readonly fleet?: Rate };
   /**
@@ -166,16 +170,16 @@ export interface FunctionOptions<Data, Use extends keyof GivenPorts> {
  * result of a successful run.
  * @example
  * export default defineFunction(
- *   { id: "switch-on", on: linkDown, uses: ["inventory", "power"], acts: ["power-on"], timeout: "10m" },
+ *   { id: "switch-on", apiVersion: 2, on: linkDown, uses: ["inventory", "power"], acts: ["power-on"], timeout: "10m" },
  *   async ({ event, step, ports }) => {
  *     await step.act("power on", powerOn(event.data.machine, ports));
  *   },
  * );
  */
-export function defineFunction<Data, const Use extends keyof GivenPorts>(
+export function defineFunction<Data, const Use extends keyof GivenPorts = never>(
   options: FunctionOptions<Data, Use>,
   // biome-ignore lint/suspicious/noConfusingVoidType: most runbooks return nothing
-  handler: (context: { event: CloudEvent<Data>; step: Step; ports: Pick<GivenPorts, Use> }) => Promise<string | undefined | void>,
+  handler: (context: { event: CloudEvent<Data>; step: FunctionStep; ports: Pick<GivenPorts, Use> }) => Promise<string | undefined | void>,
 ): FunctionSpec {
   const { acts = [], apiVersion, certain = [], keeps = [], recovery = false, revision = 0 } = options;
   if (!Number.isSafeInteger(revision) || revision < 0) {
@@ -194,7 +198,7 @@ export function defineFunction<Data, const Use extends keyof GivenPorts>(
     revision,
     ifInterrupted: options.ifInterrupted,
     on: options.on as unknown as EventDefinition,
-    uses: options.uses,
+    uses: options.uses ?? [],
     acts,
     certain,
     aim: options.aim,
@@ -203,7 +207,7 @@ export function defineFunction<Data, const Use extends keyof GivenPorts>(
     cancelOn: options.cancelOn,
     overtakenBy: options.overtakenBy,
     question: options.question,
-    timeout: options.timeout,
+    timeout: options.timeout ?? "1h",
     limit: options.limit,
     notes: options.notes as FunctionSpec["notes"],
     handler: withOldResult(handler as unknown as FunctionSpec["handler"], apiVersion),

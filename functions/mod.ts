@@ -22,6 +22,13 @@ export { cordon, proveReturned, uncordon } from "./fragments/service.ts";
 export { confirmLost } from "./probes/lost.ts";
 export { collectEvidence } from "./recovery/steps/lost.ts";
 
+// Triggers and steps of small functions.
+
+export {
+  type CommandOptions, defineCommand, defineMachineEvent, defineSchedule, type FunctionStep, machineRebootRequested, type NotifyOptions,
+  type RestartOptions, type ScheduleOptions,
+} from "#events";
+
 // Events, steps and acts.
 
 export {

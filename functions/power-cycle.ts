@@ -10,7 +10,7 @@ import { stayOff } from "./fragments/power.ts";
 import { onSince, orUpSince, type StartedSince, startedSince } from "./fragments/restarted.ts";
 import { noteSystem, proveReturned, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
 import { restoreIfAsleep } from "./fragments/sleeper.ts";
-import { askIfSwitchedOff, switchOff } from "./fragments/switch-off.ts";
+import { askIfSwitchedOff, refuseIfOff, switchOff } from "./fragments/switch-off.ts";
 import { switchOn } from "./fragments/switch-on.ts";
 import { requireWayToSwitchOff } from "./fragments/wake-only.ts";
 import { type BootSeen, lookAtBoot } from "./probes/start.ts";
@@ -49,13 +49,14 @@ export default defineFunction(
     notes: { step: "note its boot id", read: lookAtBoot },
   },
   async ({ event, step, ports }) => {
-    const { machine, hard } = event.data;
+    const { machine, hard, onlyIfOn } = event.data;
     // Earlier revisions have noted only the boot id, and notes outlast an interruption.
     const noted = await step.read<BootSeen | string | null>("note its boot id", (signal) => lookAtBoot(machine, ports, signal));
     const seen = noted !== null && typeof noted === "object" ? noted : { bootId: noted };
     const before = await noteSystem(machine, seen.bootId, step, ports, { unlessAway: true });
     const since = startedSince(machine, { ...seen, position: step.self.position }, ports);
     const fulfilled = await step.read("see whether it was started anew since", orUpSince(since, machine, step.self.position, ports));
+    if (onlyIfOn && !fulfilled) await refuseIfOff(machine, step, ports);
     const {
       isNeedless,
       message,

@@ -1,4 +1,4 @@
-import type { AttentionEntry, Stop } from "#events";
+import type { AttentionEntry, ChatCommand, Stop } from "#events";
 
 /**
  * One service through which people are told and can answer. It knows people by their names in `people:`; their addresses never leave it.
@@ -61,6 +61,8 @@ export interface Sender {
 
 /** Takes what people send. No call rejects; each returns the reply for the sender. */
 export interface Inbox {
+  /** The commands of the site's functions, for the service's menu. */
+  readonly ownCommands?: readonly MenuItem[];
   press(from: Sender, nonce: string): Promise<string>;
   /**
    * @param written `text` is such as `hold gpu-1 2h new fan`, without the service's prefix. `id` stays the same if the service delivers the
@@ -83,3 +85,10 @@ export const commands = {
   release: { takes: "<machine>", does: "End a hold or a quarantine" },
   freeze: { takes: "[reason]", does: "Stop all acts on all machines" },
 } as const;
+
+/** A command in the menu of a service. */
+export type MenuItem = Pick<ChatCommand, "name" | "takes" | "does">;
+
+/** The built-in commands and then the site's own, up to the number that a service accepts. */
+export const menuItems = (own: readonly MenuItem[], max: number): MenuItem[] =>
+  [...Object.entries(commands).map(([name, command]) => ({ name, ...command })), ...own].slice(0, max);

@@ -30,6 +30,8 @@ export interface CliHooks {
   init(asked: InitOptions): Promise<InitResult>;
   /** Gets a one-time link for a person from the Lightsout that runs on this host. */
   personLink?(asked: { readonly config: string; readonly person: string }): Promise<Link>;
+  /** Writes a function and its test. */
+  newFunction?(asked: { readonly folder: string; readonly name: string }): Promise<NewFunction>;
   /** Backs up and restores stores. */
   readonly store?: StoreHooks;
   /** Prints a line to the standard output, as `createPrinter` does. */
@@ -240,6 +242,14 @@ export interface DemoOptions {
   /** Ends after the story. Otherwise the lab stays up for a person to look around. */
   readonly once: boolean;
   readonly store?: string;
-  readonly story?: "closet" | "upgrade" | "rebuild" | "bootstrap" | "scale" | "people" | "gpu";
+  readonly story?: "closet" | "upgrade" | "rebuild" | "bootstrap" | "scale" | "people" | "gpu" | "functions";
+  /** A folder with functions that the lab loads. */
+  readonly functions?: string;
   readonly fault?: "rollback" | "boot" | "lemon" | "deaf";
+}
+
+/** The paths that `functions new` has written. */
+export interface NewFunction {
+  readonly file: string;
+  readonly test: string;
 }

@@ -22,16 +22,20 @@ export interface Audience {
   isUnreachable(recipient: Recipient): boolean;
 }
 
+/** Whether a function's message is meant for this recipient. */
+export const isAddressed = ({ notice, severity }: Notification, { chat, person }: Recipient): boolean =>
+  notice?.to.includes(person) === true && (notice.chat ?? chat.kind) === chat.kind && (!chat.pages || severity === "urgent");
+
 /** With which severity the recipient must have been told of the matter's alarm by now; `undefined` if not yet, or not at all. */
-export function dueAs(
-  matter: Notification,
-  { chat, person }: Recipient,
-  audience: Audience,
-  now: number,
-): Notification["severity"] | undefined {
+export function dueAs(matter: Notification, recipient: Recipient, audience: Audience, now: number): Notification["severity"] | undefined {
   const { alarm, asked, severity, state } = matter;
+  const { chat, person } = recipient;
   const { policy } = audience;
   if (state !== "open" || alarm.count === 0) return undefined;
+  if (matter.notice) {
+    if (!isAddressed(matter, recipient) || recipient.name in matter.sent) return undefined;
+    return severity === "normal" && policy.quietUntil(now) !== undefined ? "news" : severity;
+  }
   if (severity === "news") return policy.news.includes(person) && !chat.pages ? "news" : undefined;
   if (severity === "urgent" && !alarm.answered && urgentRecipients(matter, audience, now).includes(person)) return "urgent";
   if (!normalRecipients(audience).includes(person)) return undefined;

@@ -1,6 +1,6 @@
 import { approvalDecided, cut, explain, LightsoutError, stableId } from "#events";
-import { type Caller, freeze, hold, type Send } from "./commands.ts";
-import type { NotifierContext } from "./context.ts";
+import { freeze, hold } from "./commands.ts";
+import type { Caller, NotifierContext, Send } from "./context.ts";
 import { type AskedQuestion, isWithin, type Matters, type Notification, type Offer } from "./notification.ts";
 import { withResponses } from "./transitions.ts";
 

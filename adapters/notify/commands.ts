@@ -13,31 +13,14 @@ import {
   wakeRequested,
 } from "#events";
 import { commands } from "../chat/port.ts";
-import type { Role } from "../operator/port.ts";
-import type { NotifierContext } from "./context.ts";
+import type { Caller, NotifierContext, Send } from "./context.ts";
+import { commandEvents, runFunctionCommand, usageOf } from "./function-commands.ts";
 import { stateOf, statesOf } from "./wording.ts";
-
-/** A person from `people:` who has pressed or written something. */
-export interface Caller {
-  readonly name: string;
-  readonly role: Role;
-  /** The caller has the role as a member of a channel. */
-  readonly isMember: boolean;
-  requireRole(needed: Role): void;
-  /** Adds a refusal to the audit log. `send` adds its own. */
-  noteRefusal(detail: string): void;
-  /** Sends an event in the caller's name. The same `id` is the same event. */
-  send(event: { readonly type: string }, data: object, id: string): Promise<Accepted>;
-}
-
-/** Sends the one event of a command or a button. */
-export type Send = (event: { readonly type: string }, data: object) => Promise<Accepted>;
 
 type Name = keyof typeof commands;
 /** Returns the reply, or `undefined` if the words do not fit the command. */
 type Handler = (words: readonly string[], send: Send, context: NotifierContext) => Promise<readonly string[] | undefined>;
 
-const usageOf = (name: Name) => `${name} ${commands[name].takes}`.trim();
 const names = Object.keys(commands) as readonly Name[];
 const repeatedText = "This was done before, and is not done again.";
 const maxListed = 6;
@@ -45,17 +28,25 @@ const maxListed = 6;
 const refusalMs = 2000;
 
 /** Carries out what a person has written, and returns the reply. */
-export async function runCommand(text: string, send: Send, context: NotifierContext): Promise<readonly string[]> {
+export async function runCommand(text: string, caller: Caller, send: Send, context: NotifierContext): Promise<readonly string[]> {
   // People copy commands from messages, and phones write the first letter as a capital.
   const [first = "", ...words] = text
     .trim()
     .replace(/^lightsout\s+/i, "")
     .split(/\s+/);
-  const name = names.find((one) => one === first.toLowerCase());
-  if (!name) return ["Lightsout knows these commands:", ...names.map((one) => `${usageOf(one)}: ${commands[one].does}`)];
+  const all = [
+    ...names.map((name) => ({ name, ...commands[name], run: () => handlers[name](words, send, context) })),
+    ...commandEvents(context).map((event) => ({
+      ...event.command,
+      run: () => runFunctionCommand(event, words, { caller, send }, context),
+    })),
+  ];
+  // Telegram's menu has underscores for hyphens.
+  const command = all.find(({ name }) => name === first.toLowerCase().replaceAll("_", "-"));
+  if (!command) return ["Lightsout knows these commands:", ...all.map((one) => `${usageOf(one)}: ${one.does}`)];
   // An option of the CLI, such as --plan, must not pass as a reason. Phones turn two hyphens into a dash.
-  const reply = words.some((word) => /^(--|—|–)\w/.test(word)) ? undefined : await handlers[name](words, send, context);
-  return reply ?? [`Nothing was done. Write: ${usageOf(name)}`];
+  const reply = words.some((word) => /^(--|—|–)\w/.test(word)) ? undefined : await command.run();
+  return reply ?? [`Nothing was done. Write: ${usageOf(command)}`];
 }
 
 const handlers: Readonly<Record<Name, Handler>> = {

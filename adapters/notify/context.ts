@@ -1,4 +1,4 @@
-import type { Place, RuntimeContext } from "#events";
+import type { Accepted, Place, RuntimeContext } from "#events";
 import type { Chat } from "../chat/port.ts";
 import type { OperatorApi, Role } from "../operator/port.ts";
 
@@ -31,3 +31,22 @@ export interface NotifyPolicy {
   /** A local time as people read it, such as `Fri 03:15`. */
   localTime(time: number): string;
 }
+
+/** A person from `people:` who has pressed or written something. */
+export interface Caller {
+  readonly name: string;
+  /** The entry of `people:`, and the service that it has written on. */
+  readonly person: string;
+  readonly chat: string;
+  readonly role: Role;
+  /** The caller has the role as a member of a channel. */
+  readonly isMember: boolean;
+  requireRole(needed: Role): void;
+  /** Adds a refusal to the audit log. `send` adds its own. */
+  noteRefusal(detail: string): void;
+  /** Sends an event in the caller's name. The same `id` is the same event. */
+  send(event: { readonly type: string }, data: object, id: string): Promise<Accepted>;
+}
+
+/** Sends the one event of a command or a button. */
+export type Send = (event: { readonly type: string }, data: object) => Promise<Accepted>;

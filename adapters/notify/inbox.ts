@@ -2,8 +2,9 @@ import { explain, LightsoutError, stableId } from "#events";
 import type { Inbox, Sender } from "../chat/port.ts";
 import { hasRole, submitEvent } from "../operator/submit.ts";
 import { press } from "./buttons.ts";
-import { type Caller, runCommand } from "./commands.ts";
-import type { NotifierContext } from "./context.ts";
+import { runCommand } from "./commands.ts";
+import type { Caller, NotifierContext } from "./context.ts";
+import { commandEvents } from "./function-commands.ts";
 import type { Matters } from "./notification.ts";
 import { testNonce } from "./test-messages.ts";
 import { truncateLines } from "./wording.ts";
@@ -19,6 +20,7 @@ export function createInboxes(context: NotifierContext, matters: Matters, onPres
     const reply = async (work: () => Promise<readonly string[]>) =>
       truncateLines(await work().catch((error: unknown) => [explain(error)])).join("\n");
     return {
+      ownCommands: commandEvents(context).map(({ command }) => command),
       press: (from, nonce) =>
         reply(async () => {
           const caller = callerOf(kind, from, context);
@@ -31,7 +33,7 @@ export function createInboxes(context: NotifierContext, matters: Matters, onPres
         reply(async () => {
           const caller = callerOf(kind, from, context);
           if (ageMs > freshMs) return [`"${text}" has arrived late, so nothing was done. Send it again if you still want it.`];
-          return runCommand(text, (event, data) => caller.send(event, data, stableId(kind, caller.name, id)), context);
+          return runCommand(text, caller, (event, data) => caller.send(event, data, stableId(kind, caller.name, id)), context);
         }),
     };
   };
@@ -51,7 +53,11 @@ function callerOf(kind: string, { member, person, user }: Sender, { ingressOf, o
   };
   const sender = { origin: "operator", source: "lightsout/chat", ingress: ingressOf(kind), actor: name } as const;
   return {
-    ...{ name, role, requireRole },
+    name,
+    person,
+    chat: kind,
+    role,
+    requireRole,
     noteRefusal: (detail) => operator.note({ by: name, ingress: sender.ingress, what: "refused", detail }),
     isMember: member !== undefined,
     send: ({ type }, data, id) => submitEvent(operator, { ...sender, type, data, id }, requireRole),

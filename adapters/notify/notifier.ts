@@ -4,6 +4,7 @@ import type { NotifierContext } from "./context.ts";
 import { createDelivery, type Delivery } from "./delivery.ts";
 import { updateTask } from "./grouping.ts";
 import { createInboxes } from "./inbox.ts";
+import { noticePrefix } from "./notices.ts";
 import { createMatters, type Matters } from "./notification.ts";
 import { createUpdate, settleMs } from "./update.ts";
 import { startWatchdog, type UpdateStatus } from "./watchdog.ts";
@@ -34,6 +35,7 @@ export function notifierController(context: NotifierContext, everyMs = 5000): Co
     retryMs: debounceMs + settleMs,
     leaderCheckMs: () => everyMs,
     minPauseMs: () => debounceMs,
+    watch: ({ wake }) => context.runtime.store.kv.watch("messages", (id) => id.startsWith(noticePrefix) && wake()),
     lead({ wake }): Stop {
       leading = lead(context, wake);
       return leading.stop;
@@ -75,7 +77,7 @@ function lead(context: NotifierContext, wake: () => void): Leading {
     if (signal.aborted) return undefined;
     for (const delivery of deliveries.values()) delivery.deliver(all);
     status.updatedAt = clock.mono();
-    return debounceMs + (all.some(({ severity }) => severity !== "news") ? settleMs : idleMs);
+    return debounceMs + (all.some(({ notice, severity }) => notice || severity !== "news") ? settleMs : idleMs);
   };
 
   const inboxOf = createInboxes(context, matters, wake);

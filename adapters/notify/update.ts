@@ -2,6 +2,7 @@ import { activeSettings, type RunSummary } from "#events";
 import type { NotifierContext } from "./context.ts";
 import { digestId, writeDigest } from "./digest.ts";
 import { group, groupingMs, readItems } from "./grouping.ts";
+import { updateNotice } from "./notice-update.ts";
 import { isWithin, type Matters, type Notification } from "./notification.ts";
 import { readEnding, readResponses, runsOf, workingText } from "./progress.ts";
 import { withItems, withoutItems, withResponses } from "./transitions.ts";
@@ -55,7 +56,7 @@ export function createUpdate(context: NotifierContext, matters: Matters): () => 
     const indexed = [...(await picture.records<RunSummary>("runs"))];
     const runs = new Map(indexed.flatMap(([key, { value }]) => (key === value.run ? [[key, value]] : [])));
     const restrictions = activeSettings(await picture.records("settings"), now, clock);
-    const problems = all.filter(({ id }) => id !== digestId);
+    const problems = all.filter(({ id, notice }) => id !== digestId && !notice);
     for (const [matter, items] of group(await readItems(context, runs), problems, now)) {
       const responses = await readResponses(matter, items, restrictions, context);
       if (items.length > 0) idleSince.delete(matter.id);
@@ -66,6 +67,7 @@ export function createUpdate(context: NotifierContext, matters: Matters): () => 
       await change(matter.id, (stored) => (stored.state === "over" ? stored : next(withResponses(stored, responses))), matter);
     }
     for (const { id } of all.filter((matter) => isDone(matter, now))) await change(id, () => null);
+    for (const matter of all) await updateNotice(matter, context, change);
     await writeDigest(context, current.get(digestId), change);
     return [...current.values()];
   };

@@ -46,7 +46,9 @@ export async function submitEvent(
   const what = isBuiltin && Object.hasOwn(adminOnly, event.type) ? adminOnly[event.type] : undefined;
   let isAllowed = false;
   try {
-    requireRole(what === undefined ? "operator" : "admin", what ?? "Sending an event");
+    // A chat command needs its role on every interface.
+    const command = operator.events.find(({ type }) => type === event.type)?.command;
+    requireRole(command?.role ?? (what === undefined ? "operator" : "admin"), what ?? "Sending an event");
     isAllowed = true;
     if (event.isProgram) await checkProgramEvent(operator, event, isBuiltin);
     if (isBuiltin) await conditions.get(event.type)?.(operator, event.data, event.actor);

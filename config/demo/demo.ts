@@ -5,6 +5,7 @@ import { humanDuration, type RuntimeLog } from "#events";
 import type { SimPod } from "#test/lab/kube-objects.ts";
 import { printAddress, stopSignal } from "../serve/serve.ts";
 import { closet, closetLine, closetRack, deafAmt, playCloset } from "./closet.ts";
+import { functionsLine, openFunctions, playFunctions, watchFunctions, watchPhone } from "./functions.ts";
 import { gpuLine, gpuRack, playGpu } from "./gpu.ts";
 import { type Lab, type LabOptions, labSpeed, startLab } from "./lab.ts";
 import { blank, followed, playStory, type StoryResult } from "./ordered.ts";
@@ -88,25 +89,38 @@ export async function demo(options: DemoOptions & { log: RuntimeLog; out: (line:
     if (!json) out(line);
   };
   const stopping = once ? undefined : stopSignal();
-  const phone = story === "people" ? await startPhone() : undefined;
+  const functions = story === "functions" || options.functions !== undefined ? await openFunctions(options.functions) : undefined;
+  const phone = story === "people" || functions ? await startPhone() : undefined;
   const racks: ByStory<Partial<LabOptions> | undefined> = {
     closet: closetRack,
     bootstrap: { machines: blank },
     scale: scalingRack,
     gpu: gpuRack,
-    people: phone?.lab,
   };
   const own = (story && racks[story]) ?? {};
+  const closeOthers = async (): Promise<void> => {
+    await phone?.ntfy.close();
+    functions?.close();
+  };
   const lab = await startLab({
     log,
     machines: closet,
     withStorage: true,
     ...own,
+    functions: functions?.folder,
+    env: { ...phone?.lab.env, ...own.env },
     // With a price, watts are measured, and the dashboard shows them.
-    more: { ...(stopping && { watts: { price: 0.3 } }), ...own.more },
+    more: { ...(stopping && { watts: { price: 0.3 } }), ...phone?.lab.more, ...own.more },
     ...(store !== undefined && { store }),
     ...(stopping && { listen, stopFile: resolve("STOP") }),
+  }).catch(async (error: unknown) => {
+    await closeOthers();
+    throw error;
   });
+  const watches = [
+    ...(functions && stopping ? [watchFunctions(lab, functions.folder, say)] : []),
+    ...(functions && phone ? [watchPhone(phone.ntfy, say)] : []),
+  ];
   if (!story) addPods(lab.rack);
   const end = <Result extends { readonly ok: boolean }>(result: Result, line: (result: Result) => string) => {
     out(json ? JSON.stringify(result) : line(result));
@@ -117,8 +131,10 @@ export async function demo(options: DemoOptions & { log: RuntimeLog; out: (line:
     if (story === "gpu") return end(await playGpu(lab, { say, isLemon: fault === "lemon" }), gpuLine);
     if (story !== "bootstrap") await healthy(lab);
     if (story === "closet") return end(await playCloset(lab, say, fault === "deaf" ? deafAmt : undefined), closetLine);
-    if (phone) return end(await playPeople(lab, phone.ntfy, say), peopleLine);
-    if (story && story !== "people") return end(await playStory(story, lab, { say, rollback: fault === "rollback" }), storyLine);
+    if (phone && story === "functions") return end(await playFunctions(lab, phone.ntfy, say), functionsLine);
+    if (phone && story === "people") return end(await playPeople(lab, phone.ntfy, say), peopleLine);
+    if (story && story !== "people" && story !== "functions")
+      return end(await playStory(story, lab, { say, rollback: fault === "rollback" }), storyLine);
     return end(await recoverOne(lab, say), recoveryLine);
   };
   try {
@@ -136,8 +152,9 @@ export async function demo(options: DemoOptions & { log: RuntimeLog; out: (line:
     out("stopping");
     return 0;
   } finally {
+    for (const stop of watches) await stop();
     await lab.close();
-    await phone?.ntfy.close();
+    await closeOthers();
   }
 }
 
@@ -146,6 +163,7 @@ function next(story: DemoOptions["story"]): string[] {
   const isCheckout = process.env.npm_package_name === "lightsout";
   const tries: ByStory<readonly string[]> = {
     scale: ["capacity", "scale pool gpu +1", `why ${machine}`],
+    functions: ["functions", "emit nic-stuck machine=worker-01"],
     gpu: ["gpus", "why gpu-01"],
     rebuild: ["machines", "why gpu-01"],
     bootstrap: ["machines", "runs"],

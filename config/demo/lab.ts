@@ -7,7 +7,9 @@ import { steadyClock } from "#events/testing/mod.ts";
 import { type AdjustableClock, adjustableClock } from "#test/lab/adjustable-clock.ts";
 import { createRack, type Rack, type RackMachine, servers } from "#test/lab/rack.ts";
 import { parseConfig } from "../load.ts";
-import { compose, type Lightsout } from "../wire/compose.ts";
+import type { Config } from "../schema/schema.ts";
+import { type Serving, startServing } from "../serve/live-reload.ts";
+import { type ComposeOptions, compose, type Lightsout, openSiteStore } from "../wire/compose.ts";
 
 /** How much faster than real time the lab runs by default. */
 export const labSpeed = 20;
@@ -17,6 +19,8 @@ export interface Lab {
   readonly clock: AdjustableClock;
   readonly rack: Rack;
   readonly lightsout: Lightsout;
+  /** Loads the folder `functions` again. If that fails, nothing changes. */
+  reload(): Promise<void>;
   close(): Promise<void>;
 }
 
@@ -67,12 +71,21 @@ export interface LabOptions {
   readonly machines?: readonly RackMachine[];
   /** Installs Longhorn and Rook's Ceph in the cluster. */
   readonly withStorage?: boolean;
+  /** A folder with functions, as an absolute path. */
+  readonly functions?: string | undefined;
   /** Further keys of `lightsout.yaml`. */
   readonly more?: Readonly<Record<string, unknown>>;
   /** The secrets that `more` refers to. */
   readonly env?: Readonly<Record<string, string>>;
   /** Starts another cluster for the rack, and returns its kubeconfig. */
   readonly cluster?: (rack: Rack) => Promise<string>;
+}
+
+/** Only a lab with functions has something to reload. */
+async function serve(config: Config, options: ComposeOptions): Promise<Pick<Serving, "close" | "lightsout" | "replace">> {
+  if (config.functions !== undefined) return startServing(config, { ...options, store: await openSiteStore(config, options) });
+  const lightsout = await compose(config, options);
+  return { lightsout, close: lightsout.close, replace: async () => [] };
 }
 
 /** Starts the lab: simulated machines that speak real wire protocols, and a Lightsout that is trusted to act on them from the start. */
@@ -93,20 +106,29 @@ export async function startLab(options: LabOptions): Promise<Lab> {
       more: { ...declared(rack, folder), storage: options.withStorage ? "auto" : "none", stopFile, ...options.more },
       moreOf,
     });
-    const config = parseConfig(yaml, { file: "the lab's configuration", folder, env: { ...rack.env, ...options.env } });
-    const lightsout = await compose(config, {
+    const parsed = parseConfig(yaml, { file: "the lab's configuration", folder, env: { ...rack.env, ...options.env } });
+    const config = { ...parsed, ...(options.functions !== undefined && { functions: options.functions }) };
+    const serving = await serve(config, {
       log,
       clock,
       osAddress: rack.osAddress,
       kubeconfigText: (await options.cluster?.(rack)) ?? rack.kubeconfig,
     });
-    rack.bootFrom(lightsout.bootUrl);
+    rack.bootFrom(serving.lightsout.bootUrl);
     const close = async () => {
-      await lightsout.close();
+      await serving.close();
       await rack.close();
       rmSync(folder, { recursive: true, force: true });
     };
-    return { clock, rack, lightsout, close };
+    return {
+      clock,
+      rack,
+      get lightsout() {
+        return serving.lightsout;
+      },
+      reload: async () => void (await serving.replace(config)),
+      close,
+    };
   } catch (error) {
     await rack.close();
     rmSync(folder, { recursive: true, force: true });

@@ -15,7 +15,8 @@ export interface PeopleResult {
 }
 
 const machine = "gpu-02";
-const topic = "the-phone-of-sam-in-the-lab";
+/** The ntfy topic of the phone. */
+export const topic = "the-phone-of-sam-in-the-lab";
 
 /** Starts a simulated ntfy server with a phone. `lab` has the options of `startLab` that give sam this phone. */
 export async function startPhone() {
@@ -24,13 +25,16 @@ export async function startPhone() {
   return { ntfy, lab: { more, env: { SAM_NTFY: `${ntfy.url}/${topic}` } } };
 }
 
+/** Prints a message that the phone shows. */
+export function showOnPhone(text: string, say: (line: string) => void): void {
+  for (const line of text.split("\n")) say(`  phone │ ${line}`);
+}
+
 /** Somebody switches a machine off. Lightsout asks on the phone, and the answer comes back the same way. */
 export async function playPeople(lab: Lab, ntfy: LabNtfy, say: (line: string) => void): Promise<PeopleResult> {
   const host = lab.rack.host(machine);
   const before = { bootId: host.bootId(), on: host.count.on };
-  const show = (text: string) => {
-    for (const line of text.split("\n")) say(`  phone │ ${line}`);
-  };
+  const show = (text: string): void => showOnPhone(text, say);
   say(`Somebody switches ${machine} off with its power button`);
   host.press("force-off", "its button");
 

@@ -1,9 +1,9 @@
-import { fileURLToPath } from "node:url";
 import type { Check } from "#adapters/cli/mod.ts";
 import { createInventory } from "#adapters/inventory/mod.ts";
 import { type Inventory, isIn } from "#adapters/inventory/port.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
 import { forEachConcurrently, LightsoutError, systemClock } from "#events";
+import { packageFolder } from "../package-folder.ts";
 import type { Config } from "../schema/schema.ts";
 import type { Environment } from "../schema/secret.ts";
 import { machinesOf, patienceOf } from "../wire/machines.ts";
@@ -57,12 +57,9 @@ export interface DoctorOptions {
 /** How many machines are checked at the same time. A silent BMC takes half a minute, and a hall may have a hundred of them. */
 const atOnce = 64;
 
-/** The checkout, or the installed package, whose code is in dist/. Many messages name files in it. */
-const home = fileURLToPath(new URL(import.meta.url.endsWith(".ts") ? "../../" : "../../../", import.meta.url));
-
 const host: readonly Finding[] = [
   ok("Node.js", `${process.versions.node}, at ${process.execPath}`),
-  ok("Lightsout", `docs/, deploy/ and config/example.yaml are in ${home}`),
+  ok("Lightsout", `docs/, deploy/ and config/example.yaml are in ${packageFolder}`),
 ];
 
 /**

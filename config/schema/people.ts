@@ -46,6 +46,12 @@ export type NotifyConfig = z.output<typeof notify>;
 export const reachable = (all: PeopleConfig): string[] =>
   Object.entries(all).flatMap(([name, person]) => (Object.values(person.addresses).some((one) => one !== undefined) ? [name] : []));
 
+/** The lists of `notify` with their defaults. */
+export function notifyLists(all: PeopleConfig, told: NotifyConfig): Readonly<Record<"urgent" | "normal" | "news", readonly string[]>> {
+  const urgent = told.urgent ?? told.normal ?? reachable(all);
+  return { urgent, normal: told.normal ?? urgent.slice(0, 1), news: told.news ?? [] };
+}
+
 type Report = (at: readonly (string | number)[], message: string, fix: string) => void;
 
 /** Reports mistakes that would keep a person from getting messages, or would let one person answer as another. */

@@ -52,14 +52,18 @@ export interface Start {
 /**
  * Serves a configuration. The store and the listeners stay open when the configuration is replaced.
  *
+ * @param options.store the store of `first`, if it is open already
  * @param options.choose decides what to start with when the store of `first` is open; default `first`
  */
 export async function startServing(
   first: Config,
-  options: Omit<ComposeOptions, "shared"> & { readonly choose?: (store: EventStore) => Promise<Start> },
+  options: Omit<ComposeOptions, "shared"> & {
+    readonly store?: SharedResources["store"];
+    readonly choose?: (store: EventStore) => Promise<Start>;
+  },
 ): Promise<Serving> {
   const { choose = async (): Promise<Start> => ({ config: first }), log } = options;
-  const store = await openStore(first.store, first.site, systemClock, log, first.keep);
+  const store = options.store ?? (await openStore(first.store, first.site, systemClock, log, first.keep));
   if (first.store.kind === "nats") {
     const { warnOfRights } = await import("../doctor/nats.ts");
     warnOfRights(first.store, first.site, log).catch((error) =>

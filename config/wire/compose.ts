@@ -116,6 +116,13 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
   }
 }
 
+/** Opens the store of a configuration. */
+export function openSiteStore(config: Config, { clock = systemClock, log }: Pick<ComposeOptions, "clock" | "log">): Promise<ReadableStore> {
+  // A store waits in real time, also in the lab. The embedded one dates its records as the journals do.
+  const storeClock = config.store.kind === "embedded" ? { ...systemClock, now: () => clock.now() } : systemClock;
+  return openStore(config.store, config.site, storeClock, log, config.keep);
+}
+
 type Parts = Awaited<ReturnType<typeof openParts>>;
 type Interfaces = Awaited<ReturnType<typeof openInterfaces>>;
 
@@ -127,9 +134,7 @@ async function openParts(config: Config, options: ComposeOptions, { opened }: St
   const functions = withBudgets(await loadFunctions(config.functions), config);
   const configs = createMachineConfigs(declarationsOf(config), { writers: writableByOthers });
 
-  // A store waits in real time, also in the lab. The embedded one dates its records as the journals do.
-  const storeClock = config.store.kind === "embedded" ? { ...systemClock, now: () => clock.now() } : systemClock;
-  const store = shared?.store ?? opened(await openStore(config.store, site, storeClock, log, config.keep));
+  const store = shared?.store ?? opened(await openSiteStore(config, options));
   const listeners = shared?.listeners ?? createListeners();
   const tally = shared?.tally ?? createTally();
   const refused = shared?.refused ?? (() => undefined);

@@ -1,5 +1,4 @@
-import { readdirSync, statSync } from "node:fs";
-import { registerHooks } from "node:module";
+import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { nearest } from "#adapters/inventory/mod.ts";
@@ -40,6 +39,7 @@ import gpuRepairNow from "#functions/gpu-repair-now.ts";
 import install from "#functions/install.ts";
 import kubernetesUpgrade from "#functions/kubernetes-upgrade.ts";
 import lateReturn from "#functions/late-return.ts";
+import machineReboot from "#functions/machine-reboot.ts";
 import nodeLost from "#functions/node-lost.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import powerOff from "#functions/power-off.ts";
@@ -57,7 +57,9 @@ import sleep from "#functions/sleep.ts";
 import upgrade from "#functions/upgrade.ts";
 import wake from "#functions/wake.ts";
 import type { Config } from "../schema/schema.ts";
+import { createImporter } from "./function-files.ts";
 import { readSources } from "./function-sources.ts";
+import { triggerMistake } from "./function-triggers.ts";
 
 const builtinFunctions: readonly FunctionSpec[] = [
   nodeLost,
@@ -73,6 +75,7 @@ const builtinFunctions: readonly FunctionSpec[] = [
   powerOn,
   powerOff,
   powerCycle,
+  machineReboot,
   drill,
   drillEach,
   check,
@@ -106,36 +109,20 @@ const builtinFunctions: readonly FunctionSpec[] = [
 /** Whether a function is built in. Compares handlers, because a site's own function may have the same id. */
 export const isBuiltin = ({ handler }: FunctionSpec): boolean => builtinFunctions.some((builtin) => builtin.handler === handler);
 
-const publicModules: Readonly<Record<string, string>> = {
-  lightsout: import.meta.resolve("#functions/mod.ts"),
-  "lightsout/testing": import.meta.resolve("#functions/testing/mod.ts"),
-};
-
-let isRegistered = false;
-
-/** Lets functions outside this project import `lightsout` and `lightsout/testing`. */
-function registerPublicModules(): void {
-  // Hooks are never removed, and the functions are loaded again at every reload.
-  if (isRegistered) return;
-  isRegistered = true;
-  registerHooks({ resolve: (specifier, context, next) => next(publicModules[specifier] ?? specifier, context) });
-}
-
 /**
  * Loads the built-in functions and those in the user's folder: the default export of every `.ts`, `.js` or `.mjs` file except tests. A
  * user's function replaces the built-in function with the same id. Throws `LO_FUNCTION` with the name of the file.
  */
 export async function loadFunctions(folder: string | undefined): Promise<readonly FunctionSpec[]> {
   if (folder === undefined) return builtinFunctions;
-  registerPublicModules();
+  const importFile = createImporter(folder);
   const own: FunctionSpec[] = [];
   for (const file of readdirSync(folder)
     .filter((name) => /\.(ts|js|mjs)$/.test(name) && !/\.(test|d)\.\w+$/.test(name))
     .sort()) {
     const path = join(folder, file);
     const sources = readSources(path);
-    // Node caches modules by URL. The time in the URL makes it load a changed file again.
-    const loaded = await import(`${pathToFileURL(path).href}?at=${statSync(path).mtimeMs}`).catch((error: unknown) => {
+    const loaded = await importFile(path).catch((error: unknown) => {
       throw notLoaded(path, error);
     });
     const spec = (loaded as { default?: Partial<FunctionSpec> }).default;
@@ -158,6 +145,8 @@ function mistakeIn(
   if (before.some((other) => other.id === id)) return [`the id "${id}" is used twice in this folder`, "Give it another id"];
   if (!Array.isArray(uses))
     return [`uses is ${JSON.stringify(uses)}, not a list of ports`, 'Write it like uses: ["inventory"], or uses: []'];
+  const ofTrigger = triggerMistake({ acts, on }, before);
+  if (ofTrigger) return ofTrigger;
   const isOwn = (event: EventDefinition): boolean => !builtinEvents.includes(event);
   const twin = isOwn(on) && before.find((other) => other.on.type === on.type && other.on !== on && isOwn(other.on));
   if (twin)

@@ -7,7 +7,7 @@ import { notifierController } from "#adapters/notify/notifier.ts";
 import { createHeartbeat } from "#adapters/notify/watchdog.ts";
 import { redactDifferences, redactedFor } from "#adapters/operator/port.ts";
 import { type Controller, memoize, milliseconds } from "#events";
-import { reachable } from "../schema/people.ts";
+import { notifyLists } from "../schema/people.ts";
 import { createQuietUntil } from "../schema/quiet.ts";
 import type { Config } from "../schema/schema.ts";
 import { ingressName } from "./ingress.ts";
@@ -39,15 +39,12 @@ const withoutValues = (chat: Chat): Chat => ({
 
 /** Who is told what and when, with the defaults of the lists. */
 export function notifyPolicyOf({ http, notify, people, quiet = [], timezone }: Config): NotifyPolicy {
-  const urgent = notify.urgent ?? notify.normal ?? reachable(people);
   const mornings = new Cron("0 9 * * *", { timezone });
   const local = new Intl.DateTimeFormat("en-GB", { timeZone: timezone, weekday: "short", hour: "2-digit", minute: "2-digit" });
   const quietUntil = memoize(createQuietUntil(quiet, timezone), 10);
   return {
     roles: new Map(Object.entries(people).map(([name, { role }]) => [name, role])),
-    urgent,
-    normal: notify.normal ?? urgent.slice(0, 1),
-    news: notify.news ?? [],
+    ...notifyLists(people, notify),
     escalateMs: milliseconds(notify.escalateAfter),
     url: http.url,
     quietUntil: (now) => quietUntil(now - (now % 60_000)),

@@ -1,4 +1,13 @@
-import { type Clock, type Controller, driftCheckRequested, etcdSnapshotRequested, type Round, stableId, type Worker } from "#events";
+import {
+  type Clock,
+  type Controller,
+  driftCheckRequested,
+  etcdSnapshotRequested,
+  type FunctionSpec,
+  type Round,
+  stableId,
+  type Worker,
+} from "#events";
 import { readCron } from "../schema/cron.ts";
 import type { Config } from "../schema/schema.ts";
 
@@ -8,7 +17,13 @@ interface Schedule {
   readonly name: string;
   readonly cron: string;
   readonly type: string;
-  readonly data: object;
+  /** Default: the time of the tick, as `at`. */
+  readonly data?: object;
+  /** The event is a site's own. */
+  readonly isOwn?: true;
+  readonly timezone?: string | undefined;
+  /** Default `recentMs`. */
+  readonly catchUpMs?: number;
 }
 
 /**
@@ -27,6 +42,12 @@ export const schedulesOf = ({ drift, snapshots }: Pick<Config, "drift" | "snapsh
   ...(drift.schedule === undefined ? [] : [{ name: "drift-check", cron: drift.schedule, type: driftCheckRequested.type, data: {} }]),
 ];
 
+/** The schedules of a site's functions. Several functions may share one. */
+export const functionSchedules = (functions: readonly FunctionSpec[]): readonly Schedule[] =>
+  [...new Set(functions.map(({ on }) => on))].flatMap(({ schedule, type }) =>
+    schedule ? [{ ...schedule, name: `function/${type}`, type, isOwn: true as const }] : [],
+  );
+
 /**
  * Publishes each schedule's event when it is due. Each due time leads to only one event, however many workers publish it and however often
  * they restart.
@@ -39,16 +60,17 @@ export function schedulesController(options: {
   clock: Clock;
 }): Controller {
   const { accept, clock, site, timezone } = options;
-  const schedules = options.schedules.map((schedule) => ({ ...schedule, times: readCron(schedule.cron, timezone) }));
+  const schedules = options.schedules.map((schedule) => ({ ...schedule, times: readCron(schedule.cron, schedule.timezone ?? timezone) }));
   const published = new Map<string, number>();
   const reconcile = async ({ each }: Round): Promise<number> => {
     const now = clock.now();
-    await each(schedules, schedules.length, async ({ data, name, times, type }) => {
+    await each(schedules, schedules.length, async ({ catchUpMs = recentMs, data, isOwn, name, times, type }) => {
       const due = times?.last(now);
-      if (due === undefined || due <= Math.max(published.get(name) ?? 0, now - recentMs)) return;
+      if (due === undefined || due <= Math.max(published.get(name) ?? 0, now - catchUpMs)) return;
       const id = stableId("schedule", name, due);
+      const event = { id, type, data: data ?? { at: new Date(due).toISOString() }, ...(!isOwn && { lsowner: "lightsout" as const }) };
       // The origin is `operator` because a person wrote the schedule.
-      await accept({ type, lsowner: "lightsout", data, origin: "operator", source: `lightsout/${site}/schedule`, id });
+      await accept({ ...event, origin: "operator", source: `lightsout/${site}/schedule` });
       published.set(name, due);
     });
     return Math.min(now + maxSleepMs, ...schedules.flatMap(({ times }) => times?.next(now) ?? [])) - now;

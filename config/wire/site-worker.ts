@@ -2,6 +2,7 @@ import { hash } from "node:crypto";
 import { hostname } from "node:os";
 import { nearest } from "#adapters/inventory/mod.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
+import { createNotify } from "#adapters/notify/notices.ts";
 import { withOutlets } from "#adapters/power/mains/powers.ts";
 import {
   type BaseOptions,
@@ -40,6 +41,7 @@ import { withLearnedPatience } from "#functions/recovery/patience.ts";
 import { createRepairs } from "#functions/repair/repairs.ts";
 import { precedence } from "#functions/rules/precedence.ts";
 import { createCapacity } from "#functions/scaling/capacity.ts";
+import { notifyLists, reachable } from "../schema/people.ts";
 import type { Config } from "../schema/schema.ts";
 import { withAttestations } from "./attested.ts";
 import { functionIdFor, isBuiltin, withBudgets, withoutNamesakes } from "./functions.ts";
@@ -132,6 +134,7 @@ export function createSiteWorker(
     makeSafe: createMakeSafe(ports),
     planActs: createPlanActs({ runtime, ports, isBuiltin }),
     explainOutage: (machine, signal) => explainOutage(ports.diagnoses, machine, signal),
+    notify: createNotify({ clock, log, store }, { ...notifyLists(config.people, config.notify), reachable: reachable(config.people) }),
     approvals: config.approvals,
     keep: retentionOf(config.keep),
     machines: knownMachines(ports),

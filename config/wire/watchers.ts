@@ -66,7 +66,7 @@ import { attestationsController } from "./attested.ts";
 import type { NatsControllers } from "./nats.ts";
 import { stormLimits } from "./policy.ts";
 import type { OpenPowers } from "./powers.ts";
-import { schedulesController, schedulesOf } from "./schedules.ts";
+import { functionSchedules, schedulesController, schedulesOf } from "./schedules.ts";
 
 interface WatcherOptions {
   readonly worker: Worker;
@@ -130,12 +130,12 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
   const withBmc = config.machines.flatMap(({ bmc, name }) => (bmc ? name : []));
   const hasGpus = inventory.machines().some(({ gpus }) => gpus > 0);
   const ups = ports.supplies.length > 0 ? await import("#functions/ups/controller.ts") : undefined;
-  const schedules = schedulesOf(config);
   const output = { console: createRecentOutput(clock), "kernel-stream": createRecentOutput(clock) };
   const recorded = inventory.machines().flatMap(({ name, recordConsole }) => (recordConsole ? name : []));
   const consoles = { machines: recorded, consoleOf: options.bmcs?.consoleOf, output: output.console };
   const bmcTime = (machine: string, signal: AbortSignal): Promise<number | undefined> =>
     withLowPriority(async () => (await options.bmcs?.about(machine, signal))?.clock);
+  const schedules = [...schedulesOf(config), ...functionSchedules(runtime.specs)];
   return [
     { controller: storeController(runtime, hostname()), outlivesWorker: true },
     { controller: ports.cluster.clockOffset && clockController(runtime, ports.cluster, hostname()), outlivesWorker: true },

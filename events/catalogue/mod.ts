@@ -56,6 +56,7 @@ export {
   drillsRequested,
   machineFoundOff,
   machineIdentified,
+  machineRebootRequested,
   powerChanged,
   powerCycle,
   powerOffRequested,

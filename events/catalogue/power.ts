@@ -11,9 +11,19 @@ const stopOrder = machineOrder.extend({
 /** Power a machine off, confirm that it is off, then power it on and confirm that it is on. */
 export const powerCycle = defineEvent("power-cycle", {
   origin: "operator",
-  schema: stopOrder,
+  schema: stopOrder.extend({
+    /** Refuse a machine that is off, instead of powering it on. */
+    onlyIfOn: z.boolean().optional(),
+  }),
   key: (data) => data.machine,
   intends: "on",
+});
+
+/** Drain a machine, reboot it through Talos, and bring it back into service. */
+export const machineRebootRequested = defineEvent("machine-reboot-requested", {
+  origin: "operator",
+  schema: machineOrder,
+  key: (data) => data.machine,
 });
 
 /** Power a machine on and bring it back into service. */

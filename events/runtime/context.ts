@@ -9,6 +9,7 @@ import type { Restored } from "../restored.ts";
 import type { EventStore } from "../store.ts";
 import type { Control } from "./control.ts";
 import type { Approvals, FunctionSpec, Guard, Precedence } from "./function.ts";
+import type { Notify } from "./function-step.ts";
 import type { MakeSafe } from "./interruption.ts";
 
 /** What a worker has before it has ports and guards. This is enough to read the store and to accept events. */
@@ -33,6 +34,8 @@ export interface RuntimeContext extends BaseContext {
   readonly planActs?: ((id: string, machine: string, journal: readonly Entry[]) => Promise<readonly string[]>) | undefined;
   /** Says why a machine does not serve, for the reason of a run that has failed to bring it back. */
   readonly explainOutage?: ((machine: string, signal: AbortSignal) => Promise<string | undefined>) | undefined;
+  /** Stores the messages of `step.notify`. Without it they are not sent. */
+  readonly notify?: Notify | undefined;
   readonly slots: Slots;
   /** Fires every 5 s, to count the working time of runs. */
   readonly workTimer: SharedTimer;

@@ -26,6 +26,8 @@ export interface TestRunOptions {
   /** Stops waiting for the run after this much fake time; default 7 days. */
   readonly limitMs?: number;
   readonly events?: readonly EventDefinition[];
+  /** Other functions to run, such as those that handle the events which the tested function emits. */
+  readonly others?: readonly FunctionSpec[];
 }
 
 export interface TestRun {
@@ -36,6 +38,8 @@ export interface TestRun {
   readonly journal: readonly Entry[];
   /** The journal as short lines that a test can compare: the kind of entry, its step and its result. */
   readonly lines: readonly string[];
+  /** The texts of `step.notify`, in order. */
+  readonly messages: readonly string[];
   readonly store: EventStore;
   readonly time: FakeTime;
 }
@@ -52,11 +56,16 @@ export async function testRun(spec: FunctionSpec, options: TestRunOptions): Prom
   const store = options.store ?? createMemoryStore({ clock });
   const ports = typeof options.ports === "function" ? options.ports(clock) : options.ports;
   const { guards = [] } = options;
+  const messages: string[] = [];
   const worker = createWorker({
     site: "test",
     store,
     clock,
-    functions: [spec],
+    functions: [spec, ...(options.others ?? [])],
+    async notify({ text }) {
+      messages.push(text);
+      return "queued";
+    },
     ports,
     guards: ({ runtime }) => (typeof guards === "function" ? guards(runtime) : guards),
     replay: options.replay ?? true,
@@ -70,7 +79,7 @@ export async function testRun(spec: FunctionSpec, options: TestRunOptions): Prom
   await options.meanwhile?.(worker, clock, run);
   const ended = await whenEnded(store, clock, journalSubject(spec.id, run), options.limitMs ?? 7 * 86_400_000);
   await worker.stop();
-  return { run, ...ended, store, time };
+  return { run, ...ended, messages, store, time };
 }
 
 /** Waits until the run with this journal has finished or parked. */

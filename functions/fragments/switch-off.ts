@@ -106,6 +106,15 @@ export async function askIfSwitchedOff(machine: string, step: Step): Promise<voi
   await step.approve("switch it on again", { ask, plan: { machine }, within: "24h" });
 }
 
+/** Refuses to restart a machine that is off, because somebody may be working on it. */
+export async function refuseIfOff(machine: string, step: Step, { power }: Pick<Ports, "power">): Promise<void> {
+  await step.read("check that it is on", async (signal) => {
+    const { seems, state } = await power.of(machine).state(signal);
+    if ((seems ?? state) !== "off") return;
+    throw new RefusedError(`${machine} is off, so it is not restarted`, { hint: `To power it on: lightsout power on ${machine}` });
+  });
+}
+
 /** The same act, which sends nothing if the machine was restarted in the meantime. */
 export const unlessStarted = (act: Act, since: StartedSince): Act => ({
   ...act,

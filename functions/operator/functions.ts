@@ -3,7 +3,10 @@ import { type BaseContext, createRuns, type FunctionSpec, outcomeOfRun, type Pau
 import { followResults } from "../supervision/results.ts";
 
 /** What starts a function, for people. */
-const triggerOf = (spec: FunctionSpec): string => spec.on.type;
+function triggerOf({ on: { command, schedule, type } }: FunctionSpec): string {
+  if (schedule) return `cron ${schedule.cron}`;
+  return command ? `chat /${command.name} (${command.role})` : type;
+}
 
 const pausedBy = ({ isPaused, ...paused }: PauseSetting): Pick<FunctionView, "paused"> => (isPaused ? { paused } : {});
 

@@ -35,6 +35,7 @@ const phrases: Readonly<Record<string, Phrases>> = {
   "gpu-repair-now": gpuRepair,
   "gpu-release": passive("opened to GPU pods"),
   "reboot-request": passive("rebooted for NVSentinel"),
+  "machine-reboot": passive("rebooted"),
   "power-cycle": passive("switched off and on"),
   "power-on": passive("switched on"),
   "power-off": passive("switched off"),

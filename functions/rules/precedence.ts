@@ -37,7 +37,7 @@ export const isClusterOnly = ({ id, on }: FunctionSpec): boolean =>
  * based on newer facts.
  */
 const always: Readonly<Record<string, readonly string[]>> = {
-  "power-off": ["node-lost", "recover", "power-on", "power-cycle", "drill", "wake", "sleep", ...clusterOnly],
+  "power-off": ["node-lost", "recover", "power-on", "power-cycle", "machine-reboot", "drill", "wake", "sleep", ...clusterOnly],
   "power-on": ["power-off", "node-lost", "recover", "wake", "sleep", ...clusterOnly],
   "power-cycle": ["power-off", "wake", "sleep", ...clusterOnly],
   "node-lost": clusterOnly,
@@ -55,6 +55,7 @@ const always: Readonly<Record<string, readonly string[]>> = {
   "gpu-repair-now": clusterOnly,
   "gpu-release": clusterOnly,
   "reboot-request": clusterOnly,
+  "machine-reboot": clusterOnly,
   revive: clusterOnly,
   wake: clusterOnly,
   sleep: clusterOnly,
@@ -66,7 +67,7 @@ const always: Readonly<Record<string, readonly string[]>> = {
 const answered: Readonly<Record<string, readonly string[]>> = {
   "power-off": [],
   "power-on": ["power-cycle", "drill"],
-  "power-cycle": ["node-lost", "recover", "drill"],
+  "power-cycle": ["node-lost", "recover", "drill", "machine-reboot"],
 };
 
 const recoveries = ["node-lost", "recover"];

@@ -1,6 +1,5 @@
 /** The entry point for tests of users' own functions: `import { testRun, createFakeWorld } from "lightsout/testing"`. */
 export {
-  crashEverywhere,
   createFakeTime,
   createIncarnation,
   createScaledTime,
@@ -15,7 +14,6 @@ export {
   steadyClock,
   type TestRun,
   type TestRunOptions,
-  testRun,
 } from "../../events/testing/mod.ts";
 export type { Written } from "./boot.ts";
 export type { FakeConfigs } from "./configs.ts";
@@ -27,6 +25,7 @@ export { type Did, type FakeMachine, type NodeMarks, nothingDone } from "./machi
 export type { FakeDrills, FakePolicy, FakeSnapshots, FakeStorage } from "./memory-ports.ts";
 export type { FakeNetboot } from "./netboot.ts";
 export type { FakeCni, FakeKubeconfig } from "./new-cluster.ts";
+export { crashEverywhere, testRun } from "./runs.ts";
 export type { Cure, FakeSickness, Sickness, SicknessKind, SicknessOptions } from "./sickness.ts";
 export type { FakeDisk, FakeSlot, FakeSystem, TalosFaults } from "./system.ts";
 export { createFakeUps, type FakeUps } from "./ups.ts";

@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -66,13 +66,15 @@ test("it takes less than 160 MB with all packages that it needs", async () => {
 });
 
 test("the function and the tests on the page about functions compile with the types of the package", { timeout: 300_000 }, async () => {
-  expect(files.map(({ name }) => name)).toEqual(["own/link-down.ts", "own/link-down.test.ts"]);
+  expect(files.map(({ name }) => name)).toEqual(["own/nic-stuck.ts", "own/nic-stuck.test.ts", "own/cold-boot.ts"]);
   const options = /^node_modules\/\.bin\/tsc (.+)$/m.exec(page)?.[1];
   await run("sh", ["-c", `"${root}node_modules/.bin/tsc" --typeRoots "${root}node_modules/@types" ${options}`]);
 });
 
-test("the tests of that function pass", { timeout: 300_000 }, async () => {
-  expect((await run(node, ["--test", "own/link-down.test.ts"])).stdout).toMatch(/pass 3\b[\s\S]*fail 0\b/);
+test("it ships the recipes, and functions new writes one with a passing test", { timeout: 300_000 }, async () => {
+  expect(readdirSync(join(home, "node_modules/lightsout/deploy/functions"))).toEqual(readdirSync(join(root, "deploy/functions")));
+  await run(node, ["node_modules/.bin/lightsout", "functions", "new", "link-down", "--folder", "new"]);
+  expect((await run(node, ["--test", "new/link-down.test.ts"])).stdout).toMatch(/pass 1\b[\s\S]*fail 0\b/);
 });
 
 test("doctor loads it, reports a function that would stop serve, and says where the docs are", { timeout: 300_000 }, async () => {
@@ -80,7 +82,7 @@ test("doctor loads it, reports a function that would stop serve, and says where 
   writeFileSync(join(home, "lightsout.yaml"), `functions: ./own\nhttp: { listen: "127.0.0.1:0" }\n${machines}\n`);
   const doctor = () => run(node, ["node_modules/.bin/lightsout", "doctor"]);
   const { stdout } = await doctor();
-  expect(stdout).toMatch(/functions: .*own has link-down$/m);
+  expect(stdout).toMatch(/functions: .*own has cold-boot, nic-stuck$/m);
   expect(stdout).toContain(`config/example.yaml are in ${realpathSync(home)}/node_modules/lightsout/\n`);
   writeFileSync(join(home, "own/broken.ts"), "\nexport default {;");
   await expect(doctor()).rejects.toThrow(/✘ functions: .*broken\.ts:2: cannot be loaded/);

@@ -8,6 +8,7 @@ import { backup } from "#config/backup/backup.ts";
 import { restore } from "#config/backup/restore.ts";
 import { startLab } from "#config/demo/lab.ts";
 import { doctor } from "#config/doctor/doctor.ts";
+import { newFunction } from "#config/init/function.ts";
 import { init } from "#config/init/init.ts";
 import { parseConfig } from "#config/load.ts";
 import { personLink } from "#config/person-link.ts";
@@ -19,10 +20,17 @@ import { words } from "./transcript.ts";
 
 const { scripts } = JSON.parse(read("package.json")) as { scripts: Record<string, string> };
 
-test("the README's function cycles a machine once, and returns it to service", async ({ onTestFinished }) => {
+test("the README and the guide show the recipe, in at most 12 lines of 100 columns", () => {
+  const recipe = read("deploy/functions/nic-stuck.ts");
+  expect(recipe).toMatch(/^(.{0,100}\n){1,12}$/);
+  for (const page of ["README.md", "docs/writing-a-function.md"]) expect(read(page)).toContain(recipe);
+  expect(read("docs/writing-a-function.md")).toContain(read("deploy/functions/nic-stuck.test.ts"));
+});
+
+test("the guide's function with its own acts cycles a machine once, and returns it to service", async ({ onTestFinished }) => {
   const folder = mkdtempSync(join(tmpdir(), "lightsout-docs-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  writeFileSync(join(folder, "own.mjs"), /^```ts\n(.*?)^```$/ms.exec(read("README.md"))?.[1] ?? "");
+  writeFileSync(join(folder, "own.mjs"), /^\/\/ own\/cold-boot.ts\n(.*?)^```$/ms.exec(read("docs/writing-a-function.md"))?.[1] ?? "");
   const own = (await loadFunctions(folder)).find((one) => !isBuiltin(one));
   const time = createFakeTime();
   const world = createFakeWorld(time.clock(), { machines: ["worker-01", "worker-02"] });
@@ -197,6 +205,7 @@ describe("every lightsout command in the pages is understood by a running Lights
         terminal: args.startsWith("console ") ? leaving : undefined,
         serve: async () => undefined,
         demo: async () => 0,
+        newFunction: (asked) => newFunction({ ...asked, folder: join(folder, "own") }),
         personLink: (asked) => personLink({ ...asked, config: join(folder, "lightsout.yaml") }, env),
         store: {
           backup: (asked) => backup({ ...asked, file: join(folder, "backup") }, env),

@@ -9,14 +9,21 @@ import { loadFunctions } from "#config/wire/functions.ts";
 import { builtinEvents } from "#events";
 import { createGuards } from "#functions/guards/mod.ts";
 import { createFakeOperator } from "#test/adapters/http/operator.ts";
+import { functionApi } from "./function-api.ts";
+import { code, table } from "./markdown.ts";
 import { files, read } from "./pages.ts";
 
 /** The pages in docs/ that have generated parts. */
-export const generatedPages = ["reference.md", "contributing/promises.md"];
+export const generatedPages = ["reference.md", "function-api.md", "contributing/promises.md"];
+
+/** Read once, because it starts the compiler. */
+let api: Record<string, string> | undefined;
 
 /** The parts that follow from the code, by the name between the markers. */
 export async function tables(): Promise<Readonly<Record<string, string>>> {
+  api ??= functionApi();
   return {
+    ...api,
     events: events(),
     http: http(),
     commands: await commands(),
@@ -38,13 +45,6 @@ export async function written(page: string): Promise<string> {
     return `<!-- generated: ${name} -->\n${text}\n<!-- end -->`;
   });
 }
-
-function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  const line = (cells: readonly string[]) => `| ${cells.map((cell) => cell.replaceAll("|", "\\|")).join(" | ")} |`;
-  return [line(head), `|${"---|".repeat(head.length)}`, ...rows.map(line)].join("\n");
-}
-
-const code = (text: string) => `\`${text}\``;
 
 /** The files whose tests hold each promise, by `promise-7`: a test says so in its name. */
 function promises(): Readonly<Record<string, string>> {

@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -47,6 +47,40 @@ async function play(asked: Pick<DemoOptions, "story" | "fault">): Promise<object
 
 // The first story, a worker that hangs, runs in test/docs/pages.test.ts as `npm start`, and in test/deploy/package.test.ts with `--json`.
 describe.concurrent("the demo and the lab", { timeout: 300_000 }, () => {
+  test("an event starts a site's function, which restarts a machine and posts to chat", async ({ expect }) => {
+    const message = "gpu-02 was restarted and is back in service";
+    expect(await play({ story: "functions" })).toMatchObject({ exit: 0, ok: true, message, powerActions: { on: 1 } });
+  });
+
+  test("--functions answers in chat, survives a broken file, and reloads shared code", async (context) => {
+    const own = mkdtempSync(join(tmpdir(), "lightsout-own-"));
+    context.onTestFinished(() => rmSync(own, { recursive: true }));
+    mkdirSync(join(own, "shared"));
+    const share = (code: string) => writeFileSync(join(own, "shared/reply.ts"), code);
+    share('export const reply = "first reply";');
+    writeFileSync(
+      join(own, "ping.ts"),
+      `import { defineCommand, defineFunction } from "lightsout";
+      import { reply } from "./shared/reply.ts";
+      const on = defineCommand("ping", { role: "viewer", description: "Ping" });
+      export default defineFunction({ id: "ping", apiVersion: 2, on }, async () => reply);`,
+    );
+    const { child, ended, hears } = start(context, ["demo", "--functions", own], { LIGHTSOUT_LISTEN: "127.0.0.1:0", NO_COLOR: "1" });
+    const [, topic = ""] = await hears(/curl -d help (\S+)/);
+    share("export const reply = ;");
+    await hears(/previous functions stay in use: .*cannot be loaded/);
+    await fetch(topic, { method: "POST", body: "ping" });
+    await hears(/phone │ .*first reply/);
+    share('export const reply = "second reply";');
+    await hears(/Reloaded your functions: ping/);
+    // The story's recovery continues in the new instance.
+    await hears(/gpu-02 is back: off once/);
+    await fetch(topic, { method: "POST", body: "ping" });
+    await hears(/phone │ .*second reply/);
+    child.kill("SIGTERM");
+    context.expect(await ended).toEqual([0, null]);
+  });
+
   test("a pod wakes the machine that fits, which sleeps again; the lab keeps running, and ends cleanly on SIGTERM", async (context) => {
     const { child, said, ended, hears } = start(context, ["demo", "scale"], { LIGHTSOUT_LISTEN: "127.0.0.1:0", NO_COLOR: "1" });
     const [, url] = await hears(/serves at (http:\S+)[\s\S]*lightsout capacity/);

@@ -34,7 +34,7 @@ test("grammY sends, edits and polls on the simulated Telegram", async () => {
   const bot = new Bot(token, { client });
   bot.callbackQuery("no.1", (context) => context.answerCallbackQuery(`refused by ${context.from.id}`));
   bot.command("why", (context) => context.reply(`about ${context.match}`));
-  await bot.api.setMyCommands(telegram.menu);
+  await bot.api.setMyCommands(telegram.menu());
   const { message_id } = await bot.api.raw.sendMessage({ chat_id: ids.sam, ...telegram.contentOf("closet", message) });
   press("Refuse");
   await bot.api.raw.editMessageText({ chat_id: ids.sam, message_id, ...telegram.contentOf("closet", ended(message)) });
@@ -48,7 +48,7 @@ test("grammY sends, edits and polls on the simulated Telegram", async () => {
 test("discord.js sends, edits, resumes and answers on the simulated Discord", async () => {
   const { ids, replies, web } = await discordRig(handClock());
   const rest = new REST({ api: web.url }).setToken(token);
-  const command: RESTPostAPIChatInputApplicationCommandsJSONBody = discord.slashCommand;
+  const command: RESTPostAPIChatInputApplicationCommandsJSONBody = discord.slashCommand();
   const body: RESTPostAPIChannelMessageJSONBody = discord.contentOf("closet", message);
   expect(discord.flags).toEqual({ onlyForSender: MessageFlags.Ephemeral, silent: MessageFlags.SuppressNotifications });
   await rest.post(Routes.applicationCommands("42"), { body: command });

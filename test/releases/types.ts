@@ -11,6 +11,24 @@ const isForeign = (symbol: TypeSymbol | undefined): boolean => symbol?.declarati
 
 /** Describes what the entry points of the checkout in `root` export, values and types, as the compiler sees it. */
 export function describeExports(root: string): Part {
+  return withExports(root, (checker, exports) => {
+    const { shapeOf, shapes } = createDescriber(checker);
+    const gives: Record<string, Shape> = {};
+    const takes: Record<string, Shape> = {};
+    for (const { entry, name, symbol } of exports) {
+      const types = writtenByPrograms.test(name) ? takes : gives;
+      if (symbol.flags & SymbolFlags.Type) types[`${entry}: type ${name}`] = shapeOf(checker.getDeclaredTypeOfSymbol(symbol));
+      if (symbol.flags & SymbolFlags.Value)
+        gives[`${entry}: ${name}`] = isForeign(symbol) ? "any" : shapeOf(checker.getTypeOfSymbol(symbol));
+    }
+    return { gives, takes, shapes };
+  });
+}
+
+type Export = { readonly entry: string; readonly name: string; readonly symbol: TypeSymbol };
+
+/** Calls `read` with the exports of the entry points, while the compiler runs. */
+export function withExports<Result>(root: string, read: (checker: Checker, exports: readonly Export[]) => Result): Result {
   // Only what the entry points import is read. The project exists in memory alone.
   const config = join(root, "tsconfig.surface.json");
   const project = JSON.stringify({ extends: "./tsconfig.json", files: Object.values(entryPoints), include: [] });
@@ -22,22 +40,16 @@ export function describeExports(root: string): Part {
   try {
     const { checker, program } = api.updateSnapshot({ openProjects: [config] }).getProject(config) ?? {};
     if (!checker || !program) throw new Error(`TypeScript cannot open ${root}`);
-    const { shapeOf, shapes } = createDescriber(checker);
-    const gives: Record<string, Shape> = {};
-    const takes: Record<string, Shape> = {};
-    for (const [entry, file] of Object.entries(entryPoints)) {
+    const exports = Object.entries(entryPoints).flatMap(([entry, file]) => {
       const source = program.getSourceFile(join(root, file));
       const module = source && checker.getSymbolAtLocation(source);
       if (!module) throw new Error(`TypeScript cannot read ${file}`);
-      for (const exported of checker.getExportsOfModule(module).toSorted((one, other) => (one.name < other.name ? -1 : 1))) {
-        const symbol = exported.flags & SymbolFlags.Alias ? checker.getAliasedSymbol(exported) : exported;
-        const types = writtenByPrograms.test(exported.name) ? takes : gives;
-        if (symbol.flags & SymbolFlags.Type) types[`${entry}: type ${exported.name}`] = shapeOf(checker.getDeclaredTypeOfSymbol(symbol));
-        if (symbol.flags & SymbolFlags.Value)
-          gives[`${entry}: ${exported.name}`] = isForeign(symbol) ? "any" : shapeOf(checker.getTypeOfSymbol(symbol));
-      }
-    }
-    return { gives, takes, shapes };
+      return checker
+        .getExportsOfModule(module)
+        .toSorted((one, other) => (one.name < other.name ? -1 : 1))
+        .map((one) => ({ entry, name: one.name, symbol: one.flags & SymbolFlags.Alias ? checker.getAliasedSymbol(one) : one }));
+    });
+    return read(checker, exports);
   } finally {
     api.close();
   }

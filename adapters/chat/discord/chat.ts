@@ -43,7 +43,9 @@ export function createDiscord({ account, addresses, clock, site }: ChatOptions<s
     listen: (inbox) =>
       keepListening(
         { name: "Discord", clock, trouble: (why) => inbox.trouble(why) },
-        gateway({ api, clock, token: account.token }, (event, signal) => answerInteraction({ api, addresses, inbox }, event, signal)),
+        gateway({ api, clock, token: account.token, ownCommands: inbox.ownCommands }, (event, signal) =>
+          answerInteraction({ api, addresses, inbox }, event, signal),
+        ),
       ),
   };
 }

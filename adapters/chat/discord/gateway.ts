@@ -2,6 +2,7 @@ import { z } from "zod";
 import type { Clock } from "#events";
 import type { Secret } from "../../values.ts";
 import type { Connection } from "../listen.ts";
+import type { Inbox } from "../port.ts";
 import { chatError } from "../request.ts";
 import { openSocket, socketUrl } from "../socket.ts";
 import { type DiscordApi, tokenHint, withId } from "./api.ts";
@@ -20,7 +21,12 @@ type Session = z.output<typeof started>;
 
 /** Returns what `keepListening` calls to receive interactions. A new connection resumes the session of the last one. */
 export function gateway(
-  { api, clock, token }: { readonly api: DiscordApi; readonly clock: Clock; readonly token: Secret },
+  {
+    api,
+    clock,
+    ownCommands,
+    token,
+  }: { readonly api: DiscordApi; readonly clock: Clock; readonly token: Secret; readonly ownCommands: Inbox["ownCommands"] },
   interact: (event: unknown, signal: AbortSignal) => Promise<void>,
 ): (connection: Connection) => Promise<void> {
   let session: Session | undefined;
@@ -30,7 +36,7 @@ export function gateway(
     const resumed = session;
     session = undefined;
     if (!resumed) sequence = null;
-    const url = resumed?.resume_gateway_url ?? (await prepare(api, signal));
+    const url = resumed?.resume_gateway_url ?? (await prepare(api, ownCommands, signal));
     const socket = openSocket(`${url}?v=10&encoding=json`, frame, clock, signal);
     const sendHeartbeat = () => socket.send({ op: op.heartbeat, d: sequence });
     let heartbeatMs = 0;
@@ -75,10 +81,10 @@ export async function readApplication(api: DiscordApi, signal: AbortSignal): Pro
 }
 
 /** Checks the application, registers the slash command, and returns the URL for a new session. */
-async function prepare(api: DiscordApi, signal: AbortSignal): Promise<string> {
+async function prepare(api: DiscordApi, ownCommands: Inbox["ownCommands"], signal: AbortSignal): Promise<string> {
   const id = await readApplication(api, signal);
   // Buttons work without the command, so a refusal is ignored.
-  await api.call("POST", `/applications/${id}/commands`, slashCommand, signal);
+  await api.call("POST", `/applications/${id}/commands`, slashCommand(ownCommands), signal);
   const { session_start_limit: logins, url } = api.read(await api.call("GET", "/gateway/bot", undefined, signal), gatewayInfo);
   if (logins.remaining < 1) throw chatError("Discord allows this bot no more logins today", "Check that no other program uses it");
   return url;

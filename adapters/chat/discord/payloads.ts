@@ -1,5 +1,5 @@
 import { cut } from "#events";
-import { type Button, commands, type Message } from "../port.ts";
+import { type Button, type MenuItem, type Message, menuItems } from "../port.ts";
 import { bodyOf, buttonsAndLinks, titleOf } from "../text.ts";
 
 const component = { row: 1, button: 2 } as const;
@@ -32,16 +32,23 @@ export function contentOf(site: string, message: Message) {
 }
 
 /** `/lightsout`, with a subcommand for each command. */
-export const slashCommand = {
+export const slashCommand = (own: readonly MenuItem[] = []) => ({
   name: "lightsout",
   description: "Ask Lightsout, or give it an order",
   contexts: [context.server, context.direct],
-  options: Object.entries(commands).map(([name, { does, takes }]) => ({
+  options: menuItems(own, 25).map(({ does, name, takes }) => ({
     type: option.subcommand,
     name,
     description: does,
     options: takes
-      ? [{ type: option.text, name: takes.replace(/^.(\w+).*/, "$1"), description: takes, required: takes.startsWith("<") }]
+      ? [
+          {
+            type: option.text,
+            name: /\w{1,32}/.exec(takes.toLowerCase())?.[0] ?? "text",
+            description: takes.slice(0, 100),
+            required: takes.startsWith("<"),
+          },
+        ]
       : [],
   })),
-};
+});

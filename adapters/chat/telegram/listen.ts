@@ -37,7 +37,7 @@ export function longPoll(context: Context): (connection: Connection) => Promise<
   let offset: number | undefined;
   return async ({ answer, expectWithin, ready, signal }) => {
     const { username } = api.read(await api.call("getMe", {}, signal), bot);
-    await api.call("setMyCommands", { commands: menu }, signal);
+    await api.call("setMyCommands", { commands: menu(context.inbox.ownCommands) }, signal);
     for (let timeout = 0; ; timeout = pollSeconds) {
       expectWithin(silenceMs);
       const wanted = { offset, timeout, allowed_updates: ["message", "callback_query"] };

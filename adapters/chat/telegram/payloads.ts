@@ -1,4 +1,4 @@
-import { type Button, commands, type Message } from "../port.ts";
+import { type Button, type MenuItem, type Message, menuItems } from "../port.ts";
 import { bodyOf, buttonsAndLinks, titleOf } from "../text.ts";
 
 /** A text without markup. Telegram would turn `@name` into a mention and `/freeze` into a link that sends it, but not inside code. */
@@ -27,7 +27,8 @@ export function contentOf(site: string, message: Message) {
 }
 
 /** The bot's menu. */
-export const menu = Object.entries(commands).map(([command, { does, takes }]) => ({
-  command,
-  description: takes ? `${does}: ${takes}` : does,
-}));
+export const menu = (own: readonly MenuItem[] = []) =>
+  menuItems(own, 100).map(({ does, name, takes }) => ({
+    command: name.replaceAll("-", "_"),
+    description: takes ? `${does}: ${takes}` : does,
+  }));

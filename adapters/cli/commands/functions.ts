@@ -4,10 +4,12 @@ import { personText } from "#plain";
 import type { Accepted } from "../accepted.ts";
 import { table } from "../layout.ts";
 import type { Shell } from "../shell.ts";
+import { functionsNewCommand } from "./functions-new.ts";
 
 /** `functions`: lists, pauses and resumes functions. */
 export function functionsCommand(program: Command, shell: Shell): void {
-  const functions = program.command("functions").description("list, pause or resume functions");
+  const functions = program.command("functions").description("list, create, pause or resume functions");
+  functionsNewCommand(functions, shell);
   functions
     .command("list", { isDefault: true })
     .description("list every function with its trigger and recent results")

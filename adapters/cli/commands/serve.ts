@@ -20,7 +20,7 @@ export function serveCommand(program: Command, shell: Shell): void {
     );
 }
 
-type Flags = Pick<DemoOptions, "fault" | "store"> & { readonly once?: boolean; readonly stay?: boolean };
+type Flags = Pick<DemoOptions, "fault" | "functions" | "store"> & { readonly once?: boolean; readonly stay?: boolean };
 
 const storyOf = { rollback: "upgrade", boot: "scale", lemon: "gpu", deaf: "closet" } as const;
 
@@ -38,10 +38,12 @@ export function demoCommand(program: Command, shell: Shell): void {
         "scale",
         "people",
         "gpu",
+        "functions",
       ]),
     )
     .option("--once", "exit when the story has ended; --json does the same")
     .addOption(new Option("--stay", "keep running when the story has ended, with the dashboard").conflicts("once"))
+    .option("--functions <folder>", "load your own functions into the lab, and reload them when they change")
     .option("--store <url>", "the event store, such as nats://127.0.0.1:4222 (default: one in this process)")
     .addOption(
       new Option(
@@ -50,10 +52,14 @@ export function demoCommand(program: Command, shell: Shell): void {
       ).choices(Object.keys(storyOf)),
     )
     .action(
-      shell.action((story: DemoOptions["story"], { fault, once, stay, store }: Flags) => {
+      shell.action((story: DemoOptions["story"], { fault, functions, once, stay, store }: Flags) => {
         if (fault !== undefined && story !== storyOf[fault])
           throw new Failure("usage", `--fault ${fault} works only with the story ${storyOf[fault]}`, {
             hint: `lightsout demo ${storyOf[fault]} --fault ${fault}`,
+          });
+        if (functions !== undefined && story === "functions")
+          throw new Failure("usage", "The story functions brings its own function", {
+            hint: "To run yours: lightsout demo --functions <folder>",
           });
         if (stay && shell.json)
           throw new Failure("usage", "--json prints one result and exits, so it cannot go with --stay", { hint: "Leave one of them out" });
@@ -62,6 +68,7 @@ export function demoCommand(program: Command, shell: Shell): void {
           once: once === true || shell.json || (!stay && story !== undefined && story !== "scale"),
           ...(story !== undefined && { story }),
           ...(store !== undefined && { store }),
+          ...(functions !== undefined && { functions }),
           ...(fault !== undefined && { fault }),
         });
       }),

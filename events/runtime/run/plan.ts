@@ -1,13 +1,15 @@
 import type { Incoming } from "../../define-event.ts";
-import { explain } from "../../errors.ts";
+import { explain, RefusedError } from "../../errors.ts";
 import type { Obligation, OutcomeCode, Verdict } from "../../journal.ts";
 import { definitionOf, ownerOf } from "../../shadowing.ts";
 import { portsOf, type RuntimeContext } from "../context.ts";
-import type { Act, ActIntent, FunctionSpec, HandlerContext, Observation, Step } from "../function.ts";
+import type { Act, ActIntent, FunctionSpec, HandlerContext, Observation } from "../function.ts";
+import type { FunctionStep } from "../function-step.ts";
 import { switchesOn } from "../permit.ts";
 import { eventFor } from "../provenance.ts";
 import { whomToAsk } from "./approve.ts";
 import { askGuards, previews } from "./ask-guards.ts";
+import { parseRestart, restartRequest } from "./restart.ts";
 
 export interface PlannedStep {
   readonly step: string;
@@ -90,7 +92,7 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
     return { result: "done" as const, seen: "planned" };
   };
 
-  const step: Step = {
+  const step: FunctionStep = {
     self: { run: "plan", inherited: [], marks: [], position: Number.POSITIVE_INFINITY, isPlan: true },
     left: (kind) => left.get(kind),
     endsAs(code: OutcomeCode | undefined) {
@@ -139,6 +141,19 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
       const asked = whomToAsk(runtime, event, approval);
       if (asked) steps.push({ step: name, what: `asks ${asked.from}: ${approval.ask}` });
       return { by: "plan" };
+    },
+    async restart(name, machine, options) {
+      const { data, isOrder, runbook } = restartRequest(runtime, spec, parseRestart(machine, options));
+      const isUnattended = !isOrder || event.lsauto;
+      const child = await planFunction(runtime, runbook, { ...incoming, ...(isUnattended && { isProgram: true }), data });
+      steps.push(...child.steps.map((one) => ({ ...one, step: `${name}: ${one.step}` })));
+      if (child.fails !== undefined) throw new RefusedError(child.fails);
+      if (child.stops !== undefined) held.push(`${name}: ${child.stops}`);
+      acted = true;
+      return { run: "plan" };
+    },
+    async notify(name, text) {
+      steps.push({ step: name, what: `sends the message ${JSON.stringify(text)}` });
     },
     async emit(name, emitted) {
       steps.push({ step: name, what: `emits ${emitted.type}` });

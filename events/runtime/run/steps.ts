@@ -9,13 +9,15 @@ import type { Json } from "../../json.ts";
 import { elapsedSince } from "../../uptime.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
-import type { Step } from "../function.ts";
+import type { FunctionStep } from "../function-step.ts";
 import { emittedBy } from "../provenance.ts";
 import { takeEffect } from "../take-effect.ts";
 import { actStep } from "./act.ts";
 import { approveStep } from "./approve.ts";
 import { judge, wouldHold } from "./ask-guards.ts";
+import { notifyStep } from "./notify.ts";
 import { gateDeadlineMs } from "./perform.ts";
+import { parseRestart, restartStep } from "./restart.ts";
 import type { StepMemory } from "./step-memory.ts";
 import { bootDelay, countdown, deadline, inSlot, outage, outageMs, probeOnce, retryStore, showWait, unlessEnded } from "./waits.ts";
 
@@ -23,13 +25,13 @@ import { bootDelay, countdown, deadline, inSlot, outage, outageMs, probeOnce, re
 const outageEveryMs = 10_000;
 
 /** Creates the steps that a handler can use. */
-export function createStep(memory: StepMemory): Step {
+export function createStep(memory: StepMemory): FunctionStep {
   const { context } = memory;
   const { runtime, journal, control } = context;
   const { clock } = runtime;
   const restarts = journal.entries.filter(({ is }) => is === "restarted").length;
 
-  const step: Step = {
+  const step: FunctionStep = {
     self: {
       run: context.name.run,
       inherited: inheritedRuns(journal.entries),
@@ -139,6 +141,10 @@ export function createStep(memory: StepMemory): Step {
       }),
 
     approve: (name, options) => memory.enter(name, () => approveStep(memory, name, options)),
+
+    restart: async (name, machine, options) => restartStep(memory, name, parseRestart(machine, options)),
+
+    notify: (name, text, options) => memory.enter(name, () => notifyStep(memory, name, text, options)),
 
     emit: (name, event, data) =>
       memory.enter(name, async () => {

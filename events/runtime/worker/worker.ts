@@ -53,6 +53,7 @@ export interface WorkerOptions {
   readonly makeSafe?: MakeSafe;
   readonly planActs?: RuntimeContext["planActs"];
   readonly explainOutage?: RuntimeContext["explainOutage"];
+  readonly notify?: RuntimeContext["notify"];
   readonly log?: RuntimeLog;
   /** How many runs may work at the same time; default 32. Operators' runs do not count. */
   readonly slots?: number;
@@ -140,6 +141,7 @@ export function createWorkerOn(base: WorkerBase, options: WorkerOptions): Worker
     makeSafe: options.makeSafe ?? leaveToPeople,
     planActs: options.planActs,
     explainOutage: options.explainOutage,
+    notify: options.notify,
     slots: createSlots(options.slots ?? 32),
     workTimer: createSharedTimer(clock, 5000),
     indexTimer: createSharedTimer(clock, 250),

@@ -49,6 +49,7 @@ const doing: Readonly<Record<string, string>> = {
   "gpu-repair": "Repairing a GPU",
   "gpu-repair-now": "Repairing a GPU",
   "reboot-request": "Restarting",
+  "machine-reboot": "Restarting",
   "power-cycle": "Restarting",
   "power-on": "Starting",
   "power-off": "Stopping",

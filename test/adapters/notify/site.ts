@@ -2,8 +2,9 @@ import { onTestFinished } from "vitest";
 import type { Chat, Message } from "#adapters/chat/port.ts";
 import { parseConfig } from "#config/load.ts";
 import type { Config } from "#config/schema/schema.ts";
+import { withBudgets } from "#config/wire/functions.ts";
 import { machinesOf } from "#config/wire/machines.ts";
-import { createAttention, createMemoryStore, createSettings, type EventStore, type NewEntry } from "#events";
+import { createAttention, createMemoryStore, createSettings, type EventStore, type FunctionSpec, type NewEntry } from "#events";
 import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
 import { createPhones } from "#test/simulate/phones.ts";
 import { configOf, type Process, paces, startProcess } from "#test/simulate/process.ts";
@@ -27,6 +28,8 @@ interface Options {
   readonly pager?: Pick<Chat, "repeatMs">;
   /** A real client, in place of the phones. */
   readonly chat?: Chat;
+  /** The site's own functions. */
+  readonly functions?: readonly FunctionSpec[];
 }
 
 /** The whole program over ten fake machines that have passed no drill, so that it asks. It is Thursday, 00:05 UTC. */
@@ -68,11 +71,12 @@ export async function startPeople(options: Options = {}) {
     ...rest,
     kv: { ...kv, list: (bucket) => fail("list", bucket) ?? kv.list(bucket), put: (...put) => fail("put", put[0]) ?? kv.put(...put) },
   });
+  const functions = (builtin: readonly FunctionSpec[]) => [...builtin, ...withBudgets(options.functions ?? [], config)];
   const processes: Process[] = [];
   const start = async () => {
     const started = await startProcess({
       ...{ name: `lightsout-${processes.length}`, config, store, time, pace: paces.close, ports: world.ports, wallOffsetMs: 0 },
-      ...{ log: { fact: () => undefined, note: () => undefined }, sabotage: { store: faulty }, chats },
+      ...{ log: { fact: () => undefined, note: () => undefined }, sabotage: { store: faulty, functions }, chats },
     });
     processes.push(started);
     return started;

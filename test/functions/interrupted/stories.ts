@@ -76,6 +76,7 @@ export const stories = {
     done: isCycled,
     parks: unknownShutdown,
   },
+  "machine-reboot": { machines: rack(), order: ["machine-reboot-requested", { machine }], done: isCycled },
   "power-off": { machines: rack(), order: ["power-off-requested", { machine }], done: isOff },
   "power-on": {
     machines: rack(),

@@ -83,6 +83,7 @@ const stories: Record<string, readonly Story[]> = {
   "power-on": [{ prepare: after("power-off") }, asleep],
   "power-off": [{}, { data: { hard: true } }],
   "power-cycle": [{}, { data: { hard: true } }, { box: { withoutBmc: true, outlets: 1 } }],
+  "machine-reboot": [{}],
   drill: [{ data: { now: true } }, { data: { now: true }, ...asleep }],
   "drill-each": [{ data: { ...noMachine, machines: [machine], now: true } }],
   revive: [{ box: { outlets: 1 }, prepare: (rig) => Object.assign(boxOf(rig).bmc, { silent: true }) }],

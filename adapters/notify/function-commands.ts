@@ -1,0 +1,55 @@
+import { type ChatCommand, type EventDefinition, invalidEvent, outcomeOfEnd, outcomeText } from "#events";
+import type { Caller, NotifierContext, Send } from "./context.ts";
+import { newNotice } from "./notices.ts";
+import { createMatters } from "./notification.ts";
+
+/** The event of a chat command that one of the site's functions offers. */
+export type CommandEvent = EventDefinition & { readonly command: ChatCommand };
+
+/** How long a command waits for its result. Some services pass on one command at a time, and the next may be `freeze`. */
+const replyWithinMs = 2000;
+const pollMs = 100;
+
+/** The commands of the site's functions. */
+export const commandEvents = ({ operator }: NotifierContext): CommandEvent[] =>
+  operator.events.filter((event): event is CommandEvent => event.command !== undefined);
+
+/** How to write a command, such as `why <machine>`. */
+export const usageOf = ({ name, takes }: Pick<ChatCommand, "name" | "takes">): string => `${name} ${takes}`.trim();
+
+/** Starts a command's function, and returns the reply. The result of a longer run follows as a message to the caller. */
+export async function runFunctionCommand(
+  event: CommandEvent,
+  words: readonly string[],
+  { caller, send }: { readonly caller: Caller; readonly send: Send },
+  context: NotifierContext,
+): Promise<readonly string[] | undefined> {
+  const { args, name } = event.command;
+  const { clock, store } = context.runtime;
+  if (args.length === 0 && words.length > 0) return undefined;
+  const valueAt = (index: number): string | undefined => (index === args.length - 1 ? words.slice(index).join(" ") : words[index]);
+  const data = Object.fromEntries(args.slice(0, words.length).map((arg, index) => [arg, valueAt(index)]));
+  const { error } = event.schema.safeParse(data);
+  if (error) return [invalidEvent(name, error.issues).message, `Nothing was done. Write: ${usageOf(event.command)}`];
+
+  const [run = ""] = (await send(event, data)).runs;
+  for (const end = clock.mono() + replyWithinMs; clock.mono() < end; ) {
+    await clock.sleep(pollMs);
+    const reply = await readReply(run, context);
+    if (reply !== undefined) return reply.split(/\r?\n/);
+  }
+  const notice = newNotice(run, { from: event.type, to: [caller.person], chat: caller.chat, run }, clock.now());
+  const text = [name, ...words].join(" ");
+  await createMatters(store).change(notice.id, (stored) => stored, { ...notice, state: "working", text });
+  return [`${name} has started as run ${run}. You will get a message with the result.`];
+}
+
+/** What the run's handler has returned, or why the run did not succeed. `undefined` until the run has ended. */
+export async function readReply(run: string, { operator }: NotifierContext): Promise<string | undefined> {
+  const last = (await operator.run(run))?.journal.at(-1);
+  if (last?.is !== "finished") return undefined;
+  if (last.status !== "ok") return outcomeText(outcomeOfEnd(last));
+  // An untyped handler can return anything.
+  const reply: unknown = last.reason ?? last.result ?? "";
+  return (typeof reply === "string" ? reply.trim() : JSON.stringify(reply)) || "Done.";
+}

@@ -1,0 +1,54 @@
+import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { join, resolve } from "node:path";
+import type { NewFunction } from "#adapters/cli/shell.ts";
+import { builtinEvents, explain, LightsoutError } from "#events";
+import { packageFolder } from "../package-folder.ts";
+import { loadFunctions } from "../wire/functions.ts";
+
+/** The recipe that a new function starts from. */
+const template = "nic-stuck";
+
+/** `lightsout functions new`: writes a function and its test. It overwrites nothing. */
+export async function newFunction({ folder, name }: { readonly folder: string; readonly name: string }): Promise<NewFunction> {
+  await checkName(name);
+  const file = join(folder, `${name}.ts`);
+  const test = join(folder, `${name}.test.ts`);
+  const existing = [file, test, join(folder, `${name}.js`), join(folder, `${name}.mjs`)].find(existsSync);
+  if (existing) throw new LightsoutError("LO_FUNCTION", `${existing} already exists`, { hint: "Choose another name, or remove the file" });
+  const copy = (ending: string, to: string): void => {
+    const source = readFileSync(join(packageFolder, "deploy/functions", template + ending), "utf8");
+    writeFileSync(to, source.replaceAll(template, name), { flag: "wx", mode: 0o644 });
+  };
+  try {
+    prepareFolder(folder);
+    copy(".ts", file);
+    copy(".test.ts", test);
+  } catch (cause) {
+    const hint = "Name a writable folder with --folder";
+    throw new LightsoutError("LO_FUNCTION", `Cannot write the function to ${folder}: ${explain(cause)}`, { hint, cause });
+  }
+  return { file, test };
+}
+
+async function checkName(name: string): Promise<void> {
+  if (name.length > 60 || !/^[a-z][a-z0-9]*(-[a-z0-9]+)*$/.test(name)) {
+    throw new LightsoutError("LO_FUNCTION", `${JSON.stringify(name)} cannot be the name of a function`, {
+      hint: "Use up to 60 lowercase letters, digits and hyphens, such as link-down",
+    });
+  }
+  const builtin = await loadFunctions(undefined);
+  if (builtin.some(({ id }) => id === name) || builtinEvents.some(({ type }) => type === name))
+    throw new LightsoutError("LO_FUNCTION", `${name} is the name of a built-in function or event`, { hint: "Choose another name" });
+}
+
+/** Lets `node --test` and editors find `lightsout` without an installation. */
+function prepareFolder(folder: string): void {
+  mkdirSync(folder, { recursive: true, mode: 0o755 });
+  // In a folder with other files, a package.json could change how those are loaded.
+  if (readdirSync(folder).length === 0) writeFileSync(join(folder, "package.json"), '{ "type": "module" }\n', { mode: 0o644 });
+  const searched = createRequire(resolve(folder, "function.ts")).resolve.paths("lightsout") ?? [];
+  if (searched.some((modules) => resolve(folder).startsWith(resolve(modules, "..")) && existsSync(join(modules, "lightsout")))) return;
+  mkdirSync(join(folder, "node_modules"), { recursive: true, mode: 0o755 });
+  symlinkSync(packageFolder, join(folder, "node_modules/lightsout"), "junction");
+}

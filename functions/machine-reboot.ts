@@ -1,0 +1,58 @@
+import { machineRebootRequested, RefusedError } from "#events";
+import { defineFunction } from "./define.ts";
+import { clearNextStart } from "./fragments/boot.ts";
+import { finishingRestart } from "./fragments/bring-back.ts";
+import { detachedOrAgreed } from "./fragments/detached.ts";
+import { drain } from "./fragments/drain.ts";
+import { actWhenDrained } from "./fragments/drained.ts";
+import { forfeitLeadership } from "./fragments/etcd.ts";
+import { cordonUnless } from "./fragments/restart.ts";
+import { startedSince } from "./fragments/restarted.ts";
+import { noteSystem, proveReturned, uncordon } from "./fragments/service.ts";
+import { channelOf } from "./fragments/switch-off.ts";
+import { rebootThroughFirmware } from "./fragments/talos-role.ts";
+import { readBootMarker } from "./probes/boot-marker.ts";
+import { type BootSeen, lookAtBoot } from "./probes/start.ts";
+
+/** Drain a machine, reboot it through Talos and its firmware, and check that it returns. Any restart since the request fulfils it. */
+export default defineFunction(
+  {
+    id: "machine-reboot",
+    revision: 1,
+    ifInterrupted: finishingRestart,
+    on: machineRebootRequested,
+    uses: ["inventory", "power", "cluster", "os", "storage", "talos", "netboot", "history", "policy", "mains", "drills", "restrictions"],
+    acts: ["cordon", "boot-once", "os-reboot"],
+    aim: "on",
+    question: (machine) => `May Lightsout drain and reboot ${machine}?`,
+    timeout: "2h",
+    notes: { step: "note its boot id", read: lookAtBoot },
+  },
+  async ({ event, step, ports }) => {
+    const { machine } = event.data;
+    const hint = `Power-cycle it instead: lightsout power cycle ${machine}`;
+    const seen = await step.read<BootSeen | null>("note its boot id", (signal) => lookAtBoot(machine, ports, signal));
+    if (!seen?.bootId) throw new RefusedError(`${machine} cannot be rebooted, because no Node reports its boot id`, { hint });
+    const { bootId } = seen;
+    const bootMarker = await step.read("check that Talos can reboot it", async (signal) => {
+      if ((await channelOf(machine, ports, signal)) === "Talos") return readBootMarker(machine, ports, signal);
+      throw new RefusedError(`${machine} cannot be rebooted: Talos does not answer, or the talosconfig lacks the role os:operator`, {
+        hint,
+      });
+    });
+    const { system } = await noteSystem(machine, bootId, step, ports);
+    const since = startedSince(machine, { ...seen, position: step.self.position }, ports);
+    const fulfilled = await cordonUnless(machine, async (signal) => (await since(signal)) ?? null, step, ports);
+    if (fulfilled === null) {
+      await drain(machine, step, ports);
+      await detachedOrAgreed(machine, step, ports);
+      await clearNextStart(machine, step, ports);
+      await forfeitLeadership(machine, step, ports);
+      await actWhenDrained("restart", rebootThroughFirmware({ machine, bootId, bootMarker }, ports), step, ports);
+    }
+    await proveReturned(machine, step, ports, bootId, system);
+    await uncordon(machine, step, ports);
+    if (fulfilled !== null) step.endsAs("needless");
+    return fulfilled ?? undefined;
+  },
+);
