@@ -59,7 +59,8 @@ export async function verifyLoss(
     if (found.is === "returned") return "returned";
     const isOver = !news || (isLast && !news.early);
     const { early, ...late } = found;
-    if (found.is !== "alive" && (isOver || early)) return { ...(isOver ? late : found), patientUntil: wait.until };
+    if (found.is !== "alive" && (isOver || early))
+      return { ...(isOver ? late : found), patientUntil: wait.until ?? Number.POSITIVE_INFINITY };
     hasAnswered = true;
   }
 }
@@ -84,14 +85,15 @@ async function timeToReturn(machine: string, hasAnswered: boolean, { history, in
   const isNew = silence !== undefined && !hasAnswered && Math.abs(history.now() - silence.openedAt) <= justOpenedMs;
   const overMs = isNew ? silence.openedAt - silence.since : 0;
   const leftMs = Math.max(1, Math.round(patienceMs - overMs));
-  const verdictInMs = isNew ? Math.ceil(history.evidence?.suspects.get(machine)?.dueInMs() ?? 0) : 0;
+  const suspect = history.evidence?.suspects.get(machine);
+  const verdictInMs = isNew ? Math.ceil(suspect?.dueInMs() ?? 0) : 0;
   const isSooner = verdictInMs > 0 && verdictInMs < leftMs - 1000;
-  // A timer may fire a moment early.
   return {
     patienceMs,
     leftMs,
-    until: history.now() + leftMs,
+    ...(suspect && { until: history.now() + leftMs }),
     isMissed: silence !== undefined,
+    // A timer may fire a moment early.
     ...(isSooner && { verdictInMs: verdictInMs + 50 }),
   };
 }
