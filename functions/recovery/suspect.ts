@@ -41,8 +41,9 @@ export function createSuspect({ boot, cutAt, machine, mayBeOff, renewedAt }: Sus
     const startedAt = clock.mono();
     const read = await answerOrReason(async () => {
       if (withUpdates) {
-        const { firmwareUpdate, stagedUpdate } = await bmc.activity(signal);
+        const { firmwareUpdate, stagedUpdate, updatesUnknown } = await bmc.activity(signal);
         hasUpdate ||= firmwareUpdate || stagedUpdate !== undefined;
+        if (updatesUnknown) signalIs = "unknown";
       }
       const { state } = await bmc.state(signal);
       if (!boot || state !== "on" || signalIs === "unknown") return { state, moved: undefined };

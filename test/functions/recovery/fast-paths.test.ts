@@ -63,6 +63,7 @@ test("a power cycle that is shorter than offFor frees nothing", async () => {
 
 const doubts: Record<string, (site: FastSite) => unknown> = {
   "a staged update": ({ box }) => Object.assign(box.bmc, { activity: { firmwareUpdate: false, stagedUpdate: "BIOS", raw: "idle" } }),
+  "an unreadable task list": ({ box }) => Object.assign(box.bmc, { activity: { firmwareUpdate: false, updatesUnknown: true, raw: "" } }),
   "new BMC firmware": ({ box }) => Object.assign(box.bmc, { identity: { firmware: "2.0" } }),
   "an announced shutdown": async ({ box, pass }) => {
     box.host.sick = "node is shutting down";
