@@ -10,15 +10,18 @@ import { drill, startCluster } from "./setup.ts";
 import { panic, showsPanic } from "./stories.ts";
 import type { Worker } from "./worker.ts";
 
-// `benchmark.ts <built> <folder> <part>` measures one part in a rack of its own: "alone", or Lightsout with that many seconds of POST.
+// `benchmark.ts <built> <folder> <part>` measures one part in a rack of its own: "lightsout", or Kubernetes "alone".
 
 /** A new configuration begins a grace period, which must not be measured. */
 const graceMs = 125_000;
 /** A machine in service has had its boot signal read. */
 const servingMs = 30_000;
+/** Four workers that boot at once starve each other on two cores. The rack with Lightsout mostly waits after this time. */
+const staggerMs = 20 * 60_000;
 
 const [built = "", folder = "", part = ""] = process.argv.slice(2);
 process.chdir(folder);
+if (part === "alone") await pause(staggerMs);
 const { cluster, workers } = await startCluster(built);
 const [victim, spare] = workers as [Worker, Worker];
 const lifetimes = recordHeartbeats();
@@ -93,21 +96,18 @@ async function measureKubernetesAlone(): Promise<void> {
   }
 }
 
-async function measureLightsout(post: number): Promise<void> {
+async function measureLightsout(): Promise<void> {
   const lightsout = await startLightsout(cluster, workers);
   const rack = { cluster, workers, lightsout };
   const configure = (cutRestarting: boolean): void =>
     lightsout.configure({ patience: undefined, grace: undefined, pools: { gpu: { gpus: 1, recordConsole: true, cutRestarting } } });
   configure(false);
-  victim.firmware.postSeconds = post;
+  victim.firmware.postSeconds = postTimes[0];
   await drill(rack, [victim], { learnsBootSignal: true });
 
   const acts = { "power-loss": ["on"], hang: ["cut", "on"], panic: [], "panic-cut-early": ["cut", "on"] } as const;
-  for (const failure of Object.keys(acts) as Failure[]) {
-    if (failure === "panic-cut-early") {
-      configure(true);
-      await pause(graceMs - servingMs);
-    }
+  const play = async (failure: Failure, post: number): Promise<void> => {
+    victim.firmware.postSeconds = post;
     const scene = await begin(rack, victim);
     await measure({ side: "lightsout", failure, post }, async () => {
       if (failure === "power-loss")
@@ -115,10 +115,15 @@ async function measureLightsout(post: number): Promise<void> {
       await scene.returns(...acts[failure]);
       if (failure === "panic") await showsPanic({ rack, scene });
     });
-  }
+  };
+  // The boot after the power loss teaches Lightsout the patience for each POST time.
+  for (const post of postTimes) for (const failure of ["power-loss", "hang", "panic"] as const) await play(failure, post);
+  configure(true);
+  await pause(graceMs - servingMs);
+  await play("panic-cut-early", postTimes[1]);
 }
 
 await warmUpSpare();
-await (part === "alone" ? measureKubernetesAlone() : measureLightsout(Number(part)));
+await (part === "alone" ? measureKubernetesAlone() : measureLightsout());
 writeFileSync("result.json", JSON.stringify(measurements));
 process.exit(0);

@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { homedir, tmpdir } from "node:os";
 import { join } from "node:path";
 import { Argument, Command } from "commander";
-import { linesOf, type Measurement, postTimes, rowsOf } from "./figures.ts";
+import { linesOf, type Measurement, rowsOf } from "./figures.ts";
 import { stories } from "./stories.ts";
 
 /** The programs that the rack needs, and how to get each. */
@@ -61,7 +61,7 @@ const played = chosen.length > 0 && (await inRack("play.ts", chosen));
 if (played) console.log(played);
 if (command.args.includes("benchmark") && !process.exitCode) {
   // The parts mostly wait, so their racks run side by side.
-  const results = await Promise.all(["alone", ...postTimes.map(String)].map((part) => inRack("benchmark.ts", [part])));
+  const results = await Promise.all(["lightsout", "alone"].map((part) => inRack("benchmark.ts", [part])));
   const measurements = results.flatMap((result): Measurement[] => JSON.parse(result ?? "[]"));
   if (!process.exitCode) console.log(linesOf(rowsOf(measurements)).join("\n"));
 }
