@@ -8,7 +8,7 @@ import { dispatch, quietPause, untilQuietHoursEnd } from "./fragments/dispatch.t
 export default defineFunction(
   {
     id: "drill-each",
-    revision: 1,
+    revision: 2,
     on: drillsRequested,
     uses: ["inventory", "mains", "drills", "restrictions", "childRuns", "history", "policy"],
     timeout: "30d",
