@@ -1,6 +1,7 @@
-import { createRequire } from "node:module";
 import type { Environment } from "@marcbachmann/cel-js";
 import { memoize, messageOf } from "#events";
+import { createEnvironment } from "../cel/environment.ts";
+import { own, rewrite } from "../cel/rewrite.ts";
 import { entries, field } from "../json.ts";
 
 /** Whether an object meets a condition, or why that cannot be evaluated. */
@@ -10,11 +11,17 @@ let environment: Environment | undefined;
 
 /** Compiles the condition of a check. A text says what is wrong with it. */
 export const compileCondition: (expression: string) => Condition | string = memoize((expression: string): Condition | string => {
-  environment ??= createEnvironment();
-  const { error, type, valid } = environment.check(expression);
+  environment ??= conditionEnvironment();
+  let rewritten: string;
+  try {
+    rewritten = rewrite(environment.parse(expression).ast);
+  } catch (failure) {
+    return firstLine(failure);
+  }
+  const { error, type, valid } = environment.check(rewritten);
   if (!valid) return firstLine(error);
   if (type !== "bool" && type !== "dyn") return `its result is ${type}, not true or false`;
-  const run = environment.parse(expression);
+  const run = environment.parse(rewritten);
   return (found, about) => {
     const object = withInts(found);
     try {
@@ -26,7 +33,7 @@ export const compileCondition: (expression: string) => Condition | string = memo
   };
 }, 1000);
 
-const firstLine = (error: unknown): string => messageOf(error).split("\n", 1)[0] ?? "";
+const firstLine = (error: unknown): string => messageOf(error).replaceAll(own, "").split("\n", 1)[0] ?? "";
 
 /** CEL does not mix int and double in arithmetic, and Kubernetes gives it whole numbers as int. */
 function withInts(value: unknown): unknown {
@@ -36,9 +43,8 @@ function withInts(value: unknown): unknown {
 }
 
 /** The library is loaded only by a site that has a condition. */
-function createEnvironment(): Environment {
-  const library = createRequire(import.meta.url)("@marcbachmann/cel-js") as { Environment: typeof Environment };
-  return new library.Environment({ enableOptionalTypes: true })
+function conditionEnvironment(): Environment {
+  return createEnvironment()
     .registerVariable("object", "map")
     .registerVariable("status", "map")
     .registerVariable("machine", "string")

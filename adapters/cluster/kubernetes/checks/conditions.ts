@@ -29,7 +29,8 @@ export async function evaluate(access: NodeAccess, machine: string, check: Condi
   const path = `${baseOf(apiVersion)}${place}/${right.resource}${query.size > 0 ? `?${query}` : ""}`;
   const about = { machine, node: nodeOf(machine) };
   const convert = (object: unknown): string | undefined => {
-    const result = meets(object, about);
+    // The items of a built-in list lack these two fields.
+    const result = meets({ apiVersion, kind, ...(object as object) }, about);
     const id = [textAt(object, "metadata", "namespace"), textAt(object, "metadata", "name")].filter(Boolean).join("/");
     return result === true ? undefined : `${id}${result === false ? "" : ` (${result})`}`;
   };

@@ -14,10 +14,13 @@ test.each(
     "reads a missing attribute": `device.attributes["${driver}"].model != "x"`,
     "reads a prototype": 'device.constructor.name == "Object"',
     "is nested deeply": `${"(".repeat(4000)}true${")".repeat(4000)}`,
-    "backtracks without end": `!"${"a".repeat(60)}!".matches("^(a+)+$")`,
     "loops without end": `${`${hundred}.all(x, `.repeat(8)}true${")".repeat(8)}`,
     "doubles a text again and again": `cel.bind(a, "a", ${"cel.bind(a, a + a, ".repeat(28)}a.split("").size() > 0${")".repeat(29)}`,
   }),
 )("a selector that %s matches none of many devices", (_, selector) => {
   expect(Array.from({ length: 1000 }, () => selects(selector, { ...device }))).not.toContain(true);
+});
+
+test("a regular expression does not backtrack", () => {
+  expect(selects(`!"${"a".repeat(60)}!".matches("^(a+)+$")`, device)).toBe(true);
 });
