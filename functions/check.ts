@@ -16,7 +16,7 @@ export default defineFunction(
     id: "check",
     revision: 2,
     on: checkRequested,
-    uses: ["inventory", "cluster", "talos", "baselines"],
+    uses: ["inventory", "cluster", "talos", "baselines", "restrictions"],
     acts: ["cordon"],
     aim: "on",
     timeout: "24h",

@@ -2,6 +2,7 @@ import { nodeRetired, nodeReturnedLate, RefusedError } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
 import { beginningAnew } from "./fragments/bring-back.ts";
 import { untilCephUnblocks } from "./fragments/ceph-blocklist.ts";
+import { checkRecovered } from "./fragments/checks.ts";
 import { proveReturned, uncordon } from "./fragments/service.ts";
 import { outageAttempts, prefixed } from "./fragments/steps.ts";
 import nodeLost from "./node-lost.ts";
@@ -32,6 +33,13 @@ export default defineFunction(
     };
     await step.run("check that it may return", check, { guarded: true });
     await proveReturned(machine, step, ports, bootBefore, systemBefore);
+    const finishChecks = await checkRecovered(machine, step, ports, (reason) =>
+      step.run(
+        "quarantine it for its check",
+        () => ports.restrictions.quarantineForCheck?.(machine, { recovery, run: step.self.run, reason }),
+        { attempts: outageAttempts },
+      ),
+    );
     await untilCephUnblocks(machine, prefixed(step, "before the last check: "), ports);
     // Minutes may have passed, in which somebody may have held the machine.
     await step.run("check that it may still return", check, { guarded: true });
@@ -40,6 +48,7 @@ export default defineFunction(
 
     const message = `returned late, and was verified by run ${step.self.run}`;
     await step.run("report", () => ports.cluster.report(machine, { reason: "LightsoutRecovered", message, type: "Normal" }));
+    await finishChecks();
     step.endsAs(undefined, "it returned after its recovery had timed out");
   },
 );

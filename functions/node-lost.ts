@@ -2,6 +2,7 @@ import { nodeLost, nodeReady, nodeRetired, RefusedError } from "#events";
 import { defineFunction } from "./define.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { finishingRecovery } from "./fragments/bring-back.ts";
+import { checkRecovered } from "./fragments/checks.ts";
 import { stayOff } from "./fragments/power.ts";
 import { buttonFirst } from "./fragments/power-button.ts";
 import { noteBefore, proveReturned, returnToService, uncordon } from "./fragments/service.ts";
@@ -77,11 +78,13 @@ export default defineFunction(
       await switchOn(machine, step, ports);
     }
     await proveReturned(machine, watched, ports, before.bootId, before.system);
+    const finishChecks = await checkRecovered(machine, step, ports);
     await uncordon(machine, step, ports);
 
     const message = `brought back and verified by run ${step.self.run}`;
     await step.run("report", () => ports.cluster.report(machine, { reason: "LightsoutRecovered", message, type: "Normal" }));
     if (isRevival) await untilBmcAnswers(machine, step, ports);
+    await finishChecks();
     step.endsAs(undefined, results[is]);
   },
 );

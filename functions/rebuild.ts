@@ -1,6 +1,6 @@
 import { rebuildRequested } from "#events";
 import { defineFunction } from "./define.ts";
-import { noteChecks, returnChecked } from "./fragments/checks.ts";
+import { noteChecks, requireRebuildJobs, returnChecked } from "./fragments/checks.ts";
 import { proveJoined } from "./fragments/joined.ts";
 import { noteBootId } from "./fragments/service.ts";
 import { restoreIfAsleep } from "./fragments/sleeper.ts";
@@ -39,6 +39,7 @@ export default defineFunction(
   async ({ event, step, ports }) => {
     const { machine } = event.data;
     await step.read("its configuration is right", () => requireRebuildable(machine, ports));
+    await requireRebuildJobs(machine, step, ports);
     const found = await agreeToWipe(machine, step, ports);
     const profile = await prepareBoot(machine, true, step, ports, found.system);
     await requireDispensable(machine, found, step, ports);

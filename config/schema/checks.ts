@@ -3,7 +3,7 @@ import { type Check, checkOccasions } from "#adapters/checks/port.ts";
 import { compileCondition } from "#adapters/cluster/kubernetes/checks/cel.ts";
 import { duration } from "#adapters/quantities.ts";
 import { choice, like, named, path, Refused, section, text, value, word } from "#adapters/values.ts";
-import { present } from "#events";
+import { milliseconds, present } from "#events";
 
 const matching = (grammar: RegExp, what: string, example: string) =>
   value(
@@ -28,7 +28,8 @@ const condition = value(
   "an expression in CEL",
   (given) => {
     const compiled = compileCondition(given);
-    const fix = "Write CEL with object, status, machine and node, such as status.readyReplicas == object.spec.replicas";
+    const fix =
+      "Write CEL with object, status, machine and node, such as status.readyReplicas == object.spec.replicas. docs/checks.md lists the supported functions";
     return typeof compiled === "string" ? new Refused(`is not a condition: ${compiled}`, fix) : given;
   },
   like(/\S/, "status.readyReplicas == object.spec.replicas"),
@@ -45,7 +46,14 @@ const check = section({
     .optional()
     .describe("When it runs; default before and after for a condition, and after, rebuild and repair for a Job."),
   within: duration("3h").optional().describe("How long it may take to pass; default 10m for a condition, 30m for a Job."),
-}).superRefine(({ condition, job, objects }, context) => {
+  every: duration("30d").optional().describe("How often it runs on an idle machine, with idle in when; default 24h."),
+}).superRefine(({ condition, every, job, objects, when, within }, context) => {
+  const refuse = (key: string, message: string, fix: string): void =>
+    context.addIssue({ code: "custom", path: [key], message, params: { fix } });
+  if (every && !when?.includes("idle"))
+    refuse("every", "This applies only to checks on idle machines", "Add idle to when, or remove every");
+  if (within && when?.includes("recovery") && milliseconds(within) > milliseconds("1h"))
+    refuse("within", "This is too long for a check after a recovery", "Write at most 1h, or remove recovery from when");
   if (job === undefined ? objects && condition : !objects && !condition) return;
   const message = job === undefined ? "This is neither a condition on objects nor a Job" : "This is a Job and a condition at once";
   context.addIssue({ code: "custom", message, params: { fix: "Write objects and condition, or write job" } });
@@ -57,12 +65,20 @@ export const checks = named(/^[a-z0-9]([a-z0-9.-]{0,38}[a-z0-9])?$/, check);
 /** The checks of all levels, the most specific last: it replaces a check with the same name. `undefined` if there is none. */
 export function mergeChecks(...levels: readonly (z.output<typeof checks> | undefined)[]): readonly Check[] | undefined {
   const written: z.output<typeof checks> = Object.assign({}, ...levels);
-  const merged = Object.entries(written).flatMap(([name, { condition, job, objects, when, within }]): Check[] => {
-    if (job !== undefined) return [{ name, job, when: when ?? ["after", "rebuild", "repair"], within: within ?? "30m" }];
+  const merged = Object.entries(written).flatMap(([name, { condition, every, job, objects, when, within }]): Check[] => {
+    if (job !== undefined)
+      return [{ name, job, when: when ?? ["after", "rebuild", "repair"], within: within ?? "30m", ...present({ every }) }];
     if (!objects || !condition) return [];
     const { apiVersion, kind, ...only } = objects;
     return [
-      { name, objects: { apiVersion, kind, ...present(only) }, condition, when: when ?? ["before", "after"], within: within ?? "10m" },
+      {
+        name,
+        objects: { apiVersion, kind, ...present(only) },
+        condition,
+        when: when ?? ["before", "after"],
+        within: within ?? "10m",
+        ...present({ every }),
+      },
     ];
   });
   return merged.length > 0 ? merged : undefined;

@@ -25,6 +25,7 @@ import {
   type Worker,
 } from "#events";
 import { baselineController } from "#functions/baseline/controller.ts";
+import { checksController } from "#functions/checks/controller.ts";
 import { etcdController } from "#functions/control-plane/etcd-controller.ts";
 import { staticPodsController } from "#functions/control-plane/static-pods-controller.ts";
 import { cordonsController } from "#functions/cordons/controller.ts";
@@ -160,6 +161,7 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
     { controller: watchesCluster && etcdController(runtime, ports), source: "etcd" },
     { controller: watchesCluster && staticPodsController(runtime, ports), source: "static-pods" },
     { controller: watchesCluster && cordonsController(runtime, ports), source: "cordons" },
+    { controller: watchesCluster && checksController(runtime, ports), source: "checks" },
     { controller: watchesCluster && repairController(runtime, ports, intervalsMs?.nodes) },
     { controller: watchesCluster && (await scalingController(runtime, ports, intervalsMs?.scaler)), source: "capacity" },
     { controller: power, outlivesWorker: true },

@@ -4,9 +4,11 @@
 #     checks:
 #       postgres:
 #         objects: { apiVersion: postgresql.cnpg.io/v1, kind: Cluster }
-#         condition: status.phase == "Cluster in healthy state" && status.readyInstances == object.spec.instances
+#         condition: >-
+#           object.metadata.?annotations[?"cnpg.io/hibernation"].orValue("") == "on" ||
+#           status.phase == "Cluster in healthy state" && status.readyInstances == object.spec.instances
 #
-# A rollout then takes no machine down until every database has all its instances again.
+# A rollout then takes no machine down until every database that is not hibernated has all its instances again.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -17,9 +17,13 @@ spec:
       # Before Talos 1.13 also: runtimeClassName: nvidia
       containers:
         - name: dcgmi
-          image: nvcr.io/nvidia/cloud-native/dcgm:4.2.3-1-ubuntu22.04
+          # The image must support the driver's CUDA version: 13 from driver 580 on.
+          image: nvcr.io/nvidia/cloud-native/dcgm:4.6.0-1-ubuntu24.04
           # Level 2 tests memory and PCIe, 3 adds stress and power, and 4 a long test of the memory.
-          # NVIDIA supports only level 1 on most GeForce and Quadro cards.
+          # NVIDIA supports only level 1 on most GeForce and Quadro cards, so this check fails on them.
+          env:
+            # dcgmi exits with 0 when it skips tests. These must pass on every GPU.
+            - { name: REQUIRED_TESTS, value: memory pcie targeted_stress }
           command: [sh, -c]
           args:
             - |
@@ -27,10 +31,20 @@ spec:
               dcgmi diag --run 3 > /tmp/report 2>&1
               code=$?
               cat /tmp/report
-              # What stands here is what Lightsout quotes of a failure.
+              # Lightsout quotes this file in a failure.
               grep -iE 'fail|error|warn' /tmp/report > /dev/termination-log
-              exit $code
+              [ $code -eq 0 ] || exit $code
+              # A row without a name continues the test above it.
+              awk -F '|' -v required="$REQUIRED_TESTS" '
+                { gsub(/ /, "", $2); if ($2 != "") test = $2 }
+                $3 ~ /^ *Pass/ { passed[test] = 1 }
+                $3 ~ /Skip|Not Run|Fail/ { incomplete[test] = 1 }
+                END {
+                  count = split(required, names, " ")
+                  for (i = 1; i <= count; i++) if (!passed[names[i]] || incomplete[names[i]]) missing = missing " " names[i]
+                  if (missing) { print "Skipped or not passed on some GPUs:" missing; exit 1 }
+                }' /tmp/report >> /dev/termination-log
           resources:
             limits:
-              # All GPUs of the machine: only these are tested.
-              nvidia.com/gpu: 8
+              # Lightsout replaces `all` with the Node's count.
+              nvidia.com/gpu: all

@@ -19,6 +19,10 @@ spec:
     - name: may-run-elsewhere
       expression: >-
         !has(object.spec.nodeName) && !object.metadata.?ownerReferences.orValue([]).exists(owner, owner.kind == 'DaemonSet')
+    # A check must be able to test the faulty GPU.
+    - name: is-not-a-check
+      expression: >-
+        !('lightsout.dev/checked' in object.metadata.?labels.orValue({}))
     # A pod does not say which kind of device its claims are for, so every claim counts.
     - name: asks-for-a-gpu
       expression: >-

@@ -15,6 +15,8 @@ metadata:
   namespace: lightsout-checks
 rules:
   - { apiGroups: [batch], resources: [jobs], verbs: [create, get, list, delete] }
+  # Only for dry runs, which show before a drain whether the pod of a Job would be admitted.
+  - { apiGroups: [""], resources: [pods], verbs: [create] }
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -24,3 +26,11 @@ metadata:
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: lightsout }
 subjects:
   - { kind: ServiceAccount, name: lightsout, namespace: kube-system }
+---
+# For `when: [idle]`: workloads preempt the check, and it keeps no machine awake.
+apiVersion: scheduling.k8s.io/v1
+kind: PriorityClass
+metadata:
+  name: lightsout-idle-check
+value: -1000000
+preemptionPolicy: Never

@@ -33,7 +33,7 @@ const kinds = {
   off: { ...outage, followsDecline: true },
   cut: { ...outage, followsDecline: true },
   "control-plane": { ...outage, omits: "off", followsDecline: true },
-  quarantine: { ...outage, omits: "down" },
+  quarantine: { ...outage, omits: "down", explains: ["check-failed"] },
   "false-proof": { ...outage, explains: ["quarantine"] },
   "old-etcd": outage,
   node: outage,
@@ -83,6 +83,10 @@ const kinds = {
   baseline: {},
   "links-lost": {},
   "baseline-unread": {},
+
+  // A site's own checks
+  "check-failed": {},
+  "check-not-started": {},
 
   // GPUs
   "gpu-fault": { covers: "missing-gpus" },

@@ -1,3 +1,4 @@
+import type { CheckState } from "#adapters/checks/port.ts";
 import type { Inventory, Trust } from "#adapters/inventory/port.ts";
 import type { Clock } from "#events";
 import {
@@ -18,6 +19,7 @@ import {
   type Settings,
   switchedOffBy,
 } from "#events";
+import { storeResult, verdictOf } from "../checks/records.ts";
 import { annotationText, holdText, isCorrectable } from "../rules/holds.ts";
 import { createFences, type Fences } from "./fences.ts";
 import { createTrials, type Trials } from "./trials.ts";
@@ -30,6 +32,13 @@ export interface MachineRestrictions {
   endCorrectableQuarantine?(machine: string): Promise<void>;
   /** Ends the quarantine that this run has caused, and no other. */
   endQuarantineOf?(machine: string, run: string): Promise<void>;
+  /** Replaces the quarantine of a recovery that timed out by one that `lightsout check` ends. Any other quarantine stays. */
+  quarantineForCheck?(
+    machine: string,
+    failure: { readonly recovery: string; readonly run: string; readonly reason: string },
+  ): Promise<void>;
+  /** Stores how a check ended. Anything but a pass is reported as a problem. */
+  recordCheck?(machine: string, check: string, state: CheckState): Promise<void>;
   readonly fences?: Fences;
   /** A machine is neither recovered nor repaired while a configuration is on trial. */
   readonly trials?: Trials;
@@ -87,6 +96,11 @@ export function createRestrictions(options: {
   return {
     trials: createTrials(store),
     fences: createFences(store, now),
+    recordCheck: (machine, name, state) => storeResult(store, machine, { name, at: now(), is: verdictOf(state), seen: state.seen }),
+    async quarantineForCheck(machine, { reason, recovery, run }) {
+      const quarantine = { reason, run, since: new Date(now()).toISOString(), failedCheck: true } as const;
+      await ledger.change(machine, (entry) => (entry.quarantine && entry.quarantine.run !== recovery ? entry : { ...entry, quarantine }));
+    },
     async endQuarantineOf(machine, run) {
       await ledger.change(machine, (entry) => {
         const { quarantine, ...rest } = entry;

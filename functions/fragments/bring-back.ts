@@ -6,6 +6,7 @@ import { bootIdIn, systemIn, witnessesIn } from "../rules/journals.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../rules/mains.ts";
 import { probeWhileOff, proveAlive, type WhileOff } from "./alive.ts";
 import { clearNextStart } from "./boot.ts";
+import { checkRecovered } from "./checks.ts";
 import { finishFence } from "./fence.ts";
 import { cutMains, type PowerCutPorts } from "./mains.ts";
 import { proveReturned, uncordon, untilTheClusterAnswers } from "./service.ts";
@@ -108,8 +109,11 @@ export const finishingRecovery: IfInterrupted<RestartPorts> = {
     const last = lastSwitch(acts);
     const isRevival = acts.some(({ verb }) => verb === "mains-off") && !isCutByOutlets(ports.inventory.machine(machine));
     if (last && switchesOff(last.verb)) await finishFence(last, witnessesIn(entries), step, ports);
-    await finishRestart({ ...run, isRevival });
+    await bringBack({ ...run, isRevival });
+    const finishChecks = await checkRecovered(machine, step, ports);
+    await uncordon(machine, step, ports);
     if (isRevival) await untilBmcAnswers(machine, step, ports);
+    await finishChecks();
     return { is: "done" };
   },
 };

@@ -1,23 +1,14 @@
-import {
-  type Check,
-  type CheckOccasion,
-  type CheckState,
-  type ClusterChecks,
-  type ConditionCheck,
-  isJobCheck,
-  type JobCheck,
-} from "#adapters/checks/port.ts";
-import { DeviceError, explain, LightsoutError, listed, RefusedError, type Step, TerminalError } from "#events";
+import { type Check, type CheckOccasion, type CheckState, isJobCheck, type JobCheck, type JobOptions } from "#adapters/checks/port.ts";
+import { listed, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
+import { dueAt, whyNotCreated } from "../rules/checks.ts";
 import { noteBaseline, requireBaseline } from "./baseline.ts";
+import { runCheck } from "./run-check.ts";
 import { orBackInService, uncordon } from "./service.ts";
 import { outageAttempts, prefixed } from "./steps.ts";
 import { type Agents, isOnlyNode, noteAgents, requireTakingPods } from "./takes-pods.ts";
 
-type Checking = Pick<Ports, "inventory" | "cluster" | "baselines">;
-
-/** How one check ended. */
-type CheckResult = { readonly name: string; readonly passed: boolean; readonly seen: string };
+type Checking = Pick<Ports, "inventory" | "cluster" | "baselines"> & Partial<Pick<Ports, "restrictions">>;
 
 /**
  * The proof around a change that takes a machine out of service. Conditions are checked while it serves, because what they describe may
@@ -54,12 +45,18 @@ export async function checkBeforeChange(machine: string, step: Step, ports: Chec
   return { machine, checks, whenDrained, agents: await noteAgents(machine, step, ports) };
 }
 
-/** A missing right or a wrong template says nothing about the machine, so it must show before the machine is drained. */
-export async function requireJobsAllowed(machine: string, checks: readonly Check[], step: Step, ports: Checking): Promise<void> {
+/** A Job that cannot start says nothing about the machine, so it must show before the machine is drained. */
+export async function requireJobsAllowed(
+  machine: string,
+  checks: readonly Check[],
+  step: Step,
+  ports: Checking,
+  options?: JobOptions,
+): Promise<void> {
   for (const check of checks.filter(isJobCheck))
     refuseJob(
       check,
-      await step.read(`see that the Job of ${check.name} may be created`, (signal) => tryJob(machine, check, ports, signal)),
+      await step.read(`see that the Job of ${check.name} may be created`, (signal) => tryJob(machine, check, ports, signal, options)),
     );
 }
 
@@ -69,17 +66,16 @@ export async function tryJobs(machine: string, ports: Checking, signal: AbortSig
   for (const check of checks.filter(isAroundChange).filter(isJobCheck)) refuseJob(check, await tryJob(machine, check, ports, signal));
 }
 
-const tryJob = async (machine: string, check: JobCheck, { cluster }: Checking, signal: AbortSignal): Promise<string | null> =>
-  (await cluster.checks?.tryJob?.(machine, check, signal).catch(whyNotCreated)) ?? null;
+const tryJob = async (
+  machine: string,
+  check: JobCheck,
+  { cluster }: Checking,
+  signal: AbortSignal,
+  options?: JobOptions,
+): Promise<string | null> => (await cluster.checks?.tryJob?.(machine, check, signal, options).catch(whyNotCreated)) ?? null;
 
 function refuseJob({ name }: JobCheck, why: string | null): void {
   if (why !== null) throw new RefusedError(`The check ${name} cannot run: ${why}`, { hint: "lightsout doctor" });
-}
-
-/** Rethrows what may pass. */
-function whyNotCreated(error: unknown): string {
-  if (error instanceof DeviceError ? error.code !== "LO_CLUSTER_REFUSED" : !(error instanceof LightsoutError)) throw error;
-  return `its Job cannot be created: ${explain(error)}`;
 }
 
 /** Refuses the change unless the Jobs for `before` succeed. The machine then serves again. */
@@ -116,9 +112,6 @@ async function jobsWhileCordoned(checks: readonly Check[], title: string, step: 
   return jobs.filter((job) => names.includes(job.name));
 }
 
-const dueAt = (when: CheckOccasion | "order", checks: readonly Check[]): Check[] =>
-  checks.filter((check) => when === "order" || check.when.includes(when));
-
 const without = (checks: readonly Check[], some: readonly Check[]): Check[] => checks.filter((check) => !some.includes(check));
 
 /** The checks after a change during which the machine has kept its pods. */
@@ -145,79 +138,107 @@ export async function uncordonChecked(
   ports: Checking,
   afterUncordon?: () => Promise<void>,
 ): Promise<void> {
-  const early = await jobsWhileCordoned(dueAt(when, checks), "see which Jobs run before the uncordon", step, ports);
-  await requireChecks(machine, early, when, step, ports, { isCordoned: true });
+  const finishChecks = await checkCordoned(machine, checks, when, step, ports);
   await uncordon(machine, step, ports);
   await afterUncordon?.();
-  await requireChecks(machine, without(checks, early), when, step, ports);
+  await finishChecks();
 }
+
+/** Runs the remaining checks. Call it after the uncordon. */
+type FinishChecks = () => Promise<void>;
+/** Called before a failed Job ends the run. */
+type OnFailure = (reason: string) => Promise<unknown>;
+
+async function checkCordoned(
+  machine: string,
+  checks: readonly Check[],
+  when: CheckOccasion | "order",
+  step: Step,
+  ports: Checking,
+  onFailure?: OnFailure,
+): Promise<FinishChecks> {
+  const early = await jobsWhileCordoned(dueAt(when, checks), "see which Jobs run before the uncordon", step, ports);
+  const failure = await findFailure(machine, early, when, step, ports);
+  // A Job that never started neither takes a machine out of service, nor returns one that was out.
+  const wasOut = when === "order" && step.self.marks.includes("cordon");
+  if (failure && (!failure.notStarted || wasOut)) {
+    await onFailure?.(failureText(machine, failure));
+    fail(machine, failure, when, step, { isCordoned: true });
+  }
+  return async () => {
+    await requireChecks(machine, without(checks, early), when, step, ports);
+    if (failure) fail(machine, failure, when, step);
+  };
+}
+
+/** Runs the Jobs for `recovery` on a machine that is back, but still cordoned. Without checks for `recovery`, it adds no step. */
+export async function checkRecovered(machine: string, step: Step, ports: Checking, onFailure?: OnFailure): Promise<FinishChecks> {
+  const hasChecks = dueAt("recovery", ports.inventory.machine(machine).checks).length > 0;
+  return await checkCordoned(machine, hasChecks ? await noteChecks(machine, step, ports) : [], "recovery", step, ports, onFailure);
+}
+
+/** Refuses a rebuild whose Jobs the cluster would reject. What the old Node lacks may be the reason for the rebuild. */
+export const requireRebuildJobs = (machine: string, step: Step, ports: Checking): Promise<void> =>
+  requireJobsAllowed(machine, dueAt("rebuild", ports.inventory.machine(machine).checks), step, ports, { ignoresNode: true });
 
 /** A plan shows checks by their names. */
 export const byNames = { brief: true, says: (checks: readonly Check[]): string => listed(checks.map(({ name }) => name)) || "it has none" };
 
 export const conditionsOf = (checks: readonly Check[]): readonly Check[] => checks.filter((check) => !isJobCheck(check));
 
-/** Runs those of `checks` that are due at this occasion, or all for an order, and throws at the first that fails. It cordons nothing. */
+/** Runs those of `checks` that are due at this occasion, or all for an order, and throws unless all pass. It cordons nothing. */
 export async function requireChecks(
   machine: string,
   checks: readonly Check[],
   when: CheckOccasion | "order",
   step: Step,
   ports: Checking,
-  { isCordoned = false } = {},
 ): Promise<void> {
-  for (const check of dueAt(when, checks)) {
-    const isBefore = when === "before";
-    const { name, passed, seen } = await runCheck(machine, check, `check ${check.name}${isBefore ? " first" : ""}`, step, ports);
-    if (passed) continue;
-    const hint = `When that is mended: lightsout check ${machine}${isBefore ? ` --only ${name}` : ""}`;
-    if (isBefore) throw new RefusedError(`${machine} is not changed, because the check ${name} failed: ${seen}`, { hint });
-    step.endsAs("check-failed");
-    throw new TerminalError(`${machine} failed the check ${name}: ${seen}${isCordoned ? ". It stays cordoned" : ""}`, { hint });
-  }
+  const failure = await findFailure(machine, checks, when, step, ports);
+  if (failure) fail(machine, failure, when, step);
 }
 
-/** Runs one check. `title` names its steps. Whatever keeps it from passing in its time is a failure. */
-async function runCheck(machine: string, check: Check, title: string, step: Step, { cluster }: Checking): Promise<CheckResult> {
-  const { checks } = cluster;
-  if (!checks) return { name: check.name, passed: false, seen: "no cluster is configured" };
-  const { is, seen } = await (isJobCheck(check)
-    ? runJob(machine, check, title, step, checks)
-    : awaitCondition(machine, check, title, step, checks));
-  return { name: check.name, passed: is === "passed", seen: is === "not-yet" ? `after ${check.within}, ${seen}` : seen };
-}
+type Failure = CheckState & { readonly name: string };
 
-const assumed: CheckState = { is: "passed", seen: "assumed" };
-
-const awaitCondition = (machine: string, check: ConditionCheck, title: string, step: Step, checks: ClusterChecks) =>
-  untilDecided(title, check, step, (signal) => checks.evaluate(machine, check, signal));
-
-async function runJob(machine: string, check: JobCheck, title: string, step: Step, checks: ClusterChecks): Promise<CheckState> {
-  const id = `${step.self.run} ${step.self.restarts ?? 0} ${title}`;
-  const start = (signal: AbortSignal) => checks.startJob(machine, check, id, signal).catch(whyNotCreated);
-  const job = await step.run(`${title}: start its Job`, start, { planned: { namespace: "", name: check.name } });
-  if (typeof job === "string") return { is: "failed", seen: job };
-  const state = await untilDecided(title, check, step, (signal) => checks.jobState(machine, job, signal));
-  // A Job that stays changes no result: the next check removes it, or else its time to live.
-  await step.run(`${title}: remove its Job`, (signal) => checks.removeJob(job, signal).then(() => "removed", explain));
-  return state;
-}
-
-async function untilDecided(
-  title: string,
-  { within }: Check,
+/** The first check that fails, or else the first whose Job has not started. */
+async function findFailure(
+  machine: string,
+  checks: readonly Check[],
+  when: CheckOccasion | "order",
   step: Step,
-  look: (signal: AbortSignal) => Promise<CheckState>,
-): Promise<CheckState> {
-  const decided = async (signal: AbortSignal) => {
-    const state = await look(signal);
-    // Lists show the error as what the run waits for.
-    if (state.is === "not-yet") throw new Error(state.seen);
-    return state;
-  };
-  const unread = (error: unknown): CheckState => ({ is: "not-yet", seen: `it cannot be read: ${explain(error)}` });
-  return (
-    (await step.until(title, decided, { every: "5s", within, countsOutages: true, planned: assumed })) ??
-    (await step.read(`${title}: why not`, (signal) => look(signal).catch(unread), { timeout: "2m" }))
-  );
+  ports: Checking,
+): Promise<Failure | undefined> {
+  let unstarted: Failure | undefined;
+  for (const check of dueAt(when, checks)) {
+    const { name } = check;
+    const state = await runCheck(machine, check, `check ${name}${when === "before" ? " first" : ""}`, step, ports);
+    if (isRecorded(when, state))
+      await step.run(`check ${name}: record its result`, () => ports.restrictions?.recordCheck?.(machine, name, state), {
+        attempts: outageAttempts,
+      });
+    if (state.is === "passed") continue;
+    if (!state.notStarted || when === "before") return { ...state, name };
+    unstarted ??= { ...state, name };
+  }
+  return unstarted;
+}
+
+/** Nobody watches an automatic run, so its result must become a problem. A pass in `lightsout check` ends that problem. */
+const isRecorded = (when: CheckOccasion | "order", { is, notStarted }: CheckState): boolean =>
+  when === "recovery" || (when === "repair" && notStarted === true) || (when === "order" && is === "passed");
+
+const failureText = (machine: string, { name, notStarted, seen }: Failure): string =>
+  notStarted
+    ? `${machine} was not tested, because the check ${name} did not start: ${seen}`
+    : `${machine} failed the check ${name}: ${seen}`;
+
+function fail(machine: string, failure: Failure, when: CheckOccasion | "order", step: Step, { isCordoned = false } = {}): never {
+  const { name, notStarted, seen } = failure;
+  const hint = `When that is fixed: lightsout check ${machine}${when === "before" ? ` --only ${name}` : ""}`;
+  if (when === "before")
+    throw new RefusedError(`${machine} is not changed, because the check ${name} ${notStarted ? "did not start" : "failed"}: ${seen}`, {
+      hint,
+    });
+  if (!notStarted || isCordoned) step.endsAs("check-failed");
+  throw new TerminalError(`${failureText(machine, failure)}${isCordoned ? ". It stays cordoned" : ""}`, { hint });
 }

@@ -1,6 +1,7 @@
 import { RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { cannotBeCut, wakesOnly } from "../rules/ways.ts";
+import { checkRecovered } from "./checks.ts";
 import { cordonLost } from "./cordon-lost.ts";
 import { powerOn } from "./power.ts";
 import { nodeIfReachable } from "./restarted.ts";
@@ -66,6 +67,8 @@ export async function wakeLost(machine: string, run: Step, ports: Pick<Ports, "i
   }
   // It may only have been cut off from the network, so a new boot is not demanded.
   await proveReturned(machine, step, ports, null);
+  const finishChecks = await checkRecovered(machine, step, ports);
   await uncordon(machine, step, ports);
+  await finishChecks();
   return true;
 }

@@ -24,11 +24,11 @@ export function createFakeChecks(api: FakeApi, clock: Clock, of: (name: string, 
       const fault = faultOf(name, machine);
       return fault === undefined ? { is: "passed", seen: "it is true" } : { is: "not-yet", seen: fault };
     },
-    async startJob(machine, check, id) {
+    async startJob(machine, check, id, _signal, options) {
       const { node } = admit(machine);
       api.checks ??= passingChecks();
       const name = `${check.name} ${id}`;
-      for (const job of api.checks.jobs) if (job.machine === machine && job.name !== name) job.isRemoved = true;
+      for (const job of api.checks.jobs) if (job.machine === machine && job.name !== name && !options?.isPreemptible) job.isRemoved = true;
       if (!find(name))
         api.checks.jobs.push({ name, check: check.name, machine, at: clock.mono(), wasCordoned: node.unschedulable, isRemoved: false });
       return { namespace: "lightsout-checks", name };
@@ -36,7 +36,8 @@ export function createFakeChecks(api: FakeApi, clock: Clock, of: (name: string, 
     async jobState(machine, { name }): Promise<CheckState> {
       const box = of(machine, "read Job");
       const job = find(name);
-      if (!job) return { is: "failed", seen: `somebody has removed the Job ${name}` };
+      if (!job) return { is: "failed", seen: `somebody has removed the Job ${name}`, interrupted: true };
+      if (api.checks?.pending) return { is: "not-yet", seen: `its pod is Pending: ${api.checks.pending}`, notStarted: true };
       if (!box.isReady()) return { is: "not-yet", seen: "its pod is Pending" };
       if (clock.mono() < job.at + (api.checks?.jobMs ?? 0)) return { is: "not-yet", seen: "its pod is Running" };
       const fault = faultOf(job.check, machine);

@@ -41,6 +41,8 @@ export interface FakeChecks {
   jobMs: number;
   /** Creating a Job is refused, as without the right. */
   refusesJobs?: boolean;
+  /** Why the pods of Jobs stay Pending, such as `ImagePullBackOff`. */
+  pending?: string | undefined;
   /** Every Job that was ever created. */
   readonly jobs: FakeJob[];
 }

@@ -5,6 +5,7 @@ import { afterAll, expect, test } from "vitest";
 import { compileCondition } from "#adapters/cluster/kubernetes/checks/cel.ts";
 import { podRead } from "#adapters/cluster/kubernetes/pods.ts";
 import { parseConfig } from "#config/load.ts";
+import { celCases, celStatus } from "#test/lab/cel-conditions.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "lightsout-checks-"));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -53,6 +54,9 @@ test.each([
   [[objects, "condition: status.ready =="], 6, "is not a condition"],
   [[objects, "condition: stat.ready"], 6, "Unknown variable: stat"],
   [[objects, "condition: 1 + 1"], 6, "its result is int"],
+  [[objects, "condition: status.counts.sum() > 1"], 6, "sum"],
+  [["job: job.yaml", "every: 1h"], 6, "Add idle to when"],
+  [["job: job.yaml", "when: [recovery]", "within: 2h"], 7, "at most 1h"],
   [[objects], 4, "neither a condition on objects nor a Job"],
   [[objects, "job: job.yaml"], 4, "at once"],
   [["job: absent.yaml"], 5, "is not a readable file"],
@@ -72,6 +76,17 @@ test.each([
   const object = { spec: { replicas: 3 }, status: { ready: 2, conditions: [{ type: "Ready", status: "False" }] } };
   const condition = compileCondition(expression);
   expect(typeof condition === "string" ? condition : condition(object, { machine: "a", node: "a.lan" })).toBe(result);
+});
+
+test.each(celCases)("%s is %s, as in Kubernetes", (expression, result) => {
+  const condition = compileCondition(expression);
+  if (typeof condition === "string") throw new Error(condition);
+  expect(condition({ status: celStatus }, { machine: "a", node: "a" })).toEqual(result === "error" ? expect.any(String) : result);
+});
+
+test("a check can run after a recovery and on idle machines", () => {
+  const [machine] = load("job: job.yaml", "when: [recovery, idle]", "every: 7d").machines;
+  expect(machine?.checks).toMatchObject([{ when: ["recovery", "idle"], every: "7d" }]);
 });
 
 test("the pod of a DaemonSet says whether it is Ready, and when its newest container started", () => {

@@ -57,7 +57,8 @@ test.each([base, approving, "deploy/kubernetes/rbac-scale.yaml"])("%s grants exa
 });
 
 test("rbac-checks.yaml grants exactly what the Jobs of checks need, in their namespace", () => {
-  expect(jobPermissions(usualJobNamespace).map(spelled).toSorted()).toEqual(grantedBy("deploy/kubernetes/rbac-checks.yaml"));
+  const dryRun = { group: "", resource: "pods", verb: "create", namespace: usualJobNamespace };
+  expect([...jobPermissions(usualJobNamespace), dryRun].map(spelled).toSorted()).toEqual(grantedBy("deploy/kubernetes/rbac-checks.yaml"));
 });
 
 /** A simulated cluster that judges by the roles in it, and the adapter with the account that they are for. */

@@ -139,6 +139,21 @@ describe("the checks of a pool", () => {
     expect([box.did.cordon, box.did.upgrade]).toEqual([0, 0]);
   });
 
+  test("a Job that may not be created refuses a rebuild before it asks", async () => {
+    const { box, checks, order } = await site({ checks: [load] });
+    checks.refusesJobs = true;
+    expect((await order("rebuild-requested", { confirm: machine })).reason).toContain("The check load cannot run");
+    wasUntouched(box);
+  });
+
+  test("a Job that never starts stops a rollout, and leaves its canary in service", async () => {
+    const { rig, checks, rollOut, upgraded } = await site({}, workers({ checks: [{ ...load, within: "2m" }] }));
+    checks.pending = "ImagePullBackOff";
+    expect(await rollOut()).toEqual(failed("gpu-01 was not tested"));
+    const { quarantine } = await rig.runtime.ledger.of("gpu-01");
+    expect([upgraded(), rig.world.machine("gpu-01").node.unschedulable, quarantine]).toEqual([["gpu-01"], false, undefined]);
+  });
+
   test("a Job that may not be created refuses a rollout before it asks", async () => {
     const { rig, checks } = await site({}, workers({ checks: [load] }));
     Object.assign(checks, { refusesJobs: true });
@@ -183,6 +198,9 @@ describe("lightsout check", () => {
       reason: expect.stringMatching(/^(?!(.*lightsout check){2}).*lightsout check gpu-02/s),
     });
     checks.failing.clear();
+    checks.pending = "ImagePullBackOff";
+    expect([await order("check-requested"), box.node.unschedulable]).toEqual([failed("was not tested"), true]);
+    checks.pending = undefined;
     expect((await order("check-requested")).status).toBe("ok");
     await inService(rig);
   });

@@ -187,6 +187,8 @@ describe.skipIf(!hasKubernetes)("a real Kubernetes control plane", () => {
     await kube.apply(...parseAllDocuments(ofThisVersion).map((document) => document.toJS() as object));
     await soon(() => cluster.hasGpuPolicy()).toBe(true);
     await soon(() => kube.call("POST", "/api/v1/namespaces/default/pods?dryRun=All", pod("dry", withGpu))).toHaveProperty("spec.affinity");
+    const ofCheck = { ...pod("dry", withGpu), metadata: { name: "dry", labels: { "lightsout.dev/checked": "a" } } };
+    expect(await kube.call("POST", "/api/v1/namespaces/default/pods?dryRun=All", ofCheck)).not.toHaveProperty("spec.affinity");
     await keepOff();
     await kube.apply(
       pod("fault-plugin", withGpu),

@@ -117,6 +117,7 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
         const body = jsonOf(text);
         if (answer.statusCode >= 300) throw refusedError(call, answer.statusCode, body, text, retryAfter(answer.headers, clock));
         if (body === undefined) throw protocolError(call, text);
+        for (const warning of [answer.headers.warning ?? []].flat()) call.onWarning?.(warning);
         return { body, date: answer.headers.date };
       });
     } catch (error) {

@@ -13,6 +13,8 @@ export interface ApiCall {
   readonly body?: unknown;
   /** Awaited immediately before a write is sent, when the connection is open and authenticated. Never called for a read. May throw. */
   readonly gate?: () => Promise<void>;
+  /** Gets each `Warning` header of the response. */
+  readonly onWarning?: (warning: string) => void;
   readonly signal?: AbortSignal | undefined;
 }
 

@@ -287,7 +287,8 @@ function lastSteps(run: Run): StepToCome[] {
   const certificate = actsOf(run, (verb) => verb === "approve-serving");
   if (spec.id === "wake") return [...ready, ...back, ...certificate];
   const when = ["upgrade", "config-apply"].includes(spec.id) ? "after" : spec.id === "rebuild" ? "rebuild" : undefined;
-  const [jobs, conditions] = checksToCome(when ? checksDue(member?.machine, when) : []);
+  const occasion = ["node-lost", "recover", "late-return"].includes(spec.id) ? "recovery" : when;
+  const [jobs, conditions] = checksToCome(occasion ? checksDue(member?.machine, occasion) : []);
   return [...ready, ...certificate, ...(when ? [look("See that it takes pods")] : []), ...jobs, ...back, ...conditions];
 }
 

@@ -17,12 +17,19 @@ interface Placement {
   readonly node: string;
   /** The value of `checkedLabel`. */
   readonly mark: string;
+  /** The amount that `all` stands for. */
+  readonly capacityOf: (resource: string) => number;
+  readonly isPreemptible: boolean;
 }
 
-const mapAt = (value: unknown, ...path: string[]) => Object.fromEntries(entries(field(value, ...path)));
+/** The PriorityClass is in `rbac-checks.yaml`. A pod that restarts would be deleted when it fails, which looks like a preemption. */
+const preemptible = { priorityClassName: "lightsout-idle-check", restartPolicy: "Never", terminationGracePeriodSeconds: 5 };
+
+export const mapAt = (value: unknown, ...path: string[]): Record<string, unknown> => Object.fromEntries(entries(field(value, ...path)));
 
 /** The Job of a template, for one machine. */
-export function jobOf(template: unknown, check: JobCheck, { mark, name, namespace, node }: Placement): object {
+export function jobOf(template: unknown, check: JobCheck, placement: Placement): object {
+  const { isPreemptible, mark, name, namespace, node } = placement;
   const marked = (object: unknown) => ({
     labels: { ...mapAt(object, "metadata", "labels"), [checkedLabel]: mark },
     annotations: { ...mapAt(object, "metadata", "annotations"), "lightsout.dev/check": check.name, "lightsout.dev/node": node },
@@ -38,17 +45,25 @@ export function jobOf(template: unknown, check: JobCheck, { mark, name, namespac
       activeDeadlineSeconds: Math.ceil(milliseconds(check.within) / 1000) + 60,
       ...mapAt(template, "spec"),
       ttlSecondsAfterFinished: keptSeconds,
-      template: { metadata: marked(pod), spec: podOn(node, mapAt(pod, "spec")) },
+      template: { metadata: marked(pod), spec: podOn(placement, { ...mapAt(pod, "spec"), ...(isPreemptible && preemptible) }) },
     },
   };
 }
 
 /** Pins the pod as the DaemonSet controller does. With `nodeName` it would skip the scheduler, which alone allocates DRA devices. */
-function podOn(node: string, { nodeName: _, ...spec }: Record<string, unknown>): object {
+function podOn({ capacityOf, node }: Placement, { nodeName: _, ...spec }: Record<string, unknown>): object {
   const nodeSelectorTerms = [{ matchFields: [{ key: "metadata.name", operator: "In", values: [node] }] }];
+  const filled = (container: unknown, key: string): object =>
+    Object.fromEntries(
+      entries(field(container, "resources", key)).map(([name, amount]) => [name, amount === "all" ? capacityOf(name) : amount]),
+    );
   // The kubelet then copies the end of a failed container's log into the pod's status.
   const withLog = (containers: unknown) =>
-    items(containers).map((one) => ({ terminationMessagePolicy: "FallbackToLogsOnError", ...mapAt(one) }));
+    items(containers).map((one) => ({
+      terminationMessagePolicy: "FallbackToLogsOnError",
+      ...mapAt(one),
+      resources: { ...mapAt(one, "resources"), limits: filled(one, "limits"), requests: filled(one, "requests") },
+    }));
   return {
     restartPolicy: "Never",
     ...spec,

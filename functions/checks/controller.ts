@@ -1,0 +1,122 @@
+import type { Check } from "#adapters/checks/port.ts";
+import { keepsGpuPodsOff } from "#adapters/cluster/port.ts";
+import { activeSettings, type Controller, createRecords, isSameJson, type Problem, type RuntimeContext, settingsOf } from "#events";
+import { maintenanceMarks } from "../cordons/rules/maintenance.ts";
+import type { Ports } from "../define.ts";
+import { readFacts } from "../fleet/read-facts.ts";
+import { type MachineFacts, shouldServe } from "../fleet/status.ts";
+import { nodesSeen } from "../operator/fleet-view.ts";
+import { dueAt } from "../rules/checks.ts";
+import { isWorkload, nextDue, pollCheck, startCheck, stopCheck } from "./idle.ts";
+import { checkProblems } from "./problems.ts";
+import { checksKey, isChecksKey, type MachineChecks } from "./records.ts";
+
+/** The shortest time between two passes over all machines. */
+const passMs = 5 * 60_000;
+const machinesPerRound = 200;
+const atOnce = 8;
+
+/** Runs checks on idle machines, and reports the stored results of checks. It never cordons, drains or wakes. Absent without checks. */
+export function checksController(runtime: RuntimeContext, ports: Ports): Controller | undefined {
+  const { clock, picture, site, store } = runtime;
+  const { cluster, inventory } = ports;
+  const { checks: api } = cluster;
+  if (!api || !inventory.machines().some(({ checks }) => checks?.length)) return undefined;
+  const records = createRecords<MachineChecks>(store.kv, "seen");
+  const checksOf = (machine: string): readonly Check[] => (inventory.has(machine) && inventory.machine(machine).checks) || [];
+  // Load tests on all idle machines at once could overload a circuit.
+  const maxRunning = Math.max(2, Math.floor(inventory.machines().length / 20));
+  const waiting = new Set<string>();
+  const running = new Set<string>();
+  /** The keys of records that may contain a problem. */
+  const suspects = new Set<string>();
+  let nextPassAt: number | undefined;
+
+  const beginPass = async (): Promise<void> => {
+    for (const { key, value } of (await picture.records<MachineChecks>("seen")).values()) {
+      if (!isChecksKey(key)) continue;
+      suspects.add(key);
+      if (value.running) running.add(value.machine);
+      else if (!inventory.has(value.machine)) await records.change(key, () => null);
+    }
+    for (const { checks, name } of inventory.machines()) if (dueAt("idle", checks).length > 0) waiting.add(name);
+    nextPassAt = clock.mono() + passMs;
+  };
+
+  /** `bootId` is set if the machine may be checked now. */
+  const advance = async (record: MachineChecks, bootId: string | undefined, signal: AbortSignal): Promise<MachineChecks> => {
+    const { machine, running: current } = record;
+    const context = { api, now: clock.now(), signal };
+    const checks = dueAt("idle", checksOf(machine));
+    const check = current ? checks.find(({ name }) => name === current.name) : nextDue(checks, record, context.now);
+    const isBusy = async (): Promise<boolean> => (await cluster.pods(machine, signal)).some((pod) => isWorkload(pod, checks));
+    if (!check || bootId === undefined || (current && current.bootId !== bootId) || (await isBusy()))
+      return await stopCheck(record, context);
+    return await (current ? pollCheck(record, current, check, context) : startCheck(record, check, bootId, context));
+  };
+
+  const visit = async (machine: string, bootId: string | undefined, signal: AbortSignal): Promise<void> => {
+    const key = checksKey(machine);
+    const stored = (await picture.records<MachineChecks>("seen")).get(key)?.value;
+    const record = stored ?? { machine, results: [] };
+    const next = await advance(record, bootId, signal);
+    if (!isSameJson(record, next)) await records.change(key, (now) => (now === undefined || isSameJson(now, record) ? next : undefined));
+    if (next.running) running.add(machine);
+    else running.delete(machine);
+  };
+
+  return {
+    name: "checks",
+    task: "run checks on idle machines",
+    runsOn: "leader",
+    everyMs: 30_000,
+    lead() {
+      nextPassAt = undefined;
+      return picture.onChange((bucket, key) => bucket === "seen" && isChecksKey(key) && suspects.add(key));
+    },
+    async reconcile({ each, signal }): Promise<void> {
+      if (nextPassAt === undefined || clock.mono() >= nextPassAt) await beginPass();
+      const nodes = waiting.size + running.size > 0 && (cluster.index?.()?.byMachine ?? nodesSeen(cluster));
+      if (!nodes) return;
+      const factsOf = await readFacts({ runtime, ports }, { nodes });
+      const settings = await picture.records<unknown>("settings");
+      const { freeze } = activeSettings(settings, clock.now(), clock);
+      const bootIfAvailable = (name: string): string | undefined => {
+        if (freeze || !inventory.has(name)) return undefined;
+        const facts = factsOf(inventory.machine(name));
+        const trust = settingsOf(facts.machine, settings).trust ?? facts.machine.trust;
+        return trust !== "observe" && isAvailable(facts, site) ? facts.node?.bootID : undefined;
+      };
+      await each([...running], atOnce, (machine) => visit(machine, bootIfAvailable(machine), signal));
+      await each([...waiting.values().take(machinesPerRound)], 1, async (machine) => {
+        if (running.size >= maxRunning) return;
+        // If the visit throws, the machine stays due, so that the controller keeps failing until that is reported.
+        waiting.delete(machine);
+        waiting.add(machine);
+        await visit(machine, bootIfAvailable(machine), signal);
+        waiting.delete(machine);
+      });
+    },
+    async problems(): Promise<Problem[] | undefined> {
+      if (nextPassAt === undefined) return undefined;
+      const stored = await picture.records<MachineChecks>("seen");
+      const affected: MachineChecks[] = [];
+      for (const key of suspects) {
+        const record = stored.get(key)?.value;
+        const results = record?.results.filter(
+          ({ is, name }) => is !== "passed" && checksOf(record.machine).some((one) => one.name === name),
+        );
+        if (record && results?.length) affected.push({ ...record, results });
+        else suspects.delete(key);
+      }
+      return checkProblems(affected);
+    },
+  };
+}
+
+/** Whether the machine serves, and nobody works on it. */
+function isAvailable(facts: MachineFacts, site: string): boolean {
+  const { entry, hold, node, run } = facts;
+  if (node?.ready !== "true" || node.unschedulable || keepsGpuPodsOff(node) || maintenanceMarks(node, site).length > 0) return false;
+  return shouldServe(facts) && !hold && !run && !entry.quarantine;
+}

@@ -1,0 +1,49 @@
+import type { CheckState, JobName } from "#adapters/checks/port.ts";
+import { createRecords, type EventStore, encodeToken } from "#events";
+
+/** The checks of one machine that run while nobody watches, in the bucket `seen`. */
+export interface MachineChecks {
+  readonly machine: string;
+  /** Only a check with `when: [idle]`. */
+  readonly running?: RunningCheck;
+  /** The last result of each check. */
+  readonly results: readonly CheckResult[];
+}
+
+export interface RunningCheck {
+  readonly name: string;
+  readonly since: number;
+  readonly bootId: string;
+  readonly job?: JobName;
+}
+
+export interface CheckResult {
+  readonly name: string;
+  readonly at: number;
+  readonly is: "passed" | "failed" | "not-started";
+  readonly seen: string;
+}
+
+const keyPrefix = "checks.";
+export const checksKey = (machine: string): string => `${keyPrefix}${encodeToken(machine)}`;
+export const isChecksKey = (key: string): boolean => key.startsWith(keyPrefix);
+
+export function verdictOf({ is, notStarted }: CheckState): CheckResult["is"] {
+  if (is === "passed") return is;
+  return notStarted ? "not-started" : "failed";
+}
+
+/** The record with a new result of one check. */
+export function withResult({ results, ...record }: MachineChecks, result: CheckResult): MachineChecks {
+  const last = results.find(({ name }) => name === result.name);
+  // A Job that did not start does not disprove an earlier failure.
+  const kept = result.is === "not-started" && last?.is === "failed" ? { ...last, at: result.at } : result;
+  return { ...record, results: [...results.filter((one) => one !== last), kept] };
+}
+
+/** Stores the result of a check that a run has made. */
+export async function storeResult({ kv }: Pick<EventStore, "kv">, machine: string, result: CheckResult): Promise<void> {
+  await createRecords<MachineChecks>(kv, "seen").change(checksKey(machine), (record) =>
+    withResult(record ?? { machine, results: [] }, result),
+  );
+}
