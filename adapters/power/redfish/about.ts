@@ -1,9 +1,9 @@
 import { type Fields, link, text, texts } from "../fields.ts";
 import type { BmcAbout } from "../port.ts";
-import { type Client, doWithout, optional } from "./client.ts";
-import { optionalMembers } from "./collection.ts";
+import type { Client } from "./client.ts";
 import type { Service } from "./discovery.ts";
-import { idOf } from "./systems.ts";
+import { type OptionalReads, optional } from "./optional.ts";
+import { idOf } from "./paths.ts";
 
 /** Most accounts to read: an iDRAC lists 17 slots. */
 const maxAccounts = 32;
@@ -18,18 +18,15 @@ const leadsToBmc = (path: string, card: Fields, mac: string): boolean =>
 
 /** Reads the account of `user`, the BMC's clock and the machine's MAC addresses, as far as the account may read them. */
 export async function readAbout(client: Client, service: Service, user: string, signal?: AbortSignal): Promise<BmcAbout> {
-  const read = async (path: string | undefined): Promise<Fields> => (path === undefined ? {} : optional(client, path, signal));
-  const account = await read(service.accounts)
-    .then(async (accounts) => readAccount(read, await optionalMembers(client, link(accounts, "Accounts"), signal), user))
-    .catch(doWithout);
-  const clock = Date.parse(text(await read(service.manager).catch(doWithout), "DateTime") ?? "");
+  const cards = optional(client, signal);
+  const extras = optional(client, signal, { skipBusy: true });
+  const account = await extras.attempt(readAccount(optional(client, signal), service, user));
+  const clock = Date.parse(text(await extras.one(service.manager), "DateTime") ?? "");
   // Cards that are only busy fail the reading, because `init` would write the machine without them.
   const [macs, linkMacs] = [new Set<string>(), new Set<string>()];
-  for (const path of (await optionalMembers(client, link(service.shape, "EthernetInterfaces"), signal)).slice(0, maxCards)) {
-    const card = await read(path);
-    const mac = ["PermanentMACAddress", "MACAddress"]
-      .map((name) => text(card, name)?.toLowerCase().replaceAll("-", ":") ?? "")
-      .find((one) => /^([0-9a-f]{2}:){5}[0-9a-f]{2}$/.test(one) && !/^(00:){5}00$|^(ff:){5}ff$/.test(one));
+  for (const path of (await cards.members(link(service.shape, "EthernetInterfaces"))).slice(0, maxCards)) {
+    const card = await cards.one(path);
+    const mac = macIn(card, "PermanentMACAddress") ?? macIn(card, "MACAddress");
     if (mac !== undefined) (leadsToBmc(path, card, mac) ? linkMacs : macs).add(mac);
   }
   return {
@@ -40,16 +37,19 @@ export async function readAbout(client: Client, service: Service, user: string, 
   };
 }
 
-async function readAccount(
-  read: (path: string | undefined) => Promise<Fields>,
-  accounts: readonly string[],
-  user: string,
-): Promise<BmcAbout["account"]> {
+/** BMCs separate the digits with colons, hyphens, dots or nothing. An unused port has a placeholder. */
+function macIn(card: Fields, property: string): string | undefined {
+  const digits = (text(card, property) ?? "").toLowerCase().replace(/[ .:-]/g, "");
+  return /^[0-9a-f]{12}$/.test(digits) && !/^(0+|f+)$/.test(digits) ? digits.replace(/(..)(?=.)/g, "$1:") : undefined;
+}
+
+async function readAccount(read: OptionalReads, service: Service, user: string): Promise<BmcAbout["account"]> {
+  const accounts = await read.members(link(await read.one(service.accounts), "Accounts"));
   for (const path of accounts.slice(0, maxAccounts)) {
-    const found = await read(path);
+    const found = await read.one(path);
     if (text(found, "UserName") !== user) continue;
     const role = text(found, "RoleId");
-    const may = judge(role, texts(await read(link(found, "Links", "Role")), "AssignedPrivileges"));
+    const may = judge(role, texts(await read.one(link(found, "Links", "Role")), "AssignedPrivileges"));
     return { role: role ?? "a custom role", needs: "the role Operator", ...(may && { may }) };
   }
   return undefined;

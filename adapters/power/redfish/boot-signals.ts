@@ -1,9 +1,10 @@
 import { present, UnsupportedError } from "#events";
 import { type Fields, numeric, text, timeOf } from "../fields.ts";
 import type { BootSignals, LogEntry } from "../port.ts";
-import { type Client, optional } from "./client.ts";
+import type { Client } from "./client.ts";
 import type { Service } from "./discovery.ts";
 import { readLog } from "./log.ts";
+import { optional } from "./optional.ts";
 import { stageOf } from "./progress.ts";
 
 /** Stages that a BMC reports when it does not know, as after its own restart. */
@@ -21,7 +22,7 @@ export async function readBootSignals(
   signal?: AbortSignal,
 ): Promise<BootSignals> {
   const { machine, service, system, withLog } = about;
-  const manager = service.manager === undefined ? {} : await optional(client, service.manager, signal);
+  const manager = await optional(client, signal).one(service.manager);
   const firmware = [text(system, "BiosVersion"), text(manager, "FirmwareVersion")].join(", ");
   const { raw, phase } = stageOf(system, service.quirks);
   // Somebody works in the firmware's menu, so the machine neither hangs nor restarts.

@@ -1,14 +1,16 @@
 import { type Fields, link, links, text } from "../fields.ts";
-import { type Client, optional } from "./client.ts";
-import { optionalMembers } from "./collection.ts";
+import type { Client } from "./client.ts";
 import type { Service } from "./discovery.ts";
-import { isSamePath } from "./systems.ts";
+import { optional } from "./optional.ts";
+import { idOf, isSamePath } from "./paths.ts";
 
 /** Most chassis to read: a DGX H100 lists 47. */
 const maxChassis = 128;
 
 /** The values of ChassisType for something inside a machine. */
 const parts: readonly string[] = ["Card", "Component", "Module", "Zone", "StorageEnclosure", "Expansion", "Sidecar"];
+/** The values of ChassisType for one machine in an enclosure. */
+const sleds: readonly string[] = ["Sled", "Blade", "Cartridge"];
 
 /** A chassis that belongs to a machine. */
 export interface Chassis {
@@ -25,7 +27,7 @@ async function holdsSleds(client: Client, chassis: Fields, signal?: AbortSignal)
   const type = text(chassis, "ChassisType") ?? "";
   if (type !== "Enclosure") return ["Rack", "RackGroup", "Row", "Pod"].includes(type);
   for (const path of links(chassis, "Links", "Contains").slice(0, 8)) {
-    if (["Sled", "Blade", "Cartridge"].includes(text(await optional(client, path, signal), "ChassisType") ?? "")) return true;
+    if (sleds.includes(text(await optional(client, signal).one(path), "ChassisType") ?? "")) return true;
   }
   return false;
 }
@@ -36,7 +38,7 @@ async function holdsSleds(client: Client, chassis: Fields, signal?: AbortSignal)
  */
 export async function* chassisOf(client: Client, service: Service, signal?: AbortSignal): AsyncGenerator<Chassis> {
   const read = async (path: string): Promise<Chassis> => {
-    const body = await optional(client, path, signal);
+    const body = await optional(client, signal).one(path);
     const isShared =
       links(body, "Links", "ComputerSystems").some((one) => service.others.some((other) => isSamePath(one, other))) ||
       (await holdsSleds(client, body, signal));
@@ -50,10 +52,13 @@ export async function* chassisOf(client: Client, service: Service, signal?: Abor
     if (around !== undefined) boxes.push(around);
     yield chassis;
   }
-  for (const path of (await optionalMembers(client, service.allChassis, signal)).slice(0, maxChassis)) {
+  for (const path of (await optional(client, signal).members(service.allChassis)).slice(0, maxChassis)) {
     if (linked.some((one) => isSamePath(one, path))) continue;
     const chassis = await read(path);
-    const holdsIt = links(chassis.body, "Links", "ComputerSystems").some((one) => isSamePath(one, service.system));
+    const systems = links(chassis.body, "Links", "ComputerSystems");
+    // A Cray EX has no links in either direction, but a node's system and its blade have the same id.
+    const isUnlinkedSled = linked.length === 0 && systems.length === 0 && sleds.includes(text(chassis.body, "ChassisType") ?? "");
+    const holdsIt = isUnlinkedSled ? idOf(path) === idOf(service.system) : systems.some((one) => isSamePath(one, service.system));
     if (holdsIt || (service.others.length === 0 && boxes.some((one) => isSamePath(one, path)))) yield chassis;
   }
 }

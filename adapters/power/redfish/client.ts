@@ -106,24 +106,6 @@ export const isRefusal = (error: unknown): boolean =>
 export const isAboutResource = (error: unknown): boolean =>
   isRefusal(error) || (error instanceof DeviceError && error.code === "LO_BMC_BUSY");
 
-/** Handles the error of a reading that nothing depends on: it becomes `undefined`, unless the BMC as a whole has failed. */
-export function doWithout(error: unknown): undefined {
-  if (!isAboutResource(error)) throw error;
-}
-
-/**
- * Reads a resource that may be missing although it is linked. Returns an empty object if the BMC refuses the request or sends no valid
- * response. Network errors are still thrown.
- */
-export async function optional(client: Client, path: string, signal?: AbortSignal): Promise<Fields> {
-  try {
-    return (await client.get(path, signal)).body;
-  } catch (error) {
-    if (isRefusal(error)) return {};
-    throw error;
-  }
-}
-
 /** The path that a read is redirected to. Throws if the target is another origin, because credentials must not be sent there. */
 function redirect(reply: Reply, origin: string, machine: string, operation: string): string | undefined {
   if (![301, 302, 307, 308].includes(reply.status)) return undefined;

@@ -6,7 +6,7 @@ import { statusOfError } from "./reply.ts";
 /** Most pages to read from one collection. */
 const maxPages = 100;
 /** Most members to read from a collection other than a log: a multi-node chassis lists dozens of systems. */
-const maxMembers = 1000;
+export const maxMembers = 1000;
 
 /** The next page, if the page names one: as DSP0266 does, as OData does (Intel S2600BP), or by its number (iLO 4). */
 function namedNext(page: Fields, collection: string): string | undefined {
@@ -27,8 +27,16 @@ const nameOf = (member: unknown): string | undefined => link(member) ?? text(mem
  * Yields the members of a collection page by page, until the caller stops. Throws `LO_BMC_PROTOCOL` (effect none) if the collection has
  * more than 100 pages or more than `most` members, or if a page links back to an earlier one. Without these limits, a faulty BMC could keep
  * a read running forever.
+ *
+ * @param onSkipped gets the error of a further page that may not exist
  */
-export async function* pagesOf(client: Client, collection: string, most: number, signal?: AbortSignal): AsyncGenerator<readonly unknown[]> {
+export async function* pagesOf(
+  client: Client,
+  collection: string,
+  most: number,
+  signal?: AbortSignal,
+  onSkipped?: (error: unknown) => void,
+): AsyncGenerator<readonly unknown[]> {
   const read = new Set<string>();
   const endless = (why: string) =>
     new DeviceError("LO_BMC_PROTOCOL", { target: client.machine, operation: `GET ${collection}`, effect: "none" }, why, {
@@ -48,7 +56,7 @@ export async function* pagesOf(client: Client, collection: string, most: number,
       ({ body } = await client.get(page, signal));
     } catch (error) {
       // Some firmware names a page after the last one.
-      if (read.size > 1 && (isGuess || isCounted ? isRefusal(error) : statusOfError(error) === 404)) return;
+      if (read.size > 1 && (isGuess || isCounted ? isRefusal(error) : statusOfError(error) === 404)) return onSkipped?.(error);
       throw error;
     }
     const found = at(body, "Members");
@@ -80,18 +88,3 @@ export async function members(client: Client, collection: string, signal?: Abort
   }
   return found;
 }
-
-/** The members as the pages list them, for a collection that may be missing although it is linked: as many as the BMC hands out. */
-export async function listedIn(client: Client, collection: string | undefined, signal?: AbortSignal): Promise<readonly unknown[]> {
-  const found: unknown[] = [];
-  try {
-    if (collection !== undefined) for await (const page of pagesOf(client, collection, maxMembers, signal)) found.push(...page);
-  } catch (error) {
-    if (!isRefusal(error)) throw error;
-  }
-  return found;
-}
-
-/** Like `listedIn`, but only the links. */
-export const optionalMembers = async (client: Client, collection: string | undefined, signal?: AbortSignal): Promise<readonly string[]> =>
-  (await listedIn(client, collection, signal)).flatMap((member) => link(member) ?? []);

@@ -2,7 +2,7 @@ import { DeviceError, shellWord, UnsupportedError } from "#events";
 import { hostOf } from "../../url-host.ts";
 import { at, link, numeric, text, texts } from "../fields.ts";
 import type { Power } from "../port.ts";
-import { optional } from "./client.ts";
+import { optional } from "./optional.ts";
 import type { createSession, RedfishOptions } from "./session.ts";
 
 /**
@@ -24,7 +24,7 @@ export function createConsole(
         const hint = "Use its web page, which shows the machine's screen";
         throw new UnsupportedError(machine, "console", `${service.quirks.vendor} offers no serial console over Redfish`, { hint });
       }
-      const read = async (path: string | undefined) => (path === undefined ? {} : optional(reads, path, how.signal));
+      const read = optional(reads, how.signal).one;
       const manager = await read(service.manager);
       const protocols = await read(link(manager, "NetworkProtocol"));
       const portOf = (protocol: "IPMI" | "SSH", usual: number): number | undefined => {

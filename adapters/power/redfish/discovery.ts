@@ -1,12 +1,13 @@
 import { DeviceError } from "#events";
 import { at, type Fields, fields, link, links, list, pathOf, text, texts } from "../fields.ts";
-import { type Client, doWithout, isRefusal } from "./client.ts";
+import type { Client } from "./client.ts";
 import { members } from "./collection.ts";
 import { type Expected, hasIdentity } from "./identity.ts";
-import { statusOfError } from "./reply.ts";
-import { isSamePath, type Picked, pickSystem } from "./systems.ts";
+import { type OptionalReads, optional } from "./optional.ts";
+import { idOf, isSamePath } from "./paths.ts";
+import { type Picked, pickSystem } from "./systems.ts";
 import type { Quirks } from "./vendors.ts";
-import { quirksFor, unnamedVendor } from "./vendors.ts";
+import { idsIn, quirksFor, unnamedVendor } from "./vendors.ts";
 
 /** An action: where to POST, and the allowed values of its type (`undefined`: not listed). */
 export interface Action {
@@ -51,30 +52,27 @@ export async function discover(machine: string, client: Client, expect: Expected
     throw new DeviceError("LO_BMC_PROTOCOL", { target: machine, operation: "discovery", effect: "none" }, "the service has no Systems");
   const { path, body: shape, others, neighbours } = await pickSystem(client, await members(client, collection, signal), expect, signal);
   const extras = client.withProof(path);
-  let isPartial = false;
-  const skip = (error: unknown): undefined => {
-    doWithout(error);
-    isPartial ||= !isRefusal(error) || (statusOfError(error) ?? 500) >= 500;
-  };
-  const readOptional = async (one: string | undefined): Promise<Fields> =>
-    (one === undefined ? undefined : await extras.get(one, signal).catch(skip))?.body ?? {};
-  const listOptional = async (one: string | undefined): Promise<readonly string[]> =>
-    (one === undefined ? undefined : await members(extras, one, signal).catch(skip)) ?? [];
+  const read = optional(extras, signal, { skipBusy: true });
+  // All or nothing: the only member of half a list is not the only one.
+  const listWhole = async (one: string | undefined): Promise<readonly string[]> =>
+    (one === undefined ? undefined : await read.attempt(members(extras, one, signal))) ?? [];
 
-  const managerPath =
-    links(shape, "Links", "ManagedBy")[0] ?? (await findManager(await listOptional(link(root, "Managers")), path, readOptional));
+  const [linked] = links(shape, "Links", "ManagedBy");
+  const managers = linked === undefined ? await listWhole(link(root, "Managers")) : [linked];
+  const { path: managerPath, withLogs } = await findManager(managers, path, read);
   const allChassis = link(root, "Chassis");
-  const chassis = links(shape, "Links", "Chassis")[0] ?? only(others.length > 0 ? [] : await listOptional(allChassis));
-  const manager = await readOptional(managerPath);
-  const enclosure = await readOptional(chassis);
+  const chassis = links(shape, "Links", "Chassis")[0] ?? only(others.length > 0 ? [] : await listWhole(allChassis));
+  const manager = await read.one(managerPath);
+  const enclosure = await read.one(chassis);
 
   const ofRoot = [text(root, "Vendor"), ...Object.keys(fields(root, "Oem")), text(root, "Product")];
   // bmcweb names itself only in its manager resource.
   const names = [...ofRoot, text(manager, "Model"), ...Object.keys(fields(manager, "Oem")), text(shape, "Manufacturer")];
+  names.push(...idsIn(shape), managerPath && idOf(managerPath));
   // A system that has a uuid or a serial is behind a real BMC, whatever its root looks like.
   if (!hasIdentity(shape)) names.push(unnamedVendor(root));
-  const reset = await action(shape, "#ComputerSystem.Reset", readOptional);
-  const managerReset = await action(manager, "#Manager.Reset", readOptional);
+  const reset = await action(shape, "#ComputerSystem.Reset", read);
+  const managerReset = await action(manager, "#Manager.Reset", read);
   return {
     quirks: quirksFor(names.filter((name) => name !== undefined)),
     system: path,
@@ -88,35 +86,42 @@ export async function discover(machine: string, client: Client, expect: Expected
     accounts: link(root, "AccountService"),
     events: link(root, "EventService"),
     tasks: link(root, "Tasks"),
-    logs: [shape, manager, enclosure].flatMap((owner) => link(owner, "LogServices") ?? []),
+    logs: [shape, withLogs ?? manager, enclosure].flatMap((owner) => link(owner, "LogServices") ?? []),
     media: [shape, manager].flatMap((owner) => link(owner, "VirtualMedia") ?? []),
     reset,
     managerReset,
     expand: at(root, "ProtocolFeaturesSupported", "ExpandQuery", "Levels") === true ? "$expand=.($levels=1)" : "",
     shape,
-    isPartial,
+    isPartial: read.isIncomplete(),
   };
 }
 
-const only = (paths: readonly string[]): string | undefined => (paths.length === 1 ? paths[0] : undefined);
+const only = <Item>(items: readonly Item[]): Item | undefined => (items.length === 1 ? items[0] : undefined);
 
 const maxManagers = 16;
 
-/** The manager of a system that links to none: the only one, the one that links to the system, or the only BMC. */
-async function findManager(paths: readonly string[], system: string, read: (path: string) => Promise<Fields>): Promise<string | undefined> {
-  if (paths.length === 1) return paths[0];
-  const bmcs: string[] = [];
+interface FoundManager {
+  readonly path?: string | undefined;
+  /** If the system's manager is unknown: the only candidate that has logs. That is reason enough to read them, but not to reset it. */
+  readonly withLogs?: Fields | undefined;
+}
+
+/** The manager of a system: the only one, the one that links to the system, or the only BMC. */
+async function findManager(paths: readonly string[], system: string, read: OptionalReads): Promise<FoundManager> {
+  if (paths.length === 1) return { path: paths[0] };
+  const candidates: { readonly path: string; readonly body: Fields }[] = [];
   for (const path of paths.slice(0, maxManagers)) {
-    const manager = await read(path);
-    const servers = links(manager, "Links", "ManagerForServers");
-    if (servers.some((one) => isSamePath(one, system))) return path;
-    if (servers.length === 0 && text(manager, "ManagerType") === "BMC") bmcs.push(path);
+    const body = await read.one(path);
+    const servers = links(body, "Links", "ManagerForServers");
+    if (servers.some((one) => isSamePath(one, system))) return { path };
+    if (servers.length === 0) candidates.push({ path, body });
   }
-  return only(bmcs);
+  const bmc = only(candidates.filter(({ body }) => text(body, "ManagerType") === "BMC"));
+  return bmc ? { path: bmc.path } : { withLogs: only(candidates.filter(({ body }) => link(body, "LogServices")))?.body };
 }
 
 /** An action with its allowed types, which are listed inline or in `@Redfish.ActionInfo`. */
-async function action(owner: Fields, name: string, readOptional: (path: string) => Promise<Fields>): Promise<Action | undefined> {
+async function action(owner: Fields, name: string, read: OptionalReads): Promise<Action | undefined> {
   const found = fields(owner, "Actions", name);
   const target = pathOf(at(found, "target"));
   if (target === undefined) return undefined;
@@ -124,7 +129,7 @@ async function action(owner: Fields, name: string, readOptional: (path: string) 
   const info = pathOf(at(found, "@Redfish.ActionInfo"));
   if (inline || info === undefined) return { target, types: inline };
   // ActionInfo is optional: the action works even if the service cannot return it.
-  const parameter = list(await readOptional(info), "Parameters").find((entry) => text(entry, "Name") === "ResetType");
+  const parameter = list(await read.one(info), "Parameters").find((entry) => text(entry, "Name") === "ResetType");
   return { target, types: resetTypes(texts(parameter, "AllowableValues")) };
 }
 

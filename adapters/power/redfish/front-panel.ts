@@ -1,10 +1,11 @@
 import type { Life } from "../driver.ts";
 import { at, type Fields, fields } from "../fields.ts";
 import type { PowerStatus } from "../port.ts";
-import { type Client, optional } from "./client.ts";
+import type { Client } from "./client.ts";
 import type { Service } from "./discovery.ts";
+import { optional } from "./optional.ts";
+import { idOf } from "./paths.ts";
 import { statusOf } from "./readings.ts";
-import { idOf } from "./systems.ts";
 
 // Source: kvmd/plugins/atx of github.com/pikvm/kvmd and of github.com/gl-inet/glkvm.
 
@@ -21,7 +22,7 @@ export async function readPower(
   if (!frontPanel || status.state !== "off") return status;
   // Both at once, because the gate of an act cannot wait. If the signs of life cannot be checked, only the LED counts.
   const asked = life?.(signal).catch(() => undefined);
-  const board = idOf(service.system) === frontPanel.system ? fields(await optional(client, frontPanel.board, signal), "result") : {};
+  const board = idOf(service.system) === frontPanel.system ? fields(await optional(client, signal).one(frontPanel.board), "result") : {};
   // GL.iNet's Comet always reports Off over Redfish. Its `power` is a word in newer firmware, and true or false in older.
   const power = at(board, "power");
   if (power === true || power === "on") return { state: "on", raw: "on" };

@@ -1,14 +1,15 @@
 import { type Hardware, type PartFault, type PartHealth, type PartKind, partKinds, worstHealth } from "#events";
 import { type Fields, link, links, text } from "../fields.ts";
-import { firmwareOf, label, unknownHardware } from "../hardware.ts";
+import { label, unknownHardware } from "../hardware.ts";
 import { chassisOf } from "./chassis.ts";
-import { type Client, isAboutResource } from "./client.ts";
+import type { Client } from "./client.ts";
 import type { Service } from "./discovery.ts";
 import { type ChassisLink, chassisLinks, listingsOf, partsBelow } from "./listings.ts";
+import { optional } from "./optional.ts";
 import { isAtFault, type Listing, type Part, rollUpOf } from "./parts.ts";
 import { createResources, type Resources } from "./resources.ts";
 import type { Session } from "./session.ts";
-import { idOf } from "./systems.ts";
+import { readFirmware } from "./versions.ts";
 
 /** Most faults of one kind to keep. A backplane that fails takes dozens of drives with it. */
 const maxFaults = 16;
@@ -58,11 +59,10 @@ export function createHealth(session: Session): (last?: Hardware, signal?: Abort
 async function readChassis(read: Resources, client: Client, service: Service, signal?: AbortSignal): Promise<readonly Fields[]> {
   if (service.others.length === 0) return [...(await read.all(service.allChassis)), await read.one(service.chassis)];
   const found: Fields[] = [];
-  try {
+  const collect = async (): Promise<void> => {
     for await (const { body } of chassisOf(client, service, signal)) found.push(body);
-  } catch (error) {
-    if (!isAboutResource(error)) throw error;
-  }
+  };
+  await optional(client, signal, { skipBusy: true }).attempt(collect());
   return found;
 }
 
@@ -106,19 +106,4 @@ function faultsOf(kind: PartKind, parts: readonly Part[]): PartFault[] {
     ...(serial && { serial: label(serial) }),
     raw: label(raw),
   }));
-}
-
-/** The versions in the system and its manager, or else those in the firmware inventory, where Cray and NVIDIA have them. */
-async function readFirmware(read: Resources, service: Service, system: Fields): Promise<Hardware["firmware"]> {
-  const inInventory = async (id: RegExp) => {
-    const inventory = await read.one(link(await read.one(service.updates), "FirmwareInventory"));
-    const all = links(inventory, "Members").filter((path) => id.test(idOf(path)));
-    // A blade has a BIOS for each of its systems.
-    const own = all.length === 1 ? all : all.filter((path) => idOf(path).startsWith(`${idOf(service.system)}.`));
-    return text(await read.one(own[0]), "Version");
-  };
-  return firmwareOf(
-    text(system, "BiosVersion") ?? (await inInventory(/(^|[._-])(BIOS|UEFI)$/i)),
-    text(await read.one(service.manager), "FirmwareVersion") ?? (await inInventory(/^BMC$/i)),
-  );
 }

@@ -1,7 +1,7 @@
 import { DeviceError, isPlaceholderSerial, isPlaceholderUuid, present, sameSerial, sameUuid, uuidByteOrders } from "#events";
 import { type Fields, fields, text } from "../fields.ts";
 import type { BmcIdentity } from "../port.ts";
-import { quirksFor } from "./vendors.ts";
+import { idsIn, quirksFor } from "./vendors.ts";
 
 /** The machine's identity in the inventory. */
 export interface Expected {
@@ -13,7 +13,8 @@ export interface Expected {
 
 /** The usable serials of a system; first the one that its operating system reports. */
 function serialsOf(system: Fields): readonly string[] {
-  const { serialIn = ["SerialNumber"] } = quirksFor([...Object.keys(fields(system, "Oem")), text(system, "Manufacturer") ?? ""]);
+  const names = [...Object.keys(fields(system, "Oem")), text(system, "Manufacturer") ?? "", ...idsIn(system)];
+  const { serialIn = ["SerialNumber"] } = quirksFor(names);
   return [...new Set(serialIn.flatMap((name) => text(system, name) ?? []))].filter((one) => !isPlaceholderSerial(one));
 }
 

@@ -1,13 +1,14 @@
 import { DeviceError, UnsupportedError } from "#events";
 import { at, type Fields, fields, link, numeric, text, texts } from "../fields.ts";
 import type { LogEntry } from "../port.ts";
-import { type Client, isAboutResource, optional } from "./client.ts";
+import type { Client } from "./client.ts";
 import { members, pagesOf } from "./collection.ts";
 import type { Service } from "./discovery.ts";
 import { entryOf } from "./log-entry.ts";
 import { inOrder, isNewestFirst, type Listed, newestOf } from "./log-order.ts";
+import { optional } from "./optional.ts";
+import { idOf, isSamePath } from "./paths.ts";
 import { statusOfError } from "./reply.ts";
-import { idOf, isSamePath } from "./systems.ts";
 import type { Quirks } from "./vendors.ts";
 
 /** Most entries to read from one log: BMCs keep some thousands. */
@@ -32,24 +33,19 @@ export async function readLog(
   signal?: AbortSignal,
   only?: (entry: LogEntry) => boolean,
 ): Promise<LogEntry[]> {
-  const refusals: unknown[] = [];
-  const orNothing = <Read>(read: Promise<Read>): Promise<Read | undefined> =>
-    read.catch((error: unknown) => {
-      if (!isAboutResource(error)) throw error;
-      if (statusOfError(error) !== 404) refusals.push(error);
-      return undefined;
-    });
+  const { attempt, failures, one } = optional(client, signal, { skipBusy: true });
   const paths: string[] = [];
-  for (const collection of service.logs) paths.push(...((await orNothing(members(client, collection, signal))) ?? []));
+  for (const collection of service.logs) paths.push(...((await attempt(members(client, collection, signal))) ?? []));
   const logs: (readonly LogEntry[])[] = [];
   for (const path of withEvents(paths, service.quirks)) {
-    const log = (await orNothing(client.get(path, signal)))?.body;
+    const log = await one(path);
     const collection = link(log, "Entries");
-    if (collection === undefined || (only && !(await orNothing(takesEntries(client, log, collection, signal))))) continue;
+    if (collection === undefined || (only && !(await attempt(takesEntries(client, log, collection, signal))))) continue;
     const isMain = logs.every(({ length }) => length === 0) && !/audit/i.test(idOf(path));
-    const entries = await orNothing(readEntries(client, service, { collection, limit, isMain }, signal));
+    const entries = await attempt(readEntries(client, service, { collection, limit, isMain }, signal));
     if (entries) logs.push(isMain && !only ? entries : entries.filter(only ?? isTelling));
   }
+  const refusals = failures.filter((error) => statusOfError(error) !== 404);
   // An empty answer would say that nothing has happened.
   if (refusals.length > 0 && logs.every(({ length }) => length === 0)) throw refusals[0];
   if (logs.length === 0 && service.isPartial) {
@@ -61,7 +57,7 @@ export async function readLog(
 }
 
 /** False for a log that is turned off, or that is full and does not wrap. */
-async function takesEntries(client: Client, log: Fields | undefined, collection: string, signal?: AbortSignal): Promise<boolean> {
+async function takesEntries(client: Client, log: Fields, collection: string, signal?: AbortSignal): Promise<boolean> {
   if (at(log, "ServiceEnabled") === false) return false;
   const most = numeric(log, "MaxNumberOfRecords");
   if (!most || text(log, "OverWritePolicy") === "WrapsWhenFull") return true;
@@ -103,7 +99,8 @@ async function readEntries(
     if (isEnough && found.length >= limit && unread.length === 0 && isNewestFirst(found)) break;
   }
   // iLO lists members as links only. Their ids count up, so the newest entries have the highest numbers.
-  for (const path of unread.sort((one, other) => trailing(one) - trailing(other)).slice(-limit)) add(await optional(client, path, signal));
+  for (const path of unread.sort((one, other) => trailing(one) - trailing(other)).slice(-limit))
+    add(await optional(client, signal).one(path));
   return inOrder(found).map(({ entry }) => entry);
 }
 

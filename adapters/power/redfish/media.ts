@@ -1,10 +1,11 @@
 import { type Clock, DeviceError, type Permit, UnsupportedError } from "#events";
 import { at, type Fields, fields, pathOf, text, texts } from "../fields.ts";
 import type { BootTarget } from "../port.ts";
-import { type Client, optional } from "./client.ts";
+import type { Client } from "./client.ts";
 import { members } from "./collection.ts";
 import type { Service } from "./discovery.ts";
 import { etagOf, patch } from "./etag.ts";
+import { optional } from "./optional.ts";
 import { follow, readBack } from "./outcome.ts";
 import { accepted, notesOf, type Reply } from "./reply.ts";
 
@@ -79,7 +80,7 @@ async function send({ client, permit }: Writing, drive: Drive, image: string | u
 async function driveOf({ client, machine, permit, service }: Writing): Promise<Drive> {
   for (const collection of service.media) {
     for (const path of await members(client, collection, permit.signal)) {
-      const body = await optional(client, path, permit.signal);
+      const body = await optional(client, permit.signal).one(path);
       if (!texts(body, "MediaTypes").some((type) => type === "CD" || type === "DVD")) continue;
       const [insert, eject] = [actionOf(body, "#VirtualMedia.InsertMedia"), actionOf(body, "#VirtualMedia.EjectMedia")];
       const actions = insert !== undefined && eject !== undefined ? { insert, eject } : undefined;

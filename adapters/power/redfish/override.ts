@@ -2,9 +2,10 @@ import { DeviceError, type DeviceErrorCode, explain } from "#events";
 import { type Fields, fields } from "../fields.ts";
 import type { BootOverride, BootTarget, Receipt } from "../port.ts";
 import { isArmed, overrideOf, planBoot, settingsOf } from "./boot.ts";
-import { type Client, optional } from "./client.ts";
+import type { Client } from "./client.ts";
 import { etagOf, patch } from "./etag.ts";
 import { changeImage, type Writing } from "./media.ts";
+import { optional } from "./optional.ts";
 import { follow, readBack } from "./outcome.ts";
 import { accepted } from "./reply.ts";
 
@@ -15,7 +16,7 @@ export async function readOverride(
   signal?: AbortSignal,
 ): Promise<{ settings: Fields; override: BootOverride }> {
   const path = settingsOf(system);
-  const settings = path === undefined ? {} : await optional(client, path, signal);
+  const settings = await optional(client, signal).one(path);
   const own = Object.hasOwn(fields(settings, "Boot"), "BootSourceOverrideTarget");
   return { settings, override: overrideOf(own ? settings : system) };
 }

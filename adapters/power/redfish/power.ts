@@ -5,7 +5,6 @@ import { readAbout } from "./about.ts";
 import { controllerTypes, createActs, offered } from "./acts.ts";
 import { offersHttp } from "./boot.ts";
 import { readBootSignals } from "./boot-signals.ts";
-import { doWithout, optional } from "./client.ts";
 import { createConsole } from "./console.ts";
 import type { Service } from "./discovery.ts";
 import { createEvents } from "./events.ts";
@@ -14,12 +13,13 @@ import { createHealth } from "./health.ts";
 import { hasIdentity, identityOf } from "./identity.ts";
 import { createLight, hasLight } from "./light.ts";
 import { readLog } from "./log.ts";
+import { optional } from "./optional.ts";
 import { readOverride } from "./override.ts";
+import { idOf } from "./paths.ts";
 import { createProgress } from "./progress.ts";
 import { readActivity, readGpus } from "./readings.ts";
 import { recordService } from "./record.ts";
 import { createSession, type RedfishOptions } from "./session.ts";
-import { idOf } from "./systems.ts";
 import { createMeter, mayHaveMeter } from "./watts.ts";
 
 /** Out-of-band power of one machine over Redfish (DSP0266). Sends nothing before its first call. */
@@ -39,7 +39,8 @@ export function createRedfishPower(options: RedfishOptions): Power & SelfDescrib
       const service = await session.service(reads, signal);
       const can = new Set(redfishCan.filter((one) => offers[one](service) && !service.quirks.lacks?.includes(one)));
       // The meter may be in a chassis that the system does not link to.
-      if (!can.has("power-reading") && (await meter.isThere(service, signal).catch(doWithout))) can.add("power-reading");
+      const { attempt } = optional(extras, signal, { skipBusy: true });
+      if (!can.has("power-reading") && (await attempt(meter.isThere(service, signal)))) can.add("power-reading");
       return can;
     },
     async state(signal) {
@@ -62,8 +63,8 @@ export function createRedfishPower(options: RedfishOptions): Power & SelfDescrib
       const { service, system } = await session.system(reads, signal);
       const { frontPanel, vendor } = service.quirks;
       if (frontPanel) return { uuids: [], model: vendor, configured: `system ${idOf(service.system)}` };
-      const manager = service.manager === undefined ? {} : await optional(extras, service.manager, signal).catch(doWithout);
-      return identityOf(system, manager ?? {}, service.neighbours);
+      const manager = await optional(extras, signal, { skipBusy: true }).one(service.manager);
+      return identityOf(system, manager, service.neighbours);
     },
     async lastReset(signal) {
       return text((await session.system(reads, signal)).system, "LastResetTime");

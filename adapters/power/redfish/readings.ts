@@ -1,8 +1,8 @@
 import { at, type Fields, link, text, timeOf } from "../fields.ts";
 import type { Activity, PowerStatus } from "../port.ts";
-import { type Client, doWithout, optional } from "./client.ts";
-import { optionalMembers } from "./collection.ts";
+import type { Client } from "./client.ts";
 import type { Service } from "./discovery.ts";
+import { optional } from "./optional.ts";
 import { type Progress, stageOf } from "./progress.ts";
 import { readUpdates } from "./updates.ts";
 
@@ -22,8 +22,8 @@ const rawOf = (state: unknown): string =>
 /** The processors of the system that are GPUs, if they have a uuid and a serial (DMTF's schema Processor). */
 export async function readGpus(client: Client, system: Fields, signal?: AbortSignal): Promise<{ uuid: string; serial: string }[]> {
   const gpus = [];
-  for (const path of (await optionalMembers(client, link(system, "Processors"), signal)).slice(0, 32)) {
-    const processor = await optional(client, path, signal);
+  for (const path of (await optional(client, signal).members(link(system, "Processors"))).slice(0, 32)) {
+    const processor = await optional(client, signal).one(path);
     const [uuid, serial = ""] = [text(processor, "UUID"), text(processor, "SerialNumber")];
     if (text(processor, "ProcessorType") === "GPU" && uuid && /^\w{4,40}$/.test(serial)) gpus.push({ uuid, serial });
   }
@@ -38,8 +38,7 @@ export async function readActivity(
   signal?: AbortSignal,
 ): Promise<Activity> {
   const { manager, quirks } = service;
-  const bmcTime = async () =>
-    manager === undefined ? undefined : timeOf(await optional(client, manager, signal).catch(doWithout), "DateTime");
+  const bmcTime = async () => timeOf(await optional(client, signal, { skipBusy: true }).one(manager), "DateTime");
   const booting = await progress.isBooting(system, quirks, bmcTime);
 
   const { isIncomplete, running, staged, state } = await readUpdates(client, service, system, signal);

@@ -1,6 +1,6 @@
 import { type Fields, fields, link } from "../fields.ts";
-import { type Client, isAboutResource } from "./client.ts";
-import { pagesOf } from "./collection.ts";
+import type { Client } from "./client.ts";
+import { optional } from "./optional.ts";
 
 /** Most resources to ask for in one reading. A GB200 needs about 250. */
 const maxRequests = 1000;
@@ -10,6 +10,8 @@ const maxParts = 512;
 /** Reads optional resources, each only once. One that cannot be read is an empty object. */
 export interface Resources {
   one(path: string | undefined): Promise<Fields>;
+  /** The links of a collection's members. */
+  members(collection: string | undefined): Promise<readonly string[]>;
   /** The members of a collection, from all its pages. An empty object stands for each member or page that cannot be read. */
   all(collection: string | undefined): Promise<readonly Fields[]>;
 }
@@ -24,6 +26,7 @@ export const isLinkOnly = (member: Fields): boolean => Object.keys(member).every
  */
 export function createResources(client: Client, expand: string, signal?: AbortSignal): Resources {
   const known = new Map<string, Fields>();
+  const read = optional(client, signal, { skipBusy: true });
   let left = maxRequests;
 
   const one = async (path: string | undefined): Promise<Fields> => {
@@ -35,32 +38,19 @@ export function createResources(client: Client, expand: string, signal?: AbortSi
   const ask = async (path: string): Promise<Fields> => {
     if (left <= 0) return {};
     left -= 1;
-    try {
-      return (await client.get(path, signal)).body;
-    } catch (error) {
-      if (isAboutResource(error)) return {};
-      throw error;
-    }
+    return read.one(path);
   };
 
   const listed = async (path: string): Promise<{ readonly found: readonly Fields[]; readonly isWhole: boolean }> => {
-    const found: Fields[] = [];
-    try {
-      if (left <= 0) return { found, isWhole: false };
-      for await (const page of pagesOf(client, path, maxParts, signal)) {
-        left -= 1;
-        found.push(...page.map((member) => fields(member)));
-      }
-      return { found, isWhole: true };
-    } catch (error) {
-      if (!isAboutResource(error)) throw error;
-      left -= 1;
-      return { found, isWhole: false };
-    }
+    if (left <= 0) return { found: [], isWhole: false };
+    const { isWhole, members, pages } = await read.listed(path, maxParts);
+    left -= isWhole ? pages : pages + 1;
+    return { found: members.map((member) => fields(member)), isWhole };
   };
 
   return {
     one,
+    members: read.members,
     async all(collection) {
       if (collection === undefined) return [];
       const expanded = expand === "" || collection.includes("?") ? undefined : await listed(`${collection}?${expand}`);

@@ -1,13 +1,9 @@
 import { DeviceError, sameUuid } from "#events";
 import { at, type Fields, text } from "../fields.ts";
-import { type Client, isAboutResource, optional } from "./client.ts";
+import { type Client, isRefusal } from "./client.ts";
 import { contradiction, type Expected, hasIdentity } from "./identity.ts";
-
-/** The last part of a resource's path, which is its Id. */
-export const idOf = (path: string): string => path.replace(/\/$/, "").split("/").at(-1) ?? "";
-
-/** Links to one resource differ in their last slash. */
-export const isSamePath = (one: string, other: string): boolean => one.replace(/\/$/, "") === other.replace(/\/$/, "");
+import { optional } from "./optional.ts";
+import { idOf } from "./paths.ts";
 
 /** The machine's system among those of its BMC. */
 export interface Picked {
@@ -33,16 +29,11 @@ export async function pickSystem(client: Client, paths: readonly string[], expec
     const body = bodies.get(path);
     return body === undefined || canBeReset(body);
   };
-  let busy: unknown;
   // A board with GPUs is busy while it starts. A serial may be that of the busy system too, so it decides nothing until then.
-  const skip = (error: unknown): Fields => {
-    if (!isAboutResource(error) || (expect.uuid ?? expect.system) === undefined) throw error;
-    busy = error;
-    return {};
-  };
+  const read = optional(client, signal, { skipBusy: (expect.uuid ?? expect.system) !== undefined });
   const readAll = async (some: readonly string[]): Promise<void> => {
     for (const path of some.filter((one) => !bodies.has(one))) {
-      const body = await optional(client, path, signal).catch(skip);
+      const body = await read.one(path);
       // A system that cannot be read may be a machine.
       if (Object.keys(body).length > 0) bodies.set(path, body);
     }
@@ -69,6 +60,7 @@ export async function pickSystem(client: Client, paths: readonly string[], expec
       return matched > 0 && why === undefined;
     });
     const [match, second] = matching.length > 1 ? matching.filter(isMachine) : matching;
+    const busy = read.failures.findLast((error) => !isRefusal(error));
     if (busy !== undefined && !sameUuid(text(bodies.get(match ?? ""), "UUID") ?? "", expect.uuid ?? "")) throw busy;
     if (match !== undefined && second === undefined) return match;
     throw refuse(`${matching.length} of the BMC's ${paths.length} systems have the expected uuid and serial`);

@@ -1,8 +1,7 @@
 import { type Fields, link, list, text } from "../fields.ts";
-import { type Client, optional } from "./client.ts";
-import { listedIn } from "./collection.ts";
+import type { Client } from "./client.ts";
 import type { Service } from "./discovery.ts";
-import { statusOfError } from "./reply.ts";
+import { type OptionalReads, optional } from "./optional.ts";
 import type { Quirks } from "./vendors.ts";
 
 /** The firmware updates that a BMC reports, by name. */
@@ -29,33 +28,25 @@ const phases = new Map<string | undefined, Update["phase"]>([
 /** Ids in DMTF's message registries which say that a task waits for a restart. */
 const awaitsRestart = /\.(AwaitToUpdate|AwaitToActivate|ResetRequired|TaskPaused)$/;
 
-/** The statuses of a resource that this BMC never hands out. */
-const lasting: readonly unknown[] = [400, 403, 404, 405, 410, 501];
-
 /** Reads the update service, its queue and the tasks. A resource that the BMC lacks or denies reports no update. */
 export async function readUpdates(client: Client, service: Service, system: Fields, signal?: AbortSignal): Promise<Updates> {
-  let isIncomplete = false;
-  const get: Client["get"] = (path, within) =>
-    client.get(path, within).catch((error: unknown) => {
-      isIncomplete ||= !lasting.includes(statusOfError(error));
-      throw error;
-    });
-  const updates = await findUpdates({ ...client, get }, service, system, signal);
-  return { ...updates, isIncomplete };
+  const read = optional(client, signal);
+  const updates = await findUpdates(read, service, system);
+  return { ...updates, isIncomplete: read.isIncomplete() };
 }
 
-async function findUpdates(client: Client, service: Service, system: Fields, signal?: AbortSignal): Promise<Updates> {
+async function findUpdates(read: OptionalReads, service: Service, system: Fields): Promise<Updates> {
   const { quirks } = service;
   const { updating, updateQueue } = quirks;
-  const updates = service.updates === undefined ? {} : await optional(client, service.updates, signal);
+  const updates = await read.one(service.updates);
   const own = updating && text(updates, ...updating.path);
   const isUpdating = [updates, system].some((resource) => text(resource, "Status", "State") === "Updating");
   const state = own ?? (isUpdating ? "Updating" : undefined);
   if (isUpdating || (own !== undefined && !updating?.idle.includes(own))) return { running: "firmware update", staged: undefined, state };
 
-  const taskList = service.tasks && link(await optional(client, service.tasks, signal), "Tasks");
-  const tasks = await readMembers(client, service, taskList, signal);
-  const queue = await readMembers(client, service, updateQueue && link(updates, ...updateQueue), signal);
+  const taskList = link(await read.one(service.tasks), "Tasks");
+  const tasks = await readMembers(read, service, taskList);
+  const queue = await readMembers(read, service, updateQueue && link(updates, ...updateQueue));
   const found: Update[] = [
     ...tasks.filter(isUpdateTask).map((task) => ({ name: nameOf(task), phase: phaseOf(task, quirks) })),
     ...queue
@@ -67,13 +58,13 @@ async function findUpdates(client: Client, service: Service, system: Fields, sig
 }
 
 /** A power cut waits for these requests. So of members that are only linked, only those at the ends are read, where the newest are. */
-async function readMembers(client: Client, { expand }: Service, path: string | undefined, signal?: AbortSignal): Promise<unknown[]> {
+async function readMembers(read: OptionalReads, { expand }: Service, path: string | undefined): Promise<unknown[]> {
   if (!path) return [];
-  const members = await listedIn(client, expand ? `${path}?${expand}` : path, signal);
+  const { members } = await read.listed(expand ? `${path}?${expand}` : path);
   const hasState = (member: unknown): boolean => (text(member, "TaskState") ?? text(member, "State")) !== undefined;
   const found = members.filter(hasState);
   const linked = members.flatMap((member) => (hasState(member) ? [] : (link(member) ?? [])));
-  for (const member of new Set([...linked.slice(0, 2), ...linked.slice(-8)])) found.push(await optional(client, member, signal));
+  for (const member of new Set([...linked.slice(0, 2), ...linked.slice(-8)])) found.push(await read.one(member));
   return found;
 }
 

@@ -1,10 +1,11 @@
-import { type Fields, link, text } from "../fields.ts";
+import { type Fields, link, links, text } from "../fields.ts";
 import type { Capability } from "../port.ts";
+import { idOf } from "./paths.ts";
 
 /** What one vendor's firmware does differently. Data only: the code that uses it is the same for all vendors. */
 export interface Quirks {
   readonly vendor: string;
-  /** Compared with the service root's Vendor, Oem keys and Product and with the system's Manufacturer. */
+  /** Compared with the service root's Vendor, Oem keys and Product, with the system's Manufacturer, and with `idsIn`. */
   readonly names: RegExp;
   /** Reset types for a warm reset, best first. */
   readonly reset: readonly string[];
@@ -64,7 +65,7 @@ export interface Quirks {
  */
 export const dell: Quirks = {
   vendor: "dell",
-  names: /^(dell|idrac|integrated dell)/i,
+  names: /^(dell|idrac|integrated dell|system\.embedded\.)/i,
   reset: ["ForceRestart"],
   bootSendAll: false,
   cd: ["Cd"],
@@ -207,6 +208,9 @@ export function unnamedVendor(root: Fields): string | undefined {
   const links = Object.keys(root).filter((name) => link(root, name) !== undefined);
   return known.find((quirks) => quirks.root?.id === text(root, "Id") && links.every((name) => quirks.root?.links.includes(name)))?.vendor;
 }
+
+/** The ids of a system and its managers. On an iDRAC8 with 2.40.40.40, nothing else may name the vendor. */
+export const idsIn = (system: Fields): readonly string[] => [...links(system, "Links", "ManagedBy").map(idOf), text(system, "Id") ?? ""];
 
 /** For a BMC of an unknown vendor: only what the standard defines. */
 export const standard: Quirks = {

@@ -1,10 +1,10 @@
 import { type Clock, isPossibleDraw, UnsupportedError } from "#events";
 import { at, type Fields, link, list, numeric, pathOf, text } from "../fields.ts";
 import { type Chassis, chassisOf } from "./chassis.ts";
-import { type Client, optional } from "./client.ts";
-import { optionalMembers } from "./collection.ts";
+import type { Client } from "./client.ts";
 import type { Service } from "./discovery.ts";
-import { idOf } from "./systems.ts";
+import { optional } from "./optional.ts";
+import { idOf } from "./paths.ts";
 
 /** Reads the watts from one place; `undefined` if that has no value. */
 type Source = (signal?: AbortSignal) => Promise<number | undefined>;
@@ -12,6 +12,8 @@ type Source = (signal?: AbortSignal) => Promise<number | undefined>;
 /** How soon a BMC is searched again if nothing on it had a reading. A search can take fifty requests. */
 const searchAgainMs = 3_600_000;
 const maxSupplies = 16;
+/** Most sensors of a chassis to read for their names. */
+const maxSensors = 32;
 
 /** Ids of sensors for the whole machine, without separators: PWR_SYSTEM (DGX), SystemBoardPwrConsumption (iDRAC), total_power (OpenBMC). */
 const wholeMachine =
@@ -29,10 +31,43 @@ export const mayHaveMeter = (chassis: Fields): boolean =>
 const sum = (values: readonly (number | undefined)[]): number | undefined =>
   values.reduce((total, value) => (value === undefined ? total : (total ?? 0) + value), undefined);
 
+/** The power controls of a Power resource that measure the whole machine. */
+const controlsIn = (power: Fields): readonly unknown[] =>
+  list(power, "PowerControl").filter((control, index) => !partContext.test(contextOf(control, index)));
+
+const suppliedBy = (power: Fields, property: string): number | undefined =>
+  sum(list(power, "PowerSupplies").map((supply) => numeric(supply, property)));
+
+/**
+ * A node of a Supermicro Twin reports the sum of the supplies that it shares, and only its statistics are its own. So a reading that is this
+ * sum, and far above the node's maximum, is replaced by the node's average.
+ */
+function ownDraw(watts: number | undefined, power: Fields): number | undefined {
+  const statistics = at(controlsIn(power)[0], "PowerMetrics");
+  const maximum = numeric(statistics, "MaxConsumedWatts");
+  if (watts === undefined || !maximum || watts <= 1.5 * maximum) return watts;
+  const totals = ["LastPowerOutputWatts", "PowerOutputWatts", "PowerInputWatts"].flatMap((property) => suppliedBy(power, property) ?? []);
+  // The supplies are not all sampled at the same moment.
+  const isShared = totals.some((total) => Math.abs(total - watts) <= 0.05 * watts);
+  return isShared ? numeric(statistics, "AverageConsumedWatts") : watts;
+}
+
+const withoutSeparators = (name: string): string => name.replace(/%20|[\W_]/g, "");
+
+/** Whether a sensor with this id is worth a request for its name. */
+const mayMeasureMachine = (id: string): boolean =>
+  /power|pwr|watt|^(sensor)?\d+$/i.test(id) && !/CPU|GPU|Memory|DIMM|Accelerator|Fan|PSU/i.test(id);
+
+/** A Cray EX has the name Node for its sensor ChassisVoltageRegulator0InputPower. */
+function isNamedForMachine(sensor: Fields): boolean {
+  const name = withoutSeparators(text(sensor, "Name") ?? "");
+  const isPower = text(sensor, "ReadingType") === "Power" || text(sensor, "ReadingUnits") === "W";
+  return isPower && (wholeMachine.test(name) || wholeMachine.test(`${name}Power`));
+}
+
 /** Yields the places in which a chassis may report the machine's draw, the best first. */
 async function* sourcesIn(client: Client, { body, isPart }: Chassis, searching?: AbortSignal): AsyncGenerator<Source> {
-  const read = async (path: string | undefined, signal?: AbortSignal): Promise<Fields> =>
-    path === undefined ? {} : await optional(client, path, signal);
+  const read = (path: string | undefined, signal?: AbortSignal): Promise<Fields> => optional(client, signal).one(path);
   /** A sensor's excerpt may have only the link to the sensor. */
   const excerpt = async (value: unknown, signal?: AbortSignal): Promise<number | undefined> =>
     numeric(value, "Reading") ?? numeric(await read(pathOf(at(value, "DataSourceUri")), signal), "Reading");
@@ -42,18 +77,21 @@ async function* sourcesIn(client: Client, { body, isPart }: Chassis, searching?:
   if (metrics && !isPart) yield async (signal) => excerpt(at(await read(metrics, signal), "PowerWatts"), signal);
   if (power) {
     yield async (signal) => {
-      const controls = list(await read(power, signal), "PowerControl");
-      const whole = controls.filter((control, index) => !partContext.test(contextOf(control, index)));
-      return whole.map((control) => numeric(control, "PowerConsumedWatts")).find((watts) => watts !== undefined);
+      const found = await read(power, signal);
+      const [watts] = controlsIn(found).flatMap((control) => numeric(control, "PowerConsumedWatts") ?? []);
+      return ownDraw(watts, found);
     };
   }
   if (isPart) return;
-  for (const sensor of await optionalMembers(client, link(body, "Sensors"), searching)) {
-    if (wholeMachine.test(idOf(sensor).replace(/%20|[\W_]/g, ""))) yield async (signal) => numeric(await read(sensor, signal), "Reading");
-  }
+  const sensors = await optional(client, searching).members(link(body, "Sensors"));
+  const sensorAt =
+    (path: string): Source =>
+    async (signal) =>
+      numeric(await read(path, signal), "Reading");
+  yield* sensors.filter((path) => wholeMachine.test(withoutSeparators(idOf(path)))).map(sensorAt);
   if (subsystem) {
     yield async (signal) => {
-      const supplies = await optionalMembers(client, link(await read(subsystem, signal), "PowerSupplies"), signal);
+      const supplies = await optional(client, signal).members(link(await read(subsystem, signal), "PowerSupplies"));
       const inputs: (number | undefined)[] = [];
       for (const supply of supplies.slice(0, maxSupplies)) {
         const body = await read(supply, signal);
@@ -65,7 +103,15 @@ async function* sourcesIn(client: Client, { body, isPart }: Chassis, searching?:
       return sum(inputs);
     };
   }
-  if (power) yield async (signal) => sum(list(await read(power, signal), "PowerSupplies").map((one) => numeric(one, "PowerInputWatts")));
+  if (power) {
+    yield async (signal) => {
+      const found = await read(power, signal);
+      return ownDraw(suppliedBy(found, "PowerInputWatts"), found);
+    };
+  }
+  for (const path of sensors.filter((one) => mayMeasureMachine(idOf(one))).slice(0, maxSensors)) {
+    if (isNamedForMachine(await read(path, searching))) yield sensorAt(path);
+  }
 }
 
 /** Yields the places that may report the draw of this machine and of no other: those of its box, then those of its boards. */

@@ -93,3 +93,36 @@ test.each([
   const chassis = { "Chassis/1": { PowerSubsystem: ref("S") }, S: { PowerSupplies: ref("L") }, L: listing("A", "B") };
   expect(await wattsOf({}, { ...chassis, ...supplies })).toBe(watts);
 });
+
+const statistics = { MaxConsumedWatts: 160, AverageConsumedWatts: 150 };
+test.each([
+  ["the sum of shared supplies", 700, statistics, 150],
+  ["nearly that sum", 690, statistics, 150],
+  ["that sum, without an average", 700, { MaxConsumedWatts: 160 }, "LO_UNSUPPORTED"],
+  ["nothing but shared supplies", 0, statistics, 150],
+  ["a peak that is not the sum", 400, statistics, 400],
+  ["the sum of its own supplies", 700, { MaxConsumedWatts: 650, AverageConsumedWatts: 150 }, 700],
+  ["empty statistics", 700, { MaxConsumedWatts: 0, AverageConsumedWatts: 0 }, 700],
+])("a node that reports %s gets only its own watts", async (_, PowerConsumedWatts, PowerMetrics, watts) => {
+  const supply = { LastPowerOutputWatts: 350, PowerInputWatts: 380 };
+  const P = { PowerControl: [{ PowerConsumedWatts, PowerMetrics }], PowerSupplies: [supply, supply] };
+  expect(await wattsOf({}, { "Chassis/1": { Power: ref("P") }, P })).toBe(watts);
+});
+
+test.each(["Node", "Total Power"])("a power sensor is found by its name %s", async (Name) => {
+  const sensors = {
+    "S/1": { Name, ReadingType: "Voltage", Reading: 48 },
+    "S/Regulator0OutputPower": { Name: "Converter", ReadingType: "Power", Reading: 700 },
+    "S/Regulator0InputPower": { Name, ReadingType: "Power", Reading: 300 },
+  };
+  expect(await wattsOf({}, { "Chassis/1": { Sensors: ref("S") }, S: listing(...Object.keys(sensors)), ...sensors })).toBe(300);
+});
+
+test.each([
+  ["Blade", 300],
+  ["Enclosure", "LO_UNSUPPORTED"],
+])("without links, a chassis of type %s with the system's id gives %s", async (ChassisType, watts) => {
+  const chassis = { "Chassis/2": { ChassisType: "Blade", Power: ref("Other") }, "Chassis/1": { ChassisType, Power: ref("P") } };
+  const resources = { Chassis: listing(...Object.keys(chassis)), ...chassis, Other: control(500), P: control(300) };
+  expect(await wattsOf({ Links: {} }, resources)).toBe(watts);
+});
