@@ -1,5 +1,5 @@
 import { Readable } from "node:stream";
-import { DeleteObjectCommand, GetObjectCommand, paginateListObjectsV2, S3Client } from "@aws-sdk/client-s3";
+import { DeleteObjectCommand, GetObjectCommand, paginateListObjectsV2, S3Client, S3ServiceException } from "@aws-sdk/client-s3";
 import { Upload } from "@aws-sdk/lib-storage";
 import { type Clock, readAll } from "#events";
 import type { Snapshots } from "./port.ts";
@@ -117,14 +117,31 @@ function s3Storage({ endpoint, bucket, region, accessKey, secretKey, prefix, idl
       }
     },
   };
-  /** Reports the server's error name and status, but never a header: headers contain the signature. */
+  /** Reports the server's error name, status and message, but never a header: headers contain the signature. */
   const explained = (what: string, error: unknown) => {
     const { code, message, name, $metadata } = error as Error & { code?: string; $metadata?: { httpStatusCode?: number } };
     const status = $metadata?.httpStatusCode;
-    const detail = status === undefined ? [code, message].filter(Boolean).join(" ") : `${name} (HTTP ${status})`;
-    return failed(storage, `cannot ${what} at ${endpoint}: ${detail}`, hintFor(status), status === undefined ? error : undefined);
+    if (status === undefined) {
+      return failed(storage, `cannot ${what} at ${endpoint}: ${[code, message].filter(Boolean).join(" ")}`, hintFor(status), error);
+    }
+    const reason = serverMessage(error, secretKey);
+    const detail = `${name} (HTTP ${status})${reason && `: ${reason}`}`;
+    const hint = reason ? `Fix what the server reports. If the cause is unclear: ${hintFor(status)}` : hintFor(status);
+    return failed(storage, `cannot ${what} at ${endpoint}: ${detail}`, hint);
   };
   return storage;
+}
+
+/** The message of an S3 error as one short line, without credentials that the server echoes. Empty if there is none. */
+function serverMessage(error: unknown, secretKey: string): string {
+  // The SDK makes up these messages for a response that has none.
+  if (!(error instanceof S3ServiceException) || /^Unknown(Error)?$/.test(error.message)) return "";
+  return String(error.message)
+    .replaceAll(secretKey, "***")
+    .replace(/\b(Signature|Credential)=[^\s,&]+/gi, "$1=***")
+    .replace(/\s+/g, " ")
+    .trim()
+    .slice(0, 300);
 }
 
 const hintFor = (status: number | undefined): string =>

@@ -84,3 +84,16 @@ test("a server that sends one byte at a time is dropped at the deadline", async 
   });
   await expect(snapshots.list()).rejects.toMatchObject(failure(/cannot list/));
 });
+
+test.each([
+  ["<Message>Bucket size quota\n is reached</Message>", /AccessDenied \(HTTP 403\): Bucket size quota is reached$/],
+  ["<Message>Bad Signature=0abc, the-secret-key</Message>", /: Bad Signature=\*{3}, \*{3}$/],
+  [`<Message>${"x".repeat(400)}</Message>`, /: x{300}$/],
+  ["", /AccessDenied \(HTTP 403\)$/],
+])("an error quotes the server's message (%#)", async (message, expected) => {
+  const snapshots = await against(
+    (_, response) => response.writeHead(403).end(`<Error><Code>AccessDenied</Code>${message}</Error>`),
+    30_000,
+  );
+  await expect(snapshots.list()).rejects.toMatchObject(failure(expected));
+});
