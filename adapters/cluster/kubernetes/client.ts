@@ -22,6 +22,9 @@ const maxBytes = 32 * 1024 * 1024;
 export interface ListOptions {
   /** Replaces each object as soon as its page is read, so that the whole collection is never in memory. */
   readonly convert?: (object: unknown) => unknown;
+  /** Ends the list after the first page with such an object. */
+  readonly until?: (object: unknown) => boolean;
+  readonly pageSize?: number;
   /** For all pages together. */
   readonly timeoutMs?: number;
 }
@@ -62,6 +65,8 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
     work: (signal: AbortSignal) => Promise<T>,
     timeoutMs = requestMs,
   ): Promise<T> => {
+    // The time that a person needs to log in does not count.
+    if (options.kubeconfig.hasTerminal) await raceAbort(logins.now().credentials.now(), signal ?? new AbortController().signal);
     const over = new AbortController();
     const done = new AbortController();
     const timer = clock.sleep(timeoutMs, done.signal).then(
@@ -134,7 +139,7 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
     const found: unknown[] = [];
     let next: string | undefined;
     let version: string | undefined;
-    let size = pageSize;
+    let size = call.pageSize ?? pageSize;
     /**
      * Reads one page. If the response is too large, asks for smaller pages: anybody who can create pods can make them large, and that must
      * not make the list fail.
@@ -156,7 +161,7 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
       for (const object of listed) found.push(call.convert ? call.convert(object) : object);
       version = textOf(field(body, "metadata", "resourceVersion"));
       next = textOf(field(body, "metadata", "continue"));
-      if (!next) return { items: found, version };
+      if (!next || (call.until && listed.some(call.until))) return { items: found, version };
       if (found.length > maxObjects || pages === maxPages)
         throw wrong(
           `the list has more than ${found.length} objects on ${pages} pages, and Lightsout reads at most ${maxObjects} on ${maxPages}`,

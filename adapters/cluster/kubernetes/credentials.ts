@@ -1,13 +1,11 @@
-import { execFile } from "node:child_process";
 import { isIP } from "node:net";
-import { resolve } from "node:path";
 import { checkServerIdentity, type PeerCertificate } from "node:tls";
-import { promisify } from "node:util";
-import { Agent, type Dispatcher, ProxyAgent } from "undici";
-import { z } from "zod";
-import { jsonOf, LightsoutError } from "#events";
+import { Agent, buildConnector, type Dispatcher, ProxyAgent } from "undici";
+import type { LightsoutError } from "#events";
 import { createAuthProvider } from "./auth-provider.ts";
+import { type Issued, runPlugin, unanswered } from "./exec-plugin.ts";
 import { type KubeContext, readNamedFile, readPems } from "./kubeconfig.ts";
+import { socksConnector } from "./socks.ts";
 
 /** What a request needs to be authenticated. */
 export interface Authenticated {
@@ -64,7 +62,10 @@ function connect({ cluster }: KubeContext, pems: ReturnType<typeof readPems>): D
   };
   // Load balancers drop a connection that has been silent for a minute.
   const socket = { keepAlive: true, keepAliveInitialDelay: 30_000 };
-  return proxy ? new ProxyAgent({ uri: proxy, requestTls: tls, proxyTls: socket }) : new Agent({ connect: { ...tls, ...socket } });
+  if (!proxy) return new Agent({ connect: { ...tls, ...socket } });
+  const url = new URL(proxy);
+  if (url.protocol === "socks5:") return new Agent({ connect: socksConnector(url, buildConnector(tls), socket.keepAliveInitialDelay) });
+  return new ProxyAgent({ uri: proxy, requestTls: tls, proxyTls: socket });
 }
 
 /** A handshake must not name an IP address (RFC 6066, section 3), so an address is only compared with the certificate. */
@@ -83,24 +84,6 @@ function headersOf(context: KubeContext, issued: string | undefined): Authentica
     ...Object.fromEntries(extras.map(([key, values]) => [`impersonate-extra-${encodeURIComponent(key)}`, values])),
   };
 }
-
-// https://kubernetes.io/docs/reference/config-api/client-authentication.v1/
-const execCredential = z.object({
-  status: z
-    .object({ token: z.string(), clientCertificateData: z.string(), clientKeyData: z.string(), expirationTimestamp: z.string().nullable() })
-    .partial()
-    .refine((status) => status.token || (status.clientCertificateData && status.clientKeyData)),
-});
-type Issued = z.output<typeof execCredential>["status"];
-type Exec = NonNullable<KubeContext["user"]["exec"]>;
-
-/** A plugin that waits for a person would never end. */
-const pluginMs = 60_000;
-
-const unanswered = (command: string): LightsoutError =>
-  new LightsoutError("LO_CONFIG", `the kubeconfig's exec plugin ${command} has not answered: it may wait for a login in a browser`, {
-    hint: "Log in as the user that runs Lightsout: kubectl get nodes. A service needs a login without a person: the account in deploy/kubernetes/rbac.yaml",
-  });
 
 interface Plugin {
   answer(): Promise<Issued | undefined>;
@@ -129,37 +112,4 @@ function createPlugin(context: KubeContext, signal: AbortSignal): Plugin {
       kept = undefined;
     },
   };
-}
-
-async function runPlugin(
-  { apiVersion, command, args, env, provideClusterInfo }: Exec,
-  context: KubeContext,
-  closed: AbortSignal,
-): Promise<Issued> {
-  const failed = (why: string) =>
-    new LightsoutError("LO_CONFIG", `the kubeconfig's exec plugin ${command} ${why}`, {
-      hint: "Try the kubeconfig as the user that runs Lightsout: kubectl get nodes",
-    });
-  const cluster = { ...context.cluster, "certificate-authority-data": Buffer.from(readPems(context).ca ?? "").toString("base64") };
-  const request = { apiVersion, kind: "ExecCredential", spec: { interactive: false, ...(provideClusterInfo && { cluster }) } };
-  const variables = Object.fromEntries((env ?? []).map(({ name, value }) => [name, value]));
-  const running = promisify(execFile)(command.includes("/") ? resolve(context.folder, command) : command, args ?? [], {
-    env: { ...process.env, ...variables, KUBERNETES_EXEC_INFO: JSON.stringify(request) },
-    timeout: pluginMs,
-    killSignal: "SIGKILL",
-  });
-  // A plugin that asks a question must fail at once.
-  running.child.stdin?.end();
-  const kill = () => running.child.kill("SIGKILL");
-  closed.addEventListener("abort", kill);
-  const child = await running
-    .finally(() => closed.removeEventListener("abort", kill))
-    .catch(({ code, killed, signal }) => {
-      if (killed && !closed.aborted) throw unanswered(command);
-      // The error's message has the arguments and the output, and both may hold secrets.
-      throw failed(`has failed (${code ?? signal})`);
-    });
-  const issued = execCredential.safeParse(jsonOf(child.stdout)).data?.status;
-  if (!issued) throw failed("has printed no token and no certificate");
-  return issued;
 }

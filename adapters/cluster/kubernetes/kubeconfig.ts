@@ -11,6 +11,8 @@ export interface KubeconfigSource {
   readonly file?: string;
   readonly text?: string;
   readonly context?: string;
+  /** An exec plugin may use the terminal of this process, and has no timeout. */
+  readonly hasTerminal?: boolean;
 }
 
 // The keys are those of client-go, tools/clientcmd/api/v1/types.go. kubectl writes `null` or "" for what is not set.
@@ -70,6 +72,7 @@ export interface KubeContext {
   readonly user: z.output<typeof userKeys>;
   /** Relative paths begin here. */
   readonly folder: string;
+  readonly hasTerminal?: boolean;
 }
 
 /** Reads a kubeconfig. Throws `LO_CONFIG`. The error quotes no value of a user, because those are secrets. */
@@ -95,10 +98,11 @@ export function loadKubeconfig(source: KubeconfigSource): KubeContext {
   const hasTls = new URL(cluster.server).protocol === "https:";
   if (!hasTls && !cluster["insecure-skip-tls-verify"])
     throw unusable(source, "its server has no TLS", "Use https://, or set insecure-skip-tls-verify: true");
-  const mistake = mistakeIn(cluster, user);
+  const { hasTerminal = false } = source;
+  const mistake = mistakeIn(cluster, user, hasTerminal);
   if (mistake) throw unusable(source, ...mistake);
   const contexts = document.contexts?.map((one) => one.name) ?? [];
-  return { name, contexts, cluster, user: usedOf(user, hasTls), folder: dirname(source.file ?? ".") };
+  return { name, contexts, cluster, user: usedOf(user, hasTls), folder: dirname(source.file ?? "."), hasTerminal };
 }
 
 type User = KubeContext["user"];
@@ -108,7 +112,7 @@ const hasCertificate = (user: User) => Boolean(user["client-certificate"] || use
 const hasOwnCredential = (user: User): boolean => Boolean(user.token || user.tokenFile || user.username || hasCertificate(user));
 
 /** Finds settings that cannot work, or that would silently give less protection than their author meant. */
-function mistakeIn(cluster: KubeContext["cluster"], user: User): readonly [why: string, hint: string] | undefined {
+function mistakeIn(cluster: KubeContext["cluster"], user: User, hasTerminal: boolean): readonly [why: string, hint: string] | undefined {
   const useAccount = "Use the account in deploy/kubernetes/rbac.yaml";
   if (cluster["insecure-skip-tls-verify"] && (cluster["certificate-authority"] || cluster["certificate-authority-data"]))
     return ["has both a certificate authority and insecure-skip-tls-verify", "Remove insecure-skip-tls-verify"];
@@ -119,7 +123,8 @@ function mistakeIn(cluster: KubeContext["cluster"], user: User): readonly [why: 
   const provider = user["auth-provider"];
   if (provider && !["id-token", "access-token", "refresh-token"].some((key) => provider.config?.[key]) && !hasOwnCredential(user))
     return ["its auth-provider has no id-token", `${useAccount}, or an exec plugin such as kubelogin`];
-  return user.exec?.interactiveMode === "Always" ? ["its exec plugin needs a terminal", useAccount] : undefined;
+  const needsTerminal = user.exec?.interactiveMode === "Always" && !hasOwnCredential(user);
+  return needsTerminal && !hasTerminal ? ["its exec plugin needs a terminal", useAccount] : undefined;
 }
 
 /** Like kubectl, sends no credential without TLS, and runs the exec plugin only if there is no other credential. */

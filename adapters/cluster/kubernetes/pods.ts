@@ -1,5 +1,6 @@
 import { type AttachmentFilter, isGpuResource, type PodView, workloadOf } from "../port.ts";
 import { field, items, strings, text, textAt } from "./json.ts";
+import { findLocalVolumes } from "./local-volumes.ts";
 import type { NodeAccess } from "./nodes.ts";
 import { hasHostPath, hasLocalData, safeToEvict } from "./pod-data.ts";
 import { isReady, OUT_OF_SERVICE } from "./view.ts";
@@ -19,7 +20,11 @@ export interface PodRead extends PodView {
 /** Pods bound to the machine's Node. Persistent volumes are read only when a pod has claims. */
 export async function readPods(access: NodeAccess, machine: string, signal?: AbortSignal): Promise<PodRead[]> {
   const listed = await listPods(access, machine, signal);
-  const local = localClaims(listed.some((pod) => claims(pod).length > 0) ? await listVolumes(access, machine, signal) : []);
+  const used = new Set(listed.flatMap((pod) => claims(pod).map((claim) => `${textAt(pod, "metadata", "namespace")}/${claim}`)));
+  const volumes = used.size > 0 ? await listVolumes(access, machine, signal) : [];
+  // A released volume still names its old claim, and a new claim may have the same name.
+  const inUse = volumes.filter((one) => used.has(claimOf(one)) && !["Released", "Failed"].includes(textAt(one, "status", "phase")));
+  const local = new Set((await findLocalVolumes(access, machine, inUse, signal)).map(claimOf));
   return listed.flatMap((pod) => podRead(pod, local) ?? []);
 }
 
@@ -189,14 +194,6 @@ export function claims(pod: unknown): string[] {
       field(volume, "ephemeral") === undefined ? undefined : `${text(field(pod, "metadata", "name"))}-${text(field(volume, "name"))}`;
     return named ?? own ?? [];
   });
-}
-
-/** Whether a PersistentVolume is on the disk of one machine. */
-export const isLocal = (volume: unknown): boolean =>
-  field(volume, "spec", "local") !== undefined || field(volume, "spec", "hostPath") !== undefined;
-
-function localClaims(volumes: readonly unknown[]): Set<string> {
-  return new Set(volumes.filter(isLocal).map(claimOf));
 }
 
 const claimOf = (volume: unknown) =>

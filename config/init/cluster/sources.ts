@@ -15,9 +15,10 @@ export interface KubeLogin {
 }
 
 /** The kubeconfig that a flag names, or that kubectl would use. */
-export function findKubeLogin({ context, kubeconfig }: InitOptions, env: Environment): KubeLogin {
+export function findKubeLogin({ context, kubeconfig, terminal }: InitOptions, env: Environment): KubeLogin {
   const files = kubeconfig === undefined ? kubeconfigFiles(env) : [kubeconfig];
-  const source = mergeKubeconfigs(files, context);
+  const merged = mergeKubeconfigs(files, context);
+  const source = merged && { ...merged, ...(terminal && { hasTerminal: true }) };
   if (source) return { source, context: loadKubeconfig(source) };
   throw new Failure("failed", `There is no kubeconfig in ${files.join(" or ")}`, {
     hint: "Name yours with --kubeconfig or KUBECONFIG. On Talos, `talosctl kubeconfig` writes one",
@@ -27,7 +28,7 @@ export function findKubeLogin({ context, kubeconfig }: InitOptions, env: Environ
 /** Throws if the file is for another cluster, whose machines must not get the Nodes of this one. */
 export function requireSameCluster({ context: asked }: KubeLogin, config: Config | undefined, file: string): void {
   if (!config?.cluster || !existsSync(config.cluster.kubeconfig)) return;
-  const own = loadKubeconfig(present({ file: config.cluster.kubeconfig, context: config.cluster.context }));
+  const own = loadKubeconfig(present({ file: config.cluster.kubeconfig, context: config.cluster.context, hasTerminal: asked.hasTerminal }));
   const authority = readPems(own).ca?.trim();
   if (own.cluster.server === asked.cluster.server || (authority !== undefined && authority === readPems(asked).ca?.trim())) return;
   throw new Failure("failed", `${file} is for the cluster at ${own.cluster.server}, but ${asked.name} is at ${asked.cluster.server}`, {

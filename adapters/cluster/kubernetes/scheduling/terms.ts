@@ -26,9 +26,11 @@ export const labelTerm = (selector: unknown): Term => [
   ...items(field(selector, "matchExpressions")).map(requirement),
 ];
 
-/** Whether labels meet a term of `labelTerm`. */
+/** Whether labels meet a term. */
 export const hasLabels = (term: Term, labels: Readonly<Record<string, string>>): boolean =>
   term.every(({ key, operator, values }) => {
+    if (operator === "Gt") return Number(labels[key] || Number.NaN) > Number(values[0]);
+    if (operator === "Lt") return Number(labels[key] || Number.NaN) < Number(values[0]);
     const has = Object.hasOwn(labels, key) && (!operator.endsWith("In") || values.includes(labels[key] ?? ""));
     return has === (operator === "In" || operator === "Exists");
   });

@@ -9,15 +9,16 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import type { TLSSocket } from "node:tls";
-import { promisify } from "node:util";
+import { inspect, promisify } from "node:util";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { createKubeClient } from "#adapters/cluster/kubernetes/client.ts";
 import { createCredentials } from "#adapters/cluster/kubernetes/credentials.ts";
 import { loadKubeconfig } from "#adapters/cluster/kubernetes/kubeconfig.ts";
-import { systemClock } from "#events";
+import { explain, systemClock } from "#events";
 import { commonName, makeCertificate } from "#test/lab/certificate.ts";
 import { createLabAuthority, createLabCertificate } from "#test/lab/kube-cert.ts";
 import { peer } from "#test/peers/peer.ts";
+import { startSocksProxy } from "./socks-proxy.ts";
 
 const served = createLabAuthority("api");
 const own = createLabAuthority("lightsout", "client");
@@ -359,3 +360,61 @@ describe("an auth-provider", () => {
     expect(error).not.toContain("s3cret");
   });
 });
+
+describe("a SOCKS proxy", () => {
+  test("carries concurrent requests with a client certificate, and an IP address is not sent as the TLS name", async () => {
+    const proxy = await startSocksProxy();
+    const { ask, server } = await start({ "client-certificate": "cert", "client-key": "key" }, { "proxy-url": `socks5://${proxy.host}` });
+    expect(await Promise.all([ask(), ask(), ask()])).toEqual(Array(3).fill({ certificate: "lightsout" }));
+    expect([...proxy.targets]).toEqual([new URL(server).host]);
+  });
+
+  test("resolves the server's name, which the certificate must have", async () => {
+    const proxy = await startSocksProxy();
+    const target = `api.invalid:${new URL((await prepare(token)).server).port}`;
+    const { ask } = await start(token, { server: `https://${target}`, "proxy-url": `socks5://${proxy.host}` });
+    expect(await ask().catch(explain)).toContain("certificate");
+    expect([...proxy.targets]).toEqual([target]);
+  });
+
+  test("gets the password of its URL, and a refusal names the proxy without the password", async () => {
+    const { host } = await startSocksProxy("p@ss");
+    const askWith = async (password: string) => (await start(token, { "proxy-url": `socks5://me:${password}@${host}` })).ask();
+    expect(await askWith("p%40ss")).toEqual({ authorization: "Bearer t" });
+    const refusal = await askWith("s3cret").catch((error) => inspect(error, { depth: 9 }));
+    expect(refusal).toContain(`the SOCKS proxy ${host}`);
+    expect(refusal).not.toContain("s3cret");
+  });
+});
+
+test.each([
+  ["Always", true, "Bearer code-1234"],
+  ["Never", false, "Bearer code-"],
+])(
+  "at a terminal, init shows the prompt of a plugin with interactiveMode %s, and starts no timeout",
+  async (interactiveMode, interactive, authorization) => {
+    const { file, runs, write } = await prepare({ exec: { ...exec, interactiveMode } });
+    write(
+      "plugin",
+      `#!/bin/sh
+echo "$KUBERNETES_EXEC_INFO" > "$(dirname "$0")/runs"
+read code
+echo "Enter the code" >&2
+printf '{"status":{"token":"code-%s"}}' "$code"`,
+    );
+    // The plugin inherits stdin and stderr, so the client needs its own process.
+    const script = `
+    import { createKubeClient } from "#adapters/cluster/kubernetes/client.ts";
+    import { findKubeLogin } from "#config/init/cluster/sources.ts";
+    import { systemClock } from "#events";
+    const sleep = (ms, signal) => (console.error("timeout starts"), systemClock.sleep(ms, signal));
+    const { source } = findKubeLogin({ kubeconfig: process.argv[1], terminal: {} }, {});
+    const client = createKubeClient({ kubeconfig: source, clock: { ...systemClock, sleep } });
+    console.log((await client.call({ method: "GET", path: "/who" })).authorization);
+    await client.close();`;
+    const running = promisify(execFile)(process.execPath, ["--no-warnings", "--input-type=module", "-e", script, file]);
+    running.child.stdin?.end("1234\n");
+    expect(await running).toEqual({ stdout: `${authorization}\n`, stderr: "Enter the code\ntimeout starts\n" });
+    expect(runs().map((run) => JSON.parse(run).spec)).toEqual([{ interactive }]);
+  },
+);
