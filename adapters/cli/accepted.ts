@@ -61,16 +61,32 @@ export async function showAccepted(
     ...waits.map((wait) => paint("yellow", `It waits: ${wait}`)),
   ];
   if (!options.wait) {
-    shell.show(accepted, () => lines);
+    if (!shell.json) shell.say(...lines);
     const begun = await Promise.all(runs.map((run) => beginningOf(shell, run)));
-    if (!shell.json) shell.say(...runs.flatMap((run, at) => outlook(run, begun[at], options.asks)));
-    return begun.some((one) => one?.journal.some((entry) => entry.is === "finished" && entry.status === "refused")) ? "failed" : "ok";
+    const refusals = refusalsOf(begun);
+    shell.show({ ...accepted, ...refusals }, () => runs.flatMap((run, at) => outlook(run, begun[at], options.asks)));
+    return refusals.refused ? "failed" : "ok";
   }
   shell.say(...lines);
   const ends = await Promise.all(runs.map((run) => watch(shell, run, { untilPerson: true })));
   const worst = ends.map(({ exit }) => exit).sort((a, b) => exitCodes[b].code - exitCodes[a].code)[0] ?? (atOnce ? "ok" : "failed");
-  shell.show({ ...accepted, ended: ends }, () => []);
+  shell.show({ ...accepted, ended: ends, ...refusalsOf(ends) }, () => []);
   return worst;
+}
+
+interface Refusal {
+  readonly run: string;
+  readonly code: string | undefined;
+  readonly reason: string;
+}
+
+/** The field of `--json` that says which runs were refused, and why. It is absent if none was. */
+export function refusalsOf(runs: readonly (Run | undefined)[]): { readonly refused?: readonly Refusal[] } {
+  const refused = runs.flatMap((run): Refusal[] => {
+    const end = run?.journal.findLast((entry) => entry.is === "finished");
+    return run && end?.status === "refused" ? [{ run: run.summary.run, code: end.code, reason: end.reason ?? saysOf(run) }] : [];
+  });
+  return refused.length > 0 ? { refused } : {};
 }
 
 /** Says that a run which is not followed waits for a person, or will, or how it has ended already. */

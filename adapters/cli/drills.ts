@@ -1,6 +1,6 @@
 import type { Entry } from "#events";
 import { isObject, listed, present, waitsFor } from "#plain";
-import type { Accepted } from "./accepted.ts";
+import { type Accepted, refusalsOf } from "./accepted.ts";
 import { segment } from "./client.ts";
 import { type Exit, Failure } from "./failure.ts";
 import { type SelectOptions, type SendOptions, send } from "./orders.ts";
@@ -30,11 +30,11 @@ export async function drillGroup(shell: Shell, names: readonly string[], options
   if (run === undefined) throw new Failure("failed", "No function listens to this: nothing follows");
   shell.say(`Run ${run}; if you end this command, it goes on: lightsout show ${run} --follow`);
   const answered = isAskedHere ? await askHere(shell, run) : undefined;
-  const { exit, journal } = await watch(shell, run, { untilPerson: false, answered });
-  const ends = journal.flatMap(endOfDrill);
+  const ended = await watch(shell, run, { untilPerson: false, answered });
+  const ends = ended.journal.flatMap(endOfDrill);
   const begun = new Set(ends.map(({ machine }) => machine));
-  shell.show({ run, ends, left: machines.filter((machine) => !begun.has(machine)) }, () => []);
-  return exit;
+  shell.show({ run, ends, left: machines.filter((machine) => !begun.has(machine)), ...refusalsOf([ended]) }, () => []);
+  return ended.exit;
 }
 
 /** Returns the id of the question, if it was answered here. */

@@ -18,6 +18,16 @@ const question = {
 const yes = { is: "decided", step: "agree", digest: "d", approved: true, who: "me" } as const;
 const word = { is: "word", step: "power off", word: "happened", who: "me" } as const;
 
+it.each(["power off r740-01", "power off r740-01 --wait"])("%s --json gives the reason for a refusal", async (line) => {
+  const { run, operator } = await createRig();
+  operator.starts("run-1");
+  operator.begin("run-1", { status: "finished" });
+  operator.write("run-1", { is: "finished", status: "refused", reason: "held: new fans" });
+  const { exit, out } = await run(...line.split(" "), "--json");
+  expect(exit).toBe(1);
+  expect(JSON.parse(out)).toMatchObject({ runs: ["run-1"], refused: [{ run: "run-1", reason: "held: new fans" }] });
+});
+
 describe("--wait", () => {
   it.each<[string, number, readonly Fact[]]>([
     ["ends ok", 0, [finishedFact("ok")]],
