@@ -1,4 +1,4 @@
-import { CST, type Document, isScalar, Lexer, LineCounter, parseAllDocuments, visit } from "yaml";
+import { CST, type Document, isScalar, Lexer, LineCounter, type ParseOptions, parseAllDocuments, type SchemaOptions, visit } from "yaml";
 import { FileError } from "./error.ts";
 import { explainSyntax } from "./yaml-errors.ts";
 
@@ -43,31 +43,70 @@ function firstUnquoted(text: string, offsets: readonly number[]): number | undef
   return undefined;
 }
 
+export type Refuse = (mistake: Mistake) => FileError;
+
+/** How a program turns YAML into values. */
+export interface Dialect {
+  readonly options: ParseOptions & SchemaOptions;
+  read(document: Document.Parsed, source: string, refuse: Refuse): unknown;
+}
+
+/** YAML 1.2 with merges. */
+const standard: Dialect = {
+  options: { merge: true },
+  read(document, _, refuse) {
+    const repeated = findRepeatedKey(document);
+    if (repeated !== undefined) throw refuse({ offset: repeated, message: "The key is given twice", fix: "Remove one of them" });
+    try {
+      return document.toJS();
+    } catch {
+      throw refuse({ offset: document.range[0], message: "its aliases cannot be resolved", fix: "Write out what each * stands for" });
+    }
+  },
+};
+
 /**
  * Parses a file of another program that holds one YAML document; empty ones around it do not count. Throws `FileError`, which names the
  * line and quotes nothing, because it may be a secret.
  */
-export function parseOneDocument(text: string, file: string): unknown {
+export function parseOneDocument(text: string, file: string, dialect = standard): unknown {
+  const { documents, refuse } = parse(text, file, dialect, "one");
+  const pasted = findPasted(text);
+  if (pasted) throw refuse(pasted);
+  const [first, second] = documents.filter(({ value }) => value !== null);
+  if (second) throw refuse({ offset: second.offset, message: "A second document begins here", fix: "Give each its own file" });
+  return first?.value;
+}
+
+/** As `parseOneDocument`, for a file with any number of documents. An empty one is `null`. */
+export const parseEachDocument = (text: string, file: string, dialect: Dialect): unknown[] =>
+  parse(text, file, dialect, "many").documents.map(({ value }) => value);
+
+interface Parsed {
+  readonly documents: readonly { readonly offset: number; readonly value: unknown }[];
+  readonly refuse: Refuse;
+}
+
+function parse(text: string, file: string, dialect: Dialect, holds: "one" | "many"): Parsed {
   const lines = new LineCounter();
-  const refused = ({ fix, message, offset }: Mistake): FileError => {
+  const refuse: Refuse = ({ fix, message, offset }) => {
     const { line } = lines.linePos(offset);
-    return new FileError(file, `cannot be read (not YAML): line ${line}: ${message}`, { hint: fix, line });
+    const number = all.findLastIndex(({ range }, index) => index === 0 || range[0] <= offset) + 1;
+    const place = holds === "many" ? `document ${number}, line ${line}` : `line ${line}`;
+    return new FileError(file, `cannot be read (not YAML): ${place}: ${message}`, { hint: fix, line });
   };
   // The parser's own search for repeated keys compares all with all.
-  const all = parseAllDocuments(text, { lineCounter: lines, logLevel: "silent", merge: true, prettyErrors: false, uniqueKeys: false });
-  const pasted = findPasted(text);
-  if (pasted) throw refused(pasted);
+  const all = parseAllDocuments(text, {
+    ...dialect.options,
+    lineCounter: lines,
+    logLevel: "silent",
+    prettyErrors: false,
+    uniqueKeys: false,
+  });
   const [error] = all.flatMap(({ errors }) => errors);
-  if (error) throw refused({ offset: error.pos[0], ...explainSyntax(error.code) });
-  const [document, second] = all.filter(({ contents }) => contents !== null && !(isScalar(contents) && contents.value === null));
-  if (second) throw refused({ offset: second.range[0], message: "A second document begins here", fix: "Give each its own file" });
-  const repeated = document && findRepeatedKey(document);
-  if (repeated !== undefined) throw refused({ offset: repeated, message: "The key is given twice", fix: "Remove one of them" });
-  try {
-    return document?.toJS();
-  } catch {
-    throw new FileError(file, "cannot be read (not YAML): its aliases cannot be resolved", { hint: "Write out what each * stands for" });
-  }
+  if (error) throw refuse(findPasted(text) ?? { offset: error.pos[0], ...explainSyntax(error.code) });
+  const documents = all.map((document) => ({ offset: document.range[0], value: dialect.read(document, text, refuse) }));
+  return { documents, refuse };
 }
 
 function findRepeatedKey(document: Document): number | undefined {

@@ -2,6 +2,7 @@ import { isScalar, LineCounter, type ParsedNode, parseAllDocuments, type Scalar,
 import { isObject, LightsoutError } from "#events";
 import { fileKinds } from "../files/kinds.ts";
 import { findPasted } from "../files/yaml.ts";
+import { scalarText } from "../files/yaml-blocks.ts";
 import { explainSyntax } from "../files/yaml-errors.ts";
 import { meaningOf, needsQuotes, readScalar, textOf, Unquoted } from "./scalars.ts";
 
@@ -42,6 +43,7 @@ export function parseYaml(text: string, name: string): unknown[] {
     schema: "failsafe",
     resolveKnownTags: false,
     merge: true,
+    keepSourceTokens: true,
     // Keys that are maps themselves take seconds to convert if they are nested some hundred levels deep. Talos has no such keys.
     stringKeys: true,
     uniqueKeys: sameKey(),
@@ -58,7 +60,7 @@ export function parseYaml(text: string, name: string): unknown[] {
       const { fix, message } = explainSyntax(error.code);
       throw wrong(name, `line ${lines.linePos(error.pos[0]).line}: ${error.code}`, `${message}. ${fix}`);
     }
-    return asValue(one, name);
+    return asValue(one, text, name);
   });
   return values.filter((value) => value !== null && value !== undefined);
 }
@@ -75,8 +77,7 @@ export function asDocuments(values: readonly unknown[], name: string, { repeats 
   });
 }
 
-function resolve({ tag, type, value }: Scalar, name: string): unknown {
-  const text = String(value ?? "");
+function resolve({ tag, type }: Scalar, text: string, name: string): unknown {
   if (tag === undefined) return type === "PLAIN" ? readScalar(text) : text;
   const wanted = tag.replace("tag:yaml.org,2002:", "");
   if (wanted === "binary") return Buffer.from(text, "base64").toString();
@@ -87,11 +88,11 @@ function resolve({ tag, type, value }: Scalar, name: string): unknown {
   return read;
 }
 
-function asValue(document: Yaml, name: string): unknown {
+function asValue(document: Yaml, source: string, name: string): unknown {
   try {
     visit(document, {
       Scalar(place, node) {
-        if (place !== "key") node.value = resolve(node, name);
+        if (place !== "key") node.value = resolve(node, scalarText(node, source), name);
       },
     });
     const value = document.toJS({ maxAliasCount: 100 });

@@ -1,9 +1,10 @@
-import { parseAllDocuments } from "yaml";
-import { type Clock, LightsoutError, messageOf } from "#events";
+import { type Clock, LightsoutError } from "#events";
+import { FileError, orFileError } from "../../files/error.ts";
 import type { KubeClient } from "./client.ts";
 import { refusal } from "./failures.ts";
 import { field, items, text } from "./json.ts";
 import { FIELD_MANAGER } from "./view.ts";
+import { parseManifests } from "./yaml.ts";
 
 interface Manifest {
   readonly apiVersion: string;
@@ -34,7 +35,7 @@ export async function applyManifests(
   manifests: string,
   signal?: AbortSignal,
 ): Promise<readonly string[]> {
-  const parsed = parseManifests(manifests);
+  const parsed = readManifests(manifests);
   const rank = ({ kind }: Manifest) => (first.includes(kind) ? first.indexOf(kind) : first.length);
   const known = new Map<string, ReadonlyMap<string, Resource>>();
   const applied: string[] = [];
@@ -95,20 +96,11 @@ export async function discover(
   return new Map(found);
 }
 
-function parseManifests(manifests: string): Manifest[] {
-  const documents = parseAllDocuments(manifests);
-  return (Array.isArray(documents) ? documents : []).flatMap((document, index) => {
-    const broken = (message: string) => refused(`document ${index + 1} is not YAML: ${message.split("\n")[0]}`, "Correct it");
-    const [error] = document.errors;
-    if (error) throw broken(error.message);
-    let object: unknown;
-    try {
-      object = document.toJS();
-    } catch (cause) {
-      // An alias without its anchor, or too many expanded aliases.
-      throw broken(messageOf(cause));
-    }
-    if (object === null || object === undefined) return [];
+function readManifests(manifests: string): Manifest[] {
+  const documents = orFileError(() => parseManifests(manifests, "the text"));
+  if (documents instanceof FileError) throw refused(documents.message, documents.hint);
+  return documents.flatMap((object, index) => {
+    if (object === null) return [];
     return (field(object, "kind") === "List" ? items(field(object, "items")) : [object]).map((one) => manifestOf(one, index));
   });
 }

@@ -4,7 +4,7 @@ import { z } from "zod";
 import { isObject, jsonOf, LightsoutError } from "#events";
 import { FileError, orFileError } from "../../files/error.ts";
 import { readTextSync } from "../../files/read.ts";
-import { parseOneDocument } from "../../files/yaml.ts";
+import { parseKubeconfig } from "./yaml.ts";
 
 /** Where the kubeconfig is: a file, or its text. `context` picks one of its contexts; default is its current one. */
 export interface KubeconfigSource {
@@ -138,7 +138,7 @@ const unusable = ({ file = "the kubeconfig" }: KubeconfigSource, why: string, hi
 
 export function readDocument(source: KubeconfigSource): unknown {
   const { file = "" } = source;
-  const document = orFileError(() => parseOneDocument(source.text ?? readTextSync(file, "login"), file));
+  const document = orFileError(() => parseKubeconfig(source.text ?? readTextSync(file, "login"), file));
   if (document instanceof FileError) throw unusable(source, document.reason, document.hint);
   if (document === undefined) throw unusable(source, "is empty", "Run the command that wrote it again, and read its error");
   return document;

@@ -1,11 +1,11 @@
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { parseAllDocuments } from "yaml";
 import { isJobCheck } from "#adapters/checks/port.ts";
 import { baseOf } from "#adapters/cluster/kubernetes/apply.ts";
 import type { KubeClient } from "#adapters/cluster/kubernetes/client.ts";
 import { refusal } from "#adapters/cluster/kubernetes/failures.ts";
 import { field, items } from "#adapters/cluster/kubernetes/json.ts";
+import { parseManifests } from "#adapters/cluster/kubernetes/yaml.ts";
 import { isSameJson } from "#events";
 import type { Config } from "../../schema/schema.ts";
 
@@ -43,7 +43,7 @@ export function manifestsFor(config: Pick<Config, "machines" | "scale" | "servin
 
 /** Compares the manifests with the cluster. Only reads. Rules and subjects that a person has added are kept. */
 export async function findLacking(client: KubeClient, files: readonly string[]): Promise<Lacking[]> {
-  const manifests = files.flatMap((file) => parseAllDocuments(readFileSync(file, "utf8")).map((one) => one.toJS() as Manifest));
+  const manifests = files.flatMap((file) => parseManifests(readFileSync(file, "utf8"), file) as Manifest[]);
   return (await Promise.all(manifests.map((manifest) => compare(client, manifest)))).flat();
 }
 

@@ -116,3 +116,13 @@ it("finds no difference after a configuration is written again, and finds every 
     }),
   );
 });
+
+it.each([
+  ["|\n      b", "b"],
+  ["|\n      b\n", "b\n"],
+  [">+\n      b\n      c", "b c"],
+  ["|\n      b\n    ", "b\n"],
+])("the block %j at the end of a file is %j, as for talosctl", (block, text) => {
+  const start = "machine:\n  env:\n    a: ";
+  expect(diffConfig(start + block, start + JSON.stringify(text))).toEqual([]);
+});

@@ -1,8 +1,8 @@
 import { FileError, orFileError } from "../../../files/error.ts";
 import { readTextSync } from "../../../files/read.ts";
-import { parseOneDocument } from "../../../files/yaml.ts";
 import { field, items, text } from "../json.ts";
 import { usualJobNamespace } from "../permissions.ts";
+import { parseManifest } from "../yaml.ts";
 
 export interface JobTemplate {
   readonly namespace: string;
@@ -11,7 +11,7 @@ export interface JobTemplate {
 
 /** Reads the manifest of one Job. A text says what is wrong with the file. */
 export function readJobTemplate(file: string): JobTemplate | string {
-  const manifest = orFileError(() => parseOneDocument(readTextSync(file, "manifest"), file));
+  const manifest = orFileError(() => parseManifest(readTextSync(file, "manifest"), file));
   if (manifest instanceof FileError) return manifest.message;
   if (field(manifest, "apiVersion") !== "batch/v1" || field(manifest, "kind") !== "Job") return `${file} is not a Job of batch/v1`;
   if (items(field(manifest, "spec", "template", "spec", "containers")).length === 0) return `${file} has no spec.template.spec.containers`;
