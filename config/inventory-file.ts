@@ -43,6 +43,7 @@ interface From {
   readonly onFile?: (file: string) => void;
   readonly csv?: Uint8Array;
   readonly offline?: object;
+  readonly mayKeepMarker?: () => boolean;
 }
 
 const maxUnknownPools = 20;
@@ -144,5 +145,5 @@ function openTable(given: string, document: Document, from: From): { name: strin
     ? { bytes: from.csv }
     : pipe || readTrusted(path, { kind: "inventory", name, whenAbsent: fix, anyOwner: from.offline !== undefined });
   if ("message" in read) return refused({ file: name, line: 1, column: 1, path: "", ...read });
-  return { name, content: read.bytes, table: readMachinesCsv(name, read.bytes, document.value) };
+  return { name, content: read.bytes, table: readMachinesCsv(name, read.bytes, document.value, from.mayKeepMarker) };
 }

@@ -75,14 +75,37 @@ export function loadConfig(path: string, options: LoadOptions): LoadedConfig {
  * @param from.file the file name in messages; @param from.folder the base of relative paths. Files that Lightsout writes are relative to
  * `from.env.STATE_DIRECTORY` instead, if that is set
  */
-export const parseConfig = (text: Uint8Array | string, from: LoadOptions & { file: string; folder: string }): Config =>
+export const parseConfig = (text: Uint8Array | string, from: Source): Config =>
   parse(typeof text === "string" ? Buffer.from(text) : text, from).config;
 
-function parse(bytes: Uint8Array, from: LoadOptions & { file: string; folder: string }): Omit<LoadedConfig, "file"> {
+type Source = LoadOptions & { readonly file: string; readonly folder: string };
+
+/**
+ * 0.4.0 read a pool `tbd` in a CSV file as empty, so its machines may depend on the default pool. If a configuration is valid only with
+ * such markers as empty cells, it is read that way, and the warnings say so.
+ */
+function parse(bytes: Uint8Array, from: Source): Omit<LoadedConfig, "file"> {
+  let hasKeptMarker = false;
+  try {
+    return parseWith(bytes, from, () => {
+      hasKeptMarker = true;
+      return true;
+    });
+  } catch (error) {
+    if (!hasKeptMarker || !(error instanceof ConfigError)) throw error;
+    try {
+      return parseWith(bytes, from, () => false);
+    } catch {
+      throw error;
+    }
+  }
+}
+
+function parseWith(bytes: Uint8Array, from: Source, mayKeepMarker: () => boolean): Omit<LoadedConfig, "file"> {
   const document = readDocument(from.file, bytes);
   if (document.value === undefined) throw new ConfigError(from.file, document.problems);
   const written = from.instead ? { ...document, value: withInventory(document.value, from.instead) } : document;
-  const { inventory, locate, machines, problems: inMachines, unread, warnings } = readInventory(written, bytes, from);
+  const { inventory, locate, machines, problems: inMachines, unread, warnings } = readInventory(written, bytes, { ...from, mayKeepMarker });
   const found: Finding[] = [];
   const secretFiles = new Set<string>();
   const refer = (text: string) => {

@@ -1,5 +1,6 @@
-import { type Document, isAlias, isMap, isSeq, parseDocument, type YAMLMap } from "yaml";
+import { type Document, isAlias, isMap, isSeq, parseDocument, visit, type YAMLMap } from "yaml";
 import { isObject, LightsoutError } from "#events";
+import { isSheetNumber } from "../schema/spellings.ts";
 import { indentIn, untilInit } from "./insert.ts";
 
 /** Keys for one machine, which is added if the file does not have it. */
@@ -20,6 +21,12 @@ export function withEntry(text: string, entry: Entry): string {
   const machine = findWritten(document, entry.name);
   if (machine) merge(document, machine, entry.keys, entry.name);
   else addMachine(document, entry);
+  visit(document, {
+    Scalar(_, node) {
+      // Only new values have no type. Without quotes, a serial such as 1.0 is refused.
+      if (isSheetNumber(String(node.value))) node.type ??= "QUOTE_DOUBLE";
+    },
+  });
   return withSpacingOf(text, document.toString({ lineWidth: 0, indent: indentIn(text) }));
 }
 

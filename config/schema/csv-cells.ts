@@ -1,11 +1,8 @@
-import { isIP } from "node:net";
 import { edits } from "#adapters/inventory/nearest.ts";
 import { Refused } from "#adapters/values.ts";
-import { normaliseUuid } from "#events";
-import { normaliseMac } from "./address.ts";
 import { type Column, folded } from "./csv-columns.ts";
-import { writtenMachine } from "./machine.ts";
-import { macItems, nameItems, readSerial, unquoted, visible, wordItems } from "./spellings.ts";
+import { isMarker } from "./csv-markers.ts";
+import { changedToNumber, isSerialKey, isSheetNumber, macItems, nameItems, unquoted, visible, wordItems } from "./spellings.ts";
 
 /** A cell without what was put around it to keep it text: `="0012"`, `'0012`, and single or curly quotes. */
 export function bare(cell: string): string {
@@ -15,22 +12,14 @@ export function bare(cell: string): string {
   return (formula ?? quoted ?? marked ?? text).trim();
 }
 
-/** What programs write for no value: Nautobot, databases, Python, R and JavaScript, and the dash of a table. */
-const nothing = /^(NoObject|NULL|\\N|\(null\)|<null>|<nil>|<none>|<NA>|None|NaN|nan|N\/A|undefined|[–—])$/;
-/** What people write where they know no value. Elsewhere these words may mean something, as in `bmc.kind: none`. */
-const unknown = /^(null|nil|none|n\.?a\.?|n\/a|tb[acd]|todo|unknown|unassigned|not set|\(none\)|\(blank\)|-+|\?+)$/i;
-const identifying = /^(uuid|serial|macs|rack|domains|address|node|pool|watts|bmc\.address|talos\.disk\.\w+)$/;
+/** Whether a cell is marked as text with a leading apostrophe, as in a spreadsheet. */
+export const isMarkedText = (cell: string): boolean => /^'[^']*$/.test(cell);
+
 const numeric = /(^|\.)(gpus|watts|port|outlet|vmid)$/;
 
-function isEmpty(text: string, { kind, name }: Column): boolean {
-  if (nothing.test(text)) return true;
-  if (kind === "entry") return false;
-  if (name.endsWith("address") && /^dhcp$/i.test(text)) return true;
-  if (!unknown.test(text)) return false;
-  // A rack in a grid may be NA, and a pool may have any name.
-  if ((name === "rack" && text === "NA") || (name === "pool" && /^(?!null|tbd)[a-z]+$/.test(text))) return false;
-  return identifying.test(name) || /^(null|n\/a|-+)$/i.test(text);
-}
+/** Racks, switches and PDUs that are named after IEC 81346 begin with =, as in `=A1+R01`. */
+const isDesignation = (text: string, { kind, name }: Column): boolean =>
+  /^=[^()&!$*"]+$/.test(text) && (kind === "entry" || name === "rack" || name === "domains");
 
 /** What spreadsheets write when they have lost a value. */
 const lost: readonly (readonly [RegExp, Refused])[] = [
@@ -44,10 +33,12 @@ export function readCell(cell: string, column: Column): string | string[] | Refu
   const text = bare(cell);
   if (text === "None" && /^(bmc\.kind|repair|gpuFaults|trust)$/.test(column.name))
     return new Refused("may be a choice or no value", "Leave the cell empty, or write the choice in lower case");
-  if (text === "" || isEmpty(text, column)) return undefined;
-  if (/^\d([.,]\d+)?e\+\d+$/i.test(text) && !numeric.test(column.name)) return readSerial(text);
-  // Racks that are named after IEC 81346 begin with =.
-  const refused = cell.startsWith("'=") ? undefined : lost.find(([pattern]) => pattern.test(text))?.[1];
+  if (text === "" || isMarker(text, column)) return undefined;
+  const rewrite = "Format the column as text, and write the value again: digits may be lost";
+  if (isSerialKey(column.name) && isSheetNumber(text))
+    return isMarkedText(cell) ? text : new Refused(changedToNumber, `${rewrite}. If it is right, write ' before it`);
+  if (/^\d([.,]\d+)?e\+\d+$/i.test(text) && !numeric.test(column.name) && !isMarkedText(cell)) return new Refused(changedToNumber, rewrite);
+  const refused = cell.startsWith("'=") || isDesignation(text, column) ? undefined : lost.find(([pattern]) => pattern.test(text))?.[1];
   if (refused || column.kind !== "list") return refused ?? text;
   const items = (column.name === "macs" ? macItems : column.name === "domains" ? nameItems : wordItems)(text);
   return items.length > 0 ? items : undefined;
@@ -63,14 +54,4 @@ export function roleIn(text: string): string | undefined {
   const isWorker = word.includes("worker");
   if (isControl !== isWorker) return isControl ? "control-plane" : "worker";
   return isControl || edits(word.slice(0, 20), "worker") <= 1 || edits(word.slice(0, 20), "controlplane") <= 2 ? text : undefined;
-}
-
-/** Whether a value can stand in this column. One with the form of another column's values has slipped, even where any text is valid. */
-export function fits(value: string | string[], { name, path }: Column): boolean {
-  const first = [value].flat()[0] ?? "";
-  if (isIP(first.replace(/\/\d+$/, "")) > 0 && !name.endsWith("address")) return false;
-  if (/[:-]/.test(first) && normaliseMac(first) && name !== "macs") return false;
-  if (first.includes("-") && normaliseUuid(first) && /^(serial|rack|pool|address|domains)$/.test(name)) return false;
-  const { shape } = writtenMachine;
-  return path.length > 1 || first.includes("<") || shape[name as keyof typeof shape].safeParse(value).success;
 }

@@ -1,15 +1,17 @@
 import { Refused, shown } from "#adapters/values.ts";
 import type { Row } from "./csv.ts";
-import { bare, fits, readCell, roleIn } from "./csv-cells.ts";
+import { type Context, settle } from "./csv-ambiguous.ts";
+import { bare, readCell, roleIn } from "./csv-cells.ts";
 import { type Column, howToIgnore } from "./csv-columns.ts";
 import { type Columns, isExport, isRead, type Report } from "./csv-header.ts";
+import { findSlipped } from "./csv-slipped.ts";
 import { isRawMap, type Raw } from "./document.ts";
 import { writtenMachine } from "./machine.ts";
 
 type Tree = { [key: string]: Raw };
 
 /** What the lines of one file share. */
-export interface Lines {
+export interface Lines extends Pick<Context, "mayKeepMarker"> {
   readonly header: Row;
   readonly columns: Columns;
   readonly nameAt: number;
@@ -24,9 +26,6 @@ export interface Lines {
 export const pathOf = (name: unknown, ...keys: readonly (string | number)[]): string =>
   ["machines", ...(typeof name === "string" && /^[\w.-]{1,63}$/.test(name) ? [name] : []), ...keys].join(".");
 
-/** The columns that `init --add` appends. Earlier releases did not pad the other lines then. */
-const appended = /^(uuid|serial|macs|bmc\..+|mains\..+)$/;
-
 /** A machine's name in lower case, as its Node has it. A word that stands alone in its line may be a heading, and stays as it is. */
 export function nameIn({ cells }: Row, nameAt: number): string {
   const name = bare(cells[nameAt] ?? "");
@@ -36,58 +35,45 @@ export function nameIn({ cells }: Row, nameAt: number): string {
   return !mayBeHeading && writtenMachine.shape.name.safeParse(lower).success ? lower : name;
 }
 
-/** Whether every cell of a line has a value that its column can have. */
-export const fitsColumns = ({ cells }: Row, columns: Columns): boolean =>
-  cells.every((cell, index) => {
-    const column = columns[index];
-    if (!isRead(column) || column.name === "role") return true;
-    const value = readCell(/^(name|pool)$/.test(column.name) ? cell.toLowerCase() : cell, column);
-    return value === undefined || value instanceof Refused || fits(value, column);
-  });
-
 /** Returns a function that reads one line as a machine. */
 export function createRowReader(lines: Lines): (row: Row) => Tree {
-  const { columns, config, header, nameAt, refuse, warn } = lines;
+  const { columns, config, header, mayKeepMarker, nameAt, refuse, warn } = lines;
   const ranked = [...columns.entries()]
     .flatMap(([index, column]) => (isRead(column) ? [{ index, column }] : []))
     .toSorted((one, other) => one.column.rank - other.column.rank);
   const width = columns.findLastIndex((column) => column !== "unnamed") + 1;
-  // An export has roles of its own.
-  const hasOurRoles = !isExport(columns);
+  const context: Context = { isExport: isExport(columns), upsNames: isRawMap(config.ups) ? Object.keys(config.ups) : [], mayKeepMarker };
 
   const checkWidth = (row: Row, name: string): void => {
     const lacks = `only ${row.cells.length} of ${width} cells`;
-    const mayLack = columns.slice(row.cells.length).every((column) => (isRead(column) ? appended.test(column.name) : column === "unnamed"));
     const at = row.starts[0] ?? 0;
-    if (mayLack && fitsColumns(row, columns))
-      warn(at, pathOf(name), `This line has ${lacks}: the last ones count as empty`, "If that is right, add a separator for each");
-    else refuse(at, pathOf(name), `This line has ${lacks}, so its values may have slipped`, "Write a separator for each empty cell");
+    const slipped = findSlipped(row, columns);
+    if (slipped) {
+      // The value is not shown, because it may be a password.
+      const seen = `check ${slipped.column.name}`;
+      refuse(at, pathOf(name), `This line has ${lacks}, so its values may have slipped: ${seen}`, "Write a separator for each empty cell");
+    } else warn(at, pathOf(name), `This line has ${lacks}: the last ones count as empty`, "If that is right, add a separator for each");
   };
 
   const valueAt = (row: Row, index: number, column: Column, name: string): Raw => {
     const cell = row.cells[index] ?? "";
-    const read = cell === "" ? undefined : readCell(cell, column);
+    if (cell === "") return undefined;
+    const read = readCell(cell, column);
     const report = (to: Report, why: string, fix: string) =>
       to(row.starts[index] ?? 0, pathOf(name, ...column.path), `${shown(cell)} ${why}`, fix);
     if (read instanceof Refused) {
       report(refuse, read.why, read.fix);
       return cell;
     }
-    if (read === undefined) return column.name === "address" && cell !== "" && cell === name ? cell : undefined;
+    if (read === undefined && column.name === "address" && cell === name) return cell;
+    const { value, warning } = settle(cell, column, read, context);
+    if (warning) report(warn, warning.why, warning.fix);
+    if (typeof value !== "string") return value;
     if (column.name === "name") return name;
-    if (typeof read !== "string") {
-      if (
-        column.name === "domains" &&
-        !/[,;]/.test(cell) &&
-        read.some((item) => item.includes(":")) &&
-        !read.every((item) => item.includes(":"))
-      )
-        report(warn, `is read as ${read.length} domains`, "Write commas between domains; a name may have spaces then");
-      return read;
-    }
-    if (column.name === "pool") return read.toLowerCase();
-    if (column.name !== "role" || hasOurRoles) return read;
-    const role = roleIn(read);
+    if (column.name === "pool") return value.toLowerCase();
+    // An export has roles of its own.
+    if (column.name !== "role" || !context.isExport) return value;
+    const role = roleIn(value);
     const fix = `Name the role in the pool or in a column of its own, and ${howToIgnore(header.cells[index] ?? "")}`;
     if (role === undefined) report(warn, "is neither worker nor control-plane, and is not read", fix);
     return role;

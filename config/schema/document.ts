@@ -5,7 +5,7 @@ import { fileKinds } from "#adapters/files/kinds.ts";
 import { findPasted, type Mistake } from "#adapters/files/yaml.ts";
 import { explainSyntax } from "#adapters/files/yaml-errors.ts";
 import type { Finding, Problem } from "./problem.ts";
-import { unquoted, visible } from "./spellings.ts";
+import { changedToNumber, isSerialKey, isSheetNumber, unquoted, visible } from "./spellings.ts";
 
 /**
  * The content of a file as maps, lists and texts only. Numbers and booleans stay the text that was written, so that a serial of `0012`
@@ -109,6 +109,8 @@ function readNodes(root: Node, targets: Map<Node, Node>, refuse: Refuse, lineOf:
     if (!isScalar(node)) return undefined;
     const text = visible(String(node.value));
     if (node.type !== "PLAIN") return text;
+    if (path[0] === "machines" && !node.tag && isSheetNumber(text) && isSerialKey(path.slice(2).join(".")))
+      refuse(offset, path, `"${text}" ${changedToNumber}`, "Write the serial again: digits may be lost. If it is right, put it in quotes");
     return /^(~|null)?$/i.test(text) ? undefined : unquoted(text);
   };
 

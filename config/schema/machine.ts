@@ -9,7 +9,7 @@ import { checks } from "./checks.ts";
 import { gpuFaults } from "./gpu-faults.ts";
 import { writtenMains } from "./mains.ts";
 import { scale } from "./scale.ts";
-import { macItems, readSerial } from "./spellings.ts";
+import { macItems } from "./spellings.ts";
 import { sharedTalos, writtenTalos } from "./talos.ts";
 import { poolUpgrade } from "./upgrade.ts";
 
@@ -41,7 +41,7 @@ const uuid = value(
 const serial = value("the serial number", (given) =>
   isPlaceholderSerial(given) || given.length > 100
     ? new Refused("does not identify a machine", "Leave the key out; uuid and macs identify it")
-    : readSerial(given),
+    : given,
 );
 
 /** A list, or one text as in a cell of a CSV file. */

@@ -6,9 +6,11 @@ import { csvCell, type Row, rawCells, readCsv } from "./csv.ts";
 import { bare, readCell } from "./csv-cells.ts";
 import { type Column, type ColumnNames, columnNamed, folded, outletColumn } from "./csv-columns.ts";
 import { type Columns, firstLine, isComment, isRead, isTotal, type Report, readSheet, type Sheet } from "./csv-header.ts";
-import { createRowReader, fitsColumns, nameIn, pathOf } from "./csv-rows.ts";
+import { createRowReader, nameIn, pathOf } from "./csv-rows.ts";
+import { fitsColumns } from "./csv-slipped.ts";
 import { type Document, isRawMap, type Raw } from "./document.ts";
 import type { Problem } from "./problem.ts";
+import { isSerialKey, isSheetNumber } from "./spellings.ts";
 
 /** The machines of a CSV file, as if they were a list in YAML. */
 export interface Table extends Document {
@@ -19,6 +21,7 @@ export interface Table extends Document {
 
 /** Limits the reported problems. A file in the wrong format could have millions. */
 const maxProblems = 200;
+const maxWarnings = 50;
 
 /**
  * Reads a CSV file with one machine in each line, below a line that names the columns. An empty cell is a key that is not given. Never
@@ -26,7 +29,7 @@ const maxProblems = 200;
  *
  * @param written the configuration that names the file
  */
-export function readMachinesCsv(file: string, bytes: Uint8Array, written?: Raw): Table {
+export function readMachinesCsv(file: string, bytes: Uint8Array, written?: Raw, mayKeepMarker = (): boolean => true): Table {
   const decoded = orFileError(() => decodeText(bytes, "inventory"));
   const text = decoded instanceof FileError ? "" : decoded.text;
   const { at, problems, refuse, warn, warnings } = createReports(file, text);
@@ -45,7 +48,7 @@ export function readMachinesCsv(file: string, bytes: Uint8Array, written?: Raw):
     for (const name of Object.keys(told).filter((one) => told[one] !== "ignore" && !names.has(folded(one))))
       warn(header.starts[0] ?? 0, "", `There is no column ${shown(name)}`, `Correct ${shown(name)} in columns of the configuration`);
   }
-  const machines = header && columns ? rows.map(createRowReader({ header, columns, nameAt, config, refuse, warn })) : [];
+  const machines = header && columns ? rows.map(createRowReader({ header, columns, nameAt, config, mayKeepMarker, refuse, warn })) : [];
   return {
     value: machines,
     problems,
@@ -71,10 +74,12 @@ function createReports(file: string, text: string) {
   const refuse: Report = (...problem) => {
     if (problems.length < maxProblems) problems.push(at(...problem));
   };
+  const overflow = "Fix the other warnings to see more";
   const warn: Report = (offset, path, message, fix) => {
     const same = byFix.get(fix);
     if (same) same.more += 1;
-    else byFix.set(fix, { first: at(offset, path, message, fix), more: 0 });
+    else if (byFix.size < maxWarnings || fix === overflow) byFix.set(fix, { first: at(offset, path, message, fix), more: 0 });
+    else warn(offset, path, "This line has a warning that is not shown", overflow);
   };
   const warnings = (): Problem[] =>
     Array.from(byFix.values(), ({ first, more }) =>
@@ -148,7 +153,7 @@ export function withMachinesCsv(bytes: Uint8Array, machines: ReadonlyMap<string,
     for (const [key, cell] of cellsOf(own ? keys : { name, ...keys })) {
       const at = cellOf(own?.cells ?? [], columns, columnNamed(key)?.path ?? []);
       if (at < 0 && !added.has(key)) added.set(key, names.push(csvCell(freeName(key, told), separator)) - 1);
-      line[added.get(key) ?? at] = csvCell(cell, separator);
+      line[added.get(key) ?? at] = csvCell(isSerialKey(key) && isSheetNumber(cell) ? `'${cell}` : cell, separator);
     }
     lines.set(name, line);
   }

@@ -1,4 +1,3 @@
-import { Refused } from "#adapters/values.ts";
 import { normaliseMac } from "./address.ts";
 
 // What editors, browsers and spreadsheets do to a value, in YAML and in CSV alike.
@@ -14,12 +13,16 @@ export function visible(text: string): string {
 /** Removes the curly quotes that a word processor has made of straight ones. */
 export const unquoted = (text: string): string => /^[“”„‘’‚«]([^“”]*)[”“’‘»]$/.exec(text)?.[1] ?? text;
 
-/** A serial as it is written, unless a spreadsheet has taken it for a number: digits or leading zeros may be lost then. */
-export function readSerial(given: string): string | Refused {
-  return /^(\d[.,]\d+e[+-]?\d+|\de\+\d+|\d+[.,]00?|\d{1,3}(,\d{3})+)$/i.test(given)
-    ? new Refused("was changed to a number by a spreadsheet", "Format the column as text, and write the value again: digits may be lost")
-    : given;
-}
+/** Whether a spreadsheet may have taken a serial for a number: digits or leading zeros may be lost then. */
+export const isSheetNumber = (text: string): boolean => /^(\d[.,]\d+e[+-]?\d+|\de\+\d+|\d+[.,]00?|\d{1,3}(,\d{3})+)$/i.test(text);
+
+export const changedToNumber = "was changed to a number by a spreadsheet";
+
+/** Whether a key of a machine is its serial or that of its disk. */
+export const isSerialKey = (key: string): boolean => key === "serial" || key === "talos.disk.serial";
+
+/** Whether a text is a list such as `['Rack East', 'ups']`, whose quotes say where each item ends. */
+export const isQuotedList = (text: string): boolean => /^\[( *["'][^"']*["'] *[,\]])+$/.test(text);
 
 /** The parts of a list in one text, without the brackets and quotes with which scripts and databases print a list. */
 function partsOf(text: string): string[] {
@@ -42,6 +45,7 @@ export const macItems = (text: string): string[] =>
  */
 export function nameItems(text: string): string[] {
   const parts = partsOf(text);
+  if (isQuotedList(text)) return parts;
   const isSuffix = (word: string) => /^(\d+|[a-z])$/i.test(word);
   return parts.flatMap((part) => {
     const items: string[][] = [];

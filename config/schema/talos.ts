@@ -1,8 +1,7 @@
 import { z } from "zod";
-import { anyWord, choice, flag, like, named, path, Refused, section, text, value, word } from "#adapters/values.ts";
+import { choice, flag, like, named, path, Refused, section, text, value, word } from "#adapters/values.ts";
 import { fullVersion, publicFactory, versionPattern, versionPlaceholder } from "#events";
 import { extension, schematic } from "./schematic.ts";
-import { readSerial } from "./spellings.ts";
 
 const version = (of: string, example: string) =>
   value(
@@ -137,7 +136,7 @@ const shared = {
 export const sharedTalos = section(shared);
 
 const disk = section({
-  serial: text("the disk's serial", anyWord, readSerial).optional().describe("The disk's serial number."),
+  serial: text("the disk's serial").optional().describe("The disk's serial number."),
   wwid: text("the disk's wwid").optional().describe("The disk's WWID."),
 }).transform(({ serial, wwid }, context) => {
   if (serial !== undefined && wwid === undefined) return { serial };

@@ -4,7 +4,9 @@ import { join } from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
 import { checkFile } from "#config/check/check.ts";
 import { checkConfig } from "#config/doctor/configuration.ts";
-import { loadConfig } from "#config/load.ts";
+import { withEntry } from "#config/init/edit.ts";
+import { withInserted } from "#config/init/insert.ts";
+import { loadConfig, parseConfig } from "#config/load.ts";
 import { withMachineCsv } from "#config/schema/machines-csv.ts";
 import { placed } from "#config/schema/problem.ts";
 import { loadForStart } from "#config/serve/start.ts";
@@ -106,16 +108,29 @@ describe("a column", () => {
 });
 
 describe("a short line", () => {
-  it("loads with a warning if it lacks only what init appends", () => {
+  it("loads with a warning that counts such lines", () => {
     const csv = "name,rack,uuid,serial,bmc.address\na,r1\nb,r2\nc,r3,,S3,\n";
     expect(machines(csv).map(({ rack }) => rack)).toEqual(["r1", "r2", "r3"]);
     expect(warnings(csv)).toEqual([expect.stringMatching(/^machines.csv:2:1 machines.a: This line has only 2 of 5 cells.*and 1 more/)]);
   });
 
   it.each([
-    "name,rack,serial,address\na,S1,10.0.0.1\n",
     "name,rack,gpus\na,r1\n",
     "name,rack,Notes\na,r1\n",
+    "name,address,role\na,10.0.0.1\n",
+    "name,pool,role\na,worker\n",
+    "name,node,address,role\na,10.0.0.1,10.0.0.1\n",
+    "name,serial,rack\na,6513270e-269e-4d37-b2a7-4de452e6b438\n",
+  ])("loads with a warning in %j", (csv) => {
+    expect(warnings(csv)).toEqual([expect.stringContaining("the last ones count as empty")]);
+    expect(machines(csv)).toEqual(machines(csv.replace(/\n$/, ",\n")));
+  });
+
+  it.each([
+    "name,rack,serial,address\na,S1,10.0.0.1\n",
+    "name,address,role\na,control-plane\n",
+    "name,rack,pet\na,true\n",
+    "name,rack,domains\na,ups:apc\n",
     "name,rack,address,serial\na,10.0.0.1,s1\n",
     "name,rack,serial,macs\na,S1,b0:7b:25:00:00:01\n",
     "name,gpus,rack,serial\na,r1,S1\n",
@@ -127,7 +142,8 @@ describe("a short line", () => {
 it.each([
   ["name,serial\na,1.23457e+11\n", '2:3 machines.a.serial: "1.23457e+11" was changed to a number by a spreadsheet'],
   ["name,serial\na,1234567.0\n", "was changed to a number by a spreadsheet"],
-  ["name,rack\na,=B2\n", "is a formula"],
+  ["name,serial\na,=B2\n", "is a formula"],
+  ["name,rack\na,=UPPER(B2)\n", "is a formula"],
   ["name,bmc.kind\na,None\n", "may be a choice or no value"],
   ["name,IPv4 Address,IP Address\na,,10.0.0.256/24\n", "2:4 machines.a.address"],
   ["gpu-1,r1\nname,rack\nweb-1,r2\n", "1:1 This looks like a machine"],
@@ -147,6 +163,56 @@ it.each([
   ["['switch:1', 'pdu:2']", ["switch:1", "pdu:2"]],
 ])("the domains %s are %j", (cell, domains) => {
   expect(machines(`name,domains\na,"${cell}"\n`)).toMatchObject([{ domains }]);
+});
+
+describe("an ambiguous cell", () => {
+  it.each([
+    ["domains", "ups:apc sw1, pdu2", ["ups:apc", "sw1", "pdu2"], "ups:apc, sw1, pdu2"],
+    ["domains", "ups:apc b", ["ups:apc", "b"], "ups:apc, b"],
+    ["domains", "Rack East, ups", ["Rack East", "ups"], "['Rack East', 'ups']"],
+    ["domains", "ups:Hall A", ["ups:Hall A"], "['ups:Hall A']"],
+    ["domains", "switch:Core 1", ["switch:Core 1"], "['switch:Core 1']"],
+    ["rack", "na", "na", "'na"],
+    ["rack", "unassigned", "unassigned", "'unassigned"],
+    ["rack", "=H2+R07", "=H2+R07", "'=H2+R07"],
+    ["pool", "tbd", "tbd", "'tbd"],
+    ["rack", "unknown", undefined, ""],
+    ["serial", "n/a", undefined, ""],
+    ["address", "DHCP", undefined, ""],
+  ] as const)("%s %j is %j, and its warning gives a spelling without one", (key, cell, value, spelling) => {
+    const csv = (text: string) => `name,${key}\na,"${text}"\n`;
+    expect(machines(csv(cell))[0]?.[key]).toEqual(value);
+    expect(load(csv(cell)).warnings).toMatchObject([{ line: 2, fix: expect.stringContaining(spelling || "Leave the cell empty") }]);
+    expect(machines(csv(spelling))).toEqual(machines(csv(cell)));
+    expect(warnings(csv(spelling))).toEqual([]);
+  });
+
+  it("keeps a configured UPS whose name has capitals", () => {
+    const ups = "ups: { APC: { server: 127.0.0.1 } }";
+    expect(machines("name,domains\na,ups:APC b\n", ups)).toMatchObject([{ domains: ["ups:APC", "b"] }]);
+  });
+
+  it("is empty if the machine is valid only in the default pool", () => {
+    const pools = `pools: { default: { bmc: { kind: redfish, user: u, password: "\${env:PW}" } } }`;
+    expect(load("name,pool,bmc.address\na,tbd,10.9.0.1\n", pools)).toMatchObject({
+      config: { machines: [{ pool: "default", bmc: { kind: "redfish" } }] },
+      warnings: [{ message: '"tbd" is read as empty' }],
+    });
+  });
+
+  it("gives a limited number of warnings, and none for the nulls of an export", () => {
+    const lines = Array.from({ length: 80 }, (_, index) => `m${index},=R${index}\n`);
+    expect(warnings(`name,rack\n${lines.join("")}`).slice(50)).toEqual([expect.stringContaining("not shown (and 29 more")]);
+    expect(warnings(nautobot)).toEqual([]);
+  });
+});
+
+it.each(["1.0", "1,234", "1.2e3"])("init writes the reported serial %s so that it loads", (serial) => {
+  const keys = { serial, talos: { disk: { serial } } };
+  const before = "machines:\n  a: { rack: r1 }\n";
+  for (const text of [withEntry(before, { name: "b", comment: "new", keys }), withInserted(before, { machines: { b: keys } })])
+    expect(parseConfig(text, { env, file, folder }).machines[1]).toMatchObject(keys);
+  expect(machines(withMachineCsv(Buffer.from("name\na\n"), "a", keys))).toMatchObject([keys]);
 });
 
 it("a machine may be called sum, and a rack may begin with =", () => {

@@ -2,6 +2,7 @@ import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { advice, brokenPromises } from "./check.ts";
+import { writeInventories } from "./inventories.ts";
 import { writeOwnFunction } from "./own-function.ts";
 import type { Part } from "./shape.ts";
 import { compareVersions, root, storedVersions, writePart } from "./stored.ts";
@@ -28,4 +29,5 @@ const script = ["--disable-warning=ExperimentalWarning", join(import.meta.dirnam
 if (spawnSync(process.execPath, script, { stdio: "inherit" }).status !== 0) refuse(`The surface of ${version} was not stored.`);
 for (const [name, part] of described) writePart(version, name, part);
 writeOwnFunction(version, root);
+writeInventories(version, earlier.at(-1) ?? version);
 console.log(`Wrote the surface of ${version}. Commit test/releases/${version}/`);
