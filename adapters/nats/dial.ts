@@ -133,7 +133,7 @@ export function secretOf(auth: NonNullable<NatsAddress["auth"]>): string {
 }
 
 /** The options of TLS. The client asks for them at each reconnection, so renewed files are used. Throws `FileError`. */
-function certificates(files: NonNullable<NatsAddress["tls"]>): NonNullable<NodeConnectionOptions["tls"]> {
+export function certificates(files: NonNullable<NatsAddress["tls"]>): NonNullable<NodeConnectionOptions["tls"]> {
   const options = {};
   for (const part of ["ca", "cert", "key"] as const) {
     const file = files[part];
