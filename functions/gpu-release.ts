@@ -12,6 +12,7 @@ import { allowGpuPods } from "./gpus/steps/gpu-pods.ts";
 export default defineFunction(
   {
     id: "gpu-release",
+    revision: 1,
     ifInterrupted: beginningAnew,
     on: gpuReleaseRequested,
     uses: ["inventory", "gpus", "cluster", "capacity"],
