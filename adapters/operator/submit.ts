@@ -71,7 +71,7 @@ export async function planSubmission(operator: OperatorApi, event: Incoming, isB
 const isShadowed = ({ events }: OperatorApi, type: string): boolean => events.some((one) => one.type === type && shadowsBuiltin(one));
 
 /** Says that the built-in event is meant, where the name alone would mean the site's own. */
-const addressed = (operator: OperatorApi, event: Incoming, isByName = false): Incoming =>
+export const addressed = (operator: OperatorApi, event: Incoming, isByName = false): Incoming =>
   !isByName && isShadowed(operator, event.type) ? { ...event, lsowner: "lightsout" } : event;
 
 /** A check before an event is sent. It refuses what the runtime would accept, but is not allowed or would have no effect. */

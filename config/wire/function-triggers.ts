@@ -11,7 +11,7 @@ export function triggerMistake(
   before: readonly FunctionSpec[],
 ): readonly [why: string, hint: string] | undefined {
   const { command, schedule } = on;
-  if (typeof on.key !== "function")
+  if (typeof on.type !== "string")
     return [
       `on is ${JSON.stringify(on)}, not an event`,
       "Import a built-in event, or use defineMachineEvent, defineSchedule or defineCommand",

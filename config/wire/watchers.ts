@@ -13,15 +13,12 @@ import { findInBmcEvents } from "#adapters/triggers/bmc/records.ts";
 import {
   attentionController,
   type Controller,
-  type Incident,
   isDeviceFailure,
   milliseconds,
   type ProblemSource,
-  type RuntimeContext,
   roundsController,
   runController,
   type Stop,
-  shareOf,
   type Worker,
 } from "#events";
 import { baselineController } from "#functions/baseline/controller.ts";
@@ -57,6 +54,7 @@ import { lateReturnsController } from "#functions/recovery/late-returns.ts";
 import { findNewNodes } from "#functions/recovery/new-nodes.ts";
 import { findInCluster } from "#functions/recovery/problems.ts";
 import { signalBaselinesController } from "#functions/recovery/signal-baselines.ts";
+import { removedMachinesController } from "#functions/recovery/removed-machines.ts";
 import { stormsController } from "#functions/recovery/storms.ts";
 import { repairController } from "#functions/repair/controller.ts";
 import { scalingController } from "#functions/scaling/controller.ts";
@@ -259,32 +257,6 @@ function powerControllerOf(config: Config, { intervalsMs, ports, worker: { runti
     runtime,
     ...(intervalsMs && { everyMs: intervalsMs.power }),
   });
-}
-
-/**
- * Ends the incidents of machines that are no longer in the inventory, because nothing could recover them. It waits until all workers know
- * the same machines: one that still knows the machine would open a new incident, for which the machine could be power-cycled again.
- */
-function removedMachinesController(
-  { clock, incidents, log, picture, store, worker }: Pick<RuntimeContext, "clock" | "incidents" | "log" | "picture" | "store" | "worker">,
-  { inventory }: Pick<Ports, "inventory">,
-): Controller {
-  const reconcile = async (): Promise<void> => {
-    for (const { value } of (await picture.records<Incident>("incidents")).values()) {
-      if (value.state === "closed" || inventory.has(value.machine)) continue;
-      if (!(await shareOf(worker(), store)).isAgreed) return;
-      await incidents.close(value.machine, clock.now());
-      log.note("info", `${value.machine} was lost, and is no longer in the inventory: its incident is closed`);
-    }
-  };
-  return {
-    name: "removed-machines",
-    task: "close the incidents of removed machines",
-    runsOn: "all",
-    everyMs: 5 * 60_000,
-    isJittered: true,
-    reconcile,
-  };
 }
 
 /** Watches the cluster only once: `observed.watch` gets the pictures of `cluster.watch`. */

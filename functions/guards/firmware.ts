@@ -52,6 +52,8 @@ export function firmwareGuard(
     const { machine, verb } = intent;
     if (!inventory.machine(machine).bmc) return undefined;
     const isSilent = ((await store.kv.get("seen", powerKey(machine)))?.value as PowerSeen | undefined)?.silent;
+    // A plan judges many acts in one request, which must not wait for a silent BMC each time.
+    if (isSilent && intent.planned) return undefined;
     const timeoutMs = timeoutsMs[isSilent ? "silent" : isShedding(intent) ? "battery" : "usual"];
     const over = new AbortController();
     const reading = answerOrReason(() => power.of(machine, "bmc-only").activity(over.signal));

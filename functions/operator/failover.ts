@@ -10,6 +10,7 @@ import type { FleetSources } from "./fleet-view.ts";
 const unknownMs = 50_000;
 /** Besides `offFor`: the probes before each act, the BMC's latency, and the removal of the pods. */
 const fenceMs = 15_000;
+const shorterPatience = "write a shorter patience, which may cut the machine while it restarts";
 
 /** How soon a machine's pods are expected to be freed after a failure; `undefined` if nothing can prove that it is off. */
 export async function failoverOf({ machine, node }: MachineFacts, { ports, runtime }: FleetSources): Promise<Failover | undefined> {
@@ -31,8 +32,8 @@ export async function failoverOf({ machine, node }: MachineFacts, { ports, runti
     ...(offMs === undefined ? [] : [`${humanDuration(offMs)} after its BMC reads Off`]),
   ];
   const shorten = [
-    !bmcProves && "write a shorter patience, which may cut the machine while it restarts",
-    bmcProves && !valid && `calibrate its boot signal${whyUncalibrated(record)}: lightsout drill ${name}`,
+    !bmcProves && shorterPatience,
+    bmcProves && !valid && calibrationAdvice(name, record),
     isUnreadable && `its BMC no longer reports the boot signal (${valid.signal}): clear the BMC's log if it is full`,
     bmcProves &&
       !isLearned &&
@@ -43,8 +44,9 @@ export async function failoverOf({ machine, node }: MachineFacts, { ports, runti
   return { hungMs, ...(offMs && { offMs }), ...(calibration && { signal: calibration.signal }), text: times.join(", "), shorten };
 }
 
-function whyUncalibrated({ calibration, isDisproved, whyNot }: SignalRecord): string {
-  if (isDisproved) return " (its BMC has reported Off while it ran)";
-  if (calibration) return " (its firmware or memory has changed)";
-  return whyNot === undefined ? "" : ` (in the last drill, ${whyNot})`;
+function calibrationAdvice(machine: string, { calibration, isDisproved, whyNot }: SignalRecord): string {
+  // Repeating the same drill would only cost two more restarts.
+  if (whyNot !== undefined) return `in the last drill, ${whyNot}. Fix that and drill again, or ${shorterPatience}`;
+  const why = isDisproved ? " (its BMC has reported Off while it ran)" : calibration ? " (its firmware or memory has changed)" : "";
+  return `calibrate its boot signal${why}: lightsout drill ${machine}`;
 }

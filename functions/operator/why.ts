@@ -21,6 +21,7 @@ import {
   program,
   type RunSummary,
   readJournal,
+  runFinished,
 } from "#events";
 import { readCrashSummaries } from "../crashes/records.ts";
 import { demandsIn } from "../fleet/records.ts";
@@ -119,7 +120,10 @@ async function runsAbout(name: string, holder: Claim | undefined, { runtime, run
     status === "asking" || status === "parked" ? 0 : run === holder?.run ? 1 : status === "finished" ? 3 : 2;
   const tell = createStories(runtime, runs);
   const mine: RunSummary[] = [];
+  const hooks = new Set(runtime.specs.filter(({ acts, on }) => on === runFinished && acts.length === 0).map(({ id }) => id));
   for await (const run of runs.newest(name)) {
+    // A hook follows every run, and would hide the runs that changed the machine.
+    if (hooks.has(run.function) && run.outcome?.status === "ok") continue;
     if (run.status === "finished" && mine.length >= recentRuns) break;
     mine.push(run);
   }

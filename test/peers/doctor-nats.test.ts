@@ -47,7 +47,7 @@ describe.skipIf(!program)("the doctor's report on a nats-server", () => {
     const store = await createNatsStore({ servers: url, site: "lab" });
     await createPins(store).set("gpu-01", "ab".repeat(32));
     await store.close();
-    expect(one(await ask(`nats://${url}`), "store", "streams").seen).toContain("18 exist and are configured correctly; 1 replica");
+    expect(one(await ask(`nats://${url}`), "store", "streams").seen).toContain("20 exist and are configured correctly; 1 replica");
     const key = "pin.gpu-01";
     const found = await inspectNats({
       servers: url,

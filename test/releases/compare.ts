@@ -201,9 +201,15 @@ function tighterLimits(old: Solid, next: Solid): string[] {
     if (was === limit || (typeof old === "string" && /^["\d-]/.test(old) && admits(name, limit, JSON.parse(old)))) return [];
     const isWider = typeof was === "number" && typeof limit === "number" && (/max/i.test(name) ? limit > was : limit < was);
     // More alternatives behind a pattern only add to it.
-    const isExtended = name === "pattern" && String(limit).startsWith(`${was}|`);
+    const isExtended = name === "pattern" && (String(limit).startsWith(`${was}|`) || keepsChoices(String(was), String(limit)));
     return isWider || isExtended ? [] : [`has the ${name} ${limit}${was === undefined ? "" : ` instead of ${was}`}`];
   });
+}
+
+/** Whether both patterns are lists of words, such as `^([aA]|[bB])$`, and the new one has every old word. */
+function keepsChoices(old: string, next: string): boolean {
+  const [before, after] = [old, next].map((pattern) => /^\^\(([\w[\]|-]+)\)\$$/.exec(pattern)?.[1]?.split("|"));
+  return before?.every((word) => after?.includes(word)) ?? false;
 }
 
 /** Whether a limit allows a value that was one of a few choices. */
