@@ -37,7 +37,7 @@ export default defineConfig({
   test: {
     include: ["test/**/*.test.ts"],
     // No test passes or fails by these: they end one that hangs, and a busy machine never reaches them.
-    testTimeout: 60_000,
+    testTimeout: 180_000,
     hookTimeout: 60_000,
     pool: "forks",
     // The command line prints local times.

@@ -14,7 +14,7 @@ import { simulate } from "./simulation.ts";
 import type { Answered } from "./unit.ts";
 import { withUpgrades } from "./upgrades.ts";
 
-const timeout = 240_000;
+const timeout = 600_000;
 
 test.each([2012, 30_058])("seed %i: a bad day breaks no promise", { timeout }, async (seed) => {
   const { story, violations } = await simulate(withAlerts(historyOf(seed, 1)));

@@ -13,9 +13,9 @@ const bootBanner = /(?=kern: +notice: \[[^\]\n]{1,40}\]: Linux version \d)/;
 
 /** Reads the last kernel lines of the boot before this one. Needs os:admin. */
 export async function readPreviousKernelLog(ask: Ask, signal: AbortSignal | undefined): Promise<string[]> {
-  const current = await readFile(ask, path, signal);
+  const current = await download(ask, path, signal);
   const boots = current.split(bootBanner);
-  const withRotated = boots.length > 2 ? boots : `${await readFile(ask, `${path}.1`, signal)}${current}`.split(bootBanner);
+  const withRotated = boots.length > 2 ? boots : `${await download(ask, `${path}.1`, signal)}${current}`.split(bootBanner);
   return (withRotated.at(-2) ?? "")
     .replaceAll("\0", "")
     .split("\n")
@@ -23,7 +23,7 @@ export async function readPreviousKernelLog(ask: Ask, signal: AbortSignal | unde
     .slice(-maxLines);
 }
 
-const readFile = (ask: Ask, file: string, signal: AbortSignal | undefined): Promise<string> =>
+const download = (ask: Ask, file: string, signal: AbortSignal | undefined): Promise<string> =>
   ask(MachineService, { operation: `read ${file}`, signal }, async (calls, options) => {
     try {
       return new TextDecoder().decode(await readAll(maxBytes, bytesOf(calls.read({ path: file }, options))));
