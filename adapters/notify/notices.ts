@@ -1,5 +1,5 @@
 // Messages of a site's functions. They are stored as notifications, so the notifier retries them and reports a service that fails.
-import { listed, type Notice, type Notify, type RuntimeContext, stableId , shellWord } from "#events";
+import { listed, type Notice, type Notify, type RuntimeContext, shellWord, stableId } from "#events";
 import { createMatters, isWithin, type Notification, newMatter } from "./notification.ts";
 import { truncateLines } from "./wording.ts";
 
@@ -61,7 +61,11 @@ export function createNotify({ clock, log, store }: Pick<RuntimeContext, "clock"
       await warn(notice, "unknown", `cannot notify ${listed(unknown)}. Add the name with an address to people in lightsout.yaml.`);
     if (known.length === 0) return "not sent: no recipient has an address in people";
     if (await isOverLimit(notice)) {
-      await warn(notice, "limit", `sends too many messages, so some are dropped. To stop it: lightsout functions pause ${shellWord(notice.function)}`);
+      await warn(
+        notice,
+        "limit",
+        `sends too many messages, so some are dropped. To stop it: lightsout functions pause ${shellWord(notice.function)}`,
+      );
       return `not sent: a function may send ${maxPerWindow} messages in 10 minutes, and have ${maxStored} undelivered`;
     }
     await put(notice, known);

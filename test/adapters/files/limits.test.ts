@@ -41,6 +41,7 @@ const direct = {
     "adapters/machineconfig/release.ts",
     "config/build.ts",
     "config/init/cluster/account-rights.ts",
+    "config/init/function.ts",
   ],
   "tables of the system, in /proc and /etc": [
     "adapters/embedded/lock.ts",

@@ -50,6 +50,7 @@ const matrix: readonly {
   { route: "GET /v1/runs/:id/rollout", path: "/v1/runs/parked/rollout", least: "viewer" },
   { route: "POST /v1/machines/:name/power", path: "/v1/machines/r740-01/power", body: { action: "on" }, least: "operator", status: 202 },
   { route: "GET /v1/machines/:name/log", path: "/v1/machines/r740-01/log", least: "viewer" },
+  { route: "GET /v1/machines/:name/crashes", path: "/v1/machines/r740-01/crashes", least: "operator" },
   { route: "POST /v1/machines/:name/console", path: "/v1/machines/r740-01/console", body: {}, least: "operator" },
   { route: "POST /v1/machines/:name/console/keys", path: "/v1/machines/r740-01/console/keys", body: { id: "1", data: "" }, least: "admin" },
   { route: "POST /v1/notify/test", path: "/v1/notify/test", body: {}, least: "operator", status: 200 },
