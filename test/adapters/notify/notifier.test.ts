@@ -146,6 +146,8 @@ describe("who is told, and when", () => {
 
   test("a control plane that is off is named while its recovery waits for the API, and the first command starts it", async () => {
     const { attention, pass, process, world } = await startPeople({ yaml });
+    // No pod can move, so the recovery takes no fast path, and has not asked yet when the API goes away.
+    world.machine("cp-1").pods = [{ name: "agent", toleratesOutOfService: true }];
     world.machine("cp-1").press("off");
     while (!(await process.worker.runtime.claims.holder("cp-1"))) await pass(0.1);
     world.api.reachable = false;

@@ -279,7 +279,8 @@ test("a hundred BMCs that never answer delay no other, and none is asked twice a
   };
   const of = (machine: string) => ({ ...world.ports.power.of(machine), ...(machine !== "m100" && { state }) });
   onTestFinished(watch("worker-1", { ...world.ports, power: { of } }));
-  await clock.sleep(300_000);
+  // After five minutes a reading counts as hung, and is aborted and repeated.
+  await clock.sleep(200_000);
   world.machine("m100").press("off");
   await clock.sleep(70_000);
   expect([asked, await told()]).toEqual([100, ["power-changed m100 off", "machine-found-off m100"]]);
