@@ -146,6 +146,8 @@ function stepsOf(name: string, journal: readonly Entry[], member: Planned | unde
   if (name === "gpu-release") return [act("Allow GPU pods on it"), act(`${uncordon}, if needed`)];
   if (spec.acts.length === 0) return journal.some(({ is }) => is === "decided") ? [] : [...(ofFleet[name] ?? [])];
   const cordons = spec.acts.includes("cordon");
+  // Without a cluster, a drill calibrates nothing.
+  if (sources.ports.cluster.absent && name === "drill") return [...wake, ...actsOf(run, (verb) => verb !== "os-reboot")];
   if (sources.ports.cluster.absent || !(cordons || bringIn.includes(name))) return [...wake, ...actsOf(run)];
   return [
     ...wake,
