@@ -424,14 +424,16 @@ for (const [what, facts] of [
 
 /** Two processes, one after the other: gpu-02 hangs in the last seconds of the first. */
 async function restarted(options: { pauseMs: number; meanwhile?: (rig: Awaited<ReturnType<typeof watching>>) => Promise<unknown> }) {
-  const first = await watching();
+  // Like the real recovery, it declares an act. Only such a run is in the index before it starts, which a new watcher relies on.
+  const functions = [{ ...witness(), acts: ["cordon"] }];
+  const first = await watching({ functions });
   await first.clock.sleep(120_000);
   first.world.machine("gpu-02").hang();
   await first.clock.sleep(5000);
   await first.stop();
   await options.meanwhile?.(first);
   await first.clock.sleep(options.pauseMs);
-  const second = await watching(first);
+  const second = await watching({ ...first, functions });
   await second.clock.sleep(120_000);
   return second;
 }
