@@ -93,7 +93,7 @@ test("two people log in over TLS with Lightsout's own certificate, and neither c
   expect((await following).out).toContain("bob");
 
   const listed = await asAlice(["token", "list"]);
-  expect(listed.out).toMatch(/alice +admin +never +\d{4}-\S+ \S+ +127\.0\.0\.1\n[\s\S]*bob +operator +2100-01-01/);
+  expect(listed.out).toMatch(/alice +admin +never +\d{4}-\S+ \S+ +127\.0\.0\.1 +person\n[\s\S]*bob +operator +2100-01-01/);
   expect(listed.out).not.toContain(bob.sha256);
   expect((await asBob(["token", "list"])).exit).toBe(4);
 

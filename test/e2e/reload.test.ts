@@ -71,8 +71,11 @@ describe.concurrent("reloading the configuration", { timeout: 300_000 }, () => {
         () => true,
       ),
     );
-    const { machines } = await scene.call<{ machines: { power: string }[] }>("GET", "/v1/machines");
-    context.expect(machines[0]?.power).not.toBe("On");
+    // The list shows the last reading until the new password has been tried.
+    await scene.until("the BMC refuses the new password", async () => {
+      const { machines } = await scene.call<{ machines: { power: string }[] }>("GET", "/v1/machines");
+      return machines[0]?.power !== "On";
+    });
     await scene.reload(() => ({}));
     await scene.until("the BMC is read again", async () => {
       const now = await scene.call<{ machines: { power: string }[] }>("GET", "/v1/machines");

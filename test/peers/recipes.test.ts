@@ -33,10 +33,10 @@ test.skipIf(!program || !peer("curl"))(
     const lab = await startLab({
       log: { fact: () => undefined, note: () => undefined },
       machines,
-      functions: join(packageFolder, "deploy/functions"),
       env: phone.lab.env,
       more: {
         ...phone.lab.more,
+        functions: join(packageFolder, "deploy/functions"),
         nats: `nats://${server.url}`,
         alertmanager: { alerts: { NicStuck: "nic-stuck" } },
         pools: { gpu: { scale: { min: 0 } } },
