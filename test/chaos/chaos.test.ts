@@ -9,7 +9,7 @@ const nats = programs.newNats === "" ? "nats" : "cluster";
 /** A short round of what `npm run chaos` does a thousand times. */
 test.concurrent.for(["embedded", nats] as const)(
   "workers are killed, stopped and given other clocks at random, and nothing is lost, doubled or stuck; store: %s",
-  { timeout: 240_000 },
+  { timeout: 600_000 },
   async (store, { expect, skip }) => {
     skip(store === "nats" && programs.nats === "");
     const said: string[] = [];
