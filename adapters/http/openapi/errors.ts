@@ -50,6 +50,8 @@ export const errorGroups = {
   login: { 401: ["LO_HTTP_UNAUTHORIZED", "LO_HTTP_EXPIRED"], 403: ["LO_HTTP_FORBIDDEN"], 507: ["LO_STORE_FULL"] },
   /** It makes a one-time link. */
   link: { 403: ["LO_HTTP_FORBIDDEN"], 404: ["LO_UNKNOWN_PERSON"], 507: ["LO_STORE_FULL"] },
+  /** It names a period of time. */
+  period: { 422: ["LO_HTTP_INVALID"] },
   /** It reads the event feed. */
   feed: { 404: ["LO_EVENT_UNKNOWN", "LO_UNKNOWN_MACHINE"], 409: ["LO_UNSUPPORTED"] },
   /** It opens a stream. */

@@ -31,7 +31,7 @@ export const reportRoutes: readonly Route[] = [
       limit: z.int().min(1).optional().describe("the most machines, causes and outages to list; sums cover all"),
     }),
     responses: { 200: outageReport },
-    errors: ["pool", "machine"],
+    errors: ["pool", "machine", "period"],
     async handle({ operator, query }) {
       if (!operator.report) throw new UnsupportedError(operator.site, "the report", "this server keeps no outage log");
       const now = operator.now();
