@@ -87,6 +87,8 @@ function judge(shot: Shot, whole: boolean, answered: Answered | undefined, accep
   if (role !== undefined && roles.indexOf(role) < roles.indexOf(needs as Role)) return status === 403 ? undefined : `${status} for ${role}`;
   const fits = bodyFits(shot, referee);
   if (!fits && good) return `${status} for a body that the document does not let through`;
+  // The document does not say which texts are times, or that a period starts before it ends.
+  if (route.operationId === "showReport" && status === 422) return undefined;
   // These bodies hold a secret, and a guessed one must be refused.
   const refusal = { logIn: 401, createPersonLink: 403 }[route.operationId];
   const done = refusal ? status === refusal : good || status === 404 || status === 409 || (status === 403 && role !== "admin");
