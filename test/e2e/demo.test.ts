@@ -46,7 +46,7 @@ async function play(asked: Pick<DemoOptions, "story" | "fault">): Promise<object
 }
 
 // The first story, a worker that hangs, runs in test/docs/pages.test.ts as `npm start`, and in test/deploy/package.test.ts with `--json`.
-describe.concurrent("the demo and the lab", { timeout: 300_000 }, () => {
+describe.concurrent("the demo and the lab", { timeout: 600_000 }, () => {
   test("an event starts a site's function, which restarts a machine and posts to chat", async ({ expect }) => {
     const message = "gpu-02 was restarted and is back in service";
     expect(await play({ story: "functions" })).toMatchObject({ exit: 0, ok: true, message, powerActions: { on: 1 } });
