@@ -123,7 +123,7 @@ export interface FunctionOptions<Data, Use extends keyof GivenPorts> {
    * Default 0.
    */
   readonly revision?: number;
-  /** How a run of another revision goes on. Default: it begins anew if it has done no more than cordon its machine, and parks otherwise. */
+  /** How a run of another revision goes on. Default: it restarts if it has done no more than cordon its machine, and parks otherwise. */
   readonly ifInterrupted?: IfInterrupted<Unfinished<NoInfer<Use>>>;
   /** The event that starts a run. */
   readonly on: EventDefinition<string, Data>;

@@ -44,7 +44,7 @@ function visibleData({ specs }: Runtime, event: StoredCloudEvent): unknown {
   return event.lsdoor === undefined || specs.some(({ on }) => isEventOf(on, event)) ? event.data : undefined;
 }
 
-/** The envelope is built anew, because the stored one names the sender. */
+/** Builds a new envelope, because the stored one names the sender. */
 function publicEventOf(runtime: Runtime, record: LogRecord): PublicEvent | undefined {
   const event = runtime.bus.envelope(record);
   const data = event && visibleData(runtime, event);
