@@ -105,7 +105,8 @@ test("the lab acknowledges a recovery from a broken snapshot, and etcd fails aft
 test.each([true, false])("a first configuration closes the port for a while if somebody listens to the events: %s", async (listens) => {
   const { machine, os } = await createRig({ maintenance: true });
   if (listens) await os.events.subscribe(create(EventsRequestSchema), new AbortController().signal).next();
-  os.configure("machine: {type: worker}\n");
+  // Without a disk the installation fails, and the reboot that follows races with the reopening of the port.
+  os.configure(`machine: {type: worker, install: {disk: /dev/${os.storage.disks[0]?.id}}}\n`);
   expect(os.starting()).toBe(listens);
   await until(async () => expect((await machine.presence()).is).toBe("ours"));
 });

@@ -28,6 +28,9 @@ const table = `
 | blade | \`Node0\` or \`Node1\`: ask | none | \`BLADE0001\`, for both | On | none | EventLog |
 ${folder && existsSync(join(folder, "README.md")) ? readFileSync(join(folder, "README.md"), "utf8") : ""}`;
 
+/** The table says "none" for these, and the README corrects that below it: their meter is a sensor named Node. */
+const correctedWatts: Record<string, number> = { "cray-ex235a": 747, "cray-ex425": 240 };
+
 function rightFor(name: string) {
   const rows = table.split("\n").map((line) => line.split("|").map((cell) => cell.trim()));
   const row = rows.find((cells) => cells.length === 9 && cells[1]?.replaceAll("`", "") === name);
@@ -38,7 +41,7 @@ function rightFor(name: string) {
     mustBeNamed: system.endsWith("ask"),
     uuid: quoted(uuid),
     serial: serial.includes("for both") ? undefined : quoted(serial),
-    watts: Number.parseInt(watts, 10) || undefined,
+    watts: Number.parseInt(watts, 10) || correctedWatts[name],
     hasPowerEvents: !events.startsWith("no"),
   };
 }
