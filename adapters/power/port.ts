@@ -1,4 +1,5 @@
 import type { BmcIdentity, Hardware, Permit } from "#events";
+import type { Firmware } from "./firmware/port.ts";
 
 export type { BmcIdentity } from "#events";
 
@@ -60,6 +61,8 @@ export interface Power {
   hardware?(last?: Hardware, signal?: AbortSignal): Promise<Hardware>;
   /** Absent if the protocol cannot send events. */
   readonly events?: BmcEvents;
+  /** Absent if the protocol can neither update firmware nor change BIOS settings. */
+  readonly firmware?: Firmware;
   /** Closes sessions and sockets. */
   close(): Promise<void>;
 }

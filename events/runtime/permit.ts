@@ -14,6 +14,8 @@ export type ActVerb =
   | "reset"
   | "boot-once"
   | "reset-controller"
+  | "flash"
+  | "set-bios"
   | "cordon"
   | "taint-out-of-service"
   | "service-restart"

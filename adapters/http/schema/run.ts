@@ -14,6 +14,7 @@ export const verb = component<ActVerb>()(
       ...(["power-on", "power-off", "force-off", "reset", "boot-once", "reset-controller", "cordon", "taint-out-of-service"] as const),
       ...(["os-reboot", "os-shutdown", "os-reset", "apply-config", "configure", "bootstrap", "upgrade", "rollback"] as const),
       ...(["etcd-remove-member", "approve-serving", "settle-node", "mains-off", "mains-on", "service-restart"] as const),
+      ...(["flash", "set-bios"] as const),
     ])
     .describe(
       "power-off shuts down, force-off cuts the power; mains-… switch an outlet; os-… go to the operating system, and os-reset wipes it",

@@ -33,6 +33,8 @@ export const actWords: Readonly<Record<ActVerb, string>> = {
   "os-reset": "Wipe its system disk",
   "os-shutdown": "Shut it down",
   "power-off": "Press its power button through its BMC",
+  flash: "Update its firmware",
+  "set-bios": "Change its BIOS settings",
   "force-off": "Cut its power through its BMC",
   "mains-off": "Switch its outlets off",
   "taint-out-of-service": "Release its pods and volumes",
