@@ -113,6 +113,8 @@ export interface DesiredPower {
   readonly asleep?: true;
   /** Set with `want: "off"` if the machine is off because of a battery: the desired power that counts again when it is back. */
   readonly shed?: DesiredPower;
+  /** Set with `want: "off"` once `lightsout remove` has deleted its Node. */
+  readonly removed?: true;
   readonly why?: string;
   readonly by?: string;
   readonly since?: string;
@@ -190,8 +192,8 @@ export const isRevocable = (power: DesiredPower, event: string): boolean =>
   power.before !== undefined && (power.event === event || isRevocable(power.before, event));
 
 function split(entry: LedgerEntry): [Omit<LedgerEntry, keyof DesiredPower>, DesiredPower] {
-  const { want, asleep, shed, why, by, since, event, partly, emitted, before, ...rest } = entry;
-  const power = { want, asleep, shed, why, by, since, event, partly, emitted, before };
+  const { want, asleep, shed, removed, why, by, since, event, partly, emitted, before, ...rest } = entry;
+  const power = { want, asleep, shed, removed, why, by, since, event, partly, emitted, before };
   return [rest, Object.fromEntries(Object.entries(power).filter(([, value]) => value !== undefined))];
 }
 

@@ -53,7 +53,7 @@ export {
   gpuFault, gpuFaultsDismissed, gpuReleaseRequested, gpuRepairDue, gpuRepairRequested, holdReleased, holdRequested, installRequested,
   inventoryAccepted, kubernetesUpgradeRequested, machineBooted, machineFoundOff, machineIdentified, machineQuarantined, maintenanceEntered,
   nodeLost, nodeLostBefore, nodeReady, nodeRetired, nodeReturnedLate, nodeSick, offAttested, peakCorrected, powerChanged, powerCycle, powerOffRequested,
-  powerOnRequested, rebootLabelled, rebuildRequested, recoveriesRequested, recoveryRequested, repairDue, repairRequested,
+  powerOnRequested, rebootLabelled, rebuildRequested, recoveriesRequested, recoveryRequested, removalRequested, repairDue, repairRequested,
   reviveRequested, rolloutRequested,
   runCancelRequested, runFinished, runParked, runReleased, runResumeRequested, runSuperseded, scaleUpRequested, servingRequested,
   sleepRequested, trustChanged, upgradeRequested, upgradeRolledBack, wakeRequested,

@@ -17,6 +17,8 @@ export interface Scheduling {
   selects(selector: string, device: Device): boolean;
   /** Reads what must outlive the machine's Node object: labels, annotations, taints and provider id. `undefined` if there is no Node. */
   saveNode(machine: string, signal?: AbortSignal): Promise<SavedNode | undefined>;
+  /** The permissions that Lightsout lacks to drain and delete the machine's Node, each with the manifest that grants it. */
+  missingForRemoval?(machine: string, signal?: AbortSignal): Promise<readonly { readonly permission: string; readonly manifest: string }[]>;
   /** Deletes the Node if it is still the one that was saved. Idempotent. */
   deleteNode(machine: string, saved: SavedNode, signal?: AbortSignal): Promise<void>;
   /**

@@ -11,6 +11,8 @@ export interface Storage {
   nodes(signal?: AbortSignal): Promise<ReadonlyMap<string, string>>;
   /** What the storage would forget if this Node, which runs these pods, were deleted; `undefined` if nothing. */
   lostWithNode?(node: string, pods: readonly PodView[], signal?: AbortSignal): Promise<string | undefined>;
+  /** What the permanent loss of this Node does to the storage. Throws if that is unknown. */
+  removalEffects?(node: string, signal?: AbortSignal): Promise<readonly RemovalEffect[]>;
   /** The disks or OSDs of one Node, or of all; `undefined` if the configuration excludes this kind. Throws if they are unknown. */
   devices?(kind: StorageKind, node: string | undefined, signal?: AbortSignal): Promise<readonly StorageDevice[] | undefined>;
   /** Whether a storage server is configured as a gate: TrueNAS, or a URL. */
@@ -18,6 +20,17 @@ export interface Storage {
   /** What the machine holds on those servers now, such as iSCSI sessions. Throws if one cannot be read, or the machine has no address. */
   held(machine: string, signal?: AbortSignal): Promise<readonly string[]>;
 }
+
+/** One consequence of removing a storage Node. */
+export type RemovalEffect = {
+  readonly what: string;
+  /** The volumes or daemons whose data may exist nowhere else. Empty if the storage can rebuild everything. */
+  readonly atRisk: readonly string[];
+  /** How to move that data while the machine runs. */
+  readonly fix?: string;
+  /** What to do once the Node is gone. */
+  readonly cleanup?: string;
+};
 
 export type StorageKind = "ceph" | "longhorn";
 

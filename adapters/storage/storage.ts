@@ -2,8 +2,9 @@ import { type Clock, explain, LightsoutError } from "#events";
 import { refusal } from "../cluster/kubernetes/failures.ts";
 import { entries, field, items, textAt } from "../cluster/kubernetes/json.ts";
 import { cephOsds, longhornDisks } from "./devices.ts";
-import type { ReadObjects, Storage } from "./port.ts";
+import type { ReadObjects, Storage, StorageKind } from "./port.ts";
 import { cephRemedy, longhornRemedy, type VolumeTrouble } from "./remedies.ts";
+import { cephRemoval, longhornRemoval } from "./removal.ts";
 
 export type { ReadObjects };
 
@@ -15,6 +16,7 @@ export interface StorageHealth {
 
 const kinds = { ceph: cephHealth, longhorn: longhornHealth } as const;
 const devices = { ceph: cephOsds, longhorn: longhornDisks } as const;
+const removals = { ceph: cephRemoval, longhorn: longhornRemoval } as const;
 const holders = { ceph: cephNodes, longhorn: longhornNodes } as const;
 
 /**
@@ -27,18 +29,20 @@ export function createStorage(options: {
   readObjects: ReadObjects;
   kind: "auto" | "none" | keyof typeof kinds;
   clock: Clock;
-}): Pick<Storage, "health" | "nodes" | "lostWithNode" | "devices"> {
+}): Pick<Storage, "health" | "nodes" | "lostWithNode" | "devices" | "removalEffects"> {
   const { clock, kind, readObjects } = options;
   const asked = kind === "auto" ? Object.keys(kinds) : kind === "none" ? [] : [kind];
+  const readEach = async <Item>(read: (kind: StorageKind) => Promise<readonly Item[] | undefined>): Promise<Item[]> => {
+    const found = await Promise.all(asked.map((name) => read(name as StorageKind)));
+    if (kind !== "auto" && found.includes(undefined))
+      throw new LightsoutError("LO_STORAGE", `the storage is declared as ${kind}, but the cluster has none`, {
+        hint: "Correct `storage`",
+      });
+    return found.flatMap((items) => items ?? []);
+  };
   return {
-    async nodes(signal) {
-      const found = await Promise.all(asked.map((name) => holders[name as keyof typeof kinds](readObjects, signal)));
-      if (kind !== "auto" && found.includes(undefined))
-        throw new LightsoutError("LO_STORAGE", `the storage is declared as ${kind}, but the cluster has none`, {
-          hint: "Correct `storage`",
-        });
-      return new Map(found.flatMap((nodes) => nodes ?? []));
-    },
+    nodes: async (signal) => new Map(await readEach((name) => holders[name](readObjects, signal))),
+    removalEffects: (node, signal) => readEach((name) => removals[name](readObjects, node, signal)),
     devices: async (of, node, signal) => (asked.includes(of) ? devices[of](readObjects, node, signal) : undefined),
     lostWithNode: async (node, pods, signal) =>
       pods.some(({ owner }) => owner?.startsWith("InstanceManager/")) ? lostByLonghorn(readObjects, node, signal) : undefined,

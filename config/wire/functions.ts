@@ -48,6 +48,7 @@ import rebootRequest from "#functions/reboot-request.ts";
 import rebuild from "#functions/rebuild.ts";
 import recover from "#functions/recover.ts";
 import recoverEach from "#functions/recover-each.ts";
+import remove from "#functions/remove.ts";
 import repair from "#functions/repair.ts";
 import repairNow from "#functions/repair-now.ts";
 import revive from "#functions/revive.ts";
@@ -87,6 +88,7 @@ const builtinFunctions: readonly FunctionSpec[] = [
   wake,
   sleep,
   rebuild,
+  remove,
   install,
   bootstrap,
   etcdBootstrap,

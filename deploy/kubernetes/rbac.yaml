@@ -1,6 +1,6 @@
 # What Lightsout may do in the cluster, and nothing more. `lightsout init --cluster` applies this and writes a kubeconfig for it.
 # With `serving: approve` in lightsout.yaml it needs rbac-approve.yaml too, and with `scale:` in a pool rbac-scale.yaml.
-# With `gpuFaults:`, apply gpu-pods.yaml too.
+# With `gpuFaults:`, apply gpu-pods.yaml too, and for `lightsout remove` rbac-remove.yaml.
 #
 # The manifests of a new cluster's network are applied as its administrator, with the kubeconfig that Talos hands out: no role of this cluster can
 # be there before.

@@ -63,6 +63,22 @@ const kinds = {
   "failed-taint": {},
   "on-since-backup": {},
   "removed-asleep": {},
+  removed: {
+    explains: [
+      "left",
+      "old-etcd",
+      "drift",
+      "baseline",
+      "check-failed",
+      "gpu-fault",
+      "gpu-aside",
+      "repeat-offender",
+      "bmc-warning",
+      "bmc-critical",
+      "bmc-subscriptions",
+      "console-unrecorded",
+    ],
+  },
 
   // BMCs, outlets and batteries
   "bmc-lost": { covers: "down" },

@@ -7,6 +7,7 @@ import { builtinTypeOf } from "../shadowing.ts";
 import { adviceForHalfInstalled, adviceForLoss, adviceForMarks, adviceForQuarantine, byHand } from "./advice.ts";
 import { lightsout } from "./command.ts";
 import type { Problem } from "./problem.ts";
+import { removedFromCluster } from "./removed.ts";
 import { onSinceBackup } from "./restored.ts";
 import { hasBmcAndOutlets, silentBmcs } from "./silent.ts";
 import { groupByPlace, isDown, isMissed, isOff, patienceMs, type SiteRecords, severityOfDown } from "./site.ts";
@@ -23,10 +24,12 @@ export function problemsOfMachines(site: SiteRecords): Problem[] {
     ...quarantined(site),
     ...withOldEtcd(site),
     ...removedAsleep(site),
+    ...removedFromCluster(site),
     ...foundOff(site, (machine) => unattended(machine) && !stopped.has(machine)),
     ...onSinceBackup(site),
     ...lost(site, unattended, stopped),
-    ...silentBmcs(site),
+    // A removed machine may be unplugged.
+    ...silentBmcs({ ...site, offOrSilent: site.offOrSilent.filter(({ machine }) => !site.ledger.get(machine)?.removed) }),
     ...partlyCarriedOut(site),
     ...marked(site),
     ...halfInstalled(site),

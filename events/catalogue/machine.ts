@@ -18,6 +18,14 @@ export const installRequested = defineEvent("install-requested", {
   intends: "on",
 });
 
+/** Remove a machine from the cluster permanently. With `wipe`, its system disk is wiped too. */
+export const removalRequested = defineEvent("removal-requested", {
+  origin: "operator",
+  schema: machineOrder.extend({ wipe: z.boolean().optional() }),
+  key: (data) => data.machine,
+  intends: "off",
+});
+
 /** The operating system of a machine has started. Detected by its boot id. */
 export const machineBooted = defineEvent("machine-booted", {
   schema: z.strictObject({ machine, bootId: z.string(), version: z.string(), schematic: z.string().optional() }),

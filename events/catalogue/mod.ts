@@ -18,6 +18,7 @@ export {
   machineBooted,
   maintenanceEntered,
   rebuildRequested,
+  removalRequested,
   servingRequested,
 } from "./machine.ts";
 export {

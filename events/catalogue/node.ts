@@ -43,7 +43,7 @@ export const nodeLostBefore = defineEvent("node-lost-before", {
   key: (data) => data.machine,
 });
 
-/** A person took the machine out of service. Lightsout leaves it as it is and does not recover it until a person wants it on. */
+/** Stop recovering and waking a machine until a person wants it on. It keeps its power state, its pods, its Node and its etcd member. */
 export const nodeRetired = defineEvent("node-retired", {
   origin: "operator",
   intends: "off",

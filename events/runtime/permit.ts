@@ -28,6 +28,7 @@ export type ActVerb =
   | "upgrade"
   | "rollback"
   | "etcd-remove-member"
+  | "delete-node"
   | "approve-serving"
   | "settle-node";
 

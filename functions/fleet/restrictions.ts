@@ -20,6 +20,7 @@ import {
   switchedOffBy,
 } from "#events";
 import { storeResult, verdictOf } from "../checks/records.ts";
+import { createRemovals, type Removals } from "../removal/records.ts";
 import { annotationText, holdText, isCorrectable } from "../rules/holds.ts";
 import { createFences, type Fences } from "./fences.ts";
 import { createTrials, type Trials } from "./trials.ts";
@@ -40,6 +41,7 @@ export interface MachineRestrictions {
   /** Stores how a check ended. Anything but a pass is reported as a problem. */
   recordCheck?(machine: string, check: string, state: CheckState): Promise<void>;
   readonly fences?: Fences;
+  readonly removals?: Removals;
   /** A machine is neither recovered nor repaired while a configuration is on trial. */
   readonly trials?: Trials;
   /** Whether the machine is meant to be off or asleep. */
@@ -95,6 +97,7 @@ export function createRestrictions(options: {
   const [claims, ledger, settings] = [createClaims(store), createLedger(store), createSettings(store, options.clock)];
   return {
     trials: createTrials(store),
+    removals: createRemovals(store, settings, now),
     fences: createFences(store, now),
     recordCheck: (machine, name, state) => storeResult(store, machine, { name, at: now(), is: verdictOf(state), seen: state.seen }),
     async quarantineForCheck(machine, { reason, recovery, run }) {

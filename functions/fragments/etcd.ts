@@ -57,6 +57,13 @@ const lastMember = (machine: string) =>
     hint: "Nothing was done. Take a snapshot, wipe it by hand, install it and restore it: docs/restore.md",
   });
 
+/** Whether the machine's member is healthy enough to leave etcd by itself. */
+export async function canLeaveEtcd(machine: string, { talos }: Asking, signal: AbortSignal): Promise<boolean> {
+  const { etcd } = talos.of(machine);
+  const status = await etcd.status(signal).catch(() => undefined);
+  return status?.errors.length === 0 && status.leader !== undefined;
+}
+
 /** Makes the member leave etcd and delete its data while the machine still runs. */
 export const leaveEtcd = (machine: string, member: NonNullable<OwnMember>, ports: Asking): Act => ({
   machine,

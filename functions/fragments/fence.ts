@@ -39,7 +39,7 @@ export async function fence(
   given: Omit<PowerCutPorts, ForOutlets> & Partial<Pick<PowerCutPorts, ForOutlets>>,
   foundOff: () => Promise<void>,
   wasOffLongEnough?: () => Promise<boolean>,
-): Promise<{ readonly isRevival: boolean }> {
+): Promise<{ readonly isRevival: boolean; readonly isProven: boolean }> {
   const ports = given as PowerCutPorts;
   await cordonLost(machine, step, ports);
   const others = await step.read("note which other nodes serve", (signal) => servingNodes(machine, ports, signal), {
@@ -55,7 +55,7 @@ export async function fence(
   const hasWaited = cut.by === "nobody" && (await wasOffLongEnough?.());
   const isProven = cut.by === "outlets" ? cut.isProof : hasWaited || (await staysOff(machine, witnesses, step, ports));
   if (isProven) await releaseStorage(machine, step, ports);
-  return { isRevival: cut.by === "outlets" && !isCutByOutlets(ports.inventory.machine(machine)) };
+  return { isProven, isRevival: cut.by === "outlets" && !isCutByOutlets(ports.inventory.machine(machine)) };
 }
 
 /**

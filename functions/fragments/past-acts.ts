@@ -74,6 +74,10 @@ const observers: Partial<Record<ActVerb, Observer>> = {
     const isTainted = Boolean((await ports.cluster.node(machine, signal))?.outOfService);
     return shows(isTainted, isTainted ? "tainted" : "not tainted");
   },
+  async "delete-node"({ machine, ports, signal }) {
+    const node = await ports.cluster.node(machine, signal);
+    return shows(!node, node ? `Node ${node.name} exists` : "no Node");
+  },
   // An override that is gone may have been used up, or may be the one that the act took back.
   async "boot-once"({ machine, ports, signal }) {
     const { raw, target } = await ports.power.of(machine).bootOverride(signal);

@@ -11,7 +11,7 @@ import {
   UnsupportedError,
   verdictOfError,
 } from "#events";
-import { disrupts, isNonDisruptive, isShedding, returnsLate, revives, worksWithoutCluster } from "../rules/acts.ts";
+import { disrupts, isNonDisruptive, isShedding, removes, returnsLate, revives, worksWithoutCluster } from "../rules/acts.ts";
 import { judgeIdentity, judgeNode, twinsIn } from "../rules/identity.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { type Answer, allow, ask, refuse } from "../rules/verdict.ts";
@@ -24,7 +24,7 @@ import { wakesOnly } from "../rules/ways.ts";
 const besideBmc: readonly ActVerb[] = ["cordon", "configure", "bootstrap", "upgrade", "os-reboot", "service-restart"];
 
 /** More such acts, for a machine whose outlets show that it is off. */
-const besideBmcWithOutlets: readonly ActVerb[] = ["os-shutdown", "taint-out-of-service"];
+const besideBmcWithOutlets: readonly ActVerb[] = ["os-shutdown", "taint-out-of-service", "delete-node"];
 
 /**
  * Acts that take down whichever machine the BMC is wired to. If the BMC cannot identify that machine, a drill must have confirmed the
@@ -33,7 +33,10 @@ const besideBmcWithOutlets: readonly ActVerb[] = ["os-shutdown", "taint-out-of-s
 const buttons: readonly ActVerb[] = ["power-off", "force-off", "reset"];
 
 /** Whether the act leaves the BMC alone, which may have no mains or be the reason for the act. */
-function needsNoBmc(machine: Machine, { observed, verb }: ActIntent): boolean {
+function needsNoBmc(machine: Machine, intent: ActIntent): boolean {
+  const { observed, verb } = intent;
+  // Unlike a rebuild, a removal needs no BMC after the machine has left etcd.
+  if (removes(intent) && verb === "etcd-remove-member" && isCutByOutlets(machine)) return true;
   if (isCutByOutlets(machine)) return !["os-reset", "etcd-remove-member", "boot-once"].includes(verb);
   return machine.mains !== undefined && (verb.startsWith("mains-") || (switchesOff(verb) && observed.is === "done"));
 }

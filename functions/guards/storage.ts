@@ -1,7 +1,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Storage } from "#adapters/storage/port.ts";
 import { type ActIntent, type Clock, cached, createSlot, type Guard, type Reservations, type Runs } from "#events";
-import { isConfirmedCorrection, isHardOrder, mayStopWork, recovers } from "../rules/acts.ts";
+import { isConfirmedCorrection, isHardOrder, mayStopWork, recovers, removes } from "../rules/acts.ts";
 import { type Answer, allow, ask, wait } from "../rules/verdict.ts";
 
 /**
@@ -21,7 +21,8 @@ export function storageGuard(options: {
   const { clock, node, storage } = options;
   const slot = createSlot("storage", { ...options, now: () => clock.now() });
 
-  const skipsStorage = (intent: ActIntent) => recovers(intent) || isHardOrder(intent) || intent.function.aim === "off";
+  const skipsStorage = (intent: ActIntent) =>
+    recovers(intent) || isHardOrder(intent) || (intent.function.aim === "off" && !removes(intent));
   const isExempt = async (intent: ActIntent): Promise<string | undefined> => {
     if (!mayStopWork(intent)) return "it takes no machine away";
     if (skipsStorage(intent)) return "it does not wait for the storage";

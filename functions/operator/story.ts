@@ -50,6 +50,7 @@ const phrases: Readonly<Record<string, Phrases>> = {
   "config-apply": passive("configured"),
   "kubernetes-upgrade": passive("upgraded"),
   rebuild: passive("rebuilt"),
+  remove: passive("removed from the cluster"),
   install: passive("installed"),
   "scale-up": passive("planned"),
   "battery-off": passive("shut down to spare a battery"),

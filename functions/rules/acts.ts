@@ -11,6 +11,7 @@ import {
   isRecovery,
   nodeReturnedLate,
   orderedBy,
+  removalRequested,
   reviveRequested,
   sleepRequested,
   switchesOff,
@@ -35,6 +36,9 @@ export const returnsLate = ({ function: { acts, on } }: Pick<ActIntent, "functio
 
 /** Whether the function revives a silent BMC on a person's order. */
 export const revives = ({ function: { on } }: Pick<ActIntent, "function">): boolean => on === reviveRequested;
+
+/** Whether the function removes a machine from the cluster permanently. */
+export const removes = ({ function: { on } }: Pick<ActIntent, "function">): boolean => on === removalRequested;
 
 /** Whether the function puts a machine to sleep, or wakes one. */
 export const sleeps = ({ function: { on } }: Pick<ActIntent, "function">): boolean => on === sleepRequested;
@@ -95,8 +99,9 @@ const isOffAlready = ({ observed, verb }: Observed): boolean =>
 export const disrupts = (intent: Observed): boolean =>
   !isNonDisruptive(intent) && !startsOrSetsUp(intent) && !isOffAlready(intent) && !intent.observed?.isNeedless;
 
-/** Like `disrupts`, but without the out-of-service taint: a machine that gets this taint is already off, and nothing runs on it. */
-export const mayStopWork = (intent: Observed): boolean => disrupts(intent) && intent.verb !== "taint-out-of-service";
+/** Like `disrupts`, but without the out-of-service taint and the deletion of a Node: the machine is already off, and nothing runs on it. */
+export const mayStopWork = (intent: Observed): boolean =>
+  disrupts(intent) && !["taint-out-of-service", "delete-node"].includes(intent.verb);
 
 /** Acts that take a running machine down in an orderly way, after a drain. Below Talos 1.13 an upgrade does so by itself. */
 export const takesDown = ({ verb }: Pick<ActIntent, "verb">): boolean =>

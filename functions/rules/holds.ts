@@ -1,6 +1,6 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { type ActIntent, checksWhole, type Hold, type LedgerEntry, type NodeHold, personText, switchesOn } from "#events";
-import { isCorrection, isHardOrder, returnsLate, sleeps, wakes, wakesFirst } from "./acts.ts";
+import { isCorrection, isHardOrder, removes, returnsLate, sleeps, wakes, wakesFirst } from "./acts.ts";
 import { type Answer, allow, refuse } from "./verdict.ts";
 
 /** Describes a hold: who set it, what it covers, until when, and why. */
@@ -50,7 +50,7 @@ function passes(
 ): boolean {
   if (event === undefined) return false;
   if (returnsLate({ function: spec })) return (event.data as { recovery?: string }).recovery === quarantine.run;
-  if (isCorrection({ event })) return isCorrectable(quarantine);
+  if (isCorrection({ event }) || removes({ function: spec })) return isCorrectable(quarantine);
   return quarantine.notBooted ? isHardOrder({ event, function: spec }) : quarantine.failedCheck === true && checksWhole(event);
 }
 

@@ -38,11 +38,12 @@ export const isClusterOnly = ({ id, on }: FunctionSpec): boolean =>
  */
 const always: Readonly<Record<string, readonly string[]>> = {
   "power-off": ["node-lost", "recover", "power-on", "power-cycle", "machine-reboot", "drill", "wake", "sleep", ...clusterOnly],
-  "power-on": ["power-off", "node-lost", "recover", "wake", "sleep", ...clusterOnly],
-  "power-cycle": ["power-off", "wake", "sleep", ...clusterOnly],
+  "power-on": ["power-off", "remove", "node-lost", "recover", "wake", "sleep", ...clusterOnly],
+  "power-cycle": ["power-off", "remove", "wake", "sleep", ...clusterOnly],
   "node-lost": clusterOnly,
   recover: clusterOnly,
   rebuild: ["node-lost", "recover", ...clusterOnly],
+  remove: ["node-lost", "recover", "power-on", "wake", "sleep", ...clusterOnly],
   install: clusterOnly,
   upgrade: clusterOnly,
   "component-upgrade": clusterOnly,

@@ -6,7 +6,7 @@ import type { Shell } from "../shell.ts";
 
 type Options = SendOptions & SelectOptions & { readonly confirm?: string };
 
-/** Orders that take a machine out of service, for one machine or several: `rebuild`, `install`, `drill`, `revive` and `retire`. */
+/** Orders that take a machine out of service, for one machine or several: `rebuild`, `install`, `drill`, `revive`, `remove` and `retire`. */
 export function maintenanceCommands(program: Command, shell: Shell): void {
   const command = (name: string, description: string, needsConfirm: string) =>
     addSelectOptions(
@@ -80,8 +80,21 @@ export function maintenanceCommands(program: Command, shell: Shell): void {
     );
 
   command(
+    "remove",
+    "remove a machine from the cluster: drain it, leave etcd, power it off and delete its Node; asks first",
+    "runs Lightsout",
+  )
+    .option("--wipe", "also wipe its system disk; other disks keep their data")
+    .action(
+      shell.action(async (names: readonly string[], { confirm, wipe, ...given }: Options & { readonly wipe?: boolean }) => {
+        const asks = "Before it drains the machine it asks you";
+        return sendToEach(shell, names, { what: "remove", type: "removal-requested", data: { confirm, wipe }, asks }, given);
+      }),
+    );
+
+  command(
     "retire",
-    "take a machine out of service as it is: Lightsout neither switches nor recovers it until `power on`, `install` or `rebuild`",
+    "stop recovering and waking a machine until `power on`, `install` or `rebuild`; it is not drained or powered off, and stays in the cluster (see `remove`)",
     "would be left half installed",
   ).action(
     shell.action(async (names: readonly string[], { confirm, reason, ...given }: Options) => {

@@ -1,3 +1,4 @@
+import { filterAsync } from "#events";
 import type { KubeClient } from "./client.ts";
 import { field } from "./json.ts";
 
@@ -89,4 +90,23 @@ export async function review(client: KubeClient, permission: Permission, signal?
     signal,
   });
   return field(answer, "status", "allowed") === true;
+}
+
+/** Implements `Scheduling.missingForRemoval`. The Node is named, so that a role with `resourceNames` is enough. */
+export async function missingForRemoval(
+  client: KubeClient,
+  node: string,
+  signal?: AbortSignal,
+): Promise<{ permission: string; manifest: string }[]> {
+  const deletion: Permission = { group: "", resource: "nodes", verb: "delete", name: node };
+  const drain = [
+    ...all("", ["nodes"], ["patch"]),
+    ...all("", ["pods/eviction"], ["create"]),
+    ...all("", ["pods", "persistentvolumes"], ["list"]),
+  ];
+  const missing = await filterAsync([...drain, deletion], async (permission) => !(await review(client, permission, signal)));
+  return missing.map((permission) => ({
+    permission: describePermission(permission),
+    manifest: permission === deletion ? "deploy/kubernetes/rbac-remove.yaml" : manifestOf(permission),
+  }));
 }

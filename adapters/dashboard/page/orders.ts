@@ -146,7 +146,7 @@ export const orders = {
   drift: order("Check for drift", "Compares it with what is declared. Repairs what drift.repair allows.", [], (machine) =>
     event("drift-check-requested", { machine }),
   ),
-  retire: order("Retire", "Lightsout neither switches nor recovers it.", [reason, confirm], (machine, values) =>
+  retire: order("Retire", "Stops recovering and waking it. It is not drained or powered off.", [reason, confirm], (machine, values) =>
     event("node-retired", { machine, ...values, reason: values.reason ? `retired: ${values.reason}` : "retired" }),
   ),
   attest: order(

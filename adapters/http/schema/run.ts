@@ -13,7 +13,7 @@ export const verb = component<ActVerb>()(
     .enum([
       ...(["power-on", "power-off", "force-off", "reset", "boot-once", "reset-controller", "cordon", "taint-out-of-service"] as const),
       ...(["os-reboot", "os-shutdown", "os-reset", "apply-config", "configure", "bootstrap", "upgrade", "rollback"] as const),
-      ...(["etcd-remove-member", "approve-serving", "settle-node", "mains-off", "mains-on", "service-restart"] as const),
+      ...(["etcd-remove-member", "delete-node", "approve-serving", "settle-node", "mains-off", "mains-on", "service-restart"] as const),
       ...(["flash", "set-bios"] as const),
     ])
     .describe(

@@ -4,7 +4,7 @@ import type { Ports } from "../../define.ts";
 import { disarmEarlier } from "../../fragments/arm.ts";
 import { cordonAndDrain, drain, takeOutOfService } from "../../fragments/drain.ts";
 import { cannotReturn, podsSinceDrain } from "../../fragments/drained.ts";
-import { forfeitLeadership, leaveEtcd, removeDeadMember, requireNoMember } from "../../fragments/etcd.ts";
+import { canLeaveEtcd, forfeitLeadership, leaveEtcd, removeDeadMember, requireNoMember } from "../../fragments/etcd.ts";
 import { forceOff, stayOff } from "../../fragments/power.ts";
 import { orBackInService } from "../../fragments/service.ts";
 import { isOld, type Taken, takeSnapshot } from "../../fragments/snapshot.ts";
@@ -158,7 +158,13 @@ export async function decommission(
 }
 
 /** Takes a member out of etcd. Guards may hold the act back until the snapshot is old. Then another one is taken first. */
-async function leaveWithFreshSnapshot(snapshot: Taken | undefined, name: string, leave: Act, step: Step, ports: Wiping): Promise<void> {
+export async function leaveWithFreshSnapshot(
+  snapshot: Taken | undefined,
+  name: string,
+  leave: Act,
+  step: Step,
+  ports: Pick<Ports, "inventory" | "talos" | "snapshots" | "history">,
+): Promise<void> {
   let at = snapshot?.at;
   for (let times = 1; ; times += 1) {
     const again = times === 1 ? "" : ` (${times})`;
@@ -182,15 +188,11 @@ async function leaveWithFreshSnapshot(snapshot: Taken | undefined, name: string,
 async function abilities(machine: string, ports: Wiping, signal: AbortSignal): Promise<{ leave: boolean; wipe: boolean }> {
   const talos = ports.talos.of(machine);
   if ((await talos.presence(signal)).is !== "ours") return { leave: false, wipe: false };
-  const isHealthy = async () => {
-    const { errors, leader } = await talos.etcd.status(signal);
-    return errors.length === 0 && leader !== undefined;
-  };
-  return { leave: await isHealthy().catch(() => false), wipe: ports.netboot.way(machine).by === "media" };
+  return { leave: await canLeaveEtcd(machine, ports, signal), wipe: ports.netboot.way(machine).by === "media" };
 }
 
 /** The image does not start if Talos is installed on the disk. So the machine wipes itself first, and switches itself off. */
-const wipeBySelf = (machine: string, ports: Pick<Ports, "power" | "talos">): Act => ({
+export const wipeBySelf = (machine: string, ports: Pick<Ports, "power" | "talos">): Act => ({
   machine,
   verb: "os-reset",
   async before(signal) {

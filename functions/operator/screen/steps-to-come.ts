@@ -23,6 +23,7 @@ import { hasOnlyOutlets, isCutByOutlets } from "../../rules/mains.ts";
 import { wakesOnly } from "../../rules/ways.ts";
 import { fieldsOf, probeIn } from "./question.ts";
 import { checksDue, checksToCome } from "./steps-of-checks.ts";
+import { stepsOfRemoval } from "./steps-of-removal.ts";
 import { stepsOfRepair } from "./steps-of-repair.ts";
 
 /** What each act does, in the order in which runbooks do them. */
@@ -38,6 +39,7 @@ export const actWords: Readonly<Record<ActVerb, string>> = {
   "force-off": "Cut its power through its BMC",
   "mains-off": "Switch its outlets off",
   "taint-out-of-service": "Release its pods and volumes",
+  "delete-node": "Delete its Node",
   "mains-on": "Switch its outlets on",
   reset: "Reset it through its BMC",
   "reset-controller": "Restart its BMC",
@@ -143,6 +145,7 @@ function stepsOf(name: string, journal: readonly Entry[], member: Planned | unde
   if (isSickRepair(spec.on.type)) return stepsOfRepair(journal, member?.machine, !sources.ports.talos.absent);
   if (name === "config-apply")
     return [...wake, ...snapshotOf(run, sources), ...ofConfiguration(run), look("Compare it with what is declared")];
+  if (name === "remove") return stepsOfRemoval(journal, actWords);
   if (name === "check") return ofCheck(run);
   if (name === "late-return") return [act("Remove its out-of-service taint, if needed"), ...lastSteps(run)];
   if (name === "gpu-release") return [act("Allow GPU pods on it"), act(`${uncordon}, if needed`)];

@@ -59,6 +59,7 @@ const doing: Readonly<Record<string, string>> = {
   "config-apply": "Configuring",
   check: "Checking",
   rebuild: "Rebuilding",
+  remove: "Being removed",
   install: "Installing",
   drill: "In a drill",
   revive: "Reviving its BMC",

@@ -1,5 +1,6 @@
 import type { Scheduling } from "../../../scheduling/port.ts";
 import type { NodeAccess } from "../nodes.ts";
+import { missingForRemoval } from "../permissions.ts";
 import { reportOnPod } from "../report.ts";
 import { selects } from "./selectors.ts";
 import type { LoadWatch, WatchOptions } from "./watch.ts";
@@ -45,6 +46,7 @@ export function createScheduling(access: NodeAccess, options: WatchOptions, stop
     setProviderId: async (...given) => (await import("./autoscaler.ts")).setProviderId(access, ...given),
     undoAutoscaler: async (...given) => (await import("./autoscaler.ts")).undoAutoscaler(access, ...given),
     saveNode: async (...given) => (await import("./saved-node.ts")).saveNode(access, ...given),
+    missingForRemoval: (machine, signal) => missingForRemoval(access.client, access.nodeOf(machine), signal),
     deleteNode: async (...given) => (await import("./saved-node.ts")).deleteNode(access, ...given),
     restoreNode: async (...given) => (await import("./saved-node.ts")).restoreNode(access, ...given),
   };

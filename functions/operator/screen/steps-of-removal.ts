@@ -1,0 +1,26 @@
+import type { StepToCome } from "#adapters/operator/port.ts";
+import { type ActVerb, type Entry, hasActed, isObject, lastAct, switchesOff } from "#events";
+import { fieldsOf } from "./question.ts";
+
+/** What a removal has yet to do, by the plan of its last question. */
+export function stepsOfRemoval(journal: readonly Entry[], words: Readonly<Record<ActVerb, string>>): StepToCome[] {
+  const plans = journal.flatMap((entry) => (entry.is === "asked" && isObject(entry.plan) && "state" in entry.plan ? [entry.plan] : []));
+  const { disks, member, state } = fieldsOf(plans.at(-1));
+  const isOff = state === "off" || lastAct(journal, (verb) => switchesOff(verb) || verb === "os-reset") !== undefined;
+  const act = (verb: ActVerb, isDue: unknown = true, what: string = words[verb]): StepToCome[] =>
+    isDue && !hasActed(journal, verb) ? [{ is: "act", what }] : [];
+  const proof: StepToCome = { is: "look", what: "Verify that it is off" };
+  const leave = act("etcd-remove-member", Boolean(member));
+  if (state === "off" || state === "dead")
+    return [
+      ...act("cordon"),
+      ...act("force-off", !isOff, "Cut its power"),
+      proof,
+      ...act("taint-out-of-service"),
+      ...leave,
+      ...act("delete-node"),
+    ];
+  const isDrained = state !== "serving" || journal.some((entry) => entry.is === "done" && entry.step === "drain");
+  const drain: StepToCome[] = isDrained ? [] : [{ is: "act", what: "Evict its pods, if needed" }];
+  return [...act("cordon"), ...drain, ...leave, ...act(disks ? "os-reset" : "os-shutdown", !isOff), proof, ...act("delete-node")];
+}

@@ -1,0 +1,64 @@
+import type { Obligation, Step } from "#events";
+import { findMember, removeDeadMember } from "../../fragments/etcd.ts";
+import type { Taken } from "../../fragments/snapshot.ts";
+import { asRefusal, type Condition, outageAttempts, prefixed } from "../../fragments/steps.ts";
+import { leaveWithFreshSnapshot } from "../../install/steps/decommission.ts";
+import { isRunning, type RemovalFacts, type RemovalPorts } from "./facts.ts";
+
+/** Removes the etcd member of a machine that is off. It may have been unable to leave, or have rejoined after a reboot. */
+export async function removeLeftoverMember(
+  facts: RemovalFacts,
+  snapshot: Taken | undefined,
+  step: Step,
+  ports: RemovalPorts,
+): Promise<void> {
+  const { machine } = facts;
+  if (ports.inventory.machine(machine).role !== "control-plane" || (step.self.isPlan && isRunning(facts))) return;
+  const member = await step.read("find its etcd member", (signal) => findMember(machine, ports, signal), { attempts: outageAttempts });
+  if (!member) return;
+  await leaveWithFreshSnapshot(snapshot, "remove its member", removeDeadMember(machine, member, ports), prefixed(step, "etcd: "), ports);
+}
+
+/** Deleting a Node releases its pods and volumes by force, so `requireOff` is called immediately before the request. */
+export async function deleteNode({ machine }: RemovalFacts, requireOff: Condition, step: Step, ports: RemovalPorts): Promise<void> {
+  await step.act("delete its Node", {
+    machine,
+    verb: "delete-node",
+    async observe(signal) {
+      const node = await ports.cluster.node(machine, signal);
+      return node ? { is: "not-done", seen: `Node ${node.name} exists` } : { is: "done", seen: "no Node" };
+    },
+    async perform(permit) {
+      const node = await ports.scheduling.saveNode(machine, permit.signal);
+      await requireOff(permit.signal);
+      await permit.gate();
+      if (!node) return "no Node";
+      await ports.scheduling.deleteNode(machine, node, permit.signal).catch((error: unknown) => {
+        throw asRefusal(error);
+      });
+      return "deleted";
+    },
+    settle: "30s",
+    patient: true,
+    undo: `lightsout power on ${machine}`,
+  });
+}
+
+/** Pending cleanups that end with the Node. */
+const endedMarks: readonly Obligation["kind"][] = ["cordon", "out-of-service-taint", "no-gpu-pods", "half-installed"];
+
+/** Records the removal, and returns what the user has left to do. */
+export async function recordRemoval(facts: RemovalFacts, reason: string | undefined, step: Step, ports: RemovalPorts): Promise<string> {
+  const { disks, machine, member, storage } = facts;
+  const marks = step.self.isPlan ? [] : await step.read("list pending cleanups", () => endedMarks.filter((kind) => step.left(kind)));
+  for (const clears of marks) await step.run(`drop the cleanup ${clears}`, () => undefined, { clears });
+  await step.run("record the removal", () => ports.restrictions.removals?.record(machine, reason), { attempts: outageAttempts });
+  const sentences = [
+    `${machine} is off and removed from the cluster`,
+    disks ? "Its system disk was wiped" : "It was not wiped, and will try to rejoin if it is powered on",
+    `Delete ${machine} from lightsout.yaml or its inventory file, then reload Lightsout`,
+    member && "Remove its address from talosconfig endpoints, load balancers and DNS",
+    ...new Set(storage.map(({ cleanup }) => cleanup)),
+  ];
+  return sentences.filter(Boolean).join(". ");
+}

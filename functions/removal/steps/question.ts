@@ -1,0 +1,102 @@
+import { type ActVerb, listed, present, RefusedError, type Step, switchesOff } from "#events";
+import { agreedTo, type Question } from "../../fragments/agreed.ts";
+import { onlyIf } from "../../fragments/steps.ts";
+import { identityOf } from "../../install/steps/disks.ts";
+import {
+  isRunning,
+  type RemovalFacts,
+  type RemovalPorts,
+  type RemovalRequest,
+  readActivity,
+  readDisks,
+  readRemoval,
+  readStorage,
+} from "./facts.ts";
+
+const stateTexts: Readonly<Record<RemovalFacts["state"], string>> = {
+  serving: "It will be drained and shut down",
+  answering: "Its kubelet does not report, so it will be shut down without a drain",
+  dead: "It does not respond, so its power will be cut without a drain",
+  off: "It is already off",
+};
+
+/** Asks for approval, also for a disposable machine, and returns the approved facts. */
+export async function agreeToRemoval(request: RemovalRequest, step: Step, ports: RemovalPorts): Promise<RemovalFacts> {
+  const question: Question<RemovalFacts> = {
+    steps: { read: "check the machine", ask: "remove it" },
+    read: (signal) => readRemoval(request, ports, signal),
+    ask: (facts, name) => ask(facts, name, step),
+    covers,
+  };
+  const found = await step.read(question.steps.read, question.read, { says: ({ state }) => state });
+  if (!step.self.isPlan) return await agreedTo(question, step, found);
+  await ask(found, question.steps.ask, step);
+  return found;
+}
+
+const atRiskIn = ({ storage }: Pick<RemovalFacts, "storage">): string[] => storage.flatMap(({ atRisk }) => atRisk);
+const addsNothing = (shown: readonly string[], now: readonly string[]): boolean => new Set(now).isSubsetOf(new Set(shown));
+
+const covers = (shown: RemovalFacts, now: RemovalFacts): boolean =>
+  now.identity === shown.identity &&
+  now.node === shown.node &&
+  (now.state === shown.state || now.state === "off") &&
+  now.disks?.wiped === shown.disks?.wiped &&
+  (now.member === null || (now.member.id === shown.member?.id && now.votersLeft === shown.votersLeft)) &&
+  (now.noRoom === null || shown.noRoom !== null) &&
+  addsNothing(shown.localData, now.localData) &&
+  addsNothing(atRiskIn(shown), atRiskIn(now));
+
+async function ask(facts: RemovalFacts, name: string, step: Step): Promise<void> {
+  const { disks, identity, localData, machine, member, node, noRoom, pods, state, storage, votersLeft } = facts;
+  const shownDisks = disks ? { wiped: disks.wiped, kept: disks.kept ?? [] } : undefined;
+  const plan = { machine, identity, node, state, pods, ...present({ member: member ?? undefined, disks: shownDisks }) };
+  const common = { within: "24h", kinds: ["wipes"] } as const;
+  const { risks, others = [] } = Object.groupBy(storage, ({ atRisk }) => (atRisk.length > 0 ? "risks" : "others"));
+  // A question of its own, so that nobody gives up data from habit.
+  if (risks) {
+    const ask = `Removing ${machine} may lose data. ${risks.map(({ what }) => what).join(". ")}. Give up the data on ${machine}?`;
+    await step.approve(`${name}: give up its data`, { ...common, ask, plan: { ...plan, atRisk: atRiskIn(facts) } });
+  }
+  const sentences = [
+    `${stateTexts[state]}, and its Node ${node} will be deleted`,
+    disks ? `This wipes ${disks.wiped}` : "Its disks are not wiped, and keep the cluster's credentials",
+    disks?.kept?.length && `Not wiped: ${disks.kept.join("; ")}`,
+    member && `Its etcd member ${member.id} will be removed, which leaves ${votersLeft} voters`,
+    votersLeft === 2 && "Two voters tolerate no failure",
+    ...others.map(({ what }) => what),
+    pods.length > 0 && `Pods on it: ${listed(pods)}`,
+    localData.length > 0 && `These lose their local data: ${listed(localData)}`,
+    noRoom && `Its pods do not fit on the other Nodes: ${noRoom}`,
+  ];
+  await step.approve(name, { ...common, ask: `Remove ${machine} from the cluster? ${sentences.filter(Boolean).join(". ")}.`, plan });
+}
+
+/** The same steps, whose acts are refused if the approved facts have changed. Guards and the drain may delay an act for hours. */
+export function whileAgreed(facts: RemovalFacts, step: Step, ports: RemovalPorts): Step {
+  const { disks, machine, state } = facts;
+  const changed = (what: string): RefusedError =>
+    new RefusedError(`${what} since the removal of ${machine} was approved`, { hint: "Check the machine, then repeat the removal" });
+  const check = async (verb: ActVerb, signal: AbortSignal): Promise<void> => {
+    const declared = ports.inventory.machine(machine);
+    if (identityOf(declared) !== facts.identity || declared.node !== facts.node) throw changed("Its entry in the inventory has changed");
+    // After a shutdown, the remaining outlets must be switched whatever the cluster says.
+    if (verb === "mains-off" && (isRunning(facts) || step.left("no-mains"))) return;
+    if (!switchesOff(verb) && !["cordon", "etcd-remove-member", "os-reset"].includes(verb)) return;
+    const storage = await readStorage(facts, ports, signal);
+    if (!addsNothing(atRiskIn(facts), atRiskIn({ storage }))) throw changed("More data has come to depend on it");
+    const cutsDead = !isRunning(facts) && switchesOff(verb);
+    if (cutsDead && (state === "off" || (await readActivity(machine, ports, signal)))) throw changed("It has started again");
+    if (disks && verb === "os-reset" && (await readDisks(machine, ports, signal)).wiped !== disks.wiped)
+      throw changed("Its system disk has changed");
+  };
+  return {
+    ...step,
+    act: (name, act, options) =>
+      step.act(
+        name,
+        onlyIf((signal) => check(act.verb, signal), act),
+        options,
+      ),
+  };
+}

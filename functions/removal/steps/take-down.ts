@@ -1,0 +1,66 @@
+import { type ActOutcome, RefusedError, type Step } from "#events";
+import { detachedOrAgreed } from "../../fragments/detached.ts";
+import { takeOutOfService } from "../../fragments/drain.ts";
+import { actWhenDrained } from "../../fragments/drained.ts";
+import { canLeaveEtcd, forfeitLeadership, leaveEtcd } from "../../fragments/etcd.ts";
+import { fence } from "../../fragments/fence.ts";
+import { mustBeOffAndUnreported, offUnlessUnproven } from "../../fragments/off.ts";
+import { orBackInService } from "../../fragments/service.ts";
+import type { Taken } from "../../fragments/snapshot.ts";
+import { type Condition, prefixed } from "../../fragments/steps.ts";
+import { shutdownTime, switchOff } from "../../fragments/switch-off.ts";
+import { requireWayToSwitchOff } from "../../fragments/wake-only.ts";
+import { leaveWithFreshSnapshot, wipeBySelf } from "../../install/steps/decommission.ts";
+import { wakesOnly } from "../../rules/ways.ts";
+import { attestCommand, type RemovalFacts, type RemovalPorts } from "./facts.ts";
+
+/** Drains a running machine, lets it leave etcd, and shuts it down or wipes it. Returns the check that it is still off. */
+export async function shutDownRunning(
+  facts: RemovalFacts,
+  snapshot: Taken | undefined,
+  step: Step,
+  ports: RemovalPorts,
+): Promise<Condition> {
+  const { disks, machine, member, state } = facts;
+  await requireWayToSwitchOff(machine, false, step, ports);
+  await takeOutOfService(machine, step, ports, state !== "serving");
+  await detachedOrAgreed(machine, step, ports);
+
+  const leaves = member && (await step.read("check that it can leave etcd", (signal) => canLeaveEtcd(machine, ports, signal)));
+  if (leaves) {
+    await forfeitLeadership(machine, prefixed(step, "before leaving: "), ports);
+    const leave = leaveEtcd(machine, member, ports);
+    await orBackInService(machine, step, ports, () => leaveWithFreshSnapshot(snapshot, "leave etcd", leave, step, ports));
+  }
+
+  const stop = (): Promise<ActOutcome> =>
+    disks ? actWhenDrained("wipe its system disk", wipeBySelf(machine, ports), step, ports) : switchOff(machine, false, step, ports);
+  // A control plane that has left etcd must not look healthy. The prefix is needed because `stop` may uncordon too.
+  const { result } = await (leaves ? stop() : orBackInService(machine, prefixed(step, "not removed: "), ports, stop));
+  const declared = ports.inventory.machine(machine);
+  // Some BMCs report Off seconds before the power is gone.
+  await step.sleep("wait until its power is gone", wakesOnly(declared) ? shutdownTime : declared.offFor);
+  // Silence is enough only for a machine that this run has drained and shut down.
+  const isClean = state === "serving" && result === "done";
+  return (signal) => (isClean ? offUnlessUnproven : mustBeOffAndUnreported)(machine, ports, signal);
+}
+
+/** Fences a dead machine, and waits for an attestation if the fence proves nothing. Returns the check that it is still off. */
+export async function fenceDead({ machine }: RemovalFacts, step: Step, ports: RemovalPorts): Promise<Condition> {
+  const { isProven } = await fence(machine, step, ports, async () => undefined);
+  if (isProven) return (signal) => mustBeOffAndUnreported(machine, ports, signal);
+
+  const isAttested = async (): Promise<boolean> => (await ports.restrictions.removals?.isAttested(machine)) === true;
+  const unproven = `Nothing proves that ${machine} is off, so its Node is not deleted`;
+  const hint = `Unplug it, then run: ${attestCommand(machine)}`;
+  // An approval does not replace the attestation.
+  for (let times = 1; !(await step.read(`check for an attestation (${times})`, isAttested)); times += 1) {
+    const question = { ask: `${unproven}. ${hint}`, plan: { machine }, needless: isAttested, doneWhenOvertaken: true };
+    await step.approve(`attest that it is off (${times})`, { ...question, within: "24h" });
+    if (step.self.isPlan) break;
+  }
+  return async (signal) => {
+    if (!(await isAttested())) throw new RefusedError(unproven, { hint });
+    await mustBeOffAndUnreported(machine, ports, signal);
+  };
+}

@@ -1,0 +1,61 @@
+import { removalRequested } from "#events";
+import { defineFunction } from "./define.ts";
+import { takeSnapshot } from "./fragments/snapshot.ts";
+import { isRunning, requireAccess } from "./removal/steps/facts.ts";
+import { deleteNode, recordRemoval, removeLeftoverMember } from "./removal/steps/forget.ts";
+import { agreeToRemoval, whileAgreed } from "./removal/steps/question.ts";
+import { fenceDead, shutDownRunning } from "./removal/steps/take-down.ts";
+
+/** Remove a machine from the cluster: drain it, leave etcd, optionally wipe it, power it off and delete its Node. It always asks first. */
+export default defineFunction(
+  {
+    id: "remove",
+    revision: 1,
+    // Nothing shows whether a machine that is off was wiped. A restarted run finds every other step done.
+    ifInterrupted: { after: ["os-reset"] },
+    on: removalRequested,
+    uses: [
+      "inventory",
+      "power",
+      "cluster",
+      "os",
+      "talos",
+      "configs",
+      "history",
+      "snapshots",
+      "storage",
+      "scheduling",
+      "mains",
+      "drills",
+      "restrictions",
+    ],
+    acts: [
+      "cordon",
+      "etcd-remove-member",
+      "os-reset",
+      "os-shutdown",
+      "power-off",
+      "force-off",
+      "mains-off",
+      "mains-on",
+      "taint-out-of-service",
+      "delete-node",
+    ],
+    aim: "off",
+    keeps: ["no-mains"],
+    question: (machine) => `May Lightsout remove ${machine} from the cluster?`,
+    timeout: "3h",
+  },
+  async ({ event, step, ports }) => {
+    const request = event.data;
+    await step.read("check permissions", (signal) => requireAccess(request, ports, signal));
+    const facts = await agreeToRemoval(request, step, ports);
+    const snapshot = facts.member ? await takeSnapshot(step, ports) : undefined;
+
+    const checked = whileAgreed(facts, step, ports);
+    const proof = isRunning(facts) ? await shutDownRunning(facts, snapshot, checked, ports) : await fenceDead(facts, checked, ports);
+    await removeLeftoverMember(facts, snapshot, checked, ports);
+    await deleteNode(facts, proof, checked, ports);
+    step.endsAs(undefined, await recordRemoval(facts, request.reason, step, ports));
+  },
+);
