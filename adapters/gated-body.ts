@@ -14,7 +14,7 @@ export interface GatedBody {
  * Holds a request back until `gate` allows it. undici reads a body only once the connection is open, and sends it together with the
  * headers.
  */
-export function gatedBody(payload: Buffer, gate: (() => Promise<void>) | undefined): GatedBody {
+export function gatedBody(payload: Buffer | AsyncIterable<Buffer>, gate: (() => Promise<void>) | undefined): GatedBody {
   let sent = false;
   let refused: { readonly error: unknown } | undefined;
   async function* afterGate() {
@@ -25,7 +25,7 @@ export function gatedBody(payload: Buffer, gate: (() => Promise<void>) | undefin
       throw error;
     }
     sent = true;
-    yield payload;
+    yield* Buffer.isBuffer(payload) ? [payload] : payload;
   }
   return {
     stream: () => Readable.from(afterGate(), { objectMode: false }),

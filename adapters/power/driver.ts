@@ -3,6 +3,7 @@ import type { Clock, Duration } from "#events";
 import type { Os, Probed } from "../os/port.ts";
 import { duration, whole } from "../quantities.ts";
 import { host, secret, user } from "../values.ts";
+import type { Downloads } from "./firmware/downloads.ts";
 import type { Capability, Power, SelfDescribing } from "./port.ts";
 import type { Pins, ShownCertificate } from "./tls.ts";
 
@@ -55,6 +56,8 @@ export interface DriverOptions {
   readonly pins: Pins;
   /** Signs of life, for devices that cannot read the power themselves. */
   readonly os?: Os;
+  /** The server from which BMCs download firmware images, if the site has one. */
+  readonly downloads?: (() => Downloads | undefined) | undefined;
 }
 
 /** One of several machines at an address. */

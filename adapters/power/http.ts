@@ -1,5 +1,6 @@
+import { gunzipSync } from "node:zlib";
 import { Client } from "undici";
-import { type Clock, DeviceError, type DeviceErrorCode, type Duration, messageOf, milliseconds, readAll, TooLongError } from "#events";
+import { type Clock, DeviceError, type DeviceErrorCode, type Duration, messageOf, milliseconds, RefusedError, readAll, TooLongError } from "#events";
 import { gatedBody } from "../gated-body.ts";
 import { hostInUrl } from "../url-host.ts";
 import type { Secret } from "../values.ts";
@@ -16,12 +17,20 @@ export interface Exchange {
   readonly operation?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | undefined;
+  /** A streamed body, in place of `body`. Only `signal` limits how long such a request takes. */
+  readonly upload?: Upload | undefined;
   readonly changes?: boolean;
   /** Awaited once the connection is open, immediately before a change is sent. A request with a gate needs a body. */
   readonly gate?: (() => Promise<void>) | undefined;
   readonly signal?: AbortSignal | undefined;
   /** The largest response to read. Default 2 MiB. */
   readonly maxBytes?: number | undefined;
+}
+
+export interface Upload {
+  readonly length: number;
+  /** If this throws a `RefusedError`, the request is broken off and rejects with it. */
+  readonly chunks: AsyncIterable<Buffer>;
 }
 
 /** One response, whatever its status. */
@@ -127,30 +136,35 @@ export function createConnection(options: {
 
   return {
     origin,
-    async exchange({ method, path, headers, body, changes = false, gate, signal, maxBytes = sizeLimit, operation = `${method} ${path}` }) {
+    async exchange({ method, path, headers, body, upload, gate, signal, ...rest }) {
+const { changes = false, maxBytes = sizeLimit, operation = `${method} ${path}` } = rest;
       const about = (reached: boolean) => ({ target: machine, operation, effect: reached && changes ? "unknown" : "none" }) as const;
       // Sockets run in real time, so this timeout does not use the Clock.
-      const bound = signal ? AbortSignal.any([signal, AbortSignal.timeout(requestMs)]) : AbortSignal.timeout(requestMs);
+      const timeout = upload && signal ? signal : AbortSignal.timeout(requestMs);
+const bound = signal ? AbortSignal.any([signal, timeout]) : timeout;
       if (bound.aborted) throw new DeviceError("LO_BMC_TIMEOUT", about(false), "the time ran out before the request was sent");
       const mine = { reached: true };
       current = mine;
       const payload = body === undefined ? undefined : Buffer.from(body);
-      const gated = payload && gate ? gatedBody(payload, gate) : undefined;
+      const streamed = upload?.chunks ?? (gate && payload);
+const gated = streamed && gatedBody(streamed, gate);
+const content = upload ?? payload;
       try {
         const response = await client.request({
           method,
           path,
-          headers: { ...(payload && { "content-length": String(payload.length) }), ...headers },
+          headers: { ...(content && { "content-length": String(content.length) }), ...headers },
           body: gated?.stream() ?? payload ?? null,
           signal: bound,
           reset: breaksReused,
+...(upload && { headersTimeout: 0 }),
         });
         answered += 1;
         const text = await read(response.body, maxBytes, changes);
         return { status: response.statusCode, reason: response.statusText, header: (name) => [response.headers[name]].flat()[0], text };
       } catch (error) {
         gated?.throwIfRefused();
-        if (error instanceof DeviceError) throw error;
+        if (error instanceof DeviceError || error instanceof RefusedError) throw error;
         if (gate && !gated?.wasSent()) mine.reached = false;
         // HPE resets connections that are used again (libredfish network.rs): from then on each request gets one of its own.
         if (answered > 0 && broken.has(codeOf(error))) breaksReused = true;
@@ -168,7 +182,10 @@ export function createConnection(options: {
 
 async function read(body: AsyncIterable<Uint8Array>, maxBytes: number, changes: boolean): Promise<string> {
   try {
-    return (await readAll(maxBytes, body)).toString("utf8");
+const bytes = await readAll(maxBytes, body);
+// An iLO compresses its registries without being asked.
+const isGzip = bytes[0] === 0x1f && bytes[1] === 0x8b;
+return (isGzip ? gunzipSync(bytes, { maxOutputLength: maxBytes }) : bytes).toString("utf8");
   } catch (error) {
     // The status alone answers a change. If the body breaks off, the request was still accepted.
     if (changes) return "";
@@ -204,6 +221,9 @@ function judge(error: unknown, reached: boolean, whenSilent: string): { code: De
   }
   if (error instanceof TooLongError)
     return { code: "LO_BMC_PROTOCOL", message: detail, hint: "Clear the BMC's log, or update its firmware" };
+  if (code.startsWith("Z_") || code === "ERR_BUFFER_TOO_LARGE") {
+return { code: "LO_BMC_PROTOCOL", message: `the answer cannot be decompressed: ${detail}` };
+}
   if (code.startsWith("HPE_") || code.startsWith("UND_ERR_HEADERS")) {
     return { code: "LO_BMC_PROTOCOL", message: `the answer is not valid HTTP: ${detail}` };
   }

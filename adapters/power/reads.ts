@@ -14,7 +14,7 @@ const ownErrorMs = 100;
  * responses and all retries. `close` aborts the running reads. Acts are not limited here, because their permit has a deadline.
  */
 export function limitReads(power: Power & SelfDescribing, ms = defaultMs): Power & SelfDescribing {
-  const { bootSignals, gpus, hardware } = power;
+  const { bootSignals, firmware, gpus, hardware } = power;
   const running = new Set<AbortController>();
 
   const read = <Result>(
@@ -66,6 +66,15 @@ export function limitReads(power: Power & SelfDescribing, ms = defaultMs): Power
     ...(hardware && {
       hardware: (last, signal) => read("read hardware health", signal, (within) => hardware(last, within), "none", ms * hardwareFactor),
     }),
+...(firmware && { firmware: {
+...firmware,
+running: (signal) => read("read firmware versions", signal, firmware.running),
+planUpdate: (image, signal) => read("check firmware image", signal, (within) => firmware.planUpdate(image, within)),
+tasks: (signal) => read("read tasks", signal, firmware.tasks),
+findTask: (query, signal) => read("read tasks", signal, (within) => firmware.findTask(query, within)),
+bios: (signal) => read("read BIOS settings", signal, firmware.bios),
+planBios: (settings, signal) => read("check BIOS settings", signal, (within) => firmware.planBios(settings, within)),
+}}),
     about: (signal) => read("read account", signal, power.about),
     identify: (seconds, signal) => read("identify", signal, (within) => power.identify(seconds, within), "unknown"),
     async close() {
@@ -82,6 +91,7 @@ export function limitReads(power: Power & SelfDescribing, ms = defaultMs): Power
  * except for the event log. If the caller that started a shared read aborts, the read ends for all callers.
  */
 export function createDisplayPower(power: Power): Power {
+const { firmware } = power;
   return {
     ...power,
     capabilities: shared(power.capabilities),
@@ -91,6 +101,7 @@ export function createDisplayPower(power: Power): Power {
     lastReset: shared(power.lastReset),
     powerReading: shared(power.powerReading),
     activity: shared(power.activity),
+...(firmware && { firmware: { ...firmware, running: shared(firmware.running), bios: shared(firmware.bios) } }),
     eventLog: (options, signal) => withLowPriority(() => power.eventLog(options, signal)),
   };
 }

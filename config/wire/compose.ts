@@ -38,7 +38,7 @@ import { isFromHost } from "./host-proof.ts";
 import { ingressName } from "./ingress.ts";
 import { declarationsOf, machinesOf, patienceOf } from "./machines.ts";
 import { natsControllers } from "./nats.ts";
-import { openNetboot } from "./netboot.ts";
+import { type OpenNetboot, openNetboot } from "./netboot.ts";
 import { serveNightwatch } from "./nightwatch.ts";
 import { addressesOf, createOs, openEtcd, openTalos } from "./os.ts";
 import { openChats } from "./people.ts";
@@ -142,7 +142,8 @@ async function openParts(config: Config, options: ComposeOptions, { opened }: St
   const cluster = opened(openCluster(config, { clock, inventory, log, text: options.kubeconfigText }));
   const addressOf = options.osAddress ?? addressesOf(inventory, cluster.addressOf);
   const os = createOs(addressOf, clock);
-  const powers = opened(createPowers({ machines: config.machines, clock: systemClock, pins: createPins(store), os }));
+  const downloads = (): OpenNetboot["downloads"] => netboot.downloads;
+  const powers = opened(createPowers({ machines: config.machines, clock: systemClock, pins: createPins(store), os, downloads }));
   const kubeconfig = createKubeconfigFile(config.cluster?.kubeconfig);
   const serialsOf = createSerialsOf(inventory, powers, store);
   const netboot = openNetboot(config, { store, clock, inventory, serialsOf, configs, listeners, log });

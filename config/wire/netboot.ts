@@ -14,8 +14,9 @@ import {
   type RefusedBoot,
 } from "#adapters/netboot/mod.ts";
 import type { Arms, Netboot } from "#adapters/netboot/port.ts";
+import { createDownloads, type Downloads } from "#adapters/power/firmware/downloads.ts";
 import { isLoopback } from "#adapters/url-host.ts";
-import { type Clock, type EventStore, LightsoutError, type RuntimeLog } from "#events";
+import { type Clock, type EventStore, LightsoutError, type RuntimeLog, systemClock } from "#events";
 import type { Config } from "../schema/schema.ts";
 import type { SerialsOf } from "./serials.ts";
 
@@ -27,6 +28,8 @@ export interface OpenNetboot {
   readonly port: Netboot;
   /** Absent if no boot server is configured. */
   readonly arms?: Arms;
+  /** Firmware images for BMCs, on the same listener. Absent like `arms`. */
+  readonly downloads?: Downloads;
   /** Starts the boot server and returns its URL. Returns `undefined` if none is configured. Throws `LO_NETBOOT_URL`. */
   listen(onRefused: OnRefused): Promise<{ readonly url: string; close(): Promise<void> } | undefined>;
 }
@@ -60,6 +63,7 @@ export function openNetboot(
     if (url !== undefined) return url;
     throw new LightsoutError("LO_NETBOOT", "The boot server is not ready yet", { hint: "Try again when Lightsout has started" });
   };
+  const downloads = createDownloads({ kv: store.kv, clock: systemClock, url: reached });
   const declared = (machine: string): BootDeclaration => ({
     ...configs.declared(machine),
     arch: talos.get(machine)?.arch ?? "amd64",
@@ -99,13 +103,14 @@ export function openNetboot(
   return {
     port,
     arms,
+    downloads,
     async listen(onRefused) {
       let server: BootServer | undefined = url === undefined ? undefined : serverAt(url, onRefused);
       const early = () => new Response("Try again\n", { status: 503, headers: { "retry-after": "1" } });
       const served = await listeners.serve(
         "boot",
         // Machines have no API token. The boot server sends no secrets.
-        { fetch: (request, env) => server?.fetch(request, env) ?? early(), guarded: true, endStreams: () => undefined },
+        { fetch: (request, env) => downloads.serve(request, env) ?? server?.fetch(request, env) ?? early(), guarded: true, endStreams: () => undefined },
         netboot.listen,
       );
       url ??= served.url;

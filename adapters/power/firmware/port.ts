@@ -66,7 +66,7 @@ export type UpdatePlan = {
 export type UploadProgress = { readonly sentBytes: number; readonly totalBytes: number };
 
 /** A BMC that has restarted uses ids again, so the start time belongs to a task's identity. */
-export type TaskRef = { readonly id: string; readonly startedAt?: string };
+export type TaskRef = { readonly id: string; readonly startedAt?: string; readonly path?: string };
 
 export type FirmwareTask = TaskRef & {
   readonly kind: "update" | "settings";
@@ -103,7 +103,7 @@ export type BiosState = {
 
 export type BiosPlan = {
   readonly changes: readonly { readonly name: string; readonly from: BiosValue; readonly to: BiosValue }[];
-  /** `why` follows the name in a sentence: `must be Enabled or Disabled, not "On"`. */
+  /** `why` follows the name in a sentence: `must be at most 600, not 900`. */
   readonly invalid: readonly { readonly name: string; readonly why: string }[];
   /** Pending values that were not asked for. A restart would apply them too. */
   readonly othersPending: BiosSettings;

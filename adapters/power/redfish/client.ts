@@ -1,7 +1,7 @@
 import { type Clock, DeviceError, isSameJson } from "#events";
 import { type Fields, pathWithin } from "../fields.ts";
 import type { Governor } from "../governor.ts";
-import { brokeOff } from "../http.ts";
+import { brokeOff, type Upload } from "../http.ts";
 import type { Auth } from "./auth.ts";
 import type { Http } from "./http.ts";
 import { accepted, isUnauthorized, maxWaits, objectOf, type Reply, waitIfAsked } from "./reply.ts";
@@ -11,6 +11,7 @@ interface Change {
   readonly method: "POST" | "PATCH" | "DELETE";
   readonly path: string;
   readonly body?: Fields;
+  readonly upload?: Upload;
   readonly headers?: Readonly<Record<string, string>>;
   readonly gate?: (() => Promise<void>) | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -25,7 +26,7 @@ export interface Client {
    * Reads a resource as JSON. Retries once after a broken connection and once after an expired session, and waits if the BMC sends
    * `Retry-After`.
    */
-  get(path: string, signal?: AbortSignal): Promise<{ body: Fields; reply: Reply }>;
+  get(path: string, signal?: AbortSignal, maxBytes?: number): Promise<{ body: Fields; reply: Reply }>;
   /** Like `get`, but returns the response whatever its status and body. */
   poll(path: string, signal?: AbortSignal): Promise<Reply>;
   /** Sends exactly one request and returns the response, whatever its status. Never retries, follows a redirect or logs in again. */
@@ -47,7 +48,7 @@ export function createClient(
 ): Client {
   const { machine, http, auth, governor, clock } = options;
 
-  const poll = async (path: string, signal?: AbortSignal): Promise<Reply> => {
+  const poll = async (path: string, signal?: AbortSignal, maxBytes?: number): Promise<Reply> => {
     const operation = `GET ${path}`;
     let where = path;
     const left = { login: 1, reset: 1, redirects: 3, waits: maxWaits };
@@ -55,7 +56,7 @@ export function createClient(
       const headers = await auth.headers(http, signal);
       let reply: Reply;
       try {
-        reply = await governor.turn(operation, () => http.exchange({ method: "GET", path: where, headers, signal }));
+        reply = await governor.turn(operation, () => http.exchange({ method: "GET", path: where, headers, signal, maxBytes }));
       } catch (error) {
         if (!brokeOff(error) || left.reset === 0) throw error;
         left.reset -= 1;
@@ -79,17 +80,18 @@ export function createClient(
 
   return {
     machine,
-    async get(path, signal) {
+    async get(path, signal, maxBytes) {
       const about = { target: machine, operation: `GET ${path}` };
-      const reply = accepted(await poll(path, signal), { ...about, changes: false });
+      const reply = accepted(await poll(path, signal, maxBytes), { ...about, changes: false });
       return { body: objectOf(reply, about), reply };
     },
     poll,
     async change({ headers, ...request }) {
       const login = await auth.headers(http, request.signal);
-      const reply = await governor.turn(`${request.method} ${request.path}`, () =>
-        http.exchange({ ...request, headers: { ...login, ...headers }, changes: true }),
-      );
+      const operation = `${request.method} ${request.path}`;
+const send = (): Promise<Reply> => http.exchange({ ...request, headers: { ...login, ...headers }, changes: true });
+// An upload takes minutes. If it kept its turn, reads would time out and the BMC would seem dead.
+const reply = await (request.upload ? governor.turn(operation, async () => undefined).then(send) : governor.turn(operation, send));
       if (isUnauthorized(reply)) auth.rejected(login);
       return reply;
     },

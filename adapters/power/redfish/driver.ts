@@ -42,6 +42,7 @@ export const redfish = powerDriver({
           ...httpDeviceOf(machine.name, bmc, options),
           auth,
           expect: { uuid: machine.uuid, serial: machine.serial, system },
+          downloads: options.downloads,
           life: lifeOf(machine, options.os),
           ...(machine.bootTime && { bootMs: milliseconds(machine.bootTime) }),
           overIpmi: (port) => consoles.create(machine, { address, port, user, password }),

@@ -24,13 +24,14 @@ const maxChanges = 2;
 
 /**
  * PATCHes `path`, and sends it again only after a failed precondition, which has no effect: with the new ETag if the resource has changed,
- * else with the next of the `etagVariants`. Awaits the gate before each request.
+ * else with the next of the `etagVariants`. Awaits the gate before each request. `recheck` gets the resource before each repeat, and
+ * throws to prevent it.
  */
 export async function patch(
   client: Client,
   path: string,
   body: Fields,
-  options: { etag: string | undefined; gate?: () => Promise<void>; signal?: AbortSignal | undefined },
+  options: { etag: string | undefined; gate?: () => Promise<void>; signal?: AbortSignal | undefined; recheck?: (body: unknown) => void },
 ): Promise<Reply> {
   const { gate, signal } = options;
   let { etag } = options;
@@ -45,7 +46,9 @@ export async function patch(
       signal,
     });
     if (reply.status !== 412 && reply.status !== 428) return reply;
-    const now = etagOf(await client.poll(path, signal)) ?? etag;
+    const current = await client.poll(path, signal);
+options.recheck?.(current.body);
+const now = etagOf(current) ?? etag;
     if (now !== etag && changes < maxChanges) changes += 1;
     else variant += 1;
     etag = now;

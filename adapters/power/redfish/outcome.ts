@@ -67,7 +67,7 @@ export async function readBack<Seen>(
     }
     return seen;
   } catch (cause) {
-    const about = { target: context.machine, operation: "boot-once", effect: "unknown" } as const;
+    const about = { target: context.machine, operation: context.permit.verb, effect: "unknown" } as const;
     throw new DeviceError("LO_BMC_TIMEOUT", about, `${what} was accepted, but could not be read back`, { cause });
   }
 }

@@ -8,6 +8,7 @@ import { readBootSignals } from "./boot-signals.ts";
 import { createConsole } from "./console.ts";
 import type { Service } from "./discovery.ts";
 import { createEvents } from "./events.ts";
+import { createFirmware } from "./firmware/firmware.ts";
 import { readPower } from "./front-panel.ts";
 import { createHealth } from "./health.ts";
 import { hasIdentity, identityOf } from "./identity.ts";
@@ -79,6 +80,7 @@ export function createRedfishPower(options: RedfishOptions): Power & SelfDescrib
     openConsole: serial.openConsole,
     gpus: async (signal) => readGpus(extras, (await session.system(reads, signal)).system, signal),
     hardware: createHealth(session),
+    firmware: createFirmware(options, session),
     events: createEvents(machine, session, expect),
     about: async (signal) => readAbout(extras, await session.service(reads, signal), options.user, signal),
     record: (how) => recordService(reads, how),

@@ -1,6 +1,7 @@
 import { DeviceError } from "#events";
 import type { Life } from "../driver.ts";
 import type { Fields } from "../fields.ts";
+import type { Downloads } from "../firmware/downloads.ts";
 import { createGovernor } from "../governor.ts";
 import type { HttpDevice } from "../http.ts";
 import type { Power } from "../port.ts";
@@ -23,6 +24,8 @@ export interface RedfishOptions extends HttpDevice {
   readonly bootMs?: number;
   /** Creates the IPMI client for the same BMC and login, which carries the serial console. */
   readonly overIpmi?: (port: number) => Power;
+  /** The server from which BMCs download firmware images, if the site has one. */
+  readonly downloads?: (() => Downloads | undefined) | undefined;
   /** Timeout of one read with all its requests, in real milliseconds. Default 120 000. */
   readonly readMs?: number;
 }

@@ -26,7 +26,7 @@ const phases = new Map<string | undefined, Update["phase"]>([
 ]);
 
 /** Ids in DMTF's message registries which say that a task waits for a restart. */
-const awaitsRestart = /\.(AwaitToUpdate|AwaitToActivate|ResetRequired|TaskPaused)$/;
+export const awaitsRestart = /\.(AwaitToUpdate|AwaitToActivate|ResetRequired|TaskPaused)$/;
 
 /** Reads the update service, its queue and the tasks. A resource that the BMC lacks or denies reports no update. */
 export async function readUpdates(client: Client, service: Service, system: Fields, signal?: AbortSignal): Promise<Updates> {
@@ -71,7 +71,7 @@ async function readMembers(read: OptionalReads, { expand }: Service, path: strin
 const nameOf = (task: unknown): string => text(task, "Name")?.slice(0, 100) ?? "firmware update";
 
 /** Redfish gives tasks no type, so their wording is all there is. */
-function isUpdateTask(task: unknown): boolean {
+export function isUpdateTask(task: unknown): boolean {
   const messages = list(task, "Messages").flatMap((message) => [text(message, "Message"), text(message, "MessageId")]);
   return [text(task, "Name"), text(task, "Payload", "TargetUri"), ...messages].some((words) =>
     /updat(e|ing)|firmware|flash|(bios|bmc) verify/i.test(words ?? ""),

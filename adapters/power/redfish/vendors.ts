@@ -1,5 +1,6 @@
 import { type Fields, link, links, text } from "../fields.ts";
 import type { Capability } from "../port.ts";
+import { type FirmwareQuirks, dellFirmware, hpeFirmware, supermicroFirmware, lenovoFirmware, openbmcFirmware, amiFirmware, standardFirmware } from "./firmware/quirks.ts";
 import { idOf } from "./paths.ts";
 
 /** What one vendor's firmware does differently. Data only: the code that uses it is the same for all vendors. */
@@ -41,6 +42,8 @@ export interface Quirks {
   readonly updateQueue?: readonly string[];
   /** Where a task reports the state of its job, and the values that mean "waits for the next boot". */
   readonly job?: { readonly path: readonly string[]; readonly staged: readonly string[] };
+  /** How it takes updates. Absent if it takes none. */
+  readonly firmware?: FirmwareQuirks;
   /** For a service that gives no name: the Id of its root, and all links that the root may have. */
   readonly root?: { readonly id: string; readonly links: readonly string[] };
   /** Capabilities that its resources advertise, but that do not work. */
@@ -65,6 +68,7 @@ export interface Quirks {
  */
 export const dell: Quirks = {
   vendor: "dell",
+  firmware: dellFirmware,
   names: /^(dell|idrac|integrated dell|system\.embedded\.)/i,
   reset: ["ForceRestart"],
   bootSendAll: false,
@@ -87,6 +91,7 @@ export const dell: Quirks = {
  */
 const hpe: Quirks = {
   vendor: "hpe",
+  firmware: hpeFirmware,
   names: /^(hpe?|ilo|hewlett)\b/i,
   reset: ["GracefulRestart", "ForceRestart"],
   bootSendAll: false,
@@ -113,6 +118,7 @@ const hpe: Quirks = {
  */
 export const supermicro: Quirks = {
   vendor: "supermicro",
+  firmware: supermicroFirmware,
   names: /^(supermicro|super micro|smc)/i,
   reset: ["ForceRestart"],
   bootSendAll: true,
@@ -132,6 +138,7 @@ export const supermicro: Quirks = {
  */
 const lenovo: Quirks = {
   vendor: "lenovo",
+  firmware: lenovoFirmware,
   names: /^(lenovo|xcc)/i,
   reset: ["ForceRestart"],
   bootSendAll: false,
@@ -158,6 +165,7 @@ const lenovo: Quirks = {
  */
 const openbmc: Quirks = {
   vendor: "openbmc",
+  firmware: openbmcFirmware,
   names: /^openbmc/i,
   reset: ["ForceRestart"],
   bootSendAll: false,
@@ -173,6 +181,7 @@ const openbmc: Quirks = {
  */
 const ami: Quirks = {
   vendor: "ami",
+  firmware: amiFirmware,
   names: /^(ami\b|megarac|american megatrends|giga|asrock|tyan)/i,
   reset: ["ForceRestart"],
   bootSendAll: false,
@@ -215,6 +224,7 @@ export const idsIn = (system: Fields): readonly string[] => [...links(system, "L
 /** For a BMC of an unknown vendor: only what the standard defines. */
 export const standard: Quirks = {
   vendor: "standard",
+  firmware: standardFirmware,
   names: /(?:)/,
   reset: ["ForceRestart"],
   bootSendAll: false,

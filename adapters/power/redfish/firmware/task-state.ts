@@ -1,0 +1,83 @@
+import { present } from "#events";
+import { type Fields, fields, link, list, numeric, text } from "../../fields.ts";
+import type { FirmwareTask } from "../../firmware/port.ts";
+import { idOf } from "../paths.ts";
+import { awaitsRestart, isUpdateTask } from "../updates.ts";
+import type { Quirks } from "../vendors.ts";
+
+type State = FirmwareTask["state"];
+
+/** The states of tasks, jobs and queued updates. Every other state counts as running, because a restart during a flash can ruin a board. */
+const states = new Map<string | undefined, State>([
+  ...["Completed", "Complete"].map((name) => [name, "done"] as const),
+  ...["Exception", "Killed", "Cancelled", "Canceled", "Expired"].map((name) => [name, "failed"] as const),
+  ...["Error", "Failed", "CompletedWithErrors", "RebootFailed"].map((name) => [name, "failed"] as const),
+  ...["Scheduled", "RebootPending", "PendingActivation"].map((name) => [name, "staged"] as const),
+]);
+
+export const isUnfinished = ({ state }: FirmwareTask): boolean => state === "running" || state === "staged";
+
+/** The job itself, or the copy of it in a task. */
+const jobOf = (body: Fields, { job }: Quirks): Fields =>
+  job && text(body, ...job.path) !== undefined ? fields(body, ...job.path.slice(0, -1)) : body;
+
+/** `undefined` for a task that is about something else. */
+export function kindOf(body: Fields, quirks: Quirks): FirmwareTask["kind"] | undefined {
+  const type = text(jobOf(body, quirks), "JobType") ?? "";
+  const isAboutSettings =
+    type === "BIOSConfiguration" ||
+    /^Config(ure: |BIOS:)/.test(text(body, "Name") ?? "") ||
+    /\/Bios\/(Settings|SD|Pending)/i.test(text(body, "Payload", "TargetUri") ?? "");
+  if (isAboutSettings) return "settings";
+  return type.startsWith("Firmware") || text(body, "Command") === "ApplyUpdate" || isUpdateTask(body) ? "update" : undefined;
+}
+
+/** Converts a task, a job or an entry of an update queue. */
+export function taskOf(body: Fields, kind: FirmwareTask["kind"], quirks: Quirks): FirmwareTask {
+  const job = jobOf(body, quirks);
+  const word = text(job, "JobState") ?? text(body, "TaskState") ?? text(body, "State");
+  const message = list(job, "Messages").at(-1) ?? job;
+  const messageId = text(message, "MessageId") ?? "";
+
+  let state: State = states.get(word) ?? "running";
+  const isWaiting = text(body, "State") === "Pending" || (word !== "Running" && awaitsRestart.test(messageId));
+  if (state === "running" && isWaiting) state = "staged";
+  if (state === "done" && (text(body, "TaskStatus") ?? text(body, "JobStatus")) === "Critical") state = "failed";
+  if (state === "staged" && quirks.firmware?.stuckJob?.test(messageId)) state = "failed";
+
+  // The id of a job is never used again, and its start time changes when it runs.
+  const startedAt = quirks.firmware?.jobs ? undefined : text(body, "StartTime");
+  return {
+    id: text(body, "Id") ?? idOf(link(body) ?? ""),
+    kind,
+    name: text(body, "Name")?.slice(0, 100) ?? "unnamed task",
+    state,
+    raw: rawOf(word, text(message, "Message") ?? messageId),
+    ...present({ startedAt, percent: numeric(job, "PercentComplete") }),
+  };
+}
+
+/** BMCs repeat the URL of an image in their messages. */
+export const withoutSecret = (words: string): string => words.replace(/\/[0-9a-f]{32}\//g, "/***/");
+
+const rawOf = (word = "no state", message = ""): string => withoutSecret(message === "" ? word : `${word}: ${message}`).slice(0, 300);
+
+/** The start of the id of a task that stands for the state of the UpdateService. */
+export const serviceTaskId = "update-service";
+
+/** An iLO has a state in place of a task. It rests at the result of the last update, so each state counts as another task. */
+export function serviceTaskOf(updates: Fields, { updating }: Quirks): FirmwareTask | undefined {
+  const own = updating && text(updates, ...updating.path);
+  const word = text(updates, "Status", "State") === "Updating" ? "Updating" : own;
+  if (word === undefined || word === "Idle") return undefined;
+  const details = fields(updates, ...(updating?.path.slice(0, -1) ?? []));
+  const state = states.get(word) ?? "running";
+  return {
+    id: `${serviceTaskId}/${state}`,
+    kind: "update",
+    name: "firmware update",
+    state,
+    raw: rawOf(word, text(details, "Result", "MessageId")),
+    ...present({ percent: numeric(details, "FlashProgressPercent") }),
+  };
+}
