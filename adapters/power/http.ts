@@ -1,6 +1,16 @@
 import { gunzipSync } from "node:zlib";
 import { Client } from "undici";
-import { type Clock, DeviceError, type DeviceErrorCode, type Duration, messageOf, milliseconds, RefusedError, readAll, TooLongError } from "#events";
+import {
+  type Clock,
+  DeviceError,
+  type DeviceErrorCode,
+  type Duration,
+  messageOf,
+  milliseconds,
+  RefusedError,
+  readAll,
+  TooLongError,
+} from "#events";
 import { gatedBody } from "../gated-body.ts";
 import { hostInUrl } from "../url-host.ts";
 import type { Secret } from "../values.ts";
@@ -137,18 +147,18 @@ export function createConnection(options: {
   return {
     origin,
     async exchange({ method, path, headers, body, upload, gate, signal, ...rest }) {
-const { changes = false, maxBytes = sizeLimit, operation = `${method} ${path}` } = rest;
+      const { changes = false, maxBytes = sizeLimit, operation = `${method} ${path}` } = rest;
       const about = (reached: boolean) => ({ target: machine, operation, effect: reached && changes ? "unknown" : "none" }) as const;
       // Sockets run in real time, so this timeout does not use the Clock.
       const timeout = upload && signal ? signal : AbortSignal.timeout(requestMs);
-const bound = signal ? AbortSignal.any([signal, timeout]) : timeout;
+      const bound = signal ? AbortSignal.any([signal, timeout]) : timeout;
       if (bound.aborted) throw new DeviceError("LO_BMC_TIMEOUT", about(false), "the time ran out before the request was sent");
       const mine = { reached: true };
       current = mine;
       const payload = body === undefined ? undefined : Buffer.from(body);
       const streamed = upload?.chunks ?? (gate && payload);
-const gated = streamed && gatedBody(streamed, gate);
-const content = upload ?? payload;
+      const gated = streamed && gatedBody(streamed, gate);
+      const content = upload ?? payload;
       try {
         const response = await client.request({
           method,
@@ -157,7 +167,7 @@ const content = upload ?? payload;
           body: gated?.stream() ?? payload ?? null,
           signal: bound,
           reset: breaksReused,
-...(upload && { headersTimeout: 0 }),
+          ...(upload && { headersTimeout: 0 }),
         });
         answered += 1;
         const text = await read(response.body, maxBytes, changes);
@@ -182,10 +192,10 @@ const content = upload ?? payload;
 
 async function read(body: AsyncIterable<Uint8Array>, maxBytes: number, changes: boolean): Promise<string> {
   try {
-const bytes = await readAll(maxBytes, body);
-// An iLO compresses its registries without being asked.
-const isGzip = bytes[0] === 0x1f && bytes[1] === 0x8b;
-return (isGzip ? gunzipSync(bytes, { maxOutputLength: maxBytes }) : bytes).toString("utf8");
+    const bytes = await readAll(maxBytes, body);
+    // An iLO compresses its registries without being asked.
+    const isGzip = bytes[0] === 0x1f && bytes[1] === 0x8b;
+    return (isGzip ? gunzipSync(bytes, { maxOutputLength: maxBytes }) : bytes).toString("utf8");
   } catch (error) {
     // The status alone answers a change. If the body breaks off, the request was still accepted.
     if (changes) return "";
@@ -222,8 +232,8 @@ function judge(error: unknown, reached: boolean, whenSilent: string): { code: De
   if (error instanceof TooLongError)
     return { code: "LO_BMC_PROTOCOL", message: detail, hint: "Clear the BMC's log, or update its firmware" };
   if (code.startsWith("Z_") || code === "ERR_BUFFER_TOO_LARGE") {
-return { code: "LO_BMC_PROTOCOL", message: `the answer cannot be decompressed: ${detail}` };
-}
+    return { code: "LO_BMC_PROTOCOL", message: `the answer cannot be decompressed: ${detail}` };
+  }
   if (code.startsWith("HPE_") || code.startsWith("UND_ERR_HEADERS")) {
     return { code: "LO_BMC_PROTOCOL", message: `the answer is not valid HTTP: ${detail}` };
   }

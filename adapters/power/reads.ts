@@ -66,15 +66,17 @@ export function limitReads(power: Power & SelfDescribing, ms = defaultMs): Power
     ...(hardware && {
       hardware: (last, signal) => read("read hardware health", signal, (within) => hardware(last, within), "none", ms * hardwareFactor),
     }),
-...(firmware && { firmware: {
-...firmware,
-running: (signal) => read("read firmware versions", signal, firmware.running),
-planUpdate: (image, signal) => read("check firmware image", signal, (within) => firmware.planUpdate(image, within)),
-tasks: (signal) => read("read tasks", signal, firmware.tasks),
-findTask: (query, signal) => read("read tasks", signal, (within) => firmware.findTask(query, within)),
-bios: (signal) => read("read BIOS settings", signal, firmware.bios),
-planBios: (settings, signal) => read("check BIOS settings", signal, (within) => firmware.planBios(settings, within)),
-}}),
+    ...(firmware && {
+      firmware: {
+        ...firmware,
+        running: (signal) => read("read firmware versions", signal, firmware.running),
+        planUpdate: (image, signal) => read("check firmware image", signal, (within) => firmware.planUpdate(image, within)),
+        tasks: (signal) => read("read tasks", signal, firmware.tasks),
+        findTask: (query, signal) => read("read tasks", signal, (within) => firmware.findTask(query, within)),
+        bios: (signal) => read("read BIOS settings", signal, firmware.bios),
+        planBios: (settings, signal) => read("check BIOS settings", signal, (within) => firmware.planBios(settings, within)),
+      },
+    }),
     about: (signal) => read("read account", signal, power.about),
     identify: (seconds, signal) => read("identify", signal, (within) => power.identify(seconds, within), "unknown"),
     async close() {
@@ -91,7 +93,7 @@ planBios: (settings, signal) => read("check BIOS settings", signal, (within) => 
  * except for the event log. If the caller that started a shared read aborts, the read ends for all callers.
  */
 export function createDisplayPower(power: Power): Power {
-const { firmware } = power;
+  const { firmware } = power;
   return {
     ...power,
     capabilities: shared(power.capabilities),
@@ -101,7 +103,7 @@ const { firmware } = power;
     lastReset: shared(power.lastReset),
     powerReading: shared(power.powerReading),
     activity: shared(power.activity),
-...(firmware && { firmware: { ...firmware, running: shared(firmware.running), bios: shared(firmware.bios) } }),
+    ...(firmware && { firmware: { ...firmware, running: shared(firmware.running), bios: shared(firmware.bios) } }),
     eventLog: (options, signal) => withLowPriority(() => power.eventLog(options, signal)),
   };
 }

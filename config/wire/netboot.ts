@@ -110,7 +110,11 @@ export function openNetboot(
       const served = await listeners.serve(
         "boot",
         // Machines have no API token. The boot server sends no secrets.
-        { fetch: (request, env) => downloads.serve(request, env) ?? server?.fetch(request, env) ?? early(), guarded: true, endStreams: () => undefined },
+        {
+          fetch: (request, env) => downloads.serve(request, env) ?? server?.fetch(request, env) ?? early(),
+          guarded: true,
+          endStreams: () => undefined,
+        },
         netboot.listen,
       );
       url ??= served.url;

@@ -48,7 +48,13 @@ function takes({ choices, limits = {}, value }: Attribute, given: unknown): bool
 }
 
 /** The BIOS settings of one machine, with their settings object and registry. */
-export function createLabBios(options: { personality: Personality; style: FirmwareStyle; jobs: LabJobs; faults: BiosFaults; refuse: Refuse }): LabBios {
+export function createLabBios(options: {
+  personality: Personality;
+  style: FirmwareStyle;
+  jobs: LabJobs;
+  faults: BiosFaults;
+  refuse: Refuse;
+}): LabBios {
   const { faults, jobs, personality, refuse, style } = options;
   const paths = pathsOf(personality);
   const below = (...parts: string[]): string => paths.at("Systems", personality.ids.system, "Bios", ...parts);
@@ -112,7 +118,12 @@ export function createLabBios(options: { personality: Personality; style: Firmwa
       extend(docs, paths.root, { Registries: { "@odata.id": paths.at("Registries") } });
       extend(docs, paths.at("Registries"), { Name: "Registry File Collection" });
       addMembers(docs, paths.at("Registries"), [
-        { ...registry, Registry: "BiosAttributeRegistry1.0", Languages: ["en"], Location: [{ Language: "en", Uri: below("BiosRegistry") }] },
+        {
+          ...registry,
+          Registry: "BiosAttributeRegistry1.0",
+          Languages: ["en"],
+          Location: [{ Language: "en", Uri: below("BiosRegistry") }],
+        },
       ]);
       extend(docs, below("BiosRegistry"), {
         ...registry,

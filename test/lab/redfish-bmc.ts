@@ -2,13 +2,16 @@ import { X509Certificate } from "node:crypto";
 import { createServer as createPlainServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { createServer, Server } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
+import { text as readText } from "node:stream/consumers";
 import type { TlsOptions } from "node:tls";
 import type { Clock } from "#events";
 import type { Host } from "./host.ts";
 import { createLabCertificate, type LabCertificate } from "./kube-cert.ts";
 import type { LabEvents } from "./redfish-events.ts";
+import type { LabFirmware } from "./redfish-firmware.ts";
 import { type Personality, type PersonalityName, personalities } from "./redfish-personalities.ts";
 import { type Answer, type BmcRequest, createRedfishService } from "./redfish-service.ts";
+import { receiveUpload } from "./redfish-upload.ts";
 
 /**
  * What a test makes the BMC do with one request instead of its work; the `then-` ones do the work first, `then-close` answers too. `drip` begins an
@@ -33,6 +36,7 @@ export interface RedfishBmc {
   /** Every request that was read, oldest first. */
   readonly requests: readonly BmcRequest[];
   readonly events: LabEvents;
+  readonly firmware: LabFirmware;
   /** Connections accepted so far. */
   connections(): number;
   /** Sessions open now. */
@@ -81,6 +85,7 @@ export async function createRedfishBmc(options: {
 
   const service = createRedfishService({
     host,
+    clock,
     personality,
     user: options.user,
     password: options.password,
@@ -93,10 +98,10 @@ export async function createRedfishBmc(options: {
   const gone = () => silent() || clock.mono() < awayUntil;
 
   const serve = async (incoming: IncomingMessage, response: ServerResponse) => {
-    const parts: Buffer[] = [];
-    for await (const part of incoming) parts.push(part as Buffer);
     const { method = "GET", url = "/", headers } = incoming;
-    const request: BmcRequest = { method, path: url, headers, body: parsed(Buffer.concat(parts).toString("utf8")) };
+    const isUpload = headers["content-type"]?.startsWith("multipart/form-data");
+    const content = isUpload ? { body: undefined, upload: await receiveUpload(incoming) } : { body: parsed(await readText(incoming)) };
+    const request: BmcRequest = { method, path: url, headers, ...content };
     // Requests and answers are lost equally often.
     const lost = roll() < host.faults.loss ? (roll() < 0.5 ? "drop" : "then-drop") : undefined;
     if (gone() || lost === "drop") return void incoming.socket.destroy();
@@ -111,8 +116,8 @@ export async function createRedfishBmc(options: {
     const result: Answer = typeof instead === "object" ? instead : service.answer(request);
     if (instead === "then-drop" || silent()) return void incoming.socket.destroy();
     if (instead === "then-hang") return;
-    const body =
-      result.body === undefined || result.status === 204 ? "" : typeof result.body === "string" ? result.body : JSON.stringify(result.body);
+    const isRaw = typeof result.body === "string" || Buffer.isBuffer(result.body);
+    const body = result.body === undefined || result.status === 204 ? "" : isRaw ? result.body : JSON.stringify(result.body);
     response
       .writeHead(result.status, {
         "Content-Type": "application/json",
@@ -143,6 +148,7 @@ export async function createRedfishBmc(options: {
     ca: () => certificate.ca,
     requests,
     events: service.events,
+    firmware: service.firmware,
     connections: () => connections,
     sessions: () => service.state.sessions.size,
     expireSessions: () => service.state.sessions.clear(),

@@ -45,7 +45,13 @@ const verifyMs = 5000;
 const flashMs = 30_000;
 
 /** @param restart restarts the BMC */
-export function createLabFirmware(options: { host: Host; clock: Clock; personality: Personality; refuse: Refuse; restart(): void }): LabFirmware {
+export function createLabFirmware(options: {
+  host: Host;
+  clock: Clock;
+  personality: Personality;
+  refuse: Refuse;
+  restart(): void;
+}): LabFirmware {
   const { clock, host, personality, refuse } = options;
   const paths = pathsOf(personality);
   const style = styleOf(personality.oem);

@@ -1,10 +1,13 @@
 import { randomBytes } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
+import type { Clock } from "#events";
 import type { Host, HostAction } from "./host.ts";
 import { createLabEvents, type LabEvents } from "./redfish-events.ts";
+import { createLabFirmware, type LabFirmware } from "./redfish-firmware.ts";
 import { onDrive } from "./redfish-media.ts";
 import { type Personality, personalities } from "./redfish-personalities.ts";
 import { type BmcState, documents, etagOf, meant, pathsOf } from "./redfish-resources.ts";
+import type { ReceivedImage } from "./redfish-upload.ts";
 
 /** One request as it arrived. */
 export interface BmcRequest {
@@ -12,6 +15,8 @@ export interface BmcRequest {
   readonly path: string;
   readonly headers: IncomingHttpHeaders;
   readonly body: unknown;
+  /** The parts of a multipart body. */
+  readonly upload?: ReceivedImage | undefined;
 }
 
 /** What the BMC answers. */
@@ -26,6 +31,7 @@ export interface RedfishService {
   answer(request: BmcRequest): Answer;
   readonly state: BmcState;
   readonly events: LabEvents;
+  readonly firmware: LabFirmware;
   changePassword(password: string): void;
 }
 
@@ -43,6 +49,7 @@ const actions: Readonly<Record<string, HostAction>> = {
 /** @param restart called when somebody restarts the BMC itself */
 export function createRedfishService(options: {
   host: Host;
+  clock: Clock;
   personality: Personality;
   user: string;
   password: string;
@@ -67,6 +74,13 @@ export function createRedfishService(options: {
   });
 
   const events = createLabEvents(personality, error);
+  const restart = (): void => {
+    options.restart();
+    if (personality.events?.forgets) events.subscriptions.clear();
+    state.sessions.clear();
+    firmware.restarted();
+  };
+  const firmware = createLabFirmware({ host, clock: options.clock, personality, refuse: error, restart });
 
   const allowed = ({ method, path, headers }: BmcRequest): boolean => {
     if (method === "GET" && [paths.root, "/redfish/v1", "/redfish"].includes(path)) return true;
@@ -157,6 +171,7 @@ export function createRedfishService(options: {
     const ofEvents = events.answer(request);
     if (ofEvents) return ofEvents;
     const docs = documents(host, personality, state);
+    firmware.addDocuments(docs);
     if (method === "GET") {
       const running = state.tasks.get(bare);
       if (running) {
@@ -167,16 +182,14 @@ export function createRedfishService(options: {
       }
       if (personality.slash && !bare.endsWith("/") && docs.has(`${bare}/`)) return { status: 308, headers: { Location: `${bare}/` } };
       const found = docs.get(bare) ?? docs.get(bare.replace(/\/$/, "")) ?? docs.get(`${bare}/`);
-      if (!found) return error(404, "Base.1.8.ResourceMissingAtURI", `The resource ${bare} was not found.`);
+      if (!found) return firmware.answer(request) ?? error(404, "Base.1.8.ResourceMissingAtURI", `The resource ${bare} was not found.`);
       const etag = etagOf(found, personality.etag);
       return { status: 200, body: query.includes("expand") ? expanded(found, docs) : found, ...(etag ? { headers: { ETag: etag } } : {}) };
     }
     if (method === "POST" && same(bare, paths.sessions)) return login(request.body);
     if (method === "POST" && same(bare, paths.reset)) return reset(request.body);
     if (method === "POST" && same(bare, paths.managerReset)) {
-      options.restart();
-      if (personality.events?.forgets) events.subscriptions.clear();
-      state.sessions.clear();
+      restart();
       return { status: 204 };
     }
     if (method === "PATCH") {
@@ -195,13 +208,14 @@ export function createRedfishService(options: {
         }
       }
     }
-    return error(405, "Base.1.8.ActionNotSupported", "Not supported here.");
+    return firmware.answer(request) ?? error(405, "Base.1.8.ActionNotSupported", "Not supported here.");
   };
 
   return {
     answer,
     state,
     events,
+    firmware,
     changePassword(next) {
       password = next;
       state.sessions.clear();

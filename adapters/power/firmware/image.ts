@@ -2,6 +2,8 @@ import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import { basename } from "node:path";
+import { Readable } from "node:stream";
+import { finished } from "node:stream/promises";
 import { messageOf, RefusedError } from "#events";
 import type { FirmwareImage } from "./port.ts";
 
@@ -18,17 +20,23 @@ const downloadAgain = "Download the image again, and compare its sha256 in light
 /** A name that is safe in a header and in a URL. BMCs tell the format by its extension. */
 export const imageName = (file: string): string => basename(file).replace(/[^\w.-]/g, "_");
 
-/** Reads the whole file. Throws `LO_FIRMWARE_IMAGE`. */
-export async function checkImage({ file, sha256 }: Omit<CheckedImage, "bytes">, signal?: AbortSignal): Promise<CheckedImage> {
+/** The last check of each file. A rollout checks one image for all its machines. */
+const checks = new Map<string, { readonly stamp: string; readonly done: Promise<void> }>();
+
+/** Reads the whole file, unless it is unchanged since its last check. Throws `LO_FIRMWARE_IMAGE`. */
+export async function checkImage({ file, sha256 }: Omit<CheckedImage, "bytes">): Promise<CheckedImage> {
   try {
     const found = await stat(file);
     if (!found.isFile()) throw imageError(file, "is not a regular file", "Correct the image's path in lightsout.yaml");
     if (found.size === 0) throw imageError(file, "is empty", downloadAgain);
     const image: CheckedImage = { file, sha256, bytes: found.size };
-    for await (const _chunk of streamImage(image)) signal?.throwIfAborted();
+    const stamp = [sha256, found.ino, found.size, found.ctimeMs].join();
+    if (checks.get(file)?.stamp !== stamp) checks.set(file, { stamp, done: finished(Readable.from(streamImage(image)).resume()) });
+    await checks.get(file)?.done;
     return image;
   } catch (error) {
-    if (error instanceof RefusedError || signal?.aborted) throw error;
+    if (error instanceof RefusedError) throw error;
+    checks.delete(file);
     throw imageError(file, `cannot be read: ${messageOf(error)}`, "Make the file readable for every Lightsout instance");
   }
 }

@@ -89,9 +89,9 @@ export function createClient(
     async change({ headers, ...request }) {
       const login = await auth.headers(http, request.signal);
       const operation = `${request.method} ${request.path}`;
-const send = (): Promise<Reply> => http.exchange({ ...request, headers: { ...login, ...headers }, changes: true });
-// An upload takes minutes. If it kept its turn, reads would time out and the BMC would seem dead.
-const reply = await (request.upload ? governor.turn(operation, async () => undefined).then(send) : governor.turn(operation, send));
+      const send = (): Promise<Reply> => http.exchange({ ...request, headers: { ...login, ...headers }, changes: true });
+      // An upload takes minutes. If it kept its turn, reads would time out and the BMC would seem dead.
+      const reply = await (request.upload ? governor.turn(operation, async () => undefined).then(send) : governor.turn(operation, send));
       if (isUnauthorized(reply)) auth.rejected(login);
       return reply;
     },

@@ -47,8 +47,8 @@ export async function patch(
     });
     if (reply.status !== 412 && reply.status !== 428) return reply;
     const current = await client.poll(path, signal);
-options.recheck?.(current.body);
-const now = etagOf(current) ?? etag;
+    options.recheck?.(current.body);
+    const now = etagOf(current) ?? etag;
     if (now !== etag && changes < maxChanges) changes += 1;
     else variant += 1;
     etag = now;

@@ -1,6 +1,15 @@
 import { type Fields, link, links, text } from "../fields.ts";
 import type { Capability } from "../port.ts";
-import { type FirmwareQuirks, dellFirmware, hpeFirmware, supermicroFirmware, lenovoFirmware, openbmcFirmware, amiFirmware, standardFirmware } from "./firmware/quirks.ts";
+import {
+  amiFirmware,
+  dellFirmware,
+  type FirmwareQuirks,
+  hpeFirmware,
+  lenovoFirmware,
+  openbmcFirmware,
+  standardFirmware,
+  supermicroFirmware,
+} from "./firmware/quirks.ts";
 import { idOf } from "./paths.ts";
 
 /** What one vendor's firmware does differently. Data only: the code that uses it is the same for all vendors. */

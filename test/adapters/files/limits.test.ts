@@ -51,7 +51,13 @@ const direct = {
     "events/clock.ts",
   ],
   "a record that only Lightsout writes": ["config/serve/failure-record.ts"],
-  streams: ["adapters/netboot/assets.ts", "adapters/netboot/send.ts", "adapters/power/firmware/image.ts", "adapters/snapshots/folder.ts", "config/backup/restore.ts"],
+  streams: [
+    "adapters/netboot/assets.ts",
+    "adapters/netboot/send.ts",
+    "adapters/power/firmware/image.ts",
+    "adapters/snapshots/folder.ts",
+    "config/backup/restore.ts",
+  ],
   "only to write or to sync": [
     "adapters/embedded/disk-space.ts",
     "adapters/embedded/old-copy.ts",

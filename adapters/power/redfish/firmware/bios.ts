@@ -107,7 +107,8 @@ export async function setBios(acting: Acting, settings: BiosSettings): Promise<T
     Attributes: without(settings, bios.state.attributes),
     ...(appliesOnReset(bios) && { "@Redfish.SettingsApplyTime": { ApplyTime: "OnReset" } }),
   };
-  const recheck = (now: unknown): void => refuseOthersChanges(machine, without(without(attributesOf(now), bios.state.attributes), settings));
+  const recheck = (now: unknown): void =>
+    refuseOthersChanges(machine, without(without(attributesOf(now), bios.state.attributes), settings));
   const reply = await patch(client, writablePath(acting, bios), body, { etag: bios.etag, gate: () => permit.gate(), signal, recheck });
   const receipt = await receiptOf(acting, reply);
   if (receipt.task) return receipt;

@@ -36,13 +36,13 @@ export function createFirmware({ address, clock, downloads, expect, machine }: R
       return { ...present({ model: modelOf(reading) }), ...versions };
     },
     async planUpdate(image, signal) {
-      const { bytes } = await checkImage(image, signal);
+      const { bytes } = await checkImage(image);
       return (await planRequest(await read(signal), image, bytes, network())).plan;
     },
     tasks: async (signal) => readTasks(await read(signal)),
     async update(permit, declared, onProgress) {
       admit(permit, machine, "flash");
-      const image = await checkImage(declared, permit.signal);
+      const image = await checkImage(declared);
       return act(permit, async (acting) => {
         const request = await planRequest(acting, declared, image.bytes, network());
         if (request.plan.needsHostOff && text(acting.system, "PowerState") !== "Off") {

@@ -59,7 +59,9 @@ export function assertIdle(machine: string, operation: string, tasks: readonly F
 
 /** The task that an accepted request names, in its body or in `Location`. Never throws, because the request was sent. */
 export async function taskInReply(reading: Reading, reply: Reply): Promise<TaskRef | undefined> {
-  const path = [link(reply.body), pathOf(reply.header("location"))].find((one) => /task|job/i.test(one ?? ""))?.replace(/\/Monitor\/?$/, "");
+  const path = [link(reply.body), pathOf(reply.header("location"))]
+    .find((one) => /task|job/i.test(one ?? ""))
+    ?.replace(/\/Monitor\/?$/, "");
   if (path === undefined) return undefined;
   const read = await readIfThere(reading, path).catch((): Fields => ({}));
   const body = hasState(read) ? read : fields(reply.body);

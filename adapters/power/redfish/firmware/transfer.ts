@@ -59,7 +59,10 @@ export async function pull(acting: Acting, transfer: Transfer, downloads: Downlo
   let receipt: TaskReceipt;
   try {
     const body = { ImageURI: download.url, ...transfer.parameters };
-    receipt = await receiptOf(acting, await client.change({ method: "POST", path: transfer.path, body, gate: () => permit.gate(), signal }));
+    receipt = await receiptOf(
+      acting,
+      await client.change({ method: "POST", path: transfer.path, body, gate: () => permit.gate(), signal }),
+    );
   } catch (error) {
     if (effectOf(error) === "none") await download.withdraw().catch(() => undefined);
     throw error;
