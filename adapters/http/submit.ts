@@ -1,6 +1,6 @@
 import { z } from "zod";
 import type { Accepted, Incoming } from "#events";
-import { planSubmission, submitEvent } from "../operator/submit.ts";
+import { commandRole, planSubmission, submitEvent } from "../operator/submit.ts";
 import { requireRole } from "./auth.ts";
 import { headerId, idempotency, type Message } from "./cloudevent.ts";
 import type { ErrorGroup } from "./openapi/errors.ts";
@@ -56,6 +56,9 @@ export const accepted = ({ position: _, ...told }: Accepted, more: object = {}):
 /** Sends the event, or with `?plan=true` returns what would follow and does nothing. */
 export async function submitOrPlan(request: RouteRequest<{ readonly plan: boolean }>, message: Message): Promise<Response> {
   const { operator, query } = request;
-  if (query.plan) return json({ plan: await planSubmission(operator, incoming(request, message), message.isByName) });
-  return accepted(await submit(request, message));
+  if (!query.plan) return accepted(await submit(request, message));
+  // A plan calls the handler and shows what it reads, which is all that some commands do.
+  const role = commandRole(operator, message.type);
+  if (role) requireRole(request.who, role, "Planning this command");
+  return json({ plan: await planSubmission(operator, incoming(request, message), message.isByName) });
 }

@@ -46,9 +46,7 @@ export async function submitEvent(
   const what = isBuiltin && Object.hasOwn(adminOnly, event.type) ? adminOnly[event.type] : undefined;
   let isAllowed = false;
   try {
-    // A chat command needs its role on every interface.
-    const command = operator.events.find(({ type }) => type === event.type)?.command;
-    requireRole(command?.role ?? (what === undefined ? "operator" : "admin"), what ?? "Sending an event");
+    requireRole(commandRole(operator, event.type) ?? (what === undefined ? "operator" : "admin"), what ?? "Sending an event");
     isAllowed = true;
     if (event.isProgram) await checkProgramEvent(operator, event, isBuiltin);
     if (isBuiltin) await conditions.get(event.type)?.(operator, event.data, event.actor);
@@ -61,6 +59,10 @@ export async function submitEvent(
     throw error;
   }
 }
+
+/** The role of the chat command with this event type, if it is one. Every interface requires that role. */
+export const commandRole = ({ events }: OperatorApi, type: string): Role | undefined =>
+  events.find((event) => event.type === type)?.command?.role;
 
 /** What would follow an event. A program gets the refusal that `submitEvent` would give it. */
 export async function planSubmission(operator: OperatorApi, event: Incoming, isByName = false): ReturnType<OperatorApi["plan"]> {
