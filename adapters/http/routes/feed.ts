@@ -1,8 +1,9 @@
 import { z } from "zod";
-import { type Json, LightsoutError } from "#events";
+import { LightsoutError } from "#events";
 import type { EventFeed, FeedFilter, OperatorApi, PublicEvent } from "../../operator/port.ts";
 import { json, type Route, route } from "../route.ts";
 import { component } from "../schema/component.ts";
+import { eventFields } from "../schema/journal.ts";
 import { timestamp } from "../schema/run.ts";
 import { lastEventId, resumeHeaders } from "../stream.ts";
 
@@ -10,17 +11,9 @@ const publicEvent = component<PublicEvent>()(
   "PublicEvent",
   z
     .strictObject({
-      specversion: z.literal("1.0"),
-      id: z.string(),
-      source: z.string(),
-      type: z.string(),
-      subject: z.string(),
+      ...eventFields,
       time: timestamp,
-      datacontenttype: z.literal("application/json"),
-      lsversion: z.int(),
-      lsowner: z.enum(["site", "lightsout"]).exactOptional(),
       lsposition: z.int().describe("increases, with gaps"),
-      data: z.custom<Json>().describe("any JSON"),
     })
     .describe("a CloudEvent of the public feed"),
 );

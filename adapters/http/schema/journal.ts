@@ -11,27 +11,32 @@ const attempt = z.int();
 const reason = z.string();
 const door = z.string().exactOptional();
 
+/** The CloudEvent fields that stored events and the public feed share. */
+export const eventFields = {
+  specversion: z.literal("1.0"),
+  id: z.string(),
+  source: z.string(),
+  type: z.string(),
+  subject: z.string(),
+  datacontenttype: z.literal("application/json"),
+  lsversion: z.int(),
+  lsowner: z.enum(["site", "lightsout"]).exactOptional().describe("whose event it is, if both have one of this type"),
+  data: json,
+};
+
 const storedEvent = component<CloudEvent>()(
   "StoredEvent",
   z
     .strictObject({
-      specversion: z.literal("1.0"),
-      id: z.string(),
-      source: z.string(),
-      type: z.string(),
-      subject: z.string(),
-      datacontenttype: z.literal("application/json"),
-      lsversion: z.int(),
+      ...eventFields,
       time: z.string().exactOptional(),
       lsactor: z.string().exactOptional().describe("who sent it, as the entry point identified them"),
       lsdoor: door.describe("the entry point that accepted it, and its host"),
       lscause: z.string().exactOptional().describe("the event that this one repeats"),
-      lsowner: z.enum(["site", "lightsout"]).exactOptional().describe("whose event it is, if both have one of this type"),
       lsauto: z.literal(true).exactOptional().describe("a program or a site's function decided on it, not a person"),
       lsapproved: z.literal(true).exactOptional().describe("with lsauto: it carries out a plan that a person has approved"),
       lschain: z.string().exactOptional().describe("the functions whose runs have led to it"),
       lsdepth: z.int().exactOptional().describe("how many runs in quick succession have led to it"),
-      data: json,
     })
     .describe("a CloudEvent as it is stored"),
 );
