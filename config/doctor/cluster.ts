@@ -116,16 +116,18 @@ async function checkPermissions(
   cluster: KubernetesCluster,
   signal: AbortSignal,
 ): Promise<Finding> {
+  // If discovery fails, Longhorn may be installed.
+  const hasLonghorn = await cluster.rightToRead({ apiVersion: "longhorn.io/v1beta2", kind: "Node" }, signal).then(Boolean, () => true);
   const used = {
     ceph: ["auto", "ceph"].includes(storage.replicated),
     longhorn: ["auto", "longhorn"].includes(storage.replicated),
-    longhornDisks: ["auto", "longhorn"].includes(storage.replicated),
+    longhornDisks: hasLonghorn && ["auto", "longhorn"].includes(storage.replicated),
     approving: serving === "approve",
     gpus: machines.some(({ gpus }) => gpus > 0),
     scale: Object.keys(scale).length > 0,
     volumes: Object.keys(scale).length > 0,
     podEvents: Object.keys(scale).length > 0,
-    longhornNodes: Object.keys(scale).length > 0,
+    longhornNodes: hasLonghorn && Object.keys(scale).length > 0,
   };
   const needed = permissions.filter(({ only }) => only === undefined || used[only]);
   const [administrator, ...answers] = await Promise.all([everything, ...needed].map((one) => cluster.may(one, signal)));

@@ -29,6 +29,25 @@ test("only warns if an older rbac.yaml lacks the rights for GPUs", async () => {
   expect(one(await ask(), "cluster", "permissions")).toMatchObject({ result: "warning", seen: expect.stringContaining("DRA") });
 });
 
+test("asks for the right to list Longhorn's Nodes only where Longhorn is installed", async () => {
+  const { ask, rack, write } = await examine();
+  for (const name of ["lightsout", "lightsout-scale"]) {
+    const role = rack.kube.object("clusterroles", name);
+    const rules = role.rules.map((rule) =>
+      rule.apiGroups.includes("longhorn.io") ? { ...rule, resources: rule.resources.filter((resource) => resource !== "nodes") } : rule,
+    );
+    rack.kube.put("clusterroles", { ...role, rules });
+  }
+  write({ more: { pools: { gpu: { scale: { min: 0 } } } }, moreOf: ({ name }) => (name === "gpu-01" ? { pool: "gpu" } : {}) });
+  expect(one(await ask(), "cluster", "permissions")).toMatchObject({ result: "ok" });
+  const resources = [{ name: "nodes", kind: "Node", namespaced: true }];
+  rack.kube.intercept(({ path }) => (path === "/apis/longhorn.io/v1beta2" ? { code: 200, body: { resources } } : undefined));
+  expect(one(await ask(), "cluster", "permissions")).toMatchObject({
+    result: "warning",
+    seen: expect.stringContaining("nodes.longhorn.io"),
+  });
+});
+
 test("says what a site gains that has an older rbac-scale.yaml", async () => {
   const { ask, rack, write } = await examine();
   const role = rack.kube.object("clusterroles", "lightsout-scale") as unknown as { rules: { resources: string[] }[] };
