@@ -6,6 +6,7 @@ export { explain, LightsoutError, messageOf } from "./errors.ts";
 export { partKinds } from "./hardware-seen.ts";
 export { cut, harmless, harmlessJson } from "./harmless.ts";
 export { factoryInstaller, publicFactory, versionPlaceholder } from "./installers.ts";
+export { formatIsoTimes } from "./iso-times.ts";
 export { waitsFor } from "./journal-queries.ts";
 export { isObject, present } from "./json.ts";
 export { listed } from "./listed.ts";

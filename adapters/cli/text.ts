@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { styleText } from "node:util";
-import { harmless, harmlessJson, humanDuration } from "#plain";
+import { formatIsoTimes, harmless, harmlessJson, humanDuration } from "#plain";
 
 type Style = "red" | "green" | "yellow" | "cyan" | "dim" | "bold";
 
@@ -44,12 +44,8 @@ export function timeText(at: number, now: number | undefined): string {
   return now !== undefined && dayText(at) === dayText(now) ? time : `${dayText(at)} ${time}`;
 }
 
-/** A time that is a word of its own: not part of a name, the value of an annotation, or an example of what to write. */
-const isoTime = /(?<=^|[\s(]|\[\d+m)(?<!such as |like )\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)(?![\w-]|\.\w)/g;
-
 /** The text with local times in place of those in ISO 8601. */
-export const localTimes = (text: string, now: number | undefined): string =>
-  text.replace(isoTime, (time) => (Number.isNaN(Date.parse(time)) ? time : timeText(Date.parse(time), now)));
+export const localTimes = (text: string, now: number | undefined): string => formatIsoTimes(text, (at) => timeText(at, now));
 
 /** The text with only the beginning of each SHA-256, such as a schematic. */
 export const shortHashes = (text: string): string => text.replace(/\b([0-9a-f]{8})[0-9a-f]{56}\b/g, "$1…");

@@ -35,7 +35,11 @@ export async function runCommand(text: string, caller: Caller, send: Send, conte
     .replace(/^lightsout\s+/i, "")
     .split(/\s+/);
   const all = [
-    ...names.map((name) => ({ name, ...commands[name], run: () => handlers[name](words, send, context) })),
+    ...names.map((name) => ({
+      name,
+      ...commands[name],
+      run: async () => (await handlers[name](words, send, context))?.map(context.policy.withLocalTimes),
+    })),
     ...commandEvents(context).map((event) => ({
       ...event.command,
       run: () => runFunctionCommand(event, words, { caller, send }, context),

@@ -30,6 +30,8 @@ export interface NotifyPolicy {
   nextMorning(time: number): number;
   /** A local time as people read it, such as `Fri 03:15`. */
   localTime(time: number): string;
+  /** A message with local times, such as `1 Jan 2027, 03:15`, in place of those in ISO 8601. */
+  withLocalTimes(text: string): string;
 }
 
 /** A person from `people:` who has pressed or written something. */

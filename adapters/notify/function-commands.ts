@@ -45,10 +45,10 @@ export async function runFunctionCommand(
 }
 
 /** What the run's handler has returned, or why the run did not succeed. `undefined` until the run has ended. */
-export async function readReply(run: string, { operator }: NotifierContext): Promise<string | undefined> {
+export async function readReply(run: string, { operator, policy }: NotifierContext): Promise<string | undefined> {
   const last = (await operator.run(run))?.journal.at(-1);
   if (last?.is !== "finished") return undefined;
-  if (last.status !== "ok") return outcomeText(outcomeOfEnd(last));
+  if (last.status !== "ok") return policy.withLocalTimes(outcomeText(outcomeOfEnd(last)));
   // An untyped handler can return anything.
   const reply: unknown = last.reason ?? last.result ?? "";
   return (typeof reply === "string" ? reply.trim() : JSON.stringify(reply)) || "Done.";

@@ -53,14 +53,16 @@ function headingOf(items: readonly Item[]): string {
 export function messageOf(
   matter: Notification,
   to: Pick<Message, "id" | "severity"> & { readonly answers: boolean },
-  { url: base }: NotifyPolicy,
+  { url: base, withLocalTimes }: NotifyPolicy,
 ): Message {
   const url = base && `${base}/#/${pageOf(matter)}`;
   const offers = to.answers ? matter.offers.filter(({ shown, usedBy }) => shown && usedBy === undefined) : [];
   const buttons = offers.map(({ action, nonce }): Button => ({ label: labelOf(action), does: action.does, nonce }));
   if (url && matter.asked.length > 0 && !buttons.some(({ does }) => does === "approve"))
     buttons.unshift({ label: "Open the plan", does: "open", url });
-  const [text = "", ...lines] = truncateLines([matter.text, ...matter.lines, ...matter.notes.slice(-3)]);
+  const written = [matter.text, ...matter.lines, ...matter.notes.slice(-3)];
+  // A function's own text stays as it is.
+  const [text = "", ...lines] = truncateLines(matter.notice ? written : written.map(withLocalTimes));
   return { id: to.id, severity: to.severity, over: matter.state === "over", text, lines, machines: matter.machines, buttons, url };
 }
 

@@ -7,6 +7,7 @@ import { notifierController } from "#adapters/notify/notifier.ts";
 import { createHeartbeat } from "#adapters/notify/watchdog.ts";
 import { redactDifferences, redactedFor } from "#adapters/operator/port.ts";
 import { type Controller, memoize, milliseconds } from "#events";
+import { formatIsoTimes } from "#plain";
 import { notifyLists } from "../schema/people.ts";
 import { createQuietUntil } from "../schema/quiet.ts";
 import type { Config } from "../schema/schema.ts";
@@ -41,6 +42,7 @@ const withoutValues = (chat: Chat): Chat => ({
 export function notifyPolicyOf({ http, notify, people, quiet = [], timezone }: Config): NotifyPolicy {
   const mornings = new Cron("0 9 * * *", { timezone });
   const local = new Intl.DateTimeFormat("en-GB", { timeZone: timezone, weekday: "short", hour: "2-digit", minute: "2-digit" });
+  const dated = new Intl.DateTimeFormat("en-GB", { timeZone: timezone, dateStyle: "medium", timeStyle: "short" });
   const quietUntil = memoize(createQuietUntil(quiet, timezone), 10);
   return {
     roles: new Map(Object.entries(people).map(([name, { role }]) => [name, role])),
@@ -50,5 +52,6 @@ export function notifyPolicyOf({ http, notify, people, quiet = [], timezone }: C
     quietUntil: (now) => quietUntil(now - (now % 60_000)),
     nextMorning: memoize((time: number) => mornings.nextRun(new Date(time))?.getTime() ?? time, 1000),
     localTime: (time) => local.format(time),
+    withLocalTimes: (text) => formatIsoTimes(text, dated.format),
   };
 }

@@ -125,6 +125,22 @@ describe("a function's chat command", () => {
     expect(world.machine("worker-1").did.reboot).toBe(1);
   });
 
+  test("that a budget refuses is reported in the site's time zone, and a function's own text keeps its times", async () => {
+    const text = "due at 2027-01-01T00:00:00Z";
+    const kick = command("kick", {}, async ({ step }) => {
+      await step.notify("say", text);
+      await step.restart("restart", "worker-1");
+    });
+    const functions = [{ ...kick, limit: { perMachine: ["1/6h"] } }];
+    const { pass, phones } = await startPeople({ config, functions, yaml: "timezone: Africa/Nairobi" });
+    await phones.write("kim", "kick");
+    await pass(6);
+    const localTime = /free again at \d+ \w+ \d{4}, 09:0\d\. /;
+    expect(await phones.write("kim", "kick")).toMatch(localTime);
+    await pass(6);
+    expect(phones.of("sam").map(textOf)).toEqual(expect.arrayContaining([text, expect.stringMatching(localTime)]));
+  });
+
   test.for(Object.entries({ ntfy: ntfyRig, telegram: telegramRig, discord: discordRig, slack: slackRig }))(
     "works on %s, where markup stays text",
     async ([, open]) => {
