@@ -32,14 +32,18 @@ export default defineFunction(
     const { machine } = event.data;
     const hint = `Power-cycle it instead: lightsout power cycle ${machine}`;
     const seen = await step.read<BootSeen | null>("note its boot id", (signal) => lookAtBoot(machine, ports, signal));
-    if (!seen?.bootId) throw new RefusedError(`${machine} cannot be rebooted, because no Node reports its boot id`, { hint });
-    const { bootId } = seen;
     const bootMarker = await step.read("check that Talos can reboot it", async (signal) => {
+      if (await ports.restrictions.isMeantToBeOff(machine))
+        throw new RefusedError(`${machine} is off or asleep, so it is not rebooted`, {
+          hint: `To power it on: lightsout power on ${machine}`,
+        });
       if ((await channelOf(machine, ports, signal)) === "Talos") return readBootMarker(machine, ports, signal);
       throw new RefusedError(`${machine} cannot be rebooted: Talos does not answer, or the talosconfig lacks the role os:operator`, {
         hint,
       });
     });
+    if (!seen?.bootId) throw new RefusedError(`${machine} cannot be rebooted, because no Node reports its boot id`, { hint });
+    const { bootId } = seen;
     const { system } = await noteSystem(machine, bootId, step, ports);
     const since = startedSince(machine, { ...seen, position: step.self.position }, ports);
     const fulfilled = await cordonUnless(machine, async (signal) => (await since(signal)) ?? null, step, ports);

@@ -65,13 +65,18 @@ export async function restartStep(memory: StepMemory, name: string, restart: Res
   });
   const requested = memory.done(requestStep, true) as Entry & { readonly result: Child };
   const { run } = requested.result;
+  const hint = `For details: lightsout show ${run}`;
   await memory.enter(name, async () => {
-    if (!memory.done(name)) await memory.record(name, await withoutClaim(context, () => untilEnded(context, name, requested, restart)));
+    if (memory.done(name)) return;
+    const end = await withoutClaim(context, () => untilEnded(context, name, requested, restart));
+    // Like any refused step, it has no result. The refusal is journaled if the handler catches it.
+    if (end.status === "refused") throw new RefusedError(end.reason, { hint });
+    await memory.record(name, end);
   });
   const { reason, status } = (memory.done(name) as Entry & { readonly result: ChildEnd }).result;
   if (status === "ok") return { run };
   const Failure = status === "failed" ? TerminalError : status === "denied" ? DeniedError : RefusedError;
-  throw new Failure(`The restart of ${restart.machine} ended as ${status}: ${reason}`, { hint: `For details: lightsout show ${run}` });
+  throw new Failure(`The restart of ${restart.machine} ended as ${status}: ${reason}`, { hint });
 }
 
 /** Unlike `step.emit`, this leaves the desired power alone, so the guards refuse a machine that is asleep or meant to be off. */

@@ -4,6 +4,7 @@ import { loadFunctions, withBudgets } from "#config/wire/functions.ts";
 import { cordon, defineCommand, defineFunction, defineMachineEvent, type FunctionSpec, planEvent, uncordon, z } from "#functions/mod.ts";
 import { crashEverywhere, createFakeWorld } from "#functions/testing/mod.ts";
 import { lastOf, type Rig, rack, startRig, untouched } from "../rig.ts";
+import { scaleOf } from "../scaling/site.ts";
 
 const machine = "gpu-02";
 const stuck = defineMachineEvent("stuck");
@@ -40,7 +41,8 @@ describe.each(["power-cycle", "reboot"])("step.restart by %s", (how) => {
     expect(await rig.ended(await rig.say("stuck", { machine }))).toBe("ok");
     const second = await rig.say("stuck", { machine });
     expect(await rig.ended(second)).toBe("refused");
-    expect(await lastOf(rig, second)).toMatch(/budget is used up/);
+    const mentions = (await rig.lines(second)).filter((line) => line.includes("budget is used up"));
+    expect(mentions).toEqual([expect.stringMatching(/^finished refused: cordon on gpu-02 refused by budget/)]);
     expect([boots(rig), await rig.worker.runs.open()]).toEqual([2, []]);
   });
 
@@ -68,6 +70,21 @@ describe.each(["power-cycle", "reboot"])("step.restart by %s", (how) => {
     expect(await rig.ended(await alert(rig))).toBe("refused");
     expect(rig.world.machine(machine).did).toEqual(untouched);
     expect((await rig.runtime.ledger.of(machine)).want).toBeUndefined();
+  });
+
+  test.for(["delete", "keep"])("leaves a sleeping machine asleep, with node: %s", async (node) => {
+    const rig = await start(restarting({ how }));
+    Object.assign(rig.world.policy, { scale: scaleOf({ node }) });
+    await rig.ports.scheduling.watch(() => undefined);
+    expect(await rig.ended(await rig.say("sleep-requested", { machine }))).toBe("ok");
+    const box = rig.world.machine(machine);
+    const before = { ...box.did };
+    const run = await alert(rig);
+    expect([await rig.ended(run), await lastOf(rig, run)]).toEqual(["refused", expect.stringContaining(`${machine} is off`)]);
+    const { asleep, quarantine, want } = await rig.runtime.ledger.of(machine);
+    expect([box.did, want, asleep, quarantine]).toEqual([before, "off", true, undefined]);
+    expect(await rig.ended(await rig.say("wake-requested", { machine }))).toBe("ok");
+    expect(box.node.unschedulable).toBe(false);
   });
 
   test("fails if the machine does not return", async () => {
@@ -164,4 +181,17 @@ test("a plan has the runbook's steps and the guards' objections", async () => {
   expect(plan?.steps.map(({ step }) => step)).toContain("restart: power on");
   expect(plan?.stops).toContain("trust says ask");
   expect(rig.world.machine(machine).did).toEqual(untouched);
+});
+
+test("a handler that catches a refused restart continues, wherever the instance crashes", async () => {
+  const own = defineFunction(base, async ({ step }) => {
+    const why = await step.restart("restart", machine).catch((error) => error.message);
+    return await step.run("report", () => why);
+  });
+  const scenario = {
+    world: (clock) => createFakeWorld(clock, { machines: [{ name: machine, off: true }] }),
+    ports: ({ ports }) => ({ ...ports }),
+    data: { machine },
+  };
+  await crashEverywhere(own, scenario, ({ reason, status }) => expect([status, reason]).toEqual(["ok", expect.stringContaining("is off")]));
 });
