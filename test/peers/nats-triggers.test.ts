@@ -1,3 +1,5 @@
+import { once } from "node:events";
+import { createConnection } from "node:net";
 import { connect, headers } from "@nats-io/transport-node";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { feedController } from "#adapters/nats/mod.ts";
@@ -113,6 +115,33 @@ describe.skipIf(!program)("the feed on NATS", () => {
     const { seen } = await subscribe(server);
     await site.start(server);
     await vi.waitFor(() => expect(seen).toMatchObject([{ subject: "a" }]), 15_000);
+  });
+
+  test("reaches other subscribers while one has stopped reading, until the server drops that one", async () => {
+    // With this deadline, a feed that waited for the stalled subscriber would outlast the test.
+    const server = await startServer('max_pending: 4MB\nwrite_deadline: "10m"');
+    const [host, port] = server.url.split(":");
+    const stalled = createConnection({ host, port: Number(port) }).on("error", () => undefined);
+    onTestFinished(() => void stalled.destroy());
+    await once(stalled, "data");
+    stalled.write('CONNECT {"verbose":false}\r\nSUB lightsout.*.out.> 1\r\nPING\r\n');
+    await once(stalled, "data");
+    stalled.pause();
+
+    const { seen } = await subscribe(server);
+    const site = createSite();
+    const feed = await site.start(server);
+    // Together they exceed the buffers of the server and the kernel.
+    const machines = Array.from({ length: 100 }, (_, index) => `m${index}`);
+    const size = 200_000;
+    for (const [index, machine] of machines.entries()) {
+      await site.emit(machine, "x ".repeat(size / 2));
+      if (index % 10 === 9) await vi.waitUntil(() => seen.length > index, 15_000);
+    }
+    expect([seen.map(({ subject }) => subject), feed.health().failure]).toEqual([machines, undefined]);
+    stalled.resume();
+    await vi.waitUntil(() => stalled.closed, 15_000);
+    expect(stalled.bytesRead).toBeLessThan(machines.length * size);
   });
 
   test("is not blocked by an event that is too large for the server", async () => {

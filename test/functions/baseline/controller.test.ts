@@ -1,7 +1,9 @@
 import { expect, test, vi } from "vitest";
 import { healthKey } from "#events";
 import { createRig as createCli } from "#test/adapters/cli/rig.ts";
+import { rebuilt } from "../clusters.ts";
 import { inNoTime, operatorOf } from "../scaling/operator.ts";
+import { scaleOf } from "../scaling/site.ts";
 import { gibibyte, linkAt, loseRdma, losses, silent, startSite } from "./site.ts";
 
 test.each(losses)("reports '%s', also after a restart, until it is accepted", async (why, lose) => {
@@ -30,6 +32,26 @@ test("a recovered machine is compared at once, serves with its loss, and is list
   linkAt(25_000)(site);
   await site.pass(6);
   expect([await site.entries(), site.box.did.off]).toEqual([[], 1]);
+});
+
+test.for(["wake", "rebuild"])("a machine is compared at once after a %s, with its baseline from before", async (change) => {
+  const site = await startSite(["a", "b", { name: "cp", role: "control-plane" }]);
+  if (change === "wake") {
+    Object.assign(site.world.policy, { scale: scaleOf() });
+    await site.ports.scheduling.watch(() => undefined);
+    expect(await site.order("sleep-requested")).toMatchObject({ status: "ok" });
+    await site.pass(10);
+    expect([site.box.node.exists, await site.entries()]).toEqual([false, []]);
+  }
+  const ended = change === "wake" ? site.order("wake-requested") : rebuilt(site, "a");
+  await site.until("it boots", () => site.box.did.on > 0);
+  linkAt(0)(site);
+  expect(await ended).toMatchObject({ status: "ok" });
+  await site.pass(0.5);
+  expect(JSON.stringify(await site.runtime.store.kv.get("seen", "baseline.a"))).toContain('"left":0');
+  await site.pass(10);
+  expect(await site.entries()).toMatchObject([{ machines: ["a"], why: "link eno1 is down" }]);
+  expect(site.box.node.unschedulable).toBe(false);
 });
 
 test("small variations, new names, replaced disks, short drops and cordoned storage stay quiet", async () => {

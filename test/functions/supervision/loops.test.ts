@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { batteryBackRequested, batteryOffRequested, nodeLost, recoveryRequested, runFinished } from "#functions/mod.ts";
+import { createAdmission } from "../../../events/runtime/worker/admission.ts";
 import { createLoopLimits } from "../../../events/runtime/worker/loop-limits.ts";
 import { forward, machine, own, ping, pong, startWith } from "./site.ts";
 
@@ -75,6 +76,27 @@ function refusals(spec, eventOf, minutes = [0, 1, 2]): number[] {
 test("a hook sees every machine of a rollout of 10,000", () => {
   const hook = { id: "hook", on: runFinished, own: "added" };
   expect(refusals(hook, (index) => ({ subject: `m${index}`, lschain: "rollout,upgrade", lsdepth: 2 }))).toEqual([0, 0, 0]);
+});
+
+test("a parent's 10,000 children and their hooks are admitted, minute after minute", async () => {
+  const functions = [forward("parent", ping, pong), own("child", pong, post), own("hook", runFinished, post)];
+  const site = await startWith(functions);
+  await site.repeat(1);
+  const runs = await Array.fromAsync(site.worker.runs.newest());
+  const starts = await Promise.all(runs.map(async ({ run }) => (await site.journal(run))[0]));
+  const admit = createAdmission(site.runtime, 10);
+  /** Admits copies of a real event, because 30,000 whole runs would be slow. */
+  const blocked = async (id: string): Promise<number> => {
+    const spec = site.runtime.specs.find((one) => one.id === id);
+    const { event } = starts.find((start) => start.function === id && start.event.data.function !== "parent");
+    const verdicts = await Promise.all(Array.from({ length: 10_000 }, (_, index) => admit(spec, { ...event, subject: `m${index}` })));
+    return verdicts.filter(Boolean).length;
+  };
+  // The parent's own event has no chain, so the same number of those is a flood.
+  for (const flood of [0, 0, 9400]) {
+    expect([await blocked("child"), await blocked("hook"), await blocked("parent")]).toEqual([0, 0, flood]);
+    await site.pass(1);
+  }
 });
 
 test("a burst with many keys passes, and a lasting flood does not", () => {
