@@ -36,6 +36,9 @@ export class RefusedError extends LightsoutError {
   }
 }
 
+/** Whether every attempt of an act was rejected. The code decides, because a replay keeps no subclass. */
+export const isRejection = (error: unknown): boolean => error instanceof RefusedError && error.code === "LO_REJECTED";
+
 /** A machine lacks the requested capability (for example, Wake-on-LAN cannot power off). Nothing was sent. */
 export class UnsupportedError extends RefusedError {
   override readonly name = "UnsupportedError";

@@ -55,9 +55,9 @@ export type RunStatus = "ok" | "failed" | "refused" | "observed" | "denied" | "c
  * What tells an end apart from others with its status. `unanswered`: nobody answered its question in time. `needless`: its act was no longer
  * needed, or somebody else had done it. `unknown-gpu`: a repair gave up without knowing which card is faulty. `rolled-back`: the machine
  * runs its old version again. `not-booted`: the machine was started or restarted, and has not come up in time. `check-failed`: it
- * is up, but takes no pods or has failed one of its checks.
+ * is up, but takes no pods or has failed one of its checks. `rejected`: the Kubernetes API rejected its cordon or label.
  */
-export type OutcomeCode = "unanswered" | "needless" | "unknown-gpu" | "rolled-back" | "not-booted" | "check-failed";
+export type OutcomeCode = "unanswered" | "needless" | "unknown-gpu" | "rolled-back" | "not-booted" | "check-failed" | "rejected";
 /** Why a journal is not replayed: another revision of its function wrote it, or it comes from a backup. */
 export type InterruptionCause = "revision" | "restored";
 export type ResumeDecision = "happened" | "did-not-happen" | "abandon";

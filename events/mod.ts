@@ -46,6 +46,7 @@ export {
   GateClosedError,
   ignoreDeviceFailure,
   isDeviceFailure,
+  isRejection,
   LightsoutError,
   messageOf,
   RefusedError,

@@ -26,6 +26,7 @@ import { checksController } from "#functions/checks/controller.ts";
 import { etcdController } from "#functions/control-plane/etcd-controller.ts";
 import { staticPodsController } from "#functions/control-plane/static-pods-controller.ts";
 import { cordonsController } from "#functions/cordons/controller.ts";
+import { rejectedChanges } from "#functions/cordons/problems.ts";
 import { consolesController } from "#functions/crashes/console-recorder.ts";
 import { crashesController } from "#functions/crashes/controller.ts";
 import { createRecentOutput } from "#functions/crashes/recent-output.ts";
@@ -235,6 +236,7 @@ function otherSources(config: Config, options: WatcherOptions): Record<string, P
       config.cluster?.newNodes === "ignore" ? [] : findNewNodes(ports.cluster.seen()?.nodes ?? [], ports.inventory, runtime.clock.now()),
     "bmc-events": findInBmcEvents(runtime, placeOf),
     "failed-taint": () => findFailedTaint(runtime, ports),
+    "rejected-change": rejectedChanges(runtime),
     "gpus-aside": () => findSetAside(ports),
     // Ends the entry of a broker that was removed from the configuration.
     ...(!config.mqtt && { mqtt: async () => [] }),

@@ -61,6 +61,7 @@ const kinds = {
   cordon: {},
   taint: {},
   "failed-taint": {},
+  "rejected-change": {},
   "on-since-backup": {},
   "removed-asleep": {},
   removed: {

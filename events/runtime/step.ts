@@ -1,5 +1,6 @@
 import type { EventDefinition } from "../define-event.ts";
 import type { Duration } from "../duration.ts";
+import type { RefusedError } from "../errors.ts";
 import type { Obligation, OutcomeCode } from "../journal.ts";
 import type { Json, StepResult } from "../json.ts";
 import type { ActVerb, Permit } from "./permit.ts";
@@ -52,6 +53,8 @@ export interface Act {
   readonly within?: Duration;
   /** The run continues without the act if every attempt fails, or its outcome is unknown. Unlike `within`, this limits no wait. */
   readonly mayFail?: boolean;
+  /** The error to throw if every attempt has certainly failed. Without it the run parks. `why` is the last failure. */
+  readonly refusal?: (why: string) => RefusedError;
   /** The mark that the act leaves on the machine. It is recorded before the act is performed. */
   readonly leaves?: Obligation;
   /** Decides from the response of `perform` whether the act left no mark after all, for example on a node that a person had cordoned. */

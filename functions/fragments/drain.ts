@@ -37,10 +37,12 @@ export async function takeOutOfService(
   const node = await step.read("find its Node", (signal) => nodeNow(machine, hard || power === "off", ports, signal));
   if (node === null) return { power };
   if (typeof node !== "string") return { power, undone: node.undone };
-  await cordon(machine, step, ports, { unlessAway: hard });
+  await cordon(machine, step, ports, { unlessAway: hard, instead: hardCommands(machine) });
   const left = hard ? [] : await drain(machine, step, ports);
   return { power, isCordoned: true, ...(left.length > 0 && { left }) };
 }
+
+const hardCommands = (machine: string): string => `lightsout power off ${machine} --hard, or lightsout power cycle ${machine} --hard`;
 
 async function nodeNow(
   machine: string,
@@ -55,7 +57,7 @@ async function nodeNow(
     if (unlessAway) return { undone: `${machine} was not cordoned, because the cluster does not answer: ${explain(error)}` };
     if (error instanceof BusyError) throw error;
     throw new RefusedError(`${machine} cannot be drained, because the cluster does not answer: ${explain(error)}`, {
-      hint: `It was left on. To cut its power anyway: lightsout power off ${machine} --hard, or lightsout power cycle ${machine} --hard`,
+      hint: `It was left on. To cut its power anyway: ${hardCommands(machine)}`,
       cause: error,
     });
   }

@@ -9,7 +9,7 @@ import { forfeitLeadership } from "./etcd.ts";
 import { cutMains, type PowerCutPorts } from "./mains.ts";
 import { forceOff, powerOn } from "./power.ts";
 import { startedSince } from "./restarted.ts";
-import { cordoning } from "./service.ts";
+import { cordoning, performCordon } from "./service.ts";
 import { type Adapt, unlessNeedless } from "./steps.ts";
 import { askIfSwitchedOff, channelOf, halt, lacksAgent, shutdown, unlessStarted } from "./switch-off.ts";
 import { switchOn } from "./switch-on.ts";
@@ -31,15 +31,17 @@ const leastOffMs = 30_000;
 
 /**
  * Cordons a machine for a restart, unless `whyNot` gives a reason, which is then returned. Quorum or a budget may hold the cordon back for
- * days, and meanwhile a person may restart the machine.
+ * days, and meanwhile a person may restart the machine. With `mayFail`, the run continues if the cluster rejects the cordon.
  */
 export async function cordonUnless(
   machine: string,
   whyNot: (signal: AbortSignal) => Promise<string | null>,
   step: Step,
   ports: Pick<Ports, "inventory" | "cluster">,
+  options: Pick<Act, "mayFail"> = {},
 ): Promise<string | null> {
-  const { seen } = await step.act("cordon", unlessNeedless(whyNot, cordoning(machine, step, ports)));
+  const act = { ...cordoning(machine, step, ports, { instead: `lightsout power cycle ${machine} --hard` }), ...options };
+  const { seen } = await performCordon(unlessNeedless(whyNot, act), step, ports);
   return seen.startsWith(notNeeded) ? seen.slice(notNeeded.length) : null;
 }
 

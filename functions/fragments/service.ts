@@ -1,5 +1,17 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import { type Act, DeniedError, DeviceError, type Duration, explain, RefusedError, type Step, TerminalError, withTimeout } from "#events";
+import {
+  type Act,
+  type ActOutcome,
+  DeniedError,
+  DeviceError,
+  type Duration,
+  explain,
+  isRejection,
+  RefusedError,
+  type Step,
+  TerminalError,
+  withTimeout,
+} from "#events";
 import type { Ports } from "../define.ts";
 import { isServing, nodeWithGpus } from "../gpus/offered.ts";
 import { bootTimeout } from "../probes/lost.ts";
@@ -8,24 +20,45 @@ import { readySteps } from "../rules/journals.ts";
 import { clearNextStart } from "./boot.ts";
 import { untilCephUnblocks } from "./ceph-blocklist.ts";
 import { nodeIfReachable } from "./restarted.ts";
-import { outageAttempts } from "./steps.ts";
+import { outageAttempts, prefixed } from "./steps.ts";
 import { failIfMisconfigured, hasTalosAccess, requireTalosRunning, type TalosHealthPorts } from "./talos-health.ts";
 
 type Serving = Pick<Ports, "inventory" | "cluster">;
 type Returning = TalosHealthPorts & Partial<Pick<Ports, "history">>;
 type Switching = Serving & Pick<Ports, "power">;
 
+interface CordonOptions {
+  /** The run does not wait for a cluster that does not answer, and continues if the cluster rejects the cordon. */
+  readonly unlessAway?: boolean;
+  /** A command that does the run's job without a cordon. A refusal offers it. */
+  readonly instead?: string;
+}
+
+/** The next step after the API has rejected a change of a Node. */
+export const admissionHint = "If an admission webhook or policy rejected the change, fix it or exempt Lightsout's service account";
+
 /**
  * Keeps new pods off a machine. This is an act although no power is switched: it is the first change to a machine, so the guards must be
- * asked before it. A cordon that a person has set is left alone. With `unlessAway`, the run does not wait for a cluster that does not
- * answer, and continues if the cluster rejects the cordon.
+ * asked before it. A cordon that a person has set is left alone. If the cluster rejects the cordon, the run is refused, because
+ * drained pods could return to the machine.
  */
-export async function cordon(machine: string, step: Step, ports: Serving, options: { unlessAway?: boolean } = {}): Promise<void> {
-  await step.act("cordon", cordoning(machine, step, ports, options));
+export async function cordon(machine: string, step: Step, ports: Serving, options: CordonOptions = {}): Promise<void> {
+  await performCordon(cordoning(machine, step, ports, options), step, ports);
+}
+
+/** Performs a cordon's act. A write that got an error may have been stored, so a refusal is followed by an uncordon. */
+export async function performCordon(act: Act, step: Step, ports: Serving): Promise<ActOutcome> {
+  try {
+    return await step.act("cordon", act);
+  } catch (error) {
+    if (isRejection(error) && !step.self.marks.includes("cordon"))
+      await uncordon(act.machine, prefixed(step, "after the rejection: "), ports);
+    throw error;
+  }
 }
 
 /** The act of `cordon`. */
-export function cordoning(machine: string, step: Step, ports: Serving, options: { unlessAway?: boolean } = {}): Act {
+export function cordoning(machine: string, step: Step, ports: Serving, options: CordonOptions = {}): Act {
   const { node } = ports.inventory.machine(machine);
   const undo = `kubectl uncordon ${node}`;
   const ours = [step.self.run, ...step.self.inherited].map((run) => `${ports.inventory.site}/${run}`);
@@ -64,6 +97,11 @@ export function cordoning(machine: string, step: Step, ports: Serving, options: 
     settle: "25s",
     patient: true,
     ...(options.unlessAway && { mayFail: true }),
+    refusal: (why) =>
+      new RefusedError(`${machine} cannot be cordoned: ${why}`, {
+        code: "LO_REJECTED",
+        hint: options.instead ? `${admissionHint}. To cut its power without a drain: ${options.instead}` : admissionHint,
+      }),
     undo,
     leaves: { kind: "cordon", machine, undo },
     leftNothing: (whose) => whose === "theirs",

@@ -1,4 +1,5 @@
-import { lightsout, type Problem, program, type RuntimeContext } from "#events";
+import { lightsout, type Problem, type RuntimeContext } from "#events";
+import { listAdmission } from "../cordons/problems.ts";
 import type { Ports } from "../define.ts";
 import { type FailedTaint, failedTaintKey } from "../fleet/fences.ts";
 
@@ -21,10 +22,7 @@ export async function findFailedTaint(
       what: `The out-of-service taint on ${machine} failed, so its pods and volumes could not move to other Nodes`,
       why,
       hands: "If an admission webhook or policy rejected the taint, exempt Lightsout's service account from it",
-      commands: [
-        lightsout("show", run),
-        program("kubectl", "get", "validatingwebhookconfigurations,mutatingwebhookconfigurations,validatingadmissionpolicies"),
-      ],
+      commands: [lightsout("show", run), listAdmission],
       since: new Date(at).toISOString(),
     },
   ];

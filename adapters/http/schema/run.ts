@@ -25,7 +25,7 @@ export const verb = component<ActVerb>()(
 export const runStatus = z.enum(["ok", "failed", "refused", "observed", "denied", "cancelled", "superseded"]);
 
 export const outcomeCode = z
-  .enum(["unanswered", "needless", "unknown-gpu", "rolled-back", "not-booted", "check-failed"])
+  .enum(["unanswered", "needless", "unknown-gpu", "rolled-back", "not-booted", "check-failed", "rejected"])
   .exactOptional()
   .describe("tells ends with the same status apart; later releases may add codes");
 

@@ -40,6 +40,7 @@ export async function actStep(context: RunContext, step: string, act: Act, attem
     if ((act.within !== undefined || act.mayFail) && (last?.result === "cannot-tell" || tried >= attempts))
       return skipAct(context, step, act);
     if (last?.result === "cannot-tell") return park(context, step, `it is unknown whether ${act.verb} happened (${last.seen})`, [act.undo]);
+    if (tried >= attempts && last && act.refusal) throw act.refusal(last.seen);
     if (tried >= attempts)
       return park(context, step, `${act.verb} did not happen in ${tried} attempts (last seen: ${last?.seen ?? "nothing"})`, [act.undo]);
     if (lateMs(context, step) > lateForMs) {

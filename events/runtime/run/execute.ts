@@ -1,7 +1,7 @@
 import { runParked, runReleased } from "../../catalogue/run.ts";
 import { stableId } from "../../define-event.ts";
 import { milliseconds } from "../../duration.ts";
-import { DeniedError, explain, RefusedError } from "../../errors.ts";
+import { DeniedError, explain, isRejection, RefusedError } from "../../errors.ts";
 import { cut } from "../../harmless.ts";
 import { isRecovery } from "../../incidents.ts";
 import { replayable } from "../../interruptions.ts";
@@ -143,7 +143,7 @@ function endOfError(error: unknown): End {
   if (error instanceof RunEnd) return error.end;
   if (error instanceof RunLostError) throw error;
   const status: RunStatus = error instanceof DeniedError ? "denied" : error instanceof RefusedError ? "refused" : "failed";
-  return { kind: "finish", status, reason: explain(error) };
+  return { kind: "finish", status, reason: explain(error), ...(isRejection(error) && { code: "rejected" }) };
 }
 
 /** Whether the run is parked until a person decides. After a restore it parks anew, so that no decision from before counts. */

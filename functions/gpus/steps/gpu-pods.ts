@@ -1,6 +1,7 @@
 import { keepsAllPodsOff, keepsGpuPodsOff, keepsGpuPodsOffForUs, noGpuPods, type PodView } from "#adapters/cluster/port.ts";
-import { type Duration, milliseconds, type Step } from "#events";
+import { type Duration, milliseconds, RefusedError, type Step } from "#events";
 import type { Ports } from "../../define.ts";
+import { admissionHint } from "../../fragments/service.ts";
 import { outageAttempts } from "../../fragments/steps.ts";
 import { isFatalToAll } from "../rules/gpu-repair.ts";
 import { seriousFaults } from "../rules/gpu-storms.ts";
@@ -24,6 +25,7 @@ export async function keepGpuPodsOff(machine: string, step: Step, { cluster }: S
     },
     settle: "30s",
     patient: true,
+    refusal: (why) => new RefusedError(`${machine} cannot be labelled ${noGpuPods}: ${why}`, { code: "LO_REJECTED", hint: admissionHint }),
     undo,
     leaves: { kind: "no-gpu-pods", machine, undo },
   });

@@ -39,10 +39,12 @@ export async function tryLevel(repair: Repair, found: Sickness, course: Try, ste
   if (level === "reboot") await step.read("check the Talos role", () => requireTalosRole("os:operator", `Rebooting ${machine}`, ports));
   if (doubt === "mends-nothing" && !(await isAgreed(given, doubt, step, ports))) return false;
   if (service !== undefined) return await restartService(service, given, step, ports);
+  // A fence drains nothing, so it can do without the cordon.
+  const fences = level === "power-cycle" && !found.podsCanEnd;
   // The cordon comes before the question, so that nobody is asked about what a storm, a hold or trust does not allow.
-  if ((await cordonUnless(machine, whyNot, step, ports)) !== null) return false;
+  if ((await cordonUnless(machine, whyNot, step, ports, { mayFail: fences })) !== null) return false;
   if (doubt !== undefined && doubt !== "mends-nothing" && !(await isAgreed(given, doubt, step, ports))) return false;
-  if (level === "power-cycle" && !found.podsCanEnd) {
+  if (fences) {
     await fenceAndStart(given, prefixed(step, "fence: "), ports);
     return true;
   }

@@ -1,7 +1,7 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { keepsAllPodsOff, keepsGpuPodsOff, type NodeView, noGpuPods } from "#adapters/cluster/port.ts";
 import type { GpuFaults } from "#adapters/inventory/port.ts";
-import { planEvent } from "#events";
+import { DeviceError, planEvent } from "#events";
 import gpuRelease from "#functions/gpu-release.ts";
 import gpuRepair from "#functions/gpu-repair.ts";
 import gpuRepairNow from "#functions/gpu-repair-now.ts";
@@ -772,3 +772,14 @@ tellEverywhere(
   },
   [["honest", "crash"]],
 );
+
+test.for(["keepGpuPodsOff", "cordon"] as const)("a repair whose %s the API rejects is reported, and retried", async (method) => {
+  const { end, fail, listed, nth, ports, restarts, state } = await start();
+  const error = new DeviceError("LO_CLUSTER_REFUSED", { target: machine, operation: "patch", effect: "none" }, "denied by a policy");
+  const write = vi.spyOn(ports.cluster, method).mockRejectedValue(error);
+  await fail();
+  expect(await end(nth())).toMatch(/^refused: .*denied by a policy/);
+  expect([restarts(), JSON.stringify(await listed())]).toEqual([none, expect.stringContaining("denied by a policy")]);
+  write.mockRestore();
+  expect([await end(nth(2)), state()]).toEqual([expect.stringMatching(/^ok/), serves]);
+});
