@@ -1,4 +1,4 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import type { Check } from "#adapters/checks/port.ts";
 import { createAttention } from "#events";
 import check from "#functions/check.ts";
@@ -6,6 +6,7 @@ import lateReturn from "#functions/late-return.ts";
 import nodeLost from "#functions/node-lost.ts";
 import { passingChecks } from "#functions/testing/checks.ts";
 import { database, load } from "./checks.ts";
+import { only, startControllers } from "./controllers.ts";
 import { startRig, untouched } from "./rig.ts";
 
 const machine = "gpu-02";
@@ -105,6 +106,19 @@ describe("a check on idle machines", () => {
     expect(checks.jobs).toHaveLength(2);
     await wait(16);
     expect([checks.jobs.length, await problems()]).toEqual([3, ["check-not-started/load"]]);
+  });
+
+  test("continues its Job after a restart of Lightsout's controllers", async () => {
+    const rig = await startRig({ machines: [{ name: machine, checks: [job] }] });
+    const checks = { ...passingChecks(), jobMs: 90_000, failing: new Map([["load", "too slow"]]) };
+    rig.world.api.checks = checks;
+    const watch = () => startControllers(rig, { adapt: only(["recovery", "checks", "attention"]) });
+    const stop = await watch();
+    await rig.until("its Job runs", () => checks.jobs.length > 0);
+    await stop();
+    onTestFinished(await watch());
+    await rig.clock.sleep(10 * 60_000);
+    expect([checks.jobs, await rig.runtime.attention.all()]).toMatchObject([[{ isRemoved: true }], [{ id: "check-failed/load" }]]);
   });
 
   test("creates its Job once while answers are lost, and reports the failing controller", async () => {
