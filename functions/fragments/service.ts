@@ -40,7 +40,7 @@ export const admissionHint = "If an admission webhook or policy rejected the cha
 /**
  * Keeps new pods off a machine. This is an act although no power is switched: it is the first change to a machine, so the guards must be
  * asked before it. A cordon that a person has set is left alone. If the cluster rejects the cordon, the run is refused, because
- * drained pods could return to the machine.
+ * drained pods could return. With `unlessAway`, it continues then, and does not wait for a cluster that does not answer.
  */
 export async function cordon(machine: string, step: Step, ports: Serving, options: CordonOptions = {}): Promise<void> {
   await performCordon(cordoning(machine, step, ports, options), step, ports);
