@@ -27,7 +27,8 @@ export interface BootOptions {
  */
 export type BootWay =
   | { readonly by: "pxe" }
-  | { readonly by: "http"; readonly uri: string }
+  /** `isInDhcp`: DHCP names the same address, for BMCs that cannot be given one. */
+  | { readonly by: "http"; readonly uri: string; readonly isInDhcp?: true }
   | { readonly by: "media"; readonly uri: string }
   | { readonly by: "first" };
 

@@ -24,6 +24,10 @@ export function createPreparation(options: {
   url: () => string;
   declared: (machine: string) => BootDeclaration;
   by: (machine: string) => "pxe" | "http" | "media" | "first";
+  /** DHCP names the URL of an HTTP boot. */
+  isInDhcp?: boolean;
+  /** Whether the boot server has this iPXE program. Default: it has. */
+  hasProgram?: (name: string) => boolean;
 }): Netboot {
   const { arms, assets, by, declared, url } = options;
   return {
@@ -35,6 +39,7 @@ export function createPreparation(options: {
       // The address that the BMC is given follows from the declaration alone.
       if (arch !== declaration.arch && (way === "media" || way === "http")) throw undeclared(machine, `is ${arch}`, `arch: ${arch}`);
       if (secureBoot && !declaration.secureBoot && way === "media") throw undeclared(machine, "uses Secure Boot", "secureBoot: true");
+      if (way === "http" && options.hasProgram?.(programOf(declaration)) === false) throw missingProgram(machine, programOf(declaration));
       if (way === "media") await assets.ensure(imageOf(declaration), signal);
       return await createProfile(assets, { version: declaration.version, schematic, arch, wipe }, signal);
     },
@@ -43,7 +48,7 @@ export function createPreparation(options: {
       if (way === "pxe" || way === "first") return { by: way };
       const declaration = declared(machine);
       const uri = way === "media" ? `${url()}/assets/${imageOf(declaration)}` : `${url()}/efi/${programOf(declaration)}`;
-      return { by: way, uri };
+      return { by: way, uri, ...(way === "http" && options.isInDhcp && { isInDhcp: true }) };
     },
   };
 }
@@ -55,6 +60,11 @@ export const imageOf = ({ arch, schematic, secureBoot, version }: BootDeclaratio
 const undeclared = (machine: string, fact: string, key: string) =>
   new RefusedError(`${machine} ${fact}, and could not start what its BMC would be given`, {
     hint: `Write talos.${key} for it in lightsout.yaml. Nothing was done`,
+  });
+
+const missingProgram = (machine: string, name: string): RefusedError =>
+  new RefusedError(`${machine} boots over HTTP, but the boot server does not have iPXE's ${name}`, {
+    hint: "Set netboot.programs to a folder with that file: see docs/how-to/network-boot.md. Nothing was done",
   });
 
 /** The same file names as in the generated dnsmasq configuration. */

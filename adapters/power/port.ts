@@ -26,6 +26,8 @@ export interface Power {
    * for `http`, or the image that `cd` inserts into the virtual drive and `none` ejects.
    */
   bootOnce(permit: Permit, target: BootTarget, uri?: string): Promise<Receipt>;
+  /** Only reads. Throws if `bootOnce` would refuse this target and address now. */
+  checkBoot?(target: BootTarget, uri: string, signal?: AbortSignal): Promise<BootCheck>;
   /** The boot override that the BMC reports now. */
   bootOverride(signal?: AbortSignal): Promise<BootOverride>;
   /**
@@ -168,6 +170,11 @@ export interface BootOverride {
   /** The boot address for `http`. */
   readonly uri?: string;
   readonly raw: string;
+}
+
+export interface BootCheck {
+  /** The BMC cannot be given the URL of an HTTP boot, so the firmware asks DHCP for it. */
+  readonly needsDhcp: boolean;
 }
 
 export interface LogEntry {

@@ -14,7 +14,7 @@ const ownErrorMs = 100;
  * responses and all retries. `close` aborts the running reads. Acts are not limited here, because their permit has a deadline.
  */
 export function limitReads(power: Power & SelfDescribing, ms = defaultMs): Power & SelfDescribing {
-  const { bootSignals, firmware, gpus, hardware } = power;
+  const { bootSignals, checkBoot, firmware, gpus, hardware } = power;
   const running = new Set<AbortController>();
 
   const read = <Result>(
@@ -56,6 +56,7 @@ export function limitReads(power: Power & SelfDescribing, ms = defaultMs): Power
     capabilities: (signal) => read("read capabilities", signal, power.capabilities),
     state: (signal) => read("read power state", signal, power.state),
     bootOverride: (signal) => read("read boot override", signal, power.bootOverride),
+    ...(checkBoot && { checkBoot: (target, uri, signal) => read("check boot target", signal, (within) => checkBoot(target, uri, within)) }),
     identity: (signal) => read("read identity", signal, power.identity),
     lastReset: (signal) => read("read last reset", signal, power.lastReset),
     eventLog: (options, signal) => read("read event log", signal, (within) => power.eventLog(options, within)),

@@ -61,6 +61,9 @@ export const netboot = section({
     .describe("The URL from which missing kernels and initramfs are downloaded."),
   checksums: flag.prefault("false").describe("The source has SHA256SUMS in every folder."),
   programs: path.optional().describe("Folder with iPXE's own programs, for machines that boot over HTTP."),
+  httpBootInDhcp: flag
+    .optional()
+    .describe("DHCP or the BIOS settings give machines the URL for UEFI HTTP boot; default true only with dnsmasq.mode dhcp."),
   dnsmasq: dnsmasq.optional().describe("The settings for the output of lightsout dnsmasq."),
 }).superRefine((given, context) => {
   const add = (key: string, message: string, fix: string) =>

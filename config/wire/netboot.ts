@@ -1,3 +1,5 @@
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import type { Listeners } from "#adapters/http/mod.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { MachineConfigs } from "#adapters/machineconfig/port.ts";
@@ -70,7 +72,15 @@ export function openNetboot(
     secureBoot: talos.get(machine)?.secureBoot ?? false,
   });
   const by = (machine: string) => talos.get(machine)?.netboot ?? "pxe";
-  const port = createPreparation({ arms, assets, url: reached, declared, by });
+  const port = createPreparation({
+    arms,
+    assets,
+    url: reached,
+    declared,
+    by,
+    isInDhcp: netboot.httpBootInDhcp ?? dnsmasq?.mode === "dhcp",
+    hasProgram: (name) => programs !== undefined && existsSync(join(programs, name)),
+  });
   const byMedia = config.machines.flatMap(({ name }) => (by(name) === "media" ? [name] : []));
   const boots = (machine: string, image: string): boolean => {
     try {

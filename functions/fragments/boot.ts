@@ -1,5 +1,5 @@
 import type { BootTarget } from "#adapters/power/port.ts";
-import { type Act, RefusedError, type Step } from "#events";
+import { type Act, DeviceError, RefusedError, type Step, UnsupportedError } from "#events";
 import type { Ports } from "../define.ts";
 import { disarmEarlier } from "./arm.ts";
 
@@ -16,12 +16,34 @@ export interface NextBoot {
   readonly used?: () => Promise<string | undefined>;
 }
 
-/** Refuses a machine whose BMC cannot choose the next boot device. */
-export async function requireBootOnce(machine: string, ports: Power, signal?: AbortSignal): Promise<void> {
-  if ((await ports.power.of(machine).capabilities(signal)).has("boot-once")) return;
-  throw new RefusedError(`${machine}: its BMC cannot set the next boot device`, {
-    hint: "Put the network first in its firmware's boot order and declare netboot: first",
+const bootMethods = {
+  http: { target: "http", capability: "boot-http", name: "UEFI HTTP boot" },
+  media: { target: "cd", capability: "virtual-media", name: "virtual media" },
+} as const;
+
+/** Refuses a machine whose BMC cannot boot it by the declared method. Call it before the machine is taken down. */
+export async function requireBootOnce(machine: string, ports: Power & Pick<Ports, "netboot">, signal?: AbortSignal): Promise<void> {
+  const power = ports.power.of(machine);
+  const can = await power.capabilities(signal);
+  if (!can.has("boot-once")) {
+    throw new RefusedError(`${machine}: its BMC cannot set the next boot device`, {
+      hint: "Put the network first in its firmware's boot order and declare netboot: first",
+    });
+  }
+  const way = ports.netboot.way(machine);
+  if (way.by !== "http" && way.by !== "media") return;
+  const { capability, name, target } = bootMethods[way.by];
+  if (!power.checkBoot && !can.has(capability))
+    throw new RefusedError(`${machine}: its BMC does not support ${name}`, { hint: "Set talos.netboot: pxe for it" });
+  const check = await power.checkBoot?.(target, way.uri, signal).catch((error: unknown) => {
+    const isFinal = error instanceof UnsupportedError || (error instanceof DeviceError && error.code === "LO_BMC_REFUSED");
+    throw isFinal ? new RefusedError(error.message, { hint: error.hint, cause: error }) : error;
   });
+  if (way.by === "http" && check?.needsDhcp && !way.isInDhcp) {
+    throw new RefusedError(`${machine}: its BMC cannot be given the URL for ${name}`, {
+      hint: `Let your DHCP server name ${way.uri} and set netboot.httpBootInDhcp: true, or set talos.netboot: pxe`,
+    });
+  }
 }
 
 /**
@@ -70,11 +92,12 @@ export async function clearNextStart(machine: string, step: Step, ports: Power &
   await clearOverride(machine, step, ports);
 }
 
-/** Clears an override that is still set after the start it was for. Some BMCs leave it set. */
-export async function clearOverride(machine: string, step: Step, ports: Power): Promise<void> {
+/** Clears an override that is still set after the start it was for. Some BMCs leave it set. Also ejects `image`. */
+export async function clearOverride(machine: string, step: Step, ports: Power, image?: string): Promise<void> {
   const left = await step.read("read its boot override", async (signal) => (await ports.power.of(machine).bootOverride(signal)).target, {
     attempts: 20,
   });
-  if (left !== "none") await step.act("take its boot override back", bootOnce(machine, { target: "none" }, ports));
+  if (image !== undefined) await step.act("eject the image", bootOnce(machine, { target: "none", uri: image }, ports));
+  else if (left !== "none") await step.act("take its boot override back", bootOnce(machine, { target: "none" }, ports));
   await step.run("its boot override is gone", () => undefined, { clears: "boot-override" });
 }

@@ -131,9 +131,10 @@ export function createFakePower(machine: FakeMachine, clock: Clock, reached: Sur
       admit(permit, name, "boot-once");
       return write(permit, "boot-once", () => {
         if (bmc.forgetsOverrides-- > 0) return;
-        machine.override = { target, once: target !== "none", ...(uri === undefined ? {} : { uri }) };
+        machine.override = { target, once: target !== "none", ...(uri === undefined || target === "none" ? {} : { uri }) };
       });
     },
+    checkBoot: async () => ({ needsDhcp: false }),
     async bootOverride() {
       answered("boot override");
       machine.power();

@@ -96,3 +96,23 @@ it("without a boot server no machine can be armed, and the error says so", async
   });
   expect(() => port.way("gpu-01")).toThrow("no boot server is configured");
 });
+
+const dnsmasq = { interface: "eth0", subnet: "10.0.10.0" };
+const bootingOverHttp = (settings: object) =>
+  booting({
+    netboot: { listen: "127.0.0.1:0", url: "http://10.0.10.2:7481", ...settings },
+    pools: {},
+    machines: [{ name: "gpu-01", talos: { schematic, netboot: "http" } }],
+  });
+
+it.each([
+  [{ dnsmasq }, undefined],
+  [{ dnsmasq: { ...dnsmasq, mode: "dhcp", netmask: "255.255.255.0" } }, true],
+  [{ httpBootInDhcp: true }, true],
+])("with %j, DHCP names the URL of an HTTP boot: %s", async (settings, expected) => {
+  expect((await bootingOverHttp(settings)).port.way("gpu-01").isInDhcp).toBe(expected);
+});
+
+it("an HTTP boot is refused while the boot server lacks iPXE", async () => {
+  await expect((await bootingOverHttp({})).port.prepare("gpu-01", { wipe: true })).rejects.toThrow("does not have iPXE's snponly.efi");
+});

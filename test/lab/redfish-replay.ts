@@ -62,8 +62,18 @@ function merge(resource: Body, patch: Body): void {
   }
 }
 
+function setMedia(drive: Body, Image: unknown): DeviceAnswer {
+  Object.assign(drive, { Image, Inserted: Image !== null, ConnectedVia: Image === null ? "NotConnected" : "URI" });
+  return { status: 204 };
+}
+
+function insertMedia(drive: Body, image: unknown): DeviceAnswer {
+  if (!at(drive, "Actions", "#VirtualMedia.InsertMedia")) return problem(400, "ActionNotSupported");
+  return drive.Inserted === true ? problem(400, "ResourceInUse") : setMedia(drive, image);
+}
+
 /**
- * Serves a recording. It has no writes, so logins, resets and PATCH are answered as DSP0266 says. Everything but the power state stays as it
+ * Serves a recording. It has no writes, so logins, resets, virtual media and PATCH are answered as DSP0266 says. Everything but the power state stays as it
  * was recorded.
  */
 export async function startReplay(recording: Recording): Promise<Replay> {
@@ -101,6 +111,9 @@ export async function startReplay(recording: Recording): Promise<Replay> {
       const action = at(system, "Actions", "#ComputerSystem.Reset");
       if (plain(String(at(action, "target"))) === path) return reset(system, action, String(sent.ResetType));
     }
+    const [, drivePath = "", verb] = /^(.+)\/Actions\/VirtualMedia\.(Insert|Eject)Media$/.exec(path) ?? [];
+    const drive = resources[drivePath];
+    if (method === "POST" && drive) return verb === "Insert" ? insertMedia(drive, sent.Image) : setMedia(drive, null);
     const found = resources[path] ?? (url.search.includes("expand") ? resources[plain(url.pathname)] : undefined);
     if (!found) return problem(404, "ResourceMissingAtURI");
     const host = hosts.get(found);
@@ -112,6 +125,7 @@ export async function startReplay(recording: Recording): Promise<Replay> {
     const refusal = refusalOf(found, sent);
     if (refusal) return problem(400, refusal);
     merge(found, sent);
+    if ("Image" in sent) setMedia(found, sent.Image);
     if (etag !== undefined) found["@odata.etag"] = `W/"${randomUUID()}"`;
     return { status: 204 };
   };

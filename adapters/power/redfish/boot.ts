@@ -47,6 +47,9 @@ export function offersHttp(...boots: readonly Fields[]): boolean {
   return allowed.includes("UefiHttp") || (allowed.length === 0 && boots.some((boot) => Object.hasOwn(boot, uriName)));
 }
 
+/** Whether the BMC has a property for the URL of an HTTP boot. Most do not (Dell, HPE, Supermicro): their firmware asks DHCP. */
+export const takesUri = (...resources: readonly Fields[]): boolean => resources.some((one) => Object.hasOwn(fields(one, "Boot"), uriName));
+
 /**
  * The boot properties to write, and where. A property that the settings resource contains goes there (iDRAC10), all others go to the
  * system. Only changed values are sent, unless the firmware needs all of them.
@@ -80,7 +83,7 @@ export function planBoot(options: {
   }
   const wanted: Record<string, string> = { [enabledName]: target === "none" ? "Disabled" : "Once" };
   if (spelling !== undefined) wanted[targetName] = spelling;
-  if (target === "http" && options.uri !== undefined) wanted[uriName] = options.uri;
+  if (target === "http" && options.uri !== undefined && takesUri(options.system, options.settings)) wanted[uriName] = options.uri;
   const mode = text(boot, modeName);
   // Legacy BIOS mode cannot boot over HTTP.
   if (mode !== undefined && target === "http") wanted[modeName] = "UEFI";

@@ -7,15 +7,20 @@ import type { Service } from "./discovery.ts";
 import { etagOf, patch } from "./etag.ts";
 import { optional } from "./optional.ts";
 import { follow, readBack } from "./outcome.ts";
+import { idOf } from "./paths.ts";
 import { accepted, notesOf, type Reply } from "./reply.ts";
 
-/** One act in one session, with the system as it was just read. */
-export interface Writing {
+/** What is needed to find a machine's virtual drive. */
+export interface MediaContext {
   readonly machine: string;
-  readonly clock: Clock;
-  readonly permit: Permit;
   readonly client: Client;
   readonly service: Service;
+}
+
+/** One act in one session, with the system as it was just read. */
+export interface Writing extends MediaContext {
+  readonly clock: Clock;
+  readonly permit: Permit;
   readonly system: Fields;
   readonly reply: Reply;
 }
@@ -35,13 +40,26 @@ interface Drive {
  */
 export async function changeImage(writing: Writing, target: BootTarget, uri: string | undefined): Promise<string[]> {
   if (uri === undefined || (target !== "cd" && target !== "none")) return [];
-  const drive = await driveOf(writing);
+  const { signal } = writing.permit;
+  const drive = await (target === "none" ? driveOf(writing, signal) : requireFreeDrive(writing, uri, signal));
   if (target === "none" ? drive.image !== uri : drive.image === uri) return [];
-  if (target === "none") return [await change(writing, drive, undefined, `ejected ${uri}`)];
-  if (drive.image === undefined) return [await change(writing, drive, uri, `inserted ${uri}`)];
-  throw new DeviceError("LO_BMC_REFUSED", about(writing, "none"), `its virtual drive already holds ${drive.image}`, {
+  const ejected = drive.image === undefined ? [] : [await change(writing, drive, undefined, `ejected ${drive.image}`)];
+  return target === "none" ? ejected : [...ejected, await change(writing, drive, uri, `inserted ${uri}`)];
+}
+
+/** The drive for `uri`. It is empty, or has an image that an interrupted install has left. */
+export async function requireFreeDrive(context: MediaContext, uri: string, signal?: AbortSignal): Promise<Drive> {
+  const drive = await driveOf(context, signal);
+  if (drive.image === undefined || drive.image === uri || isSameCache(drive.image, uri)) return drive;
+  throw new DeviceError("LO_BMC_REFUSED", about(context, "none"), `its virtual drive already holds ${drive.image}`, {
     hint: "Somebody may be installing by hand; if not, eject it in the BMC's web interface",
   });
+}
+
+/** Whether both images are assets of one boot server. */
+function isSameCache(image: string, uri: string): boolean {
+  const [cache] = /^.+?\/assets\//.exec(uri) ?? [];
+  return cache !== undefined && image.startsWith(cache);
 }
 
 /** @param image the image that the drive must contain afterwards; `undefined`: none */
@@ -77,14 +95,15 @@ async function send({ client, permit }: Writing, drive: Drive, image: string | u
   return needsProtocol ? await insert({ Image: image, TransferProtocolType: image.startsWith("https:") ? "HTTPS" : "HTTP" }) : reply;
 }
 
-async function driveOf({ client, machine, permit, service }: Writing): Promise<Drive> {
-  for (const collection of service.media) {
-    for (const path of await members(client, collection, permit.signal)) {
-      const body = await optional(client, permit.signal).one(path);
-      if (!texts(body, "MediaTypes").some((type) => type === "CD" || type === "DVD")) continue;
-      const [insert, eject] = [actionOf(body, "#VirtualMedia.InsertMedia"), actionOf(body, "#VirtualMedia.EjectMedia")];
-      const actions = insert !== undefined && eject !== undefined ? { insert, eject } : undefined;
-      if (actions || service.quirks.mediaByPatch) return { path, actions, image: imageIn(body) };
+async function driveOf({ client, machine, service: { media, quirks } }: MediaContext, signal?: AbortSignal): Promise<Drive> {
+  const rank = (path: string): number => (quirks.preferredDrives?.test(idOf(path)) ? 0 : 1);
+  for (const collection of media) {
+    const paths = await members(client, collection, signal);
+    for (const path of paths.toSorted((one, other) => rank(one) - rank(other))) {
+      const body = await optional(client, signal).one(path);
+      if (!takesCd(path, body)) continue;
+      const actions = actionsOf(path, body);
+      if (actions || quirks.mediaByPatch) return { path, actions, image: imageIn(body) };
     }
   }
   throw new UnsupportedError(machine, "virtual-media", "its BMC reports no virtual CD drive that accepts an image", {
@@ -102,5 +121,21 @@ function imageIn(drive: Fields): string | undefined {
   return text(drive, "Image") ?? (inserted === true ? "an image without a name" : undefined);
 }
 
-const actionOf = (body: Fields, name: string) => pathOf(at(fields(body, "Actions", name), "target"));
-const about = ({ machine }: Writing, effect: "none" | "unknown") => ({ target: machine, operation: "boot-once", effect }) as const;
+/** AMI lists no media types, and calls its drive CD1. */
+function takesCd(path: string, drive: Fields): boolean {
+  const types = texts(drive, "MediaTypes");
+  return types.length === 0 ? /^(CD|DVD)/i.test(idOf(path)) : types.includes("CD") || types.includes("DVD");
+}
+
+/**
+ * A drive may list only the action that is possible now (Supermicro); the other has the path that DSP0266 prescribes. An empty drive without
+ * InsertMedia is for the BMC's web interface (OpenBMC).
+ */
+function actionsOf(path: string, drive: Fields): Drive["actions"] {
+  const listed = (name: string): string | undefined => pathOf(at(fields(drive, "Actions", `#VirtualMedia.${name}`), "target"));
+  const target = (name: string): string => listed(name) ?? `${path.replace(/\/$/, "")}/Actions/VirtualMedia.${name}`;
+  const isUsable = listed("InsertMedia") !== undefined || (listed("EjectMedia") !== undefined && imageIn(drive) !== undefined);
+  return isUsable ? { insert: target("InsertMedia"), eject: target("EjectMedia") } : undefined;
+}
+
+const about = ({ machine }: MediaContext, effect: "none" | "unknown") => ({ target: machine, operation: "boot-once", effect }) as const;

@@ -1,10 +1,10 @@
 import { DeviceError, type DeviceErrorCode, explain } from "#events";
 import { type Fields, fields } from "../fields.ts";
-import type { BootOverride, BootTarget, Receipt } from "../port.ts";
-import { isArmed, overrideOf, planBoot, settingsOf } from "./boot.ts";
+import type { BootCheck, BootOverride, BootTarget, Receipt } from "../port.ts";
+import { isArmed, overrideOf, planBoot, settingsOf, takesUri } from "./boot.ts";
 import type { Client } from "./client.ts";
 import { etagOf, patch } from "./etag.ts";
-import { changeImage, type Writing } from "./media.ts";
+import { changeImage, type MediaContext, requireFreeDrive, type Writing } from "./media.ts";
 import { optional } from "./optional.ts";
 import { follow, readBack } from "./outcome.ts";
 import { accepted } from "./reply.ts";
@@ -21,6 +21,20 @@ export async function readOverride(
   return { settings, override: overrideOf(own ? settings : system) };
 }
 
+/** Only reads. Throws the errors that `setOverride` would throw before its first write. */
+export async function checkOverride(
+  context: MediaContext & { readonly system: Fields },
+  target: BootTarget,
+  uri: string,
+  signal?: AbortSignal,
+): Promise<BootCheck> {
+  const { client, machine, service, system } = context;
+  const { settings } = await readOverride(client, system, signal);
+  planBoot({ machine, system, settings, target, uri, quirks: service.quirks });
+  if (target === "cd") await requireFreeDrive(context, uri, signal);
+  return { needsDhcp: target === "http" && !takesUri(system, settings) };
+}
+
 /**
  * Makes the machine boot from `target` at its next start only, and reads the override back. Inserts or ejects the boot image first. If a
  * step fails after the BMC accepted an earlier one, the effect is unknown.
@@ -30,7 +44,8 @@ export async function setOverride(writing: Writing, target: BootTarget, uri: str
   const { settings, override } = await readOverride(client, system, permit.signal);
   const plan = planBoot({ machine, system, settings, target, uri, quirks: service.quirks });
   const answers = await changeImage(writing, target, uri);
-  if (isArmed(override, target, uri)) {
+  const shownUri = takesUri(system, settings) ? uri : undefined;
+  if (isArmed(override, target, shownUri)) {
     return answers.length === 0 ? { did: "already", answer: override.raw } : { did: "sent", answer: answers.join("; ") };
   }
   const write = async (path: string, boot: Fields, etag: string | undefined) => {
@@ -48,8 +63,8 @@ export async function setOverride(writing: Writing, target: BootTarget, uri: str
     throw answers.length === 0 ? cause : partlyWritten(machine, cause);
   }
   const reread = async () => (await readOverride(client, (await client.get(service.system, permit.signal)).body, permit.signal)).override;
-  const seen = await readBack(writing, "the override", reread, (now) => isArmed(now, target, uri));
-  if (isArmed(seen, target, uri)) return { did: "sent", answer: `${answers.join("; ")}; reads back ${seen.raw}` };
+  const seen = await readBack(writing, "the override", reread, (now) => isArmed(now, target, shownUri));
+  if (isArmed(seen, target, shownUri)) return { did: "sent", answer: `${answers.join("; ")}; reads back ${seen.raw}` };
   const about = { target: machine, operation: "boot-once", effect: "unknown" } as const;
   throw new DeviceError("LO_BMC_REFUSED", about, `the override was accepted, but reads back ${seen.raw}`, {
     hint: "This BMC does not set a one-time boot target reliably; check its boot settings before the next start",

@@ -15,7 +15,7 @@ import { hasIdentity, identityOf } from "./identity.ts";
 import { createLight, hasLight } from "./light.ts";
 import { readLog } from "./log.ts";
 import { optional } from "./optional.ts";
-import { readOverride } from "./override.ts";
+import { checkOverride, readOverride } from "./override.ts";
 import { idOf } from "./paths.ts";
 import { createProgress } from "./progress.ts";
 import { readActivity, readGpus } from "./readings.ts";
@@ -56,6 +56,10 @@ export function createRedfishPower(options: RedfishOptions): Power & SelfDescrib
         : acts.press(permit, "power-off", () => ["GracefulShutdown"], "off"),
     reset: (permit) => acts.press(permit, "reset", (service) => service.quirks.reset),
     bootOnce: (permit, target, uri) => acts.bootOnce(permit, target, uri),
+    async checkBoot(target, uri, signal) {
+      const { service, system } = await session.system(reads, signal);
+      return checkOverride({ machine, client: reads, service, system }, target, uri, signal);
+    },
     async bootOverride(signal) {
       const { system } = await session.system(reads, signal);
       return (await readOverride(reads, system, signal)).override;

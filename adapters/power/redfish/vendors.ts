@@ -25,6 +25,8 @@ export interface Quirks {
   readonly cd: readonly string[];
   /** Virtual drives have no action to insert an image. The image is set with a PATCH. */
   readonly mediaByPatch?: true;
+  /** The ids of the virtual drives that take a URL, if others are for uploads. */
+  readonly preferredDrives?: RegExp;
   /** The properties of the system that hold its serials; first the one that the operating system reports. Default: SerialNumber. */
   readonly serialIn?: readonly string[];
   /** Ids of log services for the events of the hardware, best first. */
@@ -153,6 +155,8 @@ const lenovo: Quirks = {
   bootSendAll: false,
   cd: ["Cd", "UsbCd"],
   mediaByPatch: true,
+  // github.com/lenovo/python-redfish-lenovo/issues/21
+  preferredDrives: /^EXT/,
   logs: ["PlatformLog", "ActiveLog", "StandardLog", "SEL"],
   post: {
     path: ["Oem", "Lenovo", "SystemStatus"],

@@ -115,7 +115,8 @@ export async function installMachine(
   }
   await answersAsOurs(machine, step, ports);
   const sent = found.is === "off" && way.by !== "first";
-  if (sent || step.self.marks.includes("boot-override")) await clearOverride(machine, step, ports);
+  const image = sent && way.by === "media" ? way.uri : undefined;
+  if (sent || step.self.marks.includes("boot-override")) await clearOverride(machine, step, ports, image);
   await runsAsDeclared(machine, agreed, step, ports);
   await step.run("it is installed", () => undefined, { clears: "half-installed" });
 }

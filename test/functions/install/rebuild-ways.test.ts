@@ -1,4 +1,7 @@
 import { expect, test } from "vitest";
+import type { BootWay } from "#adapters/netboot/port.ts";
+import type { Power } from "#adapters/power/port.ts";
+import { UnsupportedError } from "#events";
 import { breakSystem, cluster, endOf, inService, leftDisarmed, rebuilt, story } from "../clusters.ts";
 
 const iso = "http://10.0.10.2:7481/assets/metal-amd64.iso";
@@ -29,6 +32,7 @@ test("virtual media: the machine wipes itself, boots the image, is checked again
   expect(rig.box.did).toMatchObject({ reset: 1, off: 1, on: 1, apply: 1, wipe: 1, install: 1 });
   const steps = await story(rig, run);
   expect(steps).not.toContain("+ arm");
+  expect(steps).toContain("eject the image: boot-once");
   expect(steps.slice(steps.indexOf("wipe its system disk: os-reset"), steps.indexOf("it answers as ours"))).toEqual([
     "wipe its system disk: os-reset",
     "let it be off long enough",
@@ -64,4 +68,34 @@ test("virtual media: a configuration that the machine refuses is not sent again 
   expect([status, reason]).toEqual(["refused", expect.stringContaining("unknown keys")]);
   expect(rig.box.did.apply).toBe(0);
   await leftDisarmed(rig, "unknown keys");
+});
+
+const program = "http://10.0.10.2:7481/efi/snponly.efi";
+const needsDhcp = async () => ({ needsDhcp: true });
+const noDrive = () => Promise.reject(new UnsupportedError("gpu-02", "virtual-media", "no virtual CD drive"));
+
+async function withBmc(way: BootWay, checkBoot: Power["checkBoot"]) {
+  const rig = await cluster();
+  rig.world.netboot.ways.set("gpu-02", way);
+  const { power } = rig.world.ports;
+  const { of } = power;
+  power.of = (machine) => ({ ...of(machine), checkBoot });
+  return rig;
+}
+
+test.for([
+  ["cannot be given the URL", { by: "http", uri: program }, needsDhcp],
+  ["does not support UEFI HTTP boot", { by: "http", uri: program }, undefined],
+  ["does not support virtual media", { by: "media", uri: iso }, undefined],
+  ["no virtual CD drive", { by: "media", uri: iso }, noDrive],
+] as const)("a rebuild is refused before the drain: %s", async ([reason, way, checkBoot]) => {
+  const rig = await withBmc(way, checkBoot);
+  expect(await rebuilt(rig)).toMatchObject({ status: "refused", reason: expect.stringContaining(reason) });
+  expect(rig.box.writes).toEqual([]);
+  expect(rig.box.node.unschedulable).toBe(false);
+});
+
+test("UEFI HTTP boot: a BMC need not take the URL if DHCP names it", async () => {
+  const rig = await withBmc({ by: "http", uri: program, isInDhcp: true }, needsDhcp);
+  expect((await rebuilt(rig)).status).toBe("ok");
 });

@@ -115,6 +115,22 @@ describe("virtual media", () => {
     expect(rig.host.boot.target).toBe("none");
   });
 
+  test("replaces an image that an interrupted install has left", async () => {
+    const { boot } = await start();
+    const older = image.replace("assets/", "assets/v1.12.0/");
+    await boot("cd", older);
+    expect((await boot("cd", image)).answer).toBe(`ejected ${older}; inserted ${image}`);
+    expect(rig.host.medium).toBe(image);
+  });
+
+  test("the check finds somebody else's image, and writes nothing", async () => {
+    const { power } = await start();
+    expect(await power.checkBoot("cd", image)).toEqual({ needsDhcp: false });
+    rig.host.medium = "http://elsewhere/assets/windows.iso";
+    await expect(power.checkBoot("cd", image)).rejects.toThrow("windows.iso");
+    expect(writes()).toEqual([]);
+  });
+
   test("inserts nothing if the gate is closed", async () => {
     const { power } = await start();
     const shut = rig.permit("boot-once", {
