@@ -62,9 +62,17 @@ const cli = createCli({
     const { checkFile } = await import("./check/check.ts");
     return checkFile(asked, process.env);
   },
+  async copyConfig(asked) {
+    const { copyConfig } = await import("./copy.ts");
+    return copyConfig(asked, process.env);
+  },
   async record(asked) {
     const { record } = await import("./doctor/record.ts");
     return record(asked, process.env);
+  },
+  async replace(options) {
+    const { prepareReplacement } = await import("./replace/replace.ts");
+    return prepareReplacement(options, process.env);
   },
   async newFunction(asked) {
     const { newFunction } = await import("./init/function.ts");

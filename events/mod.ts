@@ -188,7 +188,7 @@ export { createWorker, createWorkerBase, createWorkerOn } from "./runtime/worker
 export type { SeenHealthy, Watch } from "./seen-healthy.ts";
 export { createSeenHealthy } from "./seen-healthy.ts";
 export type { Attestation, Drill, Hold, HoldScope, NodeHold, Settings, Trust } from "./settings.ts";
-export { activeSettings, covers, createSettings, frozenByLightsout, holdsCovering, settingsOf } from "./settings.ts";
+export { activeSettings, covers, createSettings, frozenByLightsout, holdsCovering, pinKey, settingsOf } from "./settings.ts";
 export type { BuiltinType } from "./shadowing.ts";
 export { builtinEvents, builtinTypeOf, byName, definitionOf, isBuiltinThat, isEventOf, shadowsBuiltin } from "./shadowing.ts";
 export { shellWord } from "./shell-word.ts";

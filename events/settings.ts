@@ -69,6 +69,8 @@ export interface Drill {
   readonly gpus: number;
   /** Set if only a sign of life proved the return. Such a drill does not count once there is a cluster. */
   readonly withoutCluster?: true;
+  /** Set when a new mainboard was accepted. The drill no longer counts. */
+  readonly voided?: true;
   /** The drill counts only while these stay the same: the machine's identity, and its BMC's firmware and address. */
   readonly hardware: Readonly<Record<string, string>>;
   /** The outlets that were shown to feed the machine alone, each with the id of its plug or PDU if that reports one. */
@@ -122,6 +124,8 @@ export interface Settings {
 
 /** Holds with the scope `all` are stored together under this key, so that a check of one machine finds them. */
 export const holdsOnAllKey = "holds-on-all";
+/** The key of the fingerprint that a machine's BMC showed on first use. */
+export const pinKey = (machine: string): string => `pin.${encodeToken(machine)}`;
 const drillKey = (machine: string) => `drill.${encodeToken(machine)}`;
 const nodeHolds = "node-hold.";
 const nodeHoldKey = (machine: string) => `${nodeHolds}${encodeToken(machine)}`;
@@ -281,4 +285,14 @@ export function activeSettings(records: ReadonlyMap<string, { readonly value: un
       attested.add(decodeToken(key.slice("attested.".length)));
   }
   return { freeze: records.get("freeze")?.value as ActiveSettings["freeze"], holds: holdsInForce(holds, now, clock), attested };
+}
+
+/** Voids a machine's drill, with all that it proved. `pin` replaces the certificate that was trusted on first use. */
+export async function replaceBoard({ kv }: Pick<EventStore, "kv">, machine: string, pin: string | undefined): Promise<void> {
+  await createRecords<Drill>(kv, "settings").change(drillKey(machine), (drill) => {
+    if (!drill) return undefined;
+    const { at, bootMs, gpus, hardware, offMs, run } = drill;
+    return { at, run, offMs, bootMs, gpus, hardware, voided: true };
+  });
+  if (pin !== undefined) await createRecords<string>(kv, "settings").change(pinKey(machine), () => pin);
 }

@@ -54,7 +54,7 @@ export {
   inventoryAccepted, kubernetesUpgradeRequested, machineBooted, machineFoundOff, machineIdentified, machineQuarantined, maintenanceEntered,
   nodeLost, nodeLostBefore, nodeReady, nodeRetired, nodeReturnedLate, nodeSick, offAttested, peakCorrected, powerChanged, powerCycle, powerOffRequested,
   powerOnRequested, rebootLabelled, rebuildRequested, recoveriesRequested, recoveryRequested, removalRequested, repairDue, repairRequested,
-  reviveRequested, rolloutRequested,
+  replacementAccepted, reviveRequested, rolloutRequested,
   runCancelRequested, runFinished, runParked, runReleased, runResumeRequested, runSuperseded, scaleUpRequested, servingRequested,
   sleepRequested, trustChanged, upgradeRequested, upgradeRolledBack, wakeRequested,
 } from "#events";

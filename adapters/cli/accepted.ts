@@ -34,6 +34,7 @@ const immediate: readonly string[] = [
   "run-cancel-requested",
   "run-resume-requested",
   "peak-corrected",
+  "replacement-accepted",
   "trust-changed",
 ] satisfies BuiltinType[];
 

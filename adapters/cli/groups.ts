@@ -56,6 +56,7 @@ export const groups: Readonly<Record<string, Readonly<Record<string, () => Promi
   },
   Maintenance: {
     "rebuild install drill revive remove retire": async () => (await import("./commands/maintenance.ts")).maintenanceCommands,
+    replace: async () => (await import("./commands/replace.ts")).replaceCommand,
     check: async () => (await import("./commands/check.ts")).checkCommand,
     upgrade: async () => (await import("./commands/upgrade.ts")).upgradeCommand,
     "bootstrap cold-start restore kubernetes-upgrade drift": async () => (await import("./commands/cluster.ts")).clusterCommands,

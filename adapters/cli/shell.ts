@@ -5,6 +5,7 @@ import type { Clock } from "#events";
 import type { Client } from "./client.ts";
 import type { Exit } from "./failure.ts";
 import type { Line } from "./layout.ts";
+import type { Replacement, ReplaceOptions } from "./replace-hooks.ts";
 import type { StoreHooks } from "./store-hooks.ts";
 
 /** What the command line needs from the program that runs it. */
@@ -24,10 +25,14 @@ export interface CliHooks {
   }): Promise<readonly Check[]>;
   /** Checks a configuration without a server, a network or secrets. `machine` limits the machine configurations to that one. */
   checkFile?(asked: { readonly config: string; readonly machine?: string }): Promise<FileCheck>;
+  /** Copies a configuration with its files and secrets into the folder of a service. */
+  copyConfig?(asked: { readonly config: string; readonly folder: string }): Promise<ConfigCopy>;
   /** Saves what a machine's BMC answers to reads. */
   record?(options: RecordOptions): Promise<RecordResult>;
   /** Creates a first configuration from what BMCs report. */
   init(asked: InitOptions): Promise<InitResult>;
+  /** Reads the identity of a new mainboard, and prepares the change of the inventory. */
+  replace?(options: ReplaceOptions): Promise<Replacement>;
   /** Gets a one-time link for a person from the Lightsout that runs on this host. */
   personLink?(asked: { readonly config: string; readonly person: string }): Promise<Link>;
   /** Writes a function and its test. */
@@ -93,6 +98,13 @@ export interface FileCheck {
   /** The machines whose configuration was checked as a whole, and all others that have a problem. */
   readonly machines: readonly MachineProblems[];
   readonly notChecked: readonly NotChecked[];
+}
+
+export interface ConfigCopy {
+  /** The files and folders that were written. */
+  readonly files: readonly string[];
+  /** A store that exists beside the original, and was not copied. */
+  readonly store?: string;
 }
 
 export interface RecordOptions extends Pick<RecordingOptions, "onProgress"> {

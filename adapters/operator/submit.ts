@@ -11,6 +11,7 @@ import {
   offersCommand,
   peakCorrected,
   type RunSummary,
+  replacementAccepted,
   runCancelRequested,
   runResumeRequested,
   scaleUpRequested,
@@ -117,6 +118,7 @@ const conditions: ReadonlyMap<string, Condition> = new Map([
 /** The event types that need the role admin, and their names in errors. */
 const adminOnly: Readonly<Record<string, string>> = {
   [peakCorrected.type]: "Correcting a peak of watts",
+  [replacementAccepted.type]: "Accepting a new mainboard",
   [trustChanged.type]: "Changing trust",
   [inventoryAccepted.type]: "Accepting a file that lacks machines",
 };

@@ -113,7 +113,7 @@ function checkMacs({ macs, name }: MachineConfig, { linkMacs = [], macs: reporte
   if (links.length > 0)
     return links.map((mac) => warning("macs", `${mac} is the link between the host and its BMC, and no network card`, todo));
   if (macs.length === 0 || reported.length === 0 || macs.some((mac) => reported.includes(mac))) return [];
-  const fix = `If its mainboard or network card was replaced, update the macs of ${name}. Some BMCs do not list add-in cards`;
+  const fix = `If its mainboard or network card was replaced, update the macs of ${name} with lightsout replace. Some BMCs do not list add-in cards`;
   return [warning("macs", `the inventory has ${macs.join(", ")}, but the BMC reports ${reported.join(", ")}`, fix)];
 }
 

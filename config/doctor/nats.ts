@@ -1,7 +1,8 @@
 import { askRights, inMemory, inspectNats, moveToDisk, type NatsInspection, type NatsRights } from "#adapters/nats/mod.ts";
 import type { RuntimeLog } from "#events";
+import { pinKey } from "#events";
 import type { StoreConfig } from "../schema/schema.ts";
-import { pinKey, pinsIn } from "../wire/pins.ts";
+import { pinsIn } from "../wire/pins.ts";
 import { natsAddress } from "../wire/stores.ts";
 import { broken, type Finding, failure, formatBytes, judgeClock, MiB, ok, warning } from "./check.ts";
 import type { Running } from "./server.ts";

@@ -1,7 +1,8 @@
 import { inspectStore, inspectStoreFolder, type StoreFolder } from "#adapters/embedded/mod.ts";
+import { pinKey } from "#events";
 import type { Config } from "../schema/schema.ts";
 import type { Environment } from "../schema/secret.ts";
-import { pinKey, pinsIn } from "../wire/pins.ts";
+import { pinsIn } from "../wire/pins.ts";
 import { broken, type Finding, failure, formatBytes, MiB, ok, warning } from "./check.ts";
 import type { StoreQuery, StoreSeen } from "./nats.ts";
 import { checkNats } from "./nats.ts";

@@ -81,7 +81,7 @@ async function chooseListed(setup: Setup, bmc: Bmc) {
 }
 
 /** Logs in, reads and logs out. A placeholder uuid or serial is left out. */
-async function read(bmc: Bmc, clock: Clock) {
+export async function read(bmc: Bmc, clock: Clock) {
   const driver: PowerDriver = drivers[bmc.kind];
   const opened = driver.open({ clock, pins: noPins });
   const power = opened.create({ name: bmc.address, macs: [] }, bmc);

@@ -1,4 +1,4 @@
-import { type Document, isAlias, isMap, isSeq, parseDocument, visit, type YAMLMap } from "yaml";
+import { type Document, isAlias, isMap, isNode, isSeq, parseDocument, visit, type YAMLMap } from "yaml";
 import { isObject, LightsoutError } from "#events";
 import { isSheetNumber } from "../schema/spellings.ts";
 import { indentIn, untilInit } from "./insert.ts";
@@ -10,6 +10,8 @@ export interface Entry {
   readonly comment: string;
   /** Every value is a text. A map is merged with the one in the file. Of a list, the items that the file already has stay as they are. */
   readonly keys: Readonly<Record<string, unknown>>;
+  /** Lists replace those in the file, and an empty text removes its key. */
+  readonly overwrites?: boolean;
 }
 
 /** Parses a text as the configuration is parsed: every value stays the text that was written. */
@@ -19,7 +21,7 @@ export const parseWritten = (text: string): Document => parseDocument(text, { sc
 export function withEntry(text: string, entry: Entry): string {
   const document = parseWritten(text);
   const machine = findWritten(document, entry.name);
-  if (machine) merge(document, machine, entry.keys, entry.name);
+  if (machine) merge(document, machine, entry.overwrites ? overwrite(document, machine, entry) : entry.keys, entry.name);
   else addMachine(document, entry);
   visit(document, {
     Scalar(_, node) {
@@ -63,6 +65,18 @@ function mergedWith(document: Document, map: YAMLMap, key: string): unknown {
     const target = isAlias(source) ? source.resolve(document) : undefined;
     return isMap(target) && (target.has(key) || mergedWith(document, target, key) !== undefined);
   });
+}
+
+/** Replaces texts and lists, and keeps their comments. Returns the maps, which are still to be merged. */
+function overwrite(document: Document, map: YAMLMap, { keys }: Entry): object {
+  for (const [key, value] of Object.entries(keys).filter(([, one]) => !isObject(one))) {
+    const old: unknown = map.get(key, true);
+    const node = document.createNode(value, { flow: !isSeq(old) || old.flow === true });
+    if (isNode(old)) Object.assign(node, { comment: old.comment, commentBefore: old.commentBefore });
+    if (value === "") map.delete(key);
+    else map.set(key, node);
+  }
+  return Object.fromEntries(Object.entries(keys).filter(([, value]) => isObject(value)));
 }
 
 function merge(document: Document, map: YAMLMap, keys: object, machine: string): void {

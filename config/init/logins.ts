@@ -58,7 +58,12 @@ export function createLogins(asked: InitOptions, env: Environment, named: readon
       return (await askFor(terminal, "Account of SNMP v3, or Enter for v2c, which sends its community in the clear", "")) || undefined;
     if (!isBmcKind(device.kind)) return undefined;
     const { user } = usualOf(device);
-    return askFor(terminal, "Account", user ?? "lightsout", user ?? noTerminal("No account is given", "Add --user <name>"));
+    return askFor(
+      terminal,
+      `Account on ${device.address}${device.maker === undefined ? "" : ` (${device.maker})`}`,
+      user ?? "lightsout",
+      user ?? noTerminal("No account is given", "Add --user <name>"),
+    );
   };
   const secretIn = async (variable: string, what: string): Promise<string> => {
     if (!/^[A-Za-z_][A-Za-z0-9_]*$/.test(variable)) {

@@ -43,7 +43,10 @@ export function findMachine(machines: readonly MachineConfig[], reported: Report
   if (differs !== undefined) {
     const mayShare = ["serial", "MAC address"].includes(match.by) && isAnother(match.machine, reported);
     const ifAnother = mayShare ? `. If it is another machine with the same ${match.by}, give it a new name with --name` : "";
-    const hint = match.by === "name" ? "Give it another name" : `Look at the machine, and correct ${own} in the file${ifAnother}`;
+    const hint =
+      match.by === "name"
+        ? "Give it another name"
+        : `Look at the machine, and correct ${own} in the file${ifAnother}. After a new mainboard: lightsout replace ${match.machine.name}`;
     throw refuse(`would be ${described}, but reports ${differs}`, hint);
   }
   if (match.by !== "name" || !bmc) return match.machine;

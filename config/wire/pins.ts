@@ -1,8 +1,5 @@
 import type { Pins } from "#adapters/power/tls.ts";
-import { type EventStore, encodeToken, type Json } from "#events";
-
-/** The key in the bucket `settings` under which a machine's fingerprint is kept. */
-export const pinKey = (machine: string) => `pin.${encodeToken(machine)}`;
+import { type EventStore, type Json, pinKey } from "#events";
 
 /** Extracts the fingerprints of these machines from settings whose keys were made by `pinKey`. */
 export const pinsIn = (settings: ReadonlyMap<string, Json>, machines: readonly string[]): ReadonlyMap<string, string> =>

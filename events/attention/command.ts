@@ -5,7 +5,7 @@ import { shellWord } from "../shell-word.ts";
 // biome-ignore format: one line for each word would fill a screen
 export type Verb =
   | "approve" | "attest" | "cancel" | "capacity" | "check" | "config accept" | "config apply" | "config check" | "config diff" | "doctor"
-  | "remove"
+  | "remove" | "replace"
   | "baseline accept" | "baseline show"
   | "functions" | "functions pause" | "functions resume"
   | "drift" | "drill" | "gpus" | "gpus dismiss" | "gpus release" | "gpus repair" | "gpus report" | "hold" | "identify" | "init"

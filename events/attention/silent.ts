@@ -19,7 +19,7 @@ const causes = {
   }),
   certificate: (devices: string) => ({
     seen: `the certificate of ${devices} has changed or is not trusted`,
-    hands: `Verify the new certificate of ${devices}, then set tls.pin or tls.ca in lightsout.yaml`,
+    hands: `Verify the new certificate of ${devices}, then set tls.pin or tls.ca in lightsout.yaml. After a new mainboard, use lightsout replace`,
   }),
 };
 

@@ -44,6 +44,7 @@ export {
   inventoryAccepted,
   offAttested,
   peakCorrected,
+  replacementAccepted,
   runCancelRequested,
   runResumeRequested,
   trustChanged,

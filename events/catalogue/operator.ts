@@ -57,6 +57,21 @@ export const inventoryAccepted = defineEvent("inventory-accepted", {
   key: (data) => data.id,
 });
 
+const fingerprint = z.string().regex(/^[0-9a-f]{64}$/);
+const board = z.strictObject({
+  uuid: z.string().max(64).optional(),
+  serial: z.string().max(256).optional(),
+  macs: z.array(z.string().max(64)).max(256),
+  certificate: fingerprint.optional(),
+});
+
+/** An admin accepts a new mainboard, which voids the drill. `pin` replaces a certificate that was trusted on first use. */
+export const replacementAccepted = defineEvent("replacement-accepted", {
+  origin: "operator",
+  schema: z.strictObject({ machine, before: board, after: board, pin: fingerprint.optional() }),
+  key: (data) => data.machine,
+});
+
 /** Cancel a run at its next step. If this would leave the machine half installed, `confirm` must name the machine. */
 export const runCancelRequested = defineEvent("run-cancel-requested", {
   origin: "operator",

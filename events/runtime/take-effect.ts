@@ -9,6 +9,7 @@ import {
   holdRequested,
   offAttested,
   peakCorrected,
+  replacementAccepted,
   trustChanged,
 } from "../catalogue/operator.ts";
 import { powerCycle } from "../catalogue/power.ts";
@@ -17,7 +18,7 @@ import { setDesired } from "../ledger.ts";
 import { setPause } from "../pauses.ts";
 import { type Watts, wattsKey } from "../power-seen.ts";
 import { createRecords } from "../records.ts";
-import { frozenByLightsout, type Hold } from "../settings.ts";
+import { frozenByLightsout, type Hold, replaceBoard } from "../settings.ts";
 import type { RuntimeContext } from "./context.ts";
 
 /**
@@ -70,6 +71,7 @@ export async function takeEffect(
     }
   } else if (is(recoveryRequested, data) && !about.isAuto) await incidents.resume(data.machine);
   else if (is(trustChanged, data)) await settings.setTrust(data.scope, data.name, data.trust, about.by);
+  else if (is(replacementAccepted, data)) await replaceBoard(runtime.store, data.machine, data.pin);
   else if (is(peakCorrected, data))
     await createRecords<Watts>(runtime.store.kv, "capacity").change(wattsKey(data.machine), (now) => ({ ...now, most: data.watts }));
   else if (is(offAttested, data)) {

@@ -1,5 +1,5 @@
 import type { BootTarget } from "#adapters/power/port.ts";
-import { type Act, DeviceError, RefusedError, type Step, UnsupportedError } from "#events";
+import { type Act, DeviceError, present, RefusedError, type Step, UnsupportedError } from "#events";
 import type { Ports } from "../define.ts";
 import { disarmEarlier } from "./arm.ts";
 
@@ -37,7 +37,7 @@ export async function requireBootOnce(machine: string, ports: Power & Pick<Ports
     throw new RefusedError(`${machine}: its BMC does not support ${name}`, { hint: "Set talos.netboot: pxe for it" });
   const check = await power.checkBoot?.(target, way.uri, signal).catch((error: unknown) => {
     const isFinal = error instanceof UnsupportedError || (error instanceof DeviceError && error.code === "LO_BMC_REFUSED");
-    throw isFinal ? new RefusedError(error.message, { hint: error.hint, cause: error }) : error;
+    throw isFinal ? new RefusedError(error.message, present({ hint: error.hint, cause: error })) : error;
   });
   if (way.by === "http" && check?.needsDhcp && !way.isInDhcp) {
     throw new RefusedError(`${machine}: its BMC cannot be given the URL for ${name}`, {

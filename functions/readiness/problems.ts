@@ -19,7 +19,7 @@ const causes: Readonly<Record<string, Cause>> = {
     what: "cannot be recovered: the identity check fails, so every action is refused",
     // A BMC's identity is read only every ten minutes.
     afterMs: 60_000,
-    advice: (first, all) => ({ ...investigate(first), hands: identityFix(first, all) }),
+    advice: (first, all) => ({ ...investigate(first), ...identityFix(first, all) }),
   },
   role: { what: "cannot be recovered: the inventory and Kubernetes disagree about the role", advice: investigate },
   // Later than the problems of the etcd controller, which name the member and replace this one.
@@ -85,12 +85,15 @@ export function readinessProblems(surveyed: readonly Surveyed[]): Problem[] {
   });
 }
 
-function identityFix({ facts: { machine, node, power } }: Surveyed, all: readonly Surveyed[]): string {
+function identityFix({ facts: { machine, node, power } }: Surveyed, all: readonly Surveyed[]): Partial<Advice> {
   const board = power?.bmc && replacedBoard(machine, power.bmc.identity, node);
-  if (!board) return `Compare the uuid, serial, BMC address and Node name of ${machine.name} in the inventory with the hardware`;
+  if (!board) return { hands: `Compare the uuid, serial, BMC address and Node name of ${machine.name} in the inventory with the hardware` };
   const others = all.map(({ facts }) => facts.machine).filter(({ name }) => name !== machine.name);
   const owner = others.find(({ uuid }) => uuid !== undefined && sameUuid(uuid, board.uuid));
-  if (owner) return `The inventory gives that uuid to ${owner.name}: check whether the entries of the two machines are swapped`;
+  if (owner) return { hands: `The inventory gives that uuid to ${owner.name}: check whether the entries of the two machines are swapped` };
   const keys = `"uuid: ${board.uuid}"${board.serial === undefined ? "" : ` and "serial: ${board.serial}"`}`;
-  return `The mainboard of ${machine.name} seems new. If it was replaced, set ${keys} in the inventory, and update its macs`;
+  return {
+    commands: [lightsout("replace", machine.name)],
+    hands: `The mainboard of ${machine.name} seems new. If it was replaced, accept ${keys}`,
+  };
 }

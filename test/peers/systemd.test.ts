@@ -1,7 +1,10 @@
 import { execFile } from "node:child_process";
+import { readdirSync, readFileSync, statSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import { shellBlocks } from "#test/docs/pages.ts";
+import { box, site as labSite } from "#test/config/init/cluster/site.ts";
+import { read, shellBlocks } from "#test/docs/pages.ts";
 import { inBootedHost } from "./booted-host.ts";
 import { peer } from "./peer.ts";
 
@@ -48,10 +51,9 @@ END
 const typed = shellBlocks("docs/service.md", "As a service")
   .flatMap((block) => block.replaceAll("\\\n", "").trim().split("\n"))
   .filter((command) => !/^(cp -r \.|npm|chmod -R) /.test(command));
-const transcript = typed.map(
-  (command) =>
-    `{ ${command}; } >> /out/typed 2>&1; echo "exit $?: "${JSON.stringify(command.slice(0, 40)).replaceAll("$", "\\$")} >> /out/exits`,
-);
+const recorded = (command: string) =>
+  `{ ${command}; } >> /out/typed 2>&1; echo "exit $?: "${JSON.stringify(command.slice(0, 40)).replaceAll("$", "\\$")} >> /out/exits`;
+const transcript = typed.map(recorded);
 
 /** Waits for at most a minute. The script then continues, and its output shows what went wrong. */
 const until = (condition: string) => `end=$((SECONDS + 60)); until ${condition} || [ $SECONDS -gt $end ]; do sleep 0.2; done`;
@@ -62,12 +64,16 @@ test.skipIf(!boots)(
     timeout: 300_000,
   },
   async () => {
-    const doctor = transcript.pop() ?? "";
+    const doctor = transcript.at(-1);
     const out = await inBootedHost(
       nspawn ?? "",
       `${site}
 export NODE_COMPILE_CACHE=/tmp/compiled
-${transcript.join("\n")}
+/opt/lightsout/node_modules/.bin/node /opt/lightsout/config/main.ts serve > /out/trial &
+${until("grep -q 'serves at' /out/trial")}
+/opt/lightsout/config/bin.js hold desk-01 --reason from-the-trial
+kill $! && wait
+${transcript.slice(0, -1).join("\n")}
 ${until("journalctl --unit=lightsout | grep -q 'serves at'")}
 ${until("lightsout machines > /out/machines 2>&1")}
 stat --format='%A %U:%G %n' /etc/lightsout/* /var/lib/lightsout /var/lib/lightsout/* > /out/files
@@ -76,7 +82,7 @@ echo '  desk-02: { serial: CZC8257XNM, bmc: { kind: none } }' >> /etc/lightsout/
 systemctl reload lightsout
 ${until("journalctl --unit=lightsout | grep -q 'is in use'")}
 ${until("lightsout machines | grep -q desk-02")}
-lightsout machines > /out/reloaded
+lightsout machines --json > /out/reloaded
 touch /var/lib/lightsout/STOP
 ${doctor}
 
@@ -105,10 +111,80 @@ journalctl --unit=lightsout --output=cat > /out/journal`,
       "-rw------- lightsout:lightsout /var/lib/lightsout/lightsout.db-wal",
       "-rw------- lightsout:lightsout /var/lib/lightsout/lightsout.db.reserve",
     ]);
+    expect(said("reloaded"), story).toContain("from-the-trial");
     expect(said("reloaded"), story).toContain("desk-02");
     expect(said("typed")).toContain("/var/lib/lightsout/STOP has existed since");
     expect(said("typed")).toContain("Lightsout 0.5.0 runs at http://127.0.0.1:7480");
     expect(said("refused"), story).toContain("chmod o-w /etc/lightsout/lightsout.yaml");
     expect(said("result")).toBe("Result=success\nNRestarts=0\n");
+  },
+);
+
+test.skipIf(!boots)("what init writes in a user's home runs as a service by the same commands", { timeout: 300_000 }, async () => {
+  const lab = await labSite([box("cp-1", { role: "control-plane" }), box("w-1", { bmc: "dell" })]);
+  const { LAB_BMC_PASSWORD: password } = lab.rack.env;
+  lab.env.BMC_PASSWORD = password;
+  const bmc = `127.0.0.1 --kind redfish --port ${lab.rack.bmcs.get("w-1")?.port} --user lightsout --password-env BMC_PASSWORD`;
+  expect(await lab.init(bmc, [..."yyyy"])).toMatchObject({ exit: 0 });
+  const recreate = (from: string, to: string) =>
+    readdirSync(from, { recursive: true, encoding: "utf8" })
+      .filter((name) => statSync(join(from, name)).isFile())
+      .map((name) => {
+        const text = readFileSync(join(from, name), "utf8").replaceAll(lab.env.HOME, "/home/user").replaceAll("10.0.0.", "127.0.0.");
+        return `echo ${Buffer.from(text).toString("base64")} | base64 -d | install -D -o 4321 -m 0600 /dev/stdin ${to}/${name}`;
+      })
+      .join("\n");
+  const awkward = "a 'b' \"c\" $d `e` \\f";
+  const out = await inBootedHost(
+    nspawn ?? "",
+    `${recreate(lab.env.HOME, "/home/user")}
+${recreate(dirname(lab.file), "/home/user/site")}
+cd /home/user/site
+export NODE_COMPILE_CACHE=/tmp/compiled BMC_PASSWORD="$(echo ${btoa(awkward)} | base64 -d)"
+${transcript.slice(0, -1).join("\n")}
+${until("journalctl --unit=lightsout | grep -q 'serves at'")}
+lightsout config show w-1 > /out/base 2>&1
+lightsout config diff w-1 > /out/talos 2>&1
+grep -z BMC_PASSWORD "/proc/$(systemctl show lightsout --property=MainPID --value)/environ" > /out/secret
+systemctl show lightsout --property=ActiveState,NRestarts > /out/result
+journalctl --unit=lightsout --output=cat > /out/journal`,
+  );
+  const story = [...out].filter(([name]) => name !== "script").join("\n");
+  expect(out.get("exits"), story).toMatch(/^(exit 0: .*\n)+$/);
+  expect(out.get("result"), story).toBe("NRestarts=0\nActiveState=active\n");
+  expect(out.get("base"), story).toContain("type: worker");
+  expect(out.get("secret"), story).toBe(`BMC_PASSWORD=${awkward}\0`);
+  // The lab is not in this host, so a login that was read ends at the connection.
+  expect(out.get("talos"), story).toContain("ECONNREFUSED");
+  expect(out.get("journal"), story).toContain("ECONNREFUSED");
+});
+
+test.skipIf(!boots || !peer("dnsmasq", "dnsmasq-base"))(
+  "the how-to on network boot ends with DHCP, TFTP and the boot server",
+  { timeout: 300_000 },
+  async () => {
+    const page = "docs/how-to/network-boot.md";
+    const commands = ["2. Start dnsmasq", "3. Check it"]
+      .flatMap((heading) => shellBlocks(page, heading).join("").trim().split("\n"))
+      .filter((command) => !command.startsWith("apt-get "));
+    const out = await inBootedHost(
+      nspawn ?? "",
+      `ip link add eth1 up type bridge && ip address add 10.0.20.2/24 dev eth1
+mkdir /root/site && cd /root/site
+echo 'machines: { desk-01: { macs: ["3c:ec:ef:00:00:02"], bmc: { kind: none } } }' > lightsout.yaml
+export NODE_COMPILE_CACHE=/tmp/compiled
+${transcript.slice(0, -1).join("\n")}
+${until("journalctl --unit=lightsout | grep -q 'serves at'")}
+cat >> /etc/lightsout/lightsout.yaml <<'END'
+${/^```yaml\n(.*?)^```/ms.exec(read(page))?.[1]}END
+${until("journalctl --unit=lightsout | grep -q 'is in use'")}
+${commands.map(recorded).join("\n")}
+ss --udp --listening --numeric > /out/ports
+journalctl --unit='lightsout*' --output=cat > /out/journal`,
+    );
+    const story = `${out.get("typed")}\n${out.get("journal")}`;
+    expect(out.get("exits"), story).toMatch(/^(exit 0: .*\n)+$/);
+    expect(out.get("typed")).toContain("chain --replace http://10.0.20.2:7481/ipxe");
+    for (const port of [67, 69, 4011]) expect(out.get("ports")).toContain(`:${port} `);
   },
 );

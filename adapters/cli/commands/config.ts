@@ -79,6 +79,7 @@ export function configCommand(program: Command, shell: Shell): void {
       }),
     );
   addApply(config, shell);
+  addCopy(config, shell);
   config
     .command("show")
     .description("print the full configuration of a machine, with (hidden) in place of keys and tokens")
@@ -87,6 +88,27 @@ export function configCommand(program: Command, shell: Shell): void {
       shell.action(async (machine: string) => {
         const answer = await shell.client.get<{ text: string }>(`/v1/machines/${segment(readMachine(machine))}/config`);
         shell.show(answer, () => asIs(answer.text));
+        return "ok";
+      }),
+    );
+}
+
+function addCopy(parent: Command, shell: Shell): void {
+  parent
+    .command("copy")
+    .description("copy lightsout.yaml, its files and its secrets into the folder of the systemd service; needs no server")
+    .argument("<folder>")
+    .option("--config <file>", "the configuration to copy", "lightsout.yaml")
+    .action(
+      shell.action(async (folder: string, { config }: { config: string }) => {
+        if (!shell.hooks.copyConfig) throw new Failure("failed", "This program cannot copy files", { hint: "Use the lightsout command" });
+        const copy = await shell.hooks.copyConfig({ config, folder });
+        shell.show(copy, () => [
+          `Written to ${folder}: ${listed(copy.files)}`,
+          ...(copy.store === undefined
+            ? []
+            : [`The store ${copy.store} was not copied. To keep its holds and drills, see docs/service.md`]),
+        ]);
         return "ok";
       }),
     );

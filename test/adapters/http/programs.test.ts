@@ -45,6 +45,7 @@ test.for([
   "function-resumed",
   "baseline-accepted",
   "inventory-accepted",
+  "replacement-accepted",
 ])("a program's %s is refused and audited", async (type) => {
   const { emit, notes, operator } = asProgram();
   expect((await emit(type, { machine })).body).toMatchObject({ status: 403, detail: `A program's token may not send ${type}` });

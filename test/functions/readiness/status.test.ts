@@ -140,7 +140,7 @@ test("after a new mainboard, each value that must change is named in turn, and t
 
   site.fix();
   const hands = expect.stringContaining(`"uuid: ${board.uuid}" and "serial: ${board.serial}"`);
-  expect(await problemsAfter(5)).toMatchObject([{ id: "unprotected/identity", hands }]);
+  expect(await problemsAfter(5)).toMatchObject([{ id: "unprotected/identity", hands, commands: ["lightsout replace w-1"] }]);
   expect((await cli("machines")).out).toContain("the mainboard may have been replaced");
 
   await site.reload(board);

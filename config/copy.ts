@@ -1,0 +1,105 @@
+import { existsSync, type Stats } from "node:fs";
+import { chmod, chown, cp, readdir, stat, writeFile } from "node:fs/promises";
+import { dirname, join, relative, resolve, sep } from "node:path";
+import { isScalar } from "yaml";
+import { Failure } from "#adapters/cli/mod.ts";
+import type { ConfigCopy } from "#adapters/cli/shell.ts";
+import { readTextSync } from "#adapters/files/read.ts";
+import { listed, messageOf } from "#events";
+import { parseWritten } from "./init/edit.ts";
+import { loadConfig, parseConfig } from "./load.ts";
+import { namedFiles } from "./schema/paths.ts";
+import type { Config } from "./schema/schema.ts";
+import { type Environment, referredFile } from "./schema/secret.ts";
+
+/** What `ProtectHome` and `PrivateTmp` of the unit hide. */
+const hiddenFolders = ["/home", "/root", "/run/user", "/tmp", "/var/tmp"];
+
+const isInside = (folder: string, path: string): boolean => path.startsWith(folder + sep);
+
+/**
+ * `lightsout config copy`: copies a configuration and its files into the folder of the service, readable for that folder's group. Writes
+ * `lightsout.yaml` last, so a copy that has failed can be repeated.
+ */
+export async function copyConfig(asked: { config: string; folder: string }, env: Environment): Promise<ConfigCopy> {
+  const target = resolve(asked.folder);
+  const copy = join(target, "lightsout.yaml");
+  if (!existsSync(target)) throw new Failure("failed", `${target} does not exist`, { hint: "Create it as docs/service.md shows" });
+  if (existsSync(copy))
+    throw new Failure("failed", `${copy} exists already and is not overwritten`, { hint: "Edit it, or remove it first" });
+  const references = new Set<string>();
+  // Offline, because root copies files that belong to another user.
+  const options = { env, offline: { onReference: (text: string) => void references.add(text) } };
+  const { config, file, inventory } = loadConfig(asked.config, options);
+  const source = dirname(file);
+  const secrets = environmentFile([...references], env);
+  const filesOf = (one: Config, folder: string): string[] => [
+    ...namedFiles(one).flatMap(({ needed, path }) => (needed !== "made" || path === one.cluster?.kubeconfig ? path : [])),
+    ...[...references].flatMap((text) => referredFile(text, { env, folder }) ?? []),
+  ];
+
+  const before = new Set(filesOf(config, source));
+  const originals = [...before, resolve(inventory.file)].filter((path) => path !== file && existsSync(path));
+  const copies = new Map(originals.filter((path) => isInside(source, path)).map((path) => [relative(source, path), path]));
+  let text = readTextSync(file, "configuration");
+  for (const { keys, path } of loginsOf(config)) {
+    if (path === undefined || !existsSync(path) || isInside(source, path)) continue;
+    copies.set(`copied.${keys[1]}`, path);
+    text = withValue(text, keys, `./copied.${keys[1]}`);
+  }
+  const owner = await stat(target);
+  for (const [name, path] of copies) await cp(path, join(target, name), { recursive: true, dereference: true }).catch(failed);
+  for (const top of new Set(copies.keys().map((name) => name.split(sep)[0] ?? name))) await share(join(target, top), owner).catch(failed);
+
+  const named = filesOf(parseConfig(text, { ...options, file: copy, folder: target }), target);
+  // A path such as ../ca.pem means another file from there.
+  const isLost = (path: string): boolean => !isInside(target, path) && (!before.has(path) || isHidden(path));
+  const lost = named.filter(isLost);
+  if (lost.length > 0) {
+    throw new Failure("failed", `The service could not read ${listed(lost)}`, {
+      hint: `Move each file into ${source}, give it a relative path in ${asked.config}, and try again`,
+    });
+  }
+  await writeFile(join(target, "secrets.env"), secrets, { mode: 0o600, flag: "a" }).catch(failed);
+  await writeFile(copy, text, { mode: 0o600, flag: "wx" }).catch(failed);
+  await share(copy, owner).catch(failed);
+  const { store } = config;
+  const files = ["lightsout.yaml", "secrets.env", ...copies.keys()];
+  return { files, ...(store.kind === "embedded" && existsSync(store.path) && { store: store.path }) };
+}
+
+const isHidden = (path: string): boolean => hiddenFolders.some((folder) => isInside(folder, path));
+
+/** The files that `init` finds in a home folder. */
+const loginsOf = ({ cluster, talos }: Config): { keys: readonly [string, string]; path: string | undefined }[] => [
+  { keys: ["cluster", "kubeconfig"], path: cluster?.kubeconfig },
+  { keys: ["talos", "talosconfig"], path: talos?.talosconfig },
+];
+
+function withValue(text: string, keys: readonly string[], value: string): string {
+  const node = parseWritten(text).getIn(keys, true);
+  return isScalar(node) && node.range ? text.slice(0, node.range[0]) + value + text.slice(node.range[1]) : text;
+}
+
+/** The variables that the references name, quoted as `EnvironmentFile=` in systemd.exec(5) requires. */
+function environmentFile(references: readonly string[], env: Environment): string {
+  const names = references.flatMap((text) => /^\$\{env:(.*)\}$/.exec(text)?.[1]?.trim() ?? []);
+  const missing = names.filter((name) => !Object.hasOwn(env, name) || !env[name]);
+  if (missing.length > 0)
+    throw new Failure("failed", `The environment lacks ${listed(missing)}`, {
+      hint: "Export each in this shell; sudo does not pass them on",
+    });
+  return names.map((name) => `${name}="${env[name]?.replace(/["\\`$]/g, "\\$&")}"\n`).join("");
+}
+
+/** Gives a file, or a folder with its content, to an owner, and lets the group read it. */
+async function share(path: string, owner: Pick<Stats, "uid" | "gid">): Promise<void> {
+  const found = await stat(path);
+  await chown(path, owner.uid, owner.gid);
+  await chmod(path, found.mode & 0o100 ? 0o750 : 0o640);
+  if (found.isDirectory()) for (const name of await readdir(path)) await share(join(path, name), owner);
+}
+
+function failed(error: unknown): never {
+  throw new Failure("failed", `The copy has failed: ${messageOf(error)}`, { hint: "Run this command as root" });
+}
