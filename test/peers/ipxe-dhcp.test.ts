@@ -1,23 +1,24 @@
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
-import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { copyFile, mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { connect, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { serveHttp } from "#adapters/http/mod.ts";
 import { createArms, createAssets, createDnsmasqConfig, createNetboot, type NetbootNotice } from "#adapters/netboot/mod.ts";
 import { createMemoryStore, systemClock } from "#events";
 import { fill } from "#test/adapters/netboot/rig.ts";
-import { bootDisk, tinyKernel } from "#test/peers/ipxe-images.ts";
+import { bootDisk, efiProgram, tinyKernel } from "#test/peers/ipxe-images.ts";
 import { peer } from "#test/peers/peer.ts";
 
 const qemu = peer("qemu-system-x86_64", "qemu-system-x86");
 const dnsmasq = peer("dnsmasq", "dnsmasq-base");
 const iproute = peer("ip", "iproute2") ?? "";
 const ipxe = "/usr/lib/ipxe/ipxe.lkrn";
+const ovmf = "/usr/share/ovmf/OVMF.fd";
 const run = promisify(execFile);
 const ip = (...args: string[]) => run(iproute, args);
 
@@ -27,6 +28,8 @@ const inSpace = (name: string, ...args: string[]) => ["netns", "exec", name, ...
 const machine = { name: "gpu-02", uuid: "11111111-2222-3333-4444-555555555555", macs: ["52:54:00:aa:bb:01"], address: "192.0.2.22" };
 const url = "http://192.0.2.3:8080";
 const profile = { kernel: "s/v1/kernel-amd64", initramfs: "s/v1/initramfs-amd64.xz", args: ["talos.platform=metal"] };
+const uefiProfile = { ...profile, kernel: "s/v2/kernel-amd64" };
+const others = "port=0\ninterface=eth0\nbind-interfaces\nno-ping\ndhcp-range=192.0.2.50,192.0.2.50,255.255.255.0,1h\n";
 
 function pair(a: Socket, b: Socket): void {
   a.pipe(b).pipe(a);
@@ -61,7 +64,11 @@ describe.skipIf(!runs)("a real iPXE with DHCP and TFTP from the generated config
     folder = await mkdtemp(join(tmpdir(), "ipxe-dhcp-"));
     await mkdir(join(folder, "tftp"));
     await writeFile(join(folder, "tftp", "undionly.kpxe"), "over TFTP");
-    await fill(join(folder, "cache"), { [profile.kernel]: tinyKernel(), [profile.initramfs]: Buffer.alloc(50_000, 7) });
+    await fill(join(folder, "cache"), {
+      [profile.kernel]: tinyKernel(),
+      [uefiProfile.kernel]: efiProgram(),
+      [profile.initramfs]: Buffer.alloc(50_000, 7),
+    });
     await writeFile(join(folder, "disk.img"), bootDisk());
     // Machine and dnsmasq are in one namespace on a bridge; the second is for somebody else's DHCP server.
     await ip("netns", "add", space);
@@ -77,7 +84,7 @@ describe.skipIf(!runs)("a real iPXE with DHCP and TFTP from the generated config
 
     const assets = createAssets({ folder: join(folder, "cache") });
     const onNotice = (notice: NetbootNotice) => notices.push(notice);
-    const app = createNetboot({ url, machines: () => [machine], arms, assets, onNotice });
+    const app = createNetboot({ url, machines: () => [machine], arms, assets, onNotice, programs: join(folder, "tftp") });
     const server = await serveHttp({ fetch: app.fetch, guarded: true, endStreams: () => undefined }, { listen: "127.0.0.1:0" });
     // A socket in the file system is the one thing that both sides of a namespace see.
     const socket = join(folder, "boot.sock");
@@ -121,18 +128,40 @@ describe.skipIf(!runs)("a real iPXE with DHCP and TFTP from the generated config
     };
   }
 
-  /** Starts the machine and returns what it printed until it stopped itself. */
-  async function start(name: string): Promise<string> {
-    const serial = join(folder, `${name}.serial`);
+  function startIpxe(name: string): Promise<string> {
     const script = `ifconf -c dhcp net0 && imgfetch tftp://192.0.2.3/undionly.kpxe && imgstat && imgfree && echo address \${net0/ip} && chain \${filename}`;
-    const args = [
-      ...["-machine", "pc,graphics=off,accel=tcg", "-m", "64", "-nodefaults", "-display", "none", "-no-reboot", "-uuid", machine.uuid],
-      ...["-serial", `file:${serial}`, "-device", "isa-debug-exit", "-netdev", "tap,id=n0,ifname=tap0,script=no,downscript=no"],
-      ...["-device", `virtio-net-pci,netdev=n0,mac=${machine.macs[0]},romfile=`],
+    return start(name, [
+      ...["-m", "64", "-device", `virtio-net-pci,netdev=n0,mac=${machine.macs[0]},romfile=`],
       ...["-drive", `file=${join(folder, "disk.img")},format=raw,if=none,id=d0,snapshot=on`, "-device", "ide-hd,drive=d0,bootindex=2"],
       ...["-kernel", ipxe, "-append", script],
+    ]);
+  }
+
+  /** The card has no boot ROM, so the firmware's own network stack loads iPXE. */
+  function startOvmf(method: "PXE" | "HTTP"): Promise<string> {
+    const off = ["IPv6Support", "IPv6PXESupport", ...(method === "HTTP" ? ["IPv4PXESupport"] : [])];
+    return start(method, [
+      ...["-m", "256", "-bios", ovmf, "-device", "virtio-rng-pci"],
+      ...off.flatMap((name) => ["-fw_cfg", `name=opt/org.tianocore/${name},string=n`]),
+      ...["-device", `virtio-net-pci,netdev=n0,mac=${machine.macs[0]},romfile=,bootindex=1`],
+      ...[
+        "-drive",
+        `file=fat:${join(folder, "esp")},format=raw,if=none,id=d0,readonly=on`,
+        "-device",
+        "virtio-blk-pci,drive=d0,bootindex=2",
+      ],
+    ]);
+  }
+
+  /** Starts the machine and returns what it printed until it stopped itself. */
+  async function start(name: string, hardware: readonly string[]): Promise<string> {
+    const serial = join(folder, `${name}.serial`);
+    const args = [
+      ...["-machine", "pc,graphics=off,accel=tcg", "-nodefaults", "-display", "none", "-no-reboot", "-uuid", machine.uuid],
+      ...["-serial", `file:${serial}`, "-device", "isa-debug-exit", "-netdev", "tap,id=n0,ifname=tap0,script=no,downscript=no"],
+      ...hardware,
     ];
-    const child = spawn(iproute, inSpace(space, qemu ?? "", ...args), { stdio: "ignore" });
+    const child = spawn(iproute, inSpace(space, qemu ?? "", ...args), { stdio: "ignore", timeout: 100_000 });
     children.add(child);
     await once(child, "exit");
     children.delete(child);
@@ -142,7 +171,7 @@ describe.skipIf(!runs)("a real iPXE with DHCP and TFTP from the generated config
   it("works with Lightsout's dnsmasq as the DHCP server, and beside another one", async () => {
     const common = { interface: "br0", url, tftpRoot: join(folder, "tftp"), machines: [machine], subnet: "192.0.2.0" };
     const stopDhcp = await serve(space, createDnsmasqConfig({ ...common, mode: "dhcp", netmask: "255.255.255.0" }));
-    const unarmed = await start("unarmed");
+    const unarmed = await startIpxe("unarmed");
     await stopDhcp();
     expect(unarmed).toContain("undionly.kpxe : 9 bytes");
     expect(unarmed).toContain("address 192.0.2.22");
@@ -150,13 +179,38 @@ describe.skipIf(!runs)("a real iPXE with DHCP and TFTP from the generated config
     expect(notices).toMatchObject([{ what: "script-disk", machine: "gpu-02", detail: "not armed" }]);
 
     await arms.arm("gpu-02", { run: "r1", profile, within: "10m" });
-    const others = "port=0\ninterface=eth0\nbind-interfaces\nno-ping\ndhcp-range=192.0.2.50,192.0.2.50,255.255.255.0,1h\n";
     const stopOthers = await serve(dhcpSpace, others);
     const stopProxy = await serve(space, createDnsmasqConfig({ ...common, mode: "proxy" }));
-    const armed = await start("armed");
+    const armed = await startIpxe("armed");
     await stopProxy();
     await stopOthers();
     expect(armed).toContain("address 192.0.2.50");
     expect(armed).toContain(`talos.config=${url}/config/Z3B1LTAy.`);
   }, 60_000);
+
+  describe.skipIf(!existsSync(ovmf) && process.env.PEERS_REQUIRED !== "1")("OVMF", { timeout: 120_000 }, () => {
+    beforeAll(async () => {
+      await copyFile("/usr/lib/ipxe/snponly.efi", join(folder, "tftp", "snponly.efi"));
+      await mkdir(join(folder, "esp/EFI/BOOT"), { recursive: true });
+      await writeFile(join(folder, "esp/EFI/BOOT/BOOTX64.EFI"), efiProgram("LOCAL-DISK-BOOT"));
+    });
+
+    it.for([
+      ["PXE", "proxy", "armed"],
+      ["HTTP", "dhcp", "armed"],
+      ["PXE", "dhcp", "not armed"],
+    ] as const)("boots over %s with dnsmasq in %s mode, %s", async ([method, mode, state]) => {
+      const network = { interface: "br0", subnet: "192.0.2.0", netmask: "255.255.255.0" };
+      onTestFinished(
+        await serve(space, createDnsmasqConfig({ ...network, mode, url, tftpRoot: join(folder, "tftp"), machines: [machine] })),
+      );
+      if (mode === "proxy") onTestFinished(await serve(dhcpSpace, others));
+      await arms.consume("gpu-02", (await arms.of("gpu-02"))?.run ?? "", "the last test is over");
+      if (state === "armed") await arms.arm("gpu-02", { run: method, profile: uefiProfile, within: "10m" });
+      const printed = await startOvmf(method);
+      // The firmware falls back to other methods, so the first one must have reached iPXE.
+      expect(printed.split(">>Start ")[1], printed).toMatch(new RegExp(`^${method}.*Lightsout: gpu-02`, "s"));
+      expect(printed).toContain(state === "armed" ? `talos.platform=metal talos.config=${url}/config/` : "LOCAL-DISK-BOOT");
+    });
+  });
 });

@@ -50,3 +50,44 @@ export function bootDisk(): Buffer {
   image.writeUInt16LE(0xaa55, 510);
   return image;
 }
+
+/** An x86-64 UEFI program that prints `text`, or else its command line, on the serial port, and stops the machine. */
+export function efiProgram(text?: string): Buffer {
+  const image = Buffer.alloc(0x2000);
+  image.write("MZ");
+  image.write("PE", 0x40);
+  image.write(".text", 0x148);
+  const fields = [
+    [0x3c, 0x40], // Where the PE header is.
+    [0x44, 0x0001_8664], // x86-64, one section.
+    [0x54, 0x0022_00f0], // The size of the optional header; executable.
+    [0x58, 0x20b], // PE32+.
+    ...[0x68, 0x78, 0x7c, 0x94].map((at) => [at, 0x1000]), // Entry point, both alignments, size of the headers.
+    [0x90, image.length],
+    [0x9c, 10], // An EFI application.
+    [0xc4, 16], // Data directories, all empty.
+    ...[0x150, 0x154, 0x158, 0x15c].map((at) => [at, 0x1000]), // The section's size and place, in memory and in the file.
+    [0x16c, 0x6000_0020], // It is code.
+  ];
+  for (const [at, value] of fields) image.writeUInt32LE(value, at);
+  const findCommandLine = [
+    ...[0x48, 0x83, 0xec, 0x38], // sub rsp, 0x38
+    ...[0x48, 0x8b, 0x42, 0x60], // mov rax, [rdx + BootServices]
+    ...[0x48, 0x89, 0xf2], // mov rdx, rsi
+    ...[0x4c, 0x8d, 0x44, 0x24, 0x28], // lea r8, [rsp + 0x28]
+    ...[0xff, 0x90, 0x98, 0, 0, 0], // call [rax + HandleProtocol]
+    ...[0x48, 0x8b, 0x44, 0x24, 0x28], // mov rax, [rsp + 0x28]
+    ...[0x48, 0x8b, 0x70, 0x38], // mov rsi, [rax + LoadOptions]
+  ];
+  const code = [
+    ...[0x48, 0x8d, 0x35, 0xf9, 0, 0, 0], // lea rsi, the data at 0x1100
+    ...(text === undefined ? findCommandLine : []),
+    ...[0x66, 0xba, 0xf8, 0x03], // mov dx, 0x3f8
+    ...[0x66, 0xad, 0x84, 0xc0, 0x74, 0x03, 0xee, 0xeb, 0xf7], // print UTF-16 up to its end
+    ...[0x66, 0xba, 0x01, 0x05, 0xee, 0xf4], // QEMU ends
+  ];
+  const loadedImageProtocol = Buffer.from("a1311b5b6295d2118e3f00a0c969723b", "hex");
+  image.set(code, 0x1000);
+  image.set(text === undefined ? loadedImageProtocol : Buffer.from(text, "utf16le"), 0x1100);
+  return image;
+}
