@@ -25,8 +25,9 @@ export default defineFunction(
     const { machine: only, machines: named, pool, rack } = event.data;
     const chosen = machinesNamed(ports.inventory, named)
       .filter(isIn({ pool, rack }))
+      .filter(({ bmc, firmware, name }) => ports.configs.has(name) || (bmc && firmware))
       .map(({ name }) => name);
-    const machines = only === undefined ? chosen.filter((name) => ports.configs.has(name)) : [only];
+    const machines = only === undefined ? chosen : [only];
     if (machines.length === 0 && (named ?? pool ?? rack)) throw new RefusedError("none of these machines has a declared configuration");
     const mayRepair = ({ of }: Drift) => ports.policy.drift.repair.some((may) => may === of);
     // Another wrong value needs the same repair, so it is not reported again.

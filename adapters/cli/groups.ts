@@ -59,6 +59,7 @@ export const groups: Readonly<Record<string, Readonly<Record<string, () => Promi
     replace: async () => (await import("./commands/replace.ts")).replaceCommand,
     check: async () => (await import("./commands/check.ts")).checkCommand,
     upgrade: async () => (await import("./commands/upgrade.ts")).upgradeCommand,
+    firmware: async () => (await import("./commands/firmware.ts")).firmwareCommand,
     "bootstrap cold-start restore kubernetes-upgrade drift": async () => (await import("./commands/cluster.ts")).clusterCommands,
     "snapshot snapshots": async () => (await import("./commands/snapshot.ts")).snapshotCommands,
     store: async () => (await import("./commands/store.ts")).storeCommand,

@@ -16,7 +16,9 @@ export const readRollout = (shell: Shell, run: string): Promise<RolloutRun> => s
 
 /** Like `readRollout`; `undefined` for other functions, and for a server of an earlier release. */
 export const findRollout = async (shell: Shell, about: Pick<RunSummary, "function" | "run">): Promise<RolloutRun | undefined> =>
-  ["rollout", "config-rollout"].includes(about.function) ? readRollout(shell, about.run).catch(() => undefined) : undefined;
+  ["rollout", "config-rollout", "firmware-rollout"].includes(about.function)
+    ? readRollout(shell, about.run).catch(() => undefined)
+    : undefined;
 
 const stateText = ({ state }: RolloutRow): string => state.replaceAll("-", " ");
 
@@ -33,7 +35,7 @@ export function rolloutLines({ changes, of, rows, says }: RolloutTable): Line[] 
   const isFolded = current.length > maxUpToDate;
   const shown = isFolded ? rows.filter(({ state }) => state !== "up-to-date") : rows;
   const cells = shown.map((row) => [row.machine, row.from, row.to, stateText(row), noteOf(row)]);
-  const spare = of === "configuration" ? ["FROM", "TO"] : [];
+  const spare = of === "upgrade" ? [] : ["FROM", "TO"];
   return [
     ...(shown.length > 0 ? table(["MACHINE", "FROM", "TO", "STATE", "NOTE"], cells, { spare }) : []),
     ...(isFolded ? [`Up to date: ${listed(current.map(({ machine }) => machine))}`] : []),
@@ -46,12 +48,15 @@ export function rolloutLines({ changes, of, rows, says }: RolloutTable): Line[] 
   ];
 }
 
-/** A line for each machine whose state has changed between two readings. */
+/** A line for each machine whose state has changed between two readings. A firmware update is long, so its progress is news too. */
 export function newsLines(before: RolloutTable, now: RolloutTable): string[] {
-  const was = new Map(before.rows.map(({ machine, state }) => [machine, state]));
-  const changed = now.rows.filter(({ machine, state }) => was.get(machine) !== state && state !== "queued" && state !== "not-started");
+  const progressOf = ({ note, state }: RolloutRow): string | undefined =>
+    now.of === "firmware" && state === "under-way" ? note : undefined;
+  const newsOf = (row: RolloutRow): string => progressOf(row) ?? row.state;
+  const was = new Map(before.rows.map((row) => [row.machine, newsOf(row)]));
+  const changed = now.rows.filter((row) => was.get(row.machine) !== newsOf(row) && row.state !== "queued" && row.state !== "not-started");
   return changed.map((row) => {
-    const note = row.state === "under-way" || row.state === "done" ? undefined : noteOf(row);
+    const note = row.state === "under-way" || row.state === "done" ? progressOf(row) : noteOf(row);
     return `${row.machine} ${stateText(row)}${note ? `: ${note}` : ""} (${now.says})`;
   });
 }
@@ -60,7 +65,7 @@ export function newsLines(before: RolloutTable, now: RolloutTable): string[] {
 export function queuedLines(machines: readonly MachineRow[]): string[] {
   const groups = Map.groupBy(machines, ({ queued }) =>
     queued
-      ? `${queued.of === "upgrade" ? `Talos ${queued.to}` : "the declared configuration"} (lightsout show ${queued.run.slice(0, 12)})`
+      ? `${queued.of === "upgrade" ? `Talos ${queued.to}` : `the declared ${queued.of}`} (lightsout show ${queued.run.slice(0, 12)})`
       : "",
   );
   groups.delete("");

@@ -54,6 +54,8 @@ export interface Machine {
   readonly repair?: RepairLevel;
   /** The site's own proof that it works. Absent if there is none. */
   readonly checks?: readonly Check[];
+  /** The entries of `defaults`, its pool and itself, in this order. Absent if there is none. */
+  readonly firmware?: readonly DeclaredFirmware[];
   /** Its upgrades restart it through the firmware, not by kexec. */
   readonly coldUpgrade?: true;
   /** It is cut early also while it restarts by itself, so that its pods do not wait for its POST. */
@@ -75,6 +77,21 @@ export interface Machine {
   readonly carriesLightsout: boolean;
   /** What to do when the machine is off and Lightsout did not switch it off: `ask` (default), or `power-on` after a proven power loss. */
   readonly foundOff: "ask" | "power-on";
+}
+
+/** One entry of `firmware:` in `lightsout.yaml`. */
+export interface DeclaredFirmware {
+  /** The only model that it applies to. An entry with an image has one. */
+  readonly model?: string;
+  readonly bios?: DeclaredVersion;
+  readonly bmc?: DeclaredVersion;
+  readonly settings?: Readonly<Record<string, string>>;
+}
+
+/** The version that a BIOS or a BMC should run. Without an image, another version is only reported. */
+export interface DeclaredVersion {
+  readonly version: string;
+  readonly image?: { readonly file: string; readonly sha256: string };
 }
 
 /** How a machine with a faulty GPU is repaired. The keys are those of `gpuFaults:` in `lightsout.yaml`. */

@@ -7,7 +7,7 @@ import { type ComposedConfig, composeMachineConfig, type InstallerImage, install
 import { type ConfigDifference, diffConfig, fingerprint } from "./diff.ts";
 import { createDigests } from "./digests.ts";
 import { type Document, parseDocuments, printDocuments } from "./documents.ts";
-import { effectsOf } from "./effects.ts";
+import { effectsOf, sealsToTpm } from "./effects.ts";
 import {
   kubernetesComponents,
   kubernetesImage,
@@ -152,6 +152,7 @@ export function createMachineConfigs(
       return { lines: differences.map(inWords), secrets: differences.filter(touchesSecret).map(placeOf) };
     },
     effects: effectsOf,
+    sealsToTpm,
     redact,
     fingerprint,
     withKubernetes,

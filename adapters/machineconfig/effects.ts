@@ -122,6 +122,12 @@ const keysOf = (volume: Document): string[] =>
     return JSON.stringify([Number(one.slot ?? 0), source, at(one, "static", "passphrase"), one.lockToState === true]);
   });
 
+const read = (text: string): Documents => decodeDocuments(parseDocuments(text), releaseOf()).documents;
+
+/** Whether a configuration seals the key of any volume to the TPM. */
+export const sealsToTpm = (config: string): boolean =>
+  [...volumesOf(read(config)).values()].some((volume) => maps(at(volume, "encryption", "keys")).some(({ tpm }) => tpm));
+
 /** See encrypt.go and format.go in controllers/block/internal/volumes, and `Open` in internal/pkg/encryption. */
 function changeOf(old: Document, next: Document): VolumeChange["change"] | undefined {
   const oldKeys = keysOf(old);
@@ -136,7 +142,6 @@ function changeOf(old: Document, next: Document): VolumeChange["change"] | undef
 /** What a change does at the next boot of this Talos version. The result contains no configuration value. */
 export function effectsOf(wantedText: string, runningText: string, version: string): ConfigEffects {
   const { minor, newer } = releaseOf(version);
-  const read = (text: string): Documents => decodeDocuments(parseDocuments(text), releaseOf()).documents;
   const wanted = read(wantedText);
   const running = read(runningText);
   const changed = bootSettings.filter(({ differs, liveFrom = Number.POSITIVE_INFINITY }) => minor < liveFrom && differs(wanted, running));

@@ -27,6 +27,8 @@ export interface MachineConfigs {
   compare?(wanted: string, running: string): { readonly lines: readonly string[]; readonly secrets: readonly string[] };
   /** What a change does at the next boot of this Talos version. */
   effects?(wanted: string, running: string, version: string): ConfigEffects;
+  /** Whether a configuration seals the key of any volume to the TPM. */
+  sealsToTpm?(config: string): boolean;
   /** Hides the values of a configuration in a log line. */
   redact?(message: string, config: string): string;
   /** A short hash of what a configuration means, whatever its comments and the order of its keys. */

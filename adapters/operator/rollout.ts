@@ -19,7 +19,7 @@ export const rolloutStates = [
 
 /** The plan and the progress of a rollout. Every interface shows this table. */
 export interface RolloutTable {
-  readonly of: "upgrade" | "configuration";
+  readonly of: "upgrade" | "configuration" | "firmware";
   /** The machines to change in their order, then those that are left alone, then those that are up to date. */
   readonly rows: readonly RolloutRow[];
   /** How many machines are done, of those that it changes. */

@@ -6,6 +6,7 @@ import { mac } from "./address.ts";
 import { alive } from "./alive.ts";
 import { writtenBmc } from "./bmc.ts";
 import { checks } from "./checks.ts";
+import { firmware } from "./firmware.ts";
 import { gpuFaults } from "./gpu-faults.ts";
 import { writtenMains } from "./mains.ts";
 import { scale } from "./scale.ts";
@@ -63,6 +64,7 @@ const kindOfMachine = {
     .optional()
     .describe("How far Lightsout goes by itself for a sick machine; default report, which changes nothing."),
   checks: checks.optional().describe("Your own proof that it works, by name: conditions on Kubernetes objects, and Jobs."),
+  firmware: firmware.optional().describe("Its BIOS and BMC versions and BIOS settings: one entry, or a list for several models."),
   coldUpgrade: flag.optional().describe("Upgrades restart it through the firmware instead of by kexec, as with --cold; default false."),
   recordConsole: flag.optional().describe("Keeps its serial console open, and stores the last lines after a crash; default false."),
   bootTime: duration("2h").optional().describe("Time from power on to Ready; default 10m with GPUs, 5m without."),

@@ -1,6 +1,6 @@
 import type { Check } from "#adapters/checks/port.ts";
 import type { Role, Trust } from "#adapters/inventory/mod.ts";
-import type { GpuFaults } from "#adapters/inventory/port.ts";
+import type { DeclaredFirmware, GpuFaults } from "#adapters/inventory/port.ts";
 import type { PowerDriver } from "#adapters/power/driver.ts";
 import { type AnyBmc, drivers } from "#adapters/power/drivers.ts";
 import type { AnyOutlet } from "#adapters/power/mains/drivers.ts";
@@ -8,6 +8,7 @@ import { type Duration, present, type RepairLevel } from "#events";
 import { givenByBmc, signAt } from "./alive.ts";
 import { completeBmc, driverAtMachine, needsNoAddress } from "./bmc.ts";
 import { mergeChecks } from "./checks.ts";
+import { listFirmware } from "./firmware.ts";
 import { mergeGpuFaults } from "./gpu-faults.ts";
 import type { MachineDefaults, Pool, WrittenMachine } from "./machine.ts";
 import { completeMains } from "./mains.ts";
@@ -37,6 +38,7 @@ export interface MachineConfig {
   readonly gpuFaults?: GpuFaults;
   readonly repair?: RepairLevel;
   readonly checks?: readonly Check[];
+  readonly firmware?: readonly DeclaredFirmware[];
   readonly coldUpgrade?: true;
   readonly cutRestarting?: true;
   readonly recordConsole?: true;
@@ -113,6 +115,7 @@ export function mergeMachine(written: WrittenMachine, above: Inherited, report: 
     gpus,
     ...present({ gpuFaults: mergeGpuFaults(defaults.gpuFaults, shared?.gpuFaults, written.gpuFaults) }),
     ...present({ checks: mergeChecks(defaults.checks, shared?.checks, written.checks) }),
+    ...present({ firmware: listFirmware(defaults.firmware, shared?.firmware, written.firmware) }),
     ...((written.coldUpgrade ?? shared?.coldUpgrade ?? defaults.coldUpgrade) && { coldUpgrade: true }),
     ...((written.cutRestarting ?? shared?.cutRestarting ?? defaults.cutRestarting) && { cutRestarting: true }),
     ...((written.recordConsole ?? shared?.recordConsole ?? defaults.recordConsole) && { recordConsole: true }),

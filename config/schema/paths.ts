@@ -8,6 +8,7 @@ import type { BmcTls } from "#adapters/power/tls.ts";
 import { present } from "#events";
 import { hasTls } from "../wire/api-certificate.ts";
 import { type AccessTrouble, writableByOthers, writableInside } from "./file-access.ts";
+import { withImagePaths } from "./firmware.ts";
 import type { ApiTls } from "./http.ts";
 import type { Finding } from "./problem.ts";
 import type { Config } from "./schema.ts";
@@ -35,6 +36,7 @@ export function withPaths(config: Config, { given, kept }: { given: Absolute; ke
       ...present({
         bmc: bmc && ofDevice(bmc, given),
         checks: checks?.map((check) => (isJobCheck(check) ? withFile(check, "job", given) : check)),
+        firmware: machine.firmware?.map((entry) => withImagePaths(entry, given)),
         mains: mains?.map((outlet) => ofDevice(outlet, given)),
         talos: talos && ofTalos(talos, given),
       }),
@@ -158,12 +160,15 @@ export function namedFiles(config: Config): readonly NamedFile[] {
   // A name without a slash is looked up in PATH.
   const [program] = (cni && "command" in cni && cni.command) || [];
   if (program?.includes("/")) add(["cni", "command", 0], resolve(program), "the program that installs the CNI");
-  for (const [index, { bmc, checks = [], mains, name, pool, talos: own }] of machines.entries()) {
+  for (const [index, { bmc, checks = [], firmware = [], mains, name, pool, talos: own }] of machines.entries()) {
     for (const check of checks.filter(isJobCheck))
       add(["pools", pool, "checks", check.name, "job"], check.job, `the Job of the check ${check.name}`, {
         needed: "start",
         flaw: flawOfJob,
       });
+    // Its checksum protects an image, so anybody may write it.
+    for (const version of firmware.flatMap((entry) => [entry.bios, entry.bmc]))
+      add(["pools", pool, "firmware"], version?.image?.file, `a firmware image of ${name}`, { writers: () => undefined });
     const authority = authorityOf(bmc);
     add(["machines", index, "bmc", "tls", "ca"], authority, `the certificate authority of ${name}'s BMC`, { needed: "start" });
     for (const outlet of mains ?? [])

@@ -31,6 +31,8 @@ import drillEach from "#functions/drill-each.ts";
 import etcdBootstrap from "#functions/etcd-bootstrap.ts";
 import etcdRestore from "#functions/etcd-restore.ts";
 import etcdSnapshot from "#functions/etcd-snapshot.ts";
+import firmwareRollout from "#functions/firmware-rollout.ts";
+import firmwareUpdate from "#functions/firmware-update.ts";
 import gpuDismiss from "#functions/gpu-dismiss.ts";
 import gpuFault from "#functions/gpu-fault.ts";
 import gpuRelease from "#functions/gpu-release.ts";
@@ -97,6 +99,8 @@ const builtinFunctions: readonly FunctionSpec[] = [
   upgrade,
   rollout,
   configRollout,
+  firmwareRollout,
+  firmwareUpdate,
   configApply,
   kubernetesUpgrade,
   componentUpgrade,

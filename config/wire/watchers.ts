@@ -36,6 +36,7 @@ import { findSick } from "#functions/diagnosis/problems.ts";
 import { driftController } from "#functions/drift/controller.ts";
 import { driftSource } from "#functions/drift/problems.ts";
 import { firmwareController } from "#functions/firmware/controller.ts";
+import { firmwareDriftController } from "#functions/firmware/drift-controller.ts";
 import { gpusController } from "#functions/gpus/controller.ts";
 import { findInGpus } from "#functions/gpus/problems.ts";
 import { findSetAside } from "#functions/gpus/repair-needs.ts";
@@ -166,6 +167,7 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
     { controller: power, outlivesWorker: true },
     { controller: hardwareController({ power: ports.power, machines: withBmc, runtime }) },
     { controller: firmwareController(runtime, ports) },
+    { controller: firmwareDriftController(runtime, ports) },
     { controller: attestationsController({ power: ports.power, runtime, ...every("power") }) },
     { controller: watchesTalos && talosController({ talos, machines, runtime, configs, ...every("talos") }), outlivesWorker: true },
     { controller: watchesTalos && pendingUpgradesController(talos, runtime) },

@@ -126,6 +126,8 @@ const kinds = {
   cluster: {},
   "new-nodes": {},
   drift: {},
+  "firmware-drift": {},
+  "firmware-unread": {},
   rollout: {},
   "kubernetes-upgrade": {},
   snapshots: {},

@@ -91,6 +91,7 @@ const verbOf: ReadonlyMap<string, Verb> = new Map<BuiltinType, Verb>([
   ["drill-requested", "drill"],
   ["upgrade-requested", "upgrade"],
   ["config-apply-requested", "config apply"],
+  ["firmware-update-requested", "firmware"],
   ["rebuild-requested", "rebuild"],
 ]);
 

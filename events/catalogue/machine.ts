@@ -65,7 +65,7 @@ export const driftFound = defineEvent("drift-found", {
     machine,
     drift: z.array(
       z.strictObject({
-        of: z.enum(["version", "schematic", "extensions", "configuration", "labels", "taints", "boot-order", "kubernetes"]),
+        of: z.enum(["version", "schematic", "extensions", "configuration", "labels", "taints", "boot-order", "kubernetes", "firmware"]),
         declared: z.string(),
         running: z.string(),
         /** The configuration differs only in its installer and its versions of Kubernetes, which upgrades are about. */

@@ -73,6 +73,8 @@ export {
   componentUpgradeRequested,
   configApplyRequested,
   configRolloutRequested,
+  firmwareRolloutRequested,
+  firmwareUpdateRequested,
   kubernetesUpgradeRequested,
   rolloutRequested,
   upgradeRequested,

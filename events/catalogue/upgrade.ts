@@ -81,6 +81,21 @@ export const configApplyRequested = defineEvent("config-apply-requested", {
   key: (data) => data.machine,
 });
 
+/** Give machines their declared firmware and BIOS settings, canaries first. A person is always asked. */
+export const firmwareRolloutRequested = defineEvent("firmware-rollout-requested", {
+  origin: "operator",
+  schema: z.strictObject({ ...scope, reason, now, confirm }),
+  key: (data) => data.pool ?? "cluster",
+});
+
+/** Give one machine the firmware that a person has approved in the rollout that sends this. */
+export const firmwareUpdateRequested = defineEvent("firmware-update-requested", {
+  // Uploads take minutes, and must not occupy the slots that recoveries need.
+  lane: "op",
+  schema: z.strictObject({ machine, now, confirm }),
+  key: (data) => data.machine,
+});
+
 /** Run the `checks:` of a machine. A Job drains it first. */
 export const checkRequested = defineEvent("check-requested", {
   origin: "operator",

@@ -58,6 +58,8 @@ export interface Permit {
   gate(): Promise<void>;
   /** Aborts at the act's hard timeout. */
   readonly signal: AbortSignal;
+  /** Shows in lists how far a long request is. */
+  showProgress?(text: string): void;
 }
 
 const minted = new WeakSet<Permit>();

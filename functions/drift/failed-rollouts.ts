@@ -2,6 +2,7 @@ import {
   builtinTypeOf,
   configRolloutRequested,
   endingText,
+  firmwareRolloutRequested,
   followEndings,
   kubernetesUpgradeRequested,
   lightsout,
@@ -16,6 +17,7 @@ import {
 const names: ReadonlyMap<string, string> = new Map([
   [rolloutRequested.type, "Talos rollout"],
   [configRolloutRequested.type, "configuration rollout"],
+  [firmwareRolloutRequested.type, "firmware rollout"],
   [kubernetesUpgradeRequested.type, "Kubernetes upgrade"],
 ]);
 

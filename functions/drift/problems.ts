@@ -92,7 +92,7 @@ function lastRefusal(cases: readonly Case[], refusals: readonly RunSummary[]): R
 async function unfitOf({ machines }: Survey, { picture }: RuntimeContext): Promise<ReadonlySet<string>> {
   const [entries, ledger] = await Promise.all([picture.records<StoredEntry>("attention"), picture.records<LedgerEntry>("ledger")]);
   const troubled = [...entries.values()].flatMap(({ value }) =>
-    value.source === driftSource || value.severity === "news" ? [] : value.machines,
+    value.source === driftSource || value.kind === "firmware-drift" || value.severity === "news" ? [] : value.machines,
   );
   const asleep = new Set([...ledger.values()].flatMap(({ value }) => (isAsleep(value) ? value.machine : [])));
   const away = machines.flatMap(({ machine: { name }, seen }) => (seen.node?.ready === "true" || asleep.has(name) ? [] : name));

@@ -3,6 +3,8 @@ import { createRecords, type EventStore, encodeToken, isSameJson } from "#events
 import { afterReading, type FlashRecord } from "./rules/flash.ts";
 
 const prefix = "flash.";
+/** An image that was held back at the gate may be sent much later, and its flash counts from then. */
+const sameFlashMs = 60_000;
 const keyOf = (machine: string): string => `${prefix}${encodeToken(machine)}`;
 
 /** The flash records among the entries of the bucket `seen`. */
@@ -16,8 +18,10 @@ export const flashesIn = (seen: ReadonlyMap<string, { readonly key: string; read
 /** The firmware flashes that Lightsout started or saw. They outlast runs, restarts and a silent BMC. */
 export interface Flashes {
   of(machine: string): Promise<FlashRecord>;
-  /** Call this before an image is sent. Until `finish`, the guard `firmware` blocks every run, including this one. Idempotent. */
+  /** The guard `firmware` calls this before an image is sent. Until `finish`, it blocks every run, including this one. Idempotent. */
   start(machine: string, flash: { readonly name: string; readonly run: string }): Promise<void>;
+  /** Call this before the boot that applies an update. */
+  startBoot(machine: string, boot: Omit<NonNullable<FlashRecord["boot"]>, "since">): Promise<void>;
   /** Ends the flash that this run started. */
   finish(machine: string, run: string): Promise<void>;
   /** Writes only if something changes. A record without any update is deleted. */
@@ -39,9 +43,10 @@ export function createFlashes({ kv }: Pick<EventStore, "kv">, now: () => number)
     of: async (machine) => (await records.get(keyOf(machine)))?.value ?? { machine },
     start: (machine, { name, run }) =>
       change(machine, (record) => {
-        const isKnown = record.running?.run === run && record.running.name === name;
+        const isKnown = record.running?.run === run && record.running.name === name && now() - record.running.since < sameFlashMs;
         return isKnown ? record : { ...record, running: { name, run, since: now() } };
       }),
+    startBoot: (machine, boot) => change(machine, (record) => ({ ...record, boot: { ...boot, since: now() } })),
     finish: (machine, run) => change(machine, (record) => (record.running?.run === run ? { ...record, running: undefined } : record)),
   };
 }

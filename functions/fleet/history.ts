@@ -1,3 +1,4 @@
+import type { Machine } from "#adapters/inventory/port.ts";
 import type { Build } from "#adapters/os/port.ts";
 import {
   builtinTypeOf,
@@ -15,6 +16,8 @@ import {
   upgradeRolledBack,
 } from "#events";
 import type { ConfigChange } from "../diagnosis/rules/diagnosis-facts.ts";
+import { storeDrift } from "../firmware/drift-records.ts";
+import type { FirmwareDifference } from "../firmware/rules/declared.ts";
 import { readPatterns } from "../outages/records.ts";
 import { createEvidence, type Evidence } from "../recovery/evidence.ts";
 import { longestBoot } from "../recovery/rules/patience.ts";
@@ -65,13 +68,15 @@ export interface History {
    * one.
    */
   repairs(machine: string): Promise<{ readonly done: number; readonly isSettled: boolean }>;
+  /** Stores a new comparison of its firmware, from which the attention list is made. */
+  noteFirmware?(machine: Machine, differences: readonly FirmwareDifference[]): Promise<void>;
   /** The machine's drift as last reported: empty if it is gone or was never reported. */
   drift(machine: string): Promise<readonly Drift[]>;
 }
 
 /** One difference between what is declared for a machine and what it runs. */
 export type Drift = {
-  readonly of: "version" | "schematic" | "extensions" | "configuration" | "labels" | "taints" | "boot-order" | "kubernetes";
+  readonly of: "version" | "schematic" | "extensions" | "configuration" | "labels" | "taints" | "boot-order" | "kubernetes" | "firmware";
   readonly declared: string;
   readonly running: string;
   /** The configuration differs only in its installer and its versions of Kubernetes, which upgrades are about. */
@@ -96,6 +101,7 @@ export function createHistory(store: EventStore, now: () => number): History {
       return seen?.build ?? (seen?.boot && { schematic: seen.boot.schematic ?? null });
     },
     lastVersion: async (machine) => (await lastSeen(machine))?.boot?.version,
+    noteFirmware: (machine, differences) => storeDrift(store, machine, differences, now()),
     repeatOffenders: async () => (await readPatterns(store)).offenders,
     lastConfigChange: (machine) => readLastConfigChange(store, machine),
     async cutAgo(machine) {

@@ -20,6 +20,7 @@ import {
   switchedOffBy,
 } from "#events";
 import { storeResult, verdictOf } from "../checks/records.ts";
+import { createFlashes, type Flashes } from "../firmware/records.ts";
 import { createRemovals, type Removals } from "../removal/records.ts";
 import { annotationText, holdText, isCorrectable } from "../rules/holds.ts";
 import { createFences, type Fences } from "./fences.ts";
@@ -42,6 +43,7 @@ export interface MachineRestrictions {
   recordCheck?(machine: string, check: string, state: CheckState): Promise<void>;
   readonly fences?: Fences;
   readonly removals?: Removals;
+  readonly flashes?: Flashes;
   /** A machine is neither recovered nor repaired while a configuration is on trial. */
   readonly trials?: Trials;
   /** Whether the machine is meant to be off or asleep. */
@@ -98,6 +100,7 @@ export function createRestrictions(options: {
   return {
     trials: createTrials(store),
     removals: createRemovals(store, settings, now),
+    flashes: createFlashes(store, now),
     fences: createFences(store, now),
     recordCheck: (machine, name, state) => storeResult(store, machine, { name, at: now(), is: verdictOf(state), seen: state.seen }),
     async quarantineForCheck(machine, { reason, recovery, run }) {

@@ -5,6 +5,7 @@ import {
   drillRequested,
   type EventDefinition,
   etcdBootstrapRequested,
+  firmwareUpdateRequested,
   runCancelRequested,
   type Step,
   TerminalError,
@@ -61,7 +62,14 @@ export async function untilEnded<Data>(child: ChildRun<Data>, step: Step, ports:
   }
   if (ended) return ended;
   // Nobody expects an upgrade days after its rollout has failed, or a new etcd days after its restore.
-  const untimely = [upgradeRequested, configApplyRequested, componentUpgradeRequested, etcdBootstrapRequested, drillRequested];
+  const untimely = [
+    upgradeRequested,
+    configApplyRequested,
+    componentUpgradeRequested,
+    etcdBootstrapRequested,
+    drillRequested,
+    firmwareUpdateRequested,
+  ];
   if (untimely.some(({ type }) => type === event.type)) {
     await step.emit(`${name}: end it`, runCancelRequested, { run: run(), reason: `it has not ended within ${within}` });
   }

@@ -15,6 +15,8 @@ export interface Scope {
   readonly machines?: readonly string[] | undefined;
   /** A person has named the machines, so a broken one may get a corrected configuration. */
   readonly mayCorrect?: boolean;
+  /** The change does not depend on Talos, so machines without a declared Talos take part. */
+  readonly anySystem?: boolean;
 }
 
 /** The machines of a scope. */
@@ -35,9 +37,13 @@ interface Due {
   /** What changes beyond `from` and `to`, in words. */
   readonly changes?: readonly string[];
   readonly sleeps?: boolean;
+  /** Machines with the same profile share a canary. Default: the hardware profile of its declaration. */
+  readonly profile?: string;
 }
 
 const readAtOnce = 64;
+/** One mistake in a pool gives a reason for each of its machines. */
+const maxReasons = 10;
 
 /**
  * Finds the machines to change, and their order. If `examine` throws for one of them, the rollout does not start: the error names the
@@ -54,9 +60,10 @@ export async function planRollout(
   const findings = new Map<string, MachinePlan>();
   const unfit = new Map<string, string>();
   const look = async ({ name }: Machine) => {
-    const why = (await runsTalos(name, ports))
-      ? await restrictions.whyLeftAlone(name, { isCorrection: scope.mayCorrect })
-      : "its Talos is not declared";
+    const why =
+      scope.anySystem || (await runsTalos(name, ports))
+        ? await restrictions.whyLeftAlone(name, { isCorrection: scope.mayCorrect })
+        : "its Talos is not declared";
     try {
       const found: MachinePlan = why === undefined ? await examine(name) : { is: "left", why };
       if (found.is === "due" && !found.planned.corrects) await tryJobs(name, ports, signal);
@@ -69,7 +76,8 @@ export async function planRollout(
   signal.throwIfAborted();
   if (unfit.size > 0) {
     const reasons = new Set(machines.flatMap(({ name }) => unfit.get(name) ?? []));
-    throw new RefusedError(`the rollout does not start: ${[...reasons].join("; ")}`, {
+    const more = reasons.size > maxReasons ? `; and ${reasons.size - maxReasons} more` : "";
+    throw new RefusedError(`the rollout does not start: ${[...reasons].slice(0, maxReasons).join("; ")}${more}`, {
       hint: "Fix this, or leave the machine out with `lightsout hold`",
     });
   }
@@ -82,10 +90,10 @@ export async function planRollout(
   const due = [...Map.groupBy(all("due"), ({ group }) => group).values()].flat();
   const diagnoses = await ports.diagnoses.all();
   const offenders = new Set(await ports.history.repeatOffenders?.());
-  const members = due.map(({ group, machine, planned, role }) => ({
+  const members = due.map(({ group, machine, planned, profile, role }) => ({
     machine,
     role,
-    profile: configs.declared(machine).profile,
+    profile: profile ?? configs.declared(machine).profile,
     ...sickness(diagnoses.get(machine)),
     ...(offenders.has(machine) && { offender: true as const }),
     ...planned,

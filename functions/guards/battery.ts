@@ -1,5 +1,6 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { type ActIntent, batteryBackRequested, cached, type Guard, type RuntimeContext, switchesOn } from "#events";
+import { changesFirmware } from "../firmware/rules/journal.ts";
 import { onBattery, type Supply, upsSeen } from "../fleet/supplies.ts";
 import { isNameConfirmed, isShedding, obeysQuietHours } from "../rules/acts.ts";
 import { type Answer, allow, held, refuse, wait } from "../rules/verdict.ts";
@@ -16,6 +17,7 @@ const endsShutdown = (intent: ActIntent): boolean => isShedding(intent) && inten
 /**
  * Only with `ups`. While a machine's UPS is on battery, nothing switches the machine on or begins a power cycle, unless a person repeats
  * its name. A shutdown for the battery is called off when mains is back. Switching machines back on stops when mains fails again.
+ * No firmware change begins on battery.
  */
 export function batteryGuard(
   supplies: readonly Supply[],
@@ -28,9 +30,12 @@ export function batteryGuard(
 
   const ofOthers = async (intent: ActIntent): Promise<Answer> => {
     const { first, function: spec, machine, verb } = intent;
-    if (!switchesOn(verb) && !(first && spec.acts.includes("power-on"))) return allow("nothing is switched on");
+    // Every act of such a run waits, because its restarts flash too.
+    const leadsToFlash = spec.acts.some(changesFirmware);
+    if (!leadsToFlash && !switchesOn(verb) && !(first && spec.acts.includes("power-on"))) return allow("nothing is switched on");
     const reason = (await onBattery(feeding(machine), store))(machine);
     if (reason === undefined) return allow("not on battery");
+    if (leadsToFlash) return wait(`${reason}, so no firmware is changed`);
     if (isNameConfirmed(intent)) return allow(`${reason}, but a person has confirmed the machine's name`);
     const text = `${reason}. To switch it on anyway: lightsout power on ${machine} --confirm ${machine}`;
     return spec.recovery || obeysQuietHours(intent.event) ? wait(text) : held(intent, text);

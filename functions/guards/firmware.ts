@@ -4,8 +4,12 @@ import {
   type ActIntent,
   type ActVerb,
   commandText,
+  type Entry,
+  firmwareUpdateRequested,
   type Guard,
   type GuardSources,
+  hasActed,
+  isEventOf,
   lightsout,
   type PowerSeen,
   powerKey,
@@ -15,6 +19,7 @@ import {
 import type { Ports } from "../define.ts";
 import { createFlashes } from "../firmware/records.ts";
 import { afterNode, afterReading, type FlashRecord, flashOf, flashText, longestFlashMs } from "../firmware/rules/flash.ts";
+import { changesFirmware } from "../firmware/rules/journal.ts";
 import { answerOrReason } from "../probes/lost.ts";
 import { byOperator, isHardOrder, isPreflight, isShedding, preparesStop, recovers, revives, stopsOrRestarts } from "../rules/acts.ts";
 import { type Answer, allow, held, wait } from "../rules/verdict.ts";
@@ -22,7 +27,7 @@ import { type Answer, allow, held, wait } from "../rules/verdict.ts";
 /** Acts after which the firmware may apply a staged update. */
 const startsBoot: readonly ActVerb[] = ["power-on", "mains-on", "reset", "os-reboot", "os-reset", "rollback"];
 /** These need the BMC anyway, so they wait for its reading. A BMC that flashes is often slow. */
-const throughBmc: readonly ActVerb[] = ["power-off", "force-off", "reset", "reset-controller"];
+const throughBmc: readonly ActVerb[] = ["power-off", "force-off", "reset", "reset-controller", "flash", "set-bios"];
 /** How long other acts wait for the reading: usually, on battery, and if the BMC was silent at its last poll. */
 const timeoutsMs = { usual: 30_000, battery: 5000, silent: 1000 };
 /** At the gate every guard must answer within a second. */
@@ -31,8 +36,15 @@ const gateMs = 500;
 const confirmedIn = ({ data }: { readonly data?: unknown }): string | undefined =>
   (data as { interruptFlash?: string } | undefined)?.interruptFlash;
 
+/** A second image or new settings can disturb a flash too. */
+const interrupts = (verb: ActVerb): boolean => stopsOrRestarts(verb) || changesFirmware(verb);
+
+/** An upload, or the restart in which a BMC activates its new image. */
+const startsFlash = ({ function: { acts }, verb }: ActIntent): boolean =>
+  verb === "flash" || (verb === "reset-controller" && acts.includes("flash"));
+
 const concerns = (intent: ActIntent): boolean =>
-  intent.observed.is !== "done" && (stopsOrRestarts(intent.verb) || (intent.first && preparesStop(intent)));
+  intent.observed.is !== "done" && (interrupts(intent.verb) || (intent.first && preparesStop(intent)));
 
 /**
  * Nothing shuts down, resets or cuts a machine, or restarts its BMC, during a firmware flash or the boot that applies a staged update. A
@@ -71,7 +83,13 @@ export function firmwareGuard(
   /** Written before the request is sent, so that a crash cannot leave the boot unprotected. */
   const protectBoot = async ({ machine, run, step }: ActIntent, name: string): Promise<void> => {
     const bootId = (await nodeOf(machine))?.bootID;
-    await flashes.change(machine, (record) => ({ ...record, boot: { name, since: clock.now(), run, step, ...(bootId && { bootId }) } }));
+    await flashes.startBoot(machine, { name, run, step, ...(bootId && { bootId }) });
+  };
+
+  /** The gate records a flash even if its image is then held back, or rejected. */
+  const forgetUnsent = async (machine: string, run: string, entries: readonly Entry[]): Promise<void> => {
+    const { running } = await flashes.of(machine);
+    if (!hasActed(entries.filter((entry) => "step" in entry && entry.step === running?.name))) await flashes.finish(machine, run);
   };
 
   return {
@@ -88,10 +106,11 @@ export function firmwareGuard(
     },
     async atGate(intent) {
       const { machine, verb } = intent;
-      if (!stopsOrRestarts(verb) && !startsBoot.includes(verb)) return allow("this act interrupts no flash");
+      if (!interrupts(verb) && !startsBoot.includes(verb)) return allow("this act interrupts no flash");
       const record = await recordOf(machine);
-      const answer = stopsOrRestarts(verb) ? judge(intent, record) : allow("this act interrupts no flash");
+      const answer = interrupts(verb) ? judge(intent, record) : allow("this act interrupts no flash");
       if (answer.says === "allow" && startsBoot.includes(verb) && record.staged !== undefined) await protectBoot(intent, record.staged);
+      if (answer.says === "allow" && startsFlash(intent)) await flashes.start(machine, { name: intent.step, run: intent.run });
       return answer;
     },
     async delaysBoot(machine) {
@@ -99,8 +118,9 @@ export function firmwareGuard(
       return record.boot && clock.now() - record.boot.since < longestFlashMs ? flashText(record) : undefined;
     },
     /** Forgets a flash that a person has interrupted. Otherwise a BMC that stays silent would block its machine for ever. */
-    async ended({ machine }, entries) {
+    async ended({ machine, run }, entries) {
       const [start] = entries;
+      if (start?.is === "started" && isEventOf(firmwareUpdateRequested, start.event)) await forgetUnsent(machine, run, entries);
       const name = start?.is === "started" ? confirmedIn(start.event) : undefined;
       const stop = name && entries.find((entry) => entry.is === "intent" && stopsOrRestarts(entry.verb));
       if (!stop || !entries.some((entry) => entry.is === "outcome" && entry.result === "done" && entry.at >= stop.at)) return;
@@ -116,7 +136,8 @@ function judge(intent: ActIntent, record: FlashRecord): Answer {
   const { boot, running, staged } = record;
   const flash = flashOf(record);
   const isOwnBoot = !running && boot?.run === intent.run && boot.step === intent.step;
-  if (!flash || isOwnBoot) return allow(staged === undefined ? "no firmware flash is known" : `"${staged}" is only staged`);
+  const isOwnAct = running?.run === intent.run && running.name === intent.step;
+  if (!flash || isOwnBoot || isOwnAct) return allow(staged === undefined ? "no firmware flash is known" : `"${staged}" is only staged`);
   const person = byOperator(intent);
   if (person !== undefined && confirmedIn(intent.event) === flash.name) return allow(`${person} confirmed interrupting "${flash.name}"`);
   const reason = `${flashText(record)}. Interrupting it can destroy the board. If it is stuck: ${overrideFor(intent, flash.name)}`;

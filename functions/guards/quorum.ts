@@ -3,6 +3,7 @@ import {
   builtinTypeOf,
   configApplyRequested,
   createSlot,
+  firmwareUpdateRequested,
   type Guard,
   powerCycle,
   powerOffRequested,
@@ -148,7 +149,9 @@ async function judgeByEtcd(intent: ActIntent, options: QuorumOptions): Promise<A
   const self = own?.name ?? memberNameOf(options.inventory.machine(machine), picture.members);
   const consent = isNameConfirmed(intent);
   // These bring the machine back with its data, and two control planes could otherwise never be changed.
-  const restarts = [upgradeRequested, configApplyRequested].some(({ type }) => type === builtinTypeOf(intent.event));
+  const restarts = [upgradeRequested, configApplyRequested, firmwareUpdateRequested].some(
+    ({ type }) => type === builtinTypeOf(intent.event),
+  );
   const ofTwo = consent && others.length === 1 && restarts;
   const { safe, why } = judgeQuorum(picture, self, { consent, ofTwo });
   return safe ? allow(why) : wait(why);

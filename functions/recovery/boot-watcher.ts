@@ -1,5 +1,6 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { lastAct, lastDisruption, outcomeOf, type Runs, type RuntimeContext, readJournal, switchesOn } from "#events";
+import { changesFirmware } from "../firmware/rules/journal.ts";
 import { type Boot, noteBoot } from "../fleet/boots.ts";
 
 /** The boot that a machine was last seen in. Times are on the wall clock. */
@@ -23,11 +24,16 @@ export function createBootWatcher({ clock, store }: Pick<RuntimeContext, "clock"
   const running = new Map<string, Running>();
 
   /** The newest run that has stopped or started the machine since then, and when it switched it on, if that was its last such act. */
-  const causeOf = async (machine: string, since: number): Promise<{ readonly run?: string; readonly onAt?: number }> => {
+  const causeOf = async (
+    machine: string,
+    since: number,
+  ): Promise<{ readonly run?: string; readonly onAt?: number; readonly mayFlash?: true }> => {
     for (const { run, subject } of await runs.since(since, machine)) {
       const { entries } = await readJournal(store, subject);
       const until = lastDisruption(entries)?.until;
       if (until === undefined || until < since) continue;
+      // Such a boot says nothing about the next one. The drill after a flash stores its own time.
+      if (lastAct(entries, changesFirmware)) return { run, mayFlash: true };
       const on = lastAct(entries, switchesOn);
       if (!on || (outcomeOf(entries, on)?.at ?? Number.POSITIVE_INFINITY) < until) return { run };
       // An attempt that seemed to fail may have started it.
@@ -40,10 +46,10 @@ export function createBootWatcher({ clock, store }: Pick<RuntimeContext, "clock"
   const measure = async (machine: string, before: Running, seenSince: number): Promise<Omit<Boot, "hardware">> => {
     const at = clock.now();
     const earliest = Math.max(before.since, at - longestBootMs);
-    const { onAt, run } = await causeOf(machine, earliest);
+    const { mayFlash, onAt, run } = await causeOf(machine, earliest);
     const from = onAt ?? before.pausedAt;
     // While the cluster cannot be seen, a machine may wait for it, or return unnoticed.
-    const isTimed = from !== undefined && from >= Math.max(earliest, seenSince) && from < at;
+    const isTimed = !mayFlash && from !== undefined && from >= Math.max(earliest, seenSince) && from < at;
     return { at, tookMs: isTimed ? at - from : undefined, cold: isTimed && onAt !== undefined, run };
   };
 

@@ -7,6 +7,7 @@ import {
   componentUpgradeRequested,
   configApplyRequested,
   drillRequested,
+  firmwareUpdateRequested,
   isBuiltinThat,
   isRecovery,
   nodeReturnedLate,
@@ -103,9 +104,9 @@ export const disrupts = (intent: Observed): boolean =>
 export const mayStopWork = (intent: Observed): boolean =>
   disrupts(intent) && !["taint-out-of-service", "delete-node"].includes(intent.verb);
 
-/** Acts that take a running machine down in an orderly way, after a drain. Below Talos 1.13 an upgrade does so by itself. */
+/** Acts that take a running machine down in an orderly way, after a drain. An upgrade below Talos 1.13 and some BMCs do so unasked. */
 export const takesDown = ({ verb }: Pick<ActIntent, "verb">): boolean =>
-  ["os-shutdown", "power-off", "os-reboot", "os-reset", "upgrade"].includes(verb);
+  ["os-shutdown", "power-off", "os-reboot", "os-reset", "upgrade", "flash", "set-bios"].includes(verb);
 
 const restarts: readonly ActVerb[] = ["reset", "reset-controller", "os-reboot", "os-reset", "upgrade", "rollback"];
 
@@ -129,6 +130,7 @@ const heldInQuietHours: readonly string[] = [
   upgradeRequested.type,
   componentUpgradeRequested.type,
   configApplyRequested.type,
+  firmwareUpdateRequested.type,
 ];
 
 /** Whether the run of this event begins only outside quiet hours. */

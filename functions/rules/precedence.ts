@@ -18,6 +18,7 @@ import {
   servingRequested,
   waitsFor,
 } from "#events";
+import { isApplyingFirmware } from "../firmware/rules/journal.ts";
 import { decidedIn } from "../repair/rules/repair.ts";
 import { incidentOf, isCorrection, isPlanned, obeysQuietHours } from "./acts.ts";
 import { foundOff, installerStep, isInTrial } from "./journals.ts";
@@ -48,6 +49,7 @@ const always: Readonly<Record<string, readonly string[]>> = {
   upgrade: clusterOnly,
   "component-upgrade": clusterOnly,
   "config-apply": clusterOnly,
+  "firmware-update": clusterOnly,
   drill: clusterOnly,
   check: clusterOnly,
   repair: clusterOnly,
@@ -80,6 +82,7 @@ const cutOnTheirWay = ["revive", "upgrade", "config-apply"];
  * that cuts the power waits for nothing but an act in flight.
  */
 export const precedence: Precedence = (by, holder) => {
+  if (keepsFlashing(by, holder)) return false;
   if (by.function === "battery-off") return yieldsToBattery(holder);
   if (holder.function === "battery-back") return isOrder(by) || ["rebuild", "etcd-bootstrap", "revive"].includes(by.function);
   if (isOrder(holder) && positionOf(by) < positionOf(holder) && !passesLater(by, holder)) return false;
@@ -111,6 +114,10 @@ export const precedence: Precedence = (by, holder) => {
   if (holder.function === "revive" && by.function === "power-on") return waits && hasCut(holder.entries);
   return waits && (answered[by.function]?.includes(holder.function) ?? false);
 };
+
+/** The guard `firmware` would block whoever took over, and no run would be left to finish the update. */
+const keepsFlashing = ({ event }: Contender, { entries }: Contender): boolean =>
+  isApplyingFirmware(entries) && !isHeldUp(entries) && (event.data as { interruptFlash?: string }).interruptFlash === undefined;
 
 /** A trial may silence its machine until Talos reverts it, and a correction is about a machine that is down. Both end by themselves. */
 function explainsLoss(holder: Contender): boolean {

@@ -2,6 +2,7 @@ import type { Machine } from "#adapters/inventory/port.ts";
 import type { ActVerb } from "#events";
 import { install, type Starting, type Surroundings, start } from "./boot.ts";
 import { healthyBmc, healthyHost } from "./faults.ts";
+import { applyAtBoot, createFakeFirmware } from "./firmware.ts";
 import { createFakeGpus } from "./gpus.ts";
 import { type FakeMachine, forceDetach, type NodeMarks, nothingDone, unmarked } from "./machine.ts";
 import { createFakeBootSequence } from "./misconfiguration.ts";
@@ -22,6 +23,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
   const { name } = facts;
   const bmc = healthyBmc();
   const host = healthyHost();
+  const firmware = createFakeFirmware();
   const writes: { verb: ActVerb; at: number; run: string }[] = [];
   const did = nothingDone();
   const firmwareStarts: number[] = [];
@@ -133,11 +135,17 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
     gpus.started(by === "kexec" ? by : "reboot");
     sickness.started(wasOff ? "power-cycle" : "reboot");
     if (sickness.of("dead-disk") || (by === "kexec" && sickness.of("hangs-in-kexec"))) return;
-    start(machine, by, around, starting);
+    const flashMs = by === "firmware" ? applyAtBoot(firmware, timeline) : 0;
+    if (flashMs > 0) starting.later(flashMs, () => start(machine, by, around, starting));
+    else start(machine, by, around, starting);
+  };
+  const noteInterruption = (what: string): void => {
+    if (timeline.now() < firmware.writesUntil) violations.push(`${name} ${what} during a firmware flash`);
   };
   const turn = (to: "on" | "off") => {
     if (to === power || (to === "on" && beforeCut)) return;
     did[to] += 1;
+    if (to === "off") noteInterruption("went off");
     change(() => {
       etcd.went(name);
       power = to;
@@ -172,6 +180,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
     outlets: [],
     node,
     gpus,
+    firmware,
     sickness,
     boot,
     system,
@@ -265,6 +274,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
     take(verb, run) {
       const now = advance();
       writes.push({ verb, at: now, run });
+      if (verb === "reset-controller" || verb === "mains-off") noteInterruption(`got ${verb}`);
     },
     shutDown(ours = false) {
       advance();
@@ -273,6 +283,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
       if (!getsStuck()) machine.press("off", host.shutdownMs, ours);
     },
     goDown(ending, before) {
+      noteInterruption("was shut down or rebooted");
       etcd.asked(name, `${name} was told to go down`);
       if (getsStuck()) return;
       starting.later(teardownMs, () => {

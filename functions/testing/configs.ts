@@ -126,6 +126,7 @@ export function createFakeConfigs(machines: readonly { readonly name: string; re
       lines: differences(running, wanted).map((line) => line.replace(/(?<=^. secret: ).*/, "(hidden)")),
       secrets: lineOf(wanted, "secret") === lineOf(running, "secret") ? [] : ["secret"],
     }),
+    sealsToTpm: (config) => /\btpm\b/.test(config),
     effects(wanted, running) {
       const atBoot = bootKeys.filter((key) => lineOf(wanted, key) !== lineOf(running, key));
       const change = lineOf(wanted, "badVolume") === undefined ? "decrypt" : "encrypt";

@@ -158,7 +158,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
   for (const { facts, system, name } of machines) {
     if (facts.role === "control-plane" && system.configuration !== undefined) etcd.found(name);
   }
-  const powers = new Map(machines.map((machine) => [machine.name, createFakePower(machine, clock, reached)]));
+  const powers = new Map(machines.map((machine) => [machine.name, createFakePower(machine, clock, { reached, timeline })]));
   const sleep = (ms: number, signal?: AbortSignal) => clock.sleep(ms, signal);
   const talosAt = (machine: FakeMachine, at?: string) =>
     createFakeTalos(createTalosContext({ machine, at, around, sleep, machines: () => machines, roles: () => talos.credential().roles }));

@@ -3,6 +3,7 @@ import type { Machine } from "#adapters/inventory/port.ts";
 import type { BootTarget } from "#adapters/power/port.ts";
 import type { ActVerb } from "#events";
 import type { BmcFaults, FakeOutlet, FakePod, HostFaults } from "./faults.ts";
+import type { FakeFirmware } from "./firmware.ts";
 import type { FakeGpus } from "./gpus.ts";
 import type { FakeBootSequence } from "./misconfiguration.ts";
 import type { FakeSickness } from "./sickness.ts";
@@ -18,6 +19,7 @@ export interface FakeMachine {
   readonly outlets: FakeOutlet[];
   readonly node: NodeMarks;
   readonly gpus: FakeGpus;
+  readonly firmware: FakeFirmware;
   /** What keeps it from serving although it answers, and what cures that. */
   readonly sickness: FakeSickness;
   /** How far Talos has booted, and which mistakes of its configuration are in effect. */

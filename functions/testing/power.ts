@@ -2,6 +2,7 @@ import type { Machine } from "#adapters/inventory/port.ts";
 import type { Capability, Power, PowerStatus, Receipt } from "#adapters/power/port.ts";
 import { type ActVerb, admit, type Clock, DeviceError, type Permit, UnsupportedError } from "#events";
 import type { Surroundings } from "./boot.ts";
+import { activityOf, createFakeFirmwarePort } from "./firmware-port.ts";
 import type { FakeMachine } from "./machine.ts";
 import { hardwareOf } from "./symptoms.ts";
 
@@ -33,7 +34,11 @@ export const limitedBmcs = {
  * The power port of one simulated machine. Like the real ones, it requires a permit, checks the identity of the BMC, and passes the gate
  * last.
  */
-export function createFakePower(machine: FakeMachine, clock: Clock, reached: Surroundings["reached"]): Power {
+export function createFakePower(
+  machine: FakeMachine,
+  clock: Clock,
+  { reached, timeline }: Pick<Surroundings, "reached" | "timeline">,
+): Power {
   const { bmc, host, facts, name } = machine;
   const can = facts.bmc?.can ?? everything;
   let silentUntil = Number.NEGATIVE_INFINITY;
@@ -46,6 +51,7 @@ export function createFakePower(machine: FakeMachine, clock: Clock, reached: Sur
   ) => new DeviceError(code, { target: name, operation, effect }, why);
   const isSilent = () => bmc.silent || clock.mono() < silentUntil || !machine.bmcRuns();
   const answered = (operation: string) => {
+    timeline.catchUp();
     if (isSilent()) throw fail(operation, "LO_BMC_TIMEOUT", "none", "no answer in 3 s");
   };
   const who = () => ({
@@ -176,13 +182,14 @@ export function createFakePower(machine: FakeMachine, clock: Clock, reached: Sur
     async resetController(permit) {
       admit(permit, name, "reset-controller");
       return write(permit, "reset-controller", () => {
+        if (machine.firmware.staged.bmc) return machine.firmware.staged.bmc();
         silentUntil = clock.mono() + host.bootMs;
       });
     },
     async activity(signal) {
       await slow(signal);
       answered("activity");
-      return bmc.activity;
+      return { ...bmc.activity, ...activityOf(machine.firmware) };
     },
     async close() {},
   };
@@ -190,7 +197,11 @@ export function createFakePower(machine: FakeMachine, clock: Clock, reached: Sur
     answered("hardware");
     return hardwareOf(machine);
   };
-  if (can.includes("prove-off")) return { ...power, hardware };
+  const silence = (ms: number): void => {
+    silentUntil = timeline.now() + ms;
+  };
+  const firmware = createFakeFirmwarePort(machine, { answered, write, silence }, clock, timeline);
+  if (can.includes("prove-off")) return { ...power, hardware, ...(facts.bmc?.kind !== "ipmi" && { firmware }) };
   const lacks = (capability: Capability) => () => Promise.reject(new UnsupportedError(name, capability, "its device cannot do this"));
   const lesser: Power = {
     ...{ ...power, bootOnce: lacks("boot-once"), eventLog: lacks("event-log"), powerReading: lacks("power-reading") },

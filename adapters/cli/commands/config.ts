@@ -6,6 +6,7 @@ import { segment } from "../client.ts";
 import { type Exit, Failure } from "../failure.ts";
 import { asIs, withHashes } from "../layout.ts";
 import { addSendOptions, type SendOptions, send } from "../orders.ts";
+import { readRolloutScope } from "../rollout-scope.ts";
 import { readMachine } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 import { paint } from "../text.ts";
@@ -136,10 +137,7 @@ function addApply(config: Command, shell: Shell): void {
     .option("--confirm <machine>", "its name again; needed to reboot the machine that runs Lightsout, or the only control plane");
   addSendOptions(apply).action(
     shell.action(async (names: readonly string[], { all, confirm, now, pool, reboot, skipBootTest, ...rest }: ApplyOptions) => {
-      if ([names[0], pool, all].filter((one) => one !== undefined).length !== 1)
-        throw new Failure("usage", "It is not clear what to configure", { hint: "Give one of these: machines, --pool <pool> or --all" });
-      const machines = names.length > 0 ? names.map(readMachine) : undefined;
-      const what = machines ? listed(machines) : pool === undefined ? "all machines" : `the pool ${pool}`;
+      const { machines, what } = readRolloutScope("configure", names, { all, pool });
       const event = { type: "config-rollout-requested", data: { machines, pool, reboot, skipBootTest, now, confirm } };
       return send(shell, `configuration of ${what}`, event, { ...rest, asks: "If a configuration differs it asks you, and shows how" });
     }),

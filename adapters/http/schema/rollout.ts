@@ -3,7 +3,7 @@ import { type Queued, type RolloutTable, rolloutStates } from "../../operator/po
 import { component, rows } from "./component.ts";
 
 const text = z.string().exactOptional();
-const of = z.enum(["upgrade", "configuration"]);
+const of = z.enum(["upgrade", "configuration", "firmware"]);
 
 export const rolloutTable = component<RolloutTable>()(
   "RolloutTable",

@@ -40,6 +40,10 @@ export async function perform(
       if (isEarly) await gate.passEarly();
       permit = mintPermit({
         ...{ run: name.run, step: `${spec.id}/${verb}`, attempt: intent.attempt, machine, verb, signal },
+        showProgress(reason) {
+          if (answer || signal.aborted) return;
+          context.show({ status: "running", reason, step: intent.step, nextWake: context.runtime.clock.now() + intent.settleMs });
+        },
         gate() {
           if (isEarly) gate.requireInTime();
           const passing = gate.pass();

@@ -14,7 +14,7 @@ export interface Difference {
 
 /** A difference that only a comparison with the machine itself finds. */
 interface Reported {
-  readonly of: "version" | "schematic" | "extensions" | "configuration" | "labels" | "taints" | "boot-order" | "kubernetes";
+  readonly of: "version" | "schematic" | "firmware" | "extensions" | "configuration" | "labels" | "taints" | "boot-order" | "kubernetes";
   readonly declared: string;
   readonly running: string;
   readonly onlyVersions?: boolean | undefined;

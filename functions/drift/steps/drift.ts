@@ -2,6 +2,7 @@ import type { Declared } from "#adapters/machineconfig/port.ts";
 import { readBuild } from "#adapters/os/port.ts";
 import { DeviceError, explain, LightsoutError, listed as named, present, UnsupportedError } from "#events";
 import type { Ports } from "../../define.ts";
+import { compareFirmware } from "../../firmware/read.ts";
 import type { Drift } from "../../fleet/history.ts";
 import { keptTarget } from "../../probes/system.ts";
 import { onTrialText, unstoredTrial } from "../../probes/trial.ts";
@@ -37,7 +38,9 @@ export async function compare(machine: string, ports: Comparing, signal: AbortSi
       drift.push(...before.filter((one) => one.of === of));
     }
   };
-  await Promise.all(Object.entries(looks(machine, ports, signal)).map(look));
+  const hasOnlyFirmware = !ports.configs.has(machine) && ports.inventory.machine(machine).firmware !== undefined;
+  const all = { ...(!hasOnlyFirmware && looks(machine, ports, signal)), firmware: () => inFirmware(machine, ports, signal) };
+  await Promise.all(Object.entries(all).map(look));
   return { drift: drift.toSorted((a, b) => (a.of < b.of ? -1 : 1)), before, unread };
 }
 
@@ -48,6 +51,7 @@ const aspects: Readonly<Record<Aspect, string>> = {
   extensions: "the extensions",
   labels: "the labels",
   taints: "the taints",
+  firmware: "the firmware",
   "boot-order": "the boot device",
   configuration: "another configuration",
 };
@@ -78,7 +82,11 @@ interface Difference {
 }
 
 /** How to compare each aspect. A comparison returns `undefined` if the machine is as declared, or if nothing is declared for it. */
-function looks(machine: string, ports: Comparing, signal: AbortSignal): Record<Aspect, () => Promise<Difference | undefined>> {
+function looks(
+  machine: string,
+  ports: Comparing,
+  signal: AbortSignal,
+): Record<Exclude<Aspect, "firmware">, () => Promise<Difference | undefined>> {
   const declared = ports.configs.declared(machine);
   const talos = async () => ports.talos.of(machine);
   const node = async () => {
@@ -148,4 +156,13 @@ async function inBootOrder(machine: string, ports: Comparing, signal: AbortSigna
   const arm = await ports.netboot.arms.of(machine);
   if (arm?.state === "armed") return undefined;
   return { declared: "its disk", running: `${target}${once ? " at the next start" : ", always"} (${raw})` };
+}
+
+async function inFirmware(machine: string, ports: Comparing, signal: AbortSignal): Promise<Difference | undefined> {
+  const facts = ports.inventory.machine(machine);
+  if (!facts.firmware || !facts.bmc) return undefined;
+  const { differences } = await compareFirmware(machine, ports, signal);
+  await ports.history.noteFirmware?.(facts, differences);
+  const text = (side: "from" | "to"): string => differences.map((one) => `${one.name} ${one[side]}`).join(", ");
+  return differences.length > 0 ? { declared: text("to"), running: text("from") } : undefined;
 }

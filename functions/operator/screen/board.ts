@@ -95,7 +95,7 @@ async function readTiles(sources: ScreenSources, fleet: Fleet, open: readonly Ru
     };
     const queued = queue?.get(machine.name);
     tiles.push(
-      queued ? { ...tile, queued, why: tile.why ?? `queued for ${queued.of === "upgrade" ? queued.to : "its configuration"}` } : tile,
+      queued ? { ...tile, queued, why: tile.why ?? `queued for ${queued.of === "upgrade" ? queued.to : `its ${queued.of}`}` } : tile,
     );
   }
   return tiles;

@@ -99,6 +99,10 @@ const ofFleet: Readonly<Record<string, readonly StepToCome[]>> = {
     act("Give each machine its configuration, canaries first; drain and restart only those that the plan marks"),
     look("See each one answer and serve before a trial becomes permanent; begin no more after one that fails"),
   ],
+  "firmware-rollout": [
+    act("Drain each machine, change its firmware and power-cycle it, canaries first"),
+    look("Verify its versions and settings, and drill it after a flash; stop at the first failure"),
+  ],
   "kubernetes-upgrade": [act("Change the version of each component, one machine at a time"), look("See each one run before the next")],
   "recover-each": [act("Recover each machine, one at a time")],
   "drill-each": [
@@ -115,6 +119,11 @@ const ofFleet: Readonly<Record<string, readonly StepToCome[]>> = {
   ],
   "etcd-restore": [act("Start etcd from the snapshot"), look("See the cluster’s API answer")],
 };
+
+/** Each image, the settings and the drill repeat some of these, so all stay listed. */
+const ofFirmware: readonly StepToCome[] = (["flash", "reset-controller", "set-bios", "os-shutdown", "power-on", "os-reboot"] as const).map(
+  (verb) => act(`${actWords[verb]}, if needed`),
+);
 
 /** The functions that bring a machine into service which another run has cordoned, or which is new. */
 const bringIn = ["wake", "power-on", "battery-back", "install"];
@@ -146,6 +155,8 @@ function stepsOf(name: string, journal: readonly Entry[], member: Planned | unde
   if (name === "config-apply")
     return [...wake, ...snapshotOf(run, sources), ...ofConfiguration(run), look("Compare it with what is declared")];
   if (name === "remove") return stepsOfRemoval(journal, actWords);
+  if (name === "firmware-update")
+    return [...snapshotOf(run, sources), ...outOfService(run), ...ofFirmware, ...lastSteps(run), look("Compare it with what is declared")];
   if (name === "check") return ofCheck(run);
   if (name === "late-return") return [act("Remove its out-of-service taint, if needed"), ...lastSteps(run)];
   if (name === "gpu-release") return [act("Allow GPU pods on it"), act(`${uncordon}, if needed`)];
@@ -165,7 +176,7 @@ function stepsOf(name: string, journal: readonly Entry[], member: Planned | unde
 
 /** A change with a reboot copies etcd first if the cluster is away without the machine. */
 function snapshotOf({ journal, member, order, spec }: Run, { ports }: PlanSources): StepToCome[] {
-  const reboots = spec.id === "upgrade" || (spec.id === "config-apply" && order.reboot === true);
+  const reboots = ["upgrade", "firmware-update"].includes(spec.id) || (spec.id === "config-apply" && order.reboot === true);
   const isTaken = journal.some((entry) => entry.is === "done" && entry.step === snapshotStep);
   const isDue = reboots && !isTaken && member !== undefined && isIndispensable(member.name, ports);
   return isDue ? [look("Take a snapshot of etcd, and verify it")] : [];
@@ -293,7 +304,7 @@ function lastSteps(run: Run): StepToCome[] {
   // A kubelet asks for its certificate only when it has joined.
   const certificate = actsOf(run, (verb) => verb === "approve-serving");
   if (spec.id === "wake") return [...ready, ...back, ...certificate];
-  const when = ["upgrade", "config-apply"].includes(spec.id) ? "after" : spec.id === "rebuild" ? "rebuild" : undefined;
+  const when = ["upgrade", "config-apply", "firmware-update"].includes(spec.id) ? "after" : spec.id === "rebuild" ? "rebuild" : undefined;
   const occasion = ["node-lost", "recover", "late-return"].includes(spec.id) ? "recovery" : when;
   const [jobs, conditions] = checksToCome(occasion ? checksDue(member?.machine, occasion) : []);
   return [...ready, ...certificate, ...(when ? [look("See that it takes pods")] : []), ...jobs, ...back, ...conditions];

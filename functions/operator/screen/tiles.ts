@@ -57,6 +57,7 @@ const doing: Readonly<Record<string, string>> = {
   sleep: "Going to sleep",
   upgrade: "Upgrading",
   "config-apply": "Configuring",
+  "firmware-update": "Updating firmware",
   check: "Checking",
   rebuild: "Rebuilding",
   remove: "Being removed",

@@ -1,4 +1,4 @@
-import { configApplyRequested, type EventDefinition, listed, upgradeRequested } from "#events";
+import { configApplyRequested, type EventDefinition, firmwareUpdateRequested, listed, upgradeRequested } from "#events";
 import type { MaxUnavailable, Policy } from "../../rules/policy.ts";
 import type { Placed } from "./waves.ts";
 
@@ -13,6 +13,8 @@ export type Planned = Pick<Placed, "machine" | "role" | "profile" | "canary" | "
   readonly schematic?: string;
   /** For a configuration: whether the machine is drained and rebooted. */
   readonly reboots?: boolean;
+  /** For firmware: identifies the approved change. */
+  readonly digest?: string;
 };
 
 /** What a rollout will do, as shown to a person. */
@@ -40,7 +42,7 @@ export type RolloutPlan = {
 
 /** What a rollout brings to its machines. Its table is read from its journal, by the names of these steps. */
 export interface Subject {
-  readonly is: "upgrade" | "configuration";
+  readonly is: "upgrade" | "configuration" | "firmware";
   /** The step that makes the plan. */
   readonly planStep: string;
   /** The step that starts the run of one machine, and its event. */
@@ -65,6 +67,13 @@ export const subjects = {
     childStep: (machine) => `configure ${machine}`,
     event: configApplyRequested as EventDefinition,
     done: "configured",
+  },
+  "firmware-rollout": {
+    is: "firmware",
+    planStep: "whose firmware differs",
+    childStep: (machine) => `update ${machine}`,
+    event: firmwareUpdateRequested as EventDefinition,
+    done: "updated",
   },
 } as const satisfies Record<string, Subject>;
 
@@ -93,14 +102,14 @@ export const limitOf = ({ maxUnavailable }: RolloutPlan, { pool = otherPools, ro
 /** What a rollout has changed, what it has found done, and which machines it has left alone. */
 export function rolloutResult(subject: Subject, { left, order, there, theyRun = [] }: RolloutPlan, changed: readonly Planned[]): string {
   const isUpgrade = subject.is === "upgrade";
-  const changes = Map.groupBy(changed, ({ from, to }) => (isUpgrade ? `from Talos ${from} to ${to}` : "got the declared configuration"));
+  const changes = Map.groupBy(changed, ({ from, to }) => (isUpgrade ? `from Talos ${from} to ${to}` : `got the declared ${subject.is}`));
   const done = new Set(changed);
   const alone = [...Object.keys(left), ...order.flatMap((one) => (done.has(one) ? [] : one.machine))];
   const all = changed.length + alone.length === 0 ? "All " : "";
   const already = there.length === 1 ? `${there[0]} already runs` : `${all}${there.length} already run`;
   const parts = [
     ...[...changes].map(([change, some]) => `${some.length === 1 ? some[0]?.machine : `${some.length} machines`} ${change}`),
-    there.length > 0 && `${already} ${isUpgrade ? listed(theyRun) || "that version" : "the declared configuration"}`,
+    there.length > 0 && `${already} ${isUpgrade ? listed(theyRun) || "that version" : `the declared ${subject.is}`}`,
     alone.length > 0 && `left alone: ${listed(alone)}`,
   ];
   return parts.filter(Boolean).join("; ") || "it has no machines";

@@ -8,26 +8,40 @@ import { type Planned, rolloutSteps } from "../rules/rollout-plan.ts";
 import { runningAnywhere } from "./moved.ts";
 import type { RolloutPorts } from "./rollout-room.ts";
 
-/** Whether a canary still has its target. */
-export type Keeps = (planned: Planned, signal: AbortSignal) => Promise<boolean>;
+/** How a rollout checks its canaries. */
+export interface CanaryChecks {
+  /** Whether a canary still has its target. */
+  keeps(planned: Planned, signal: AbortSignal): Promise<boolean>;
+  /** The machines may run another system than Talos, so their Nodes name the boot. */
+  readonly anySystem?: boolean;
+}
 
 /** Lets a canary soak. Returns `undefined` if it has stayed healthy, still takes pods and matches its baseline. */
-export async function flawOfCanary(canary: Planned, keeps: Keeps, step: Step, ports: RolloutPorts): Promise<{ why?: string } | undefined> {
+export async function flawOfCanary(
+  canary: Planned,
+  checks: CanaryChecks,
+  step: Step,
+  ports: RolloutPorts,
+): Promise<{ why?: string } | undefined> {
   const { machine } = canary;
   const its = prefixed(step, `the canary ${machine}: `);
   const agents = await noteAgents(machine, its, ports);
-  if (!(await soaked(canary, keeps, step, ports))) return {};
+  if (!(await soaked(canary, checks, step, ports))) return {};
   const why = (await whyNoPodsAnyMore(machine, agents, its, ports)) ?? (await whyBelowBaseline(machine, its, ports));
   return why ? { why } : undefined;
 }
 
 /** Whether a canary is still healthy, in the same boot, at the end of the soak time. */
-async function soaked(canary: Planned, keeps: Keeps, step: Step, ports: RolloutPorts): Promise<boolean> {
+async function soaked(canary: Planned, { anySystem, keeps }: CanaryChecks, step: Step, ports: RolloutPorts): Promise<boolean> {
   const { machine, to } = canary;
   const healthy = async (signal: AbortSignal, boot?: string) => {
-    const [now, node] = await Promise.all([runningAnywhere(machine, ports, signal), nodeWithGpus(machine, ports, signal)]);
-    const runs = now.stage === "running" && now.ready && !now.pending && (boot ?? now.bootId) === now.bootId;
-    return runs && isServing(machine, node, ports) && (await keeps(canary, signal)) ? { boot: now.bootId } : undefined;
+    const [now, node] = await Promise.all([
+      anySystem ? undefined : runningAnywhere(machine, ports, signal),
+      nodeWithGpus(machine, ports, signal),
+    ]);
+    const bootId = now?.bootId ?? node?.bootID ?? "";
+    const runs = (!now || (now.stage === "running" && now.ready && !now.pending)) && (boot ?? bootId) === bootId;
+    return runs && isServing(machine, node, ports) && (await keeps(canary, signal)) ? { boot: bootId } : undefined;
   };
   if (scales(machine, ports)) {
     // The two checks around the soak take up to two minutes each.

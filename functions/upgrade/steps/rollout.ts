@@ -3,11 +3,11 @@ import type { Ended } from "../../fleet/child-runs.ts";
 import { dispatch, quietPause, untilItsTurn, untilQuietHoursEnd } from "../../fragments/dispatch.ts";
 import { limitOf, type Planned, type RolloutPlan, rolloutResult, rolloutSteps, type Subject } from "../rules/rollout-plan.ts";
 import { kindOf } from "../rules/waves.ts";
-import { flawOfCanary, type Keeps } from "./rollout-canary.ts";
+import { type CanaryChecks, flawOfCanary } from "./rollout-canary.ts";
 import { createLookAtNodes, type RolloutPorts, roomFor, type Standing } from "./rollout-room.ts";
 
 /** What tells one kind of rollout from another. */
-export interface Rollout {
+export interface Rollout extends CanaryChecks {
   readonly subject: Subject;
   readonly plan: RolloutPlan;
   /** It goes on during quiet hours. */
@@ -18,7 +18,6 @@ export interface Rollout {
   hasTested(ended: Ended): boolean;
   /** Why a machine cannot replace a canary that was skipped. The rollout then stops. */
   whyNotCanary?(planned: Planned): string | undefined;
-  readonly keeps: Keeps;
 }
 
 /** A rollout at work. All of this follows from the results of its steps, so a replay arrives at the same. */
@@ -75,6 +74,8 @@ export async function rollOut(rollout: Rollout, step: Step, ports: RolloutPorts)
   return done.length === 0 ? result : undefined;
 }
 
+const changeName = ({ is }: Subject): string => (is === "firmware" ? "firmware update" : is);
+
 /** A reason must stay short enough for the journal. The table has every machine. */
 const maxFailures = 3;
 const maxNamed = 20;
@@ -113,7 +114,7 @@ async function untilTurnOf(
     progress.room = await untilEndOrRoom(companions(index, progress), progress, step, ports);
   if (failures.length > 0) return "stop";
   const isFirst = progress.room === 0;
-  if (isFirst && !now) await untilQuietHoursEnd(`the ${subject.is} of ${machine}`, step, ports);
+  if (isFirst && !now) await untilQuietHoursEnd(`the ${changeName(subject)} of ${machine}`, step, ports);
   const against = await step.read(
     rolloutSteps.against(machine),
     async () => (await ports.restrictions.whyLeftAlone(machine, { isCorrection: corrects })) ?? null,
@@ -121,7 +122,7 @@ async function untilTurnOf(
   if (against !== null) return "skip";
   if (corrects) return "begin";
   const untested = tested.has(kindOf(next)) ? undefined : progress.whyNotCanary?.(next);
-  if (untested !== undefined) failures.push(`the ${subject.is} of ${machine} was not started: ${untested}`);
+  if (untested !== undefined) failures.push(`the ${changeName(subject)} of ${machine} was not started: ${untested}`);
   else if (isFirst) progress.room = await untilFit(index, progress, step, ports);
   return failures.length > 0 ? "stop" : "begin";
 }
@@ -143,8 +144,8 @@ async function begin(next: Planned, progress: Progress, step: Step, ports: Rollo
   // A repeat offender without a canary is tested like one, but the next machine cannot rely on that.
   if (!next.offender) tested.add(kindOf(next));
   if (lastOfKind.get(kindOf(next)) === next) return;
-  const flaw = await flawOfCanary(next, progress.keeps, step, ports);
-  if (flaw) failures.push(`${machine} did not stay healthy after its ${subject.is} to ${to}${flaw.why ? `: ${flaw.why}` : ""}`);
+  const flaw = await flawOfCanary(next, progress, step, ports);
+  if (flaw) failures.push(`${machine} did not stay healthy after its ${changeName(subject)} to ${to}${flaw.why ? `: ${flaw.why}` : ""}`);
 }
 
 const goesAlone = (one: Planned, { plan, tested }: Progress): boolean => limitOf(plan, one) === 1 || !tested.has(kindOf(one));
@@ -180,7 +181,7 @@ async function untilFit(index: number, progress: Progress, step: Step, ports: Ro
   const room = await step.until(`all is well before ${machine}`, countOrThrow, options);
   if (room) return room;
   const obstacle = await step.read(`what stands before ${machine}`, (signal) => look(signal).then(({ why }) => why ?? null, explain));
-  if (obstacle !== null) progress.failures.push(`the ${progress.subject.is} of ${machine} was not started: ${obstacle}`);
+  if (obstacle !== null) progress.failures.push(`the ${changeName(progress.subject)} of ${machine} was not started: ${obstacle}`);
   return 1;
 }
 

@@ -245,6 +245,12 @@ export const stories = {
     done: (world) => expect([serves(box(world)), box(world).system.configuration]).toEqual([true, world.configs.text(machine)]),
     parks: rest,
   },
+  "firmware-rollout, with firmware-update": {
+    machines: [{ name: machine, firmware: [{ settings: { SriovGlobalEnable: "Enabled" } }] }],
+    order: ["firmware-rollout-requested", {}],
+    done: (world) => expect([serves(box(world)), box(world).firmware.attributes.SriovGlobalEnable]).toEqual([true, "Enabled"]),
+    parks: rest,
+  },
   "kubernetes-upgrade, with component-upgrade": {
     machines: [
       { name: "cp-01", role: "control-plane", talos: to },

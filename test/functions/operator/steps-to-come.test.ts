@@ -6,6 +6,7 @@ import { hungPrefix, isOfWake, sawReady, snapshotStep } from "#functions/rules/j
 import type { Cure, FakeMachineOptions, SicknessKind } from "#functions/testing/mod.ts";
 import { digestOf, readChange } from "#functions/upgrade/steps/config-change.ts";
 import { database, load } from "../checks.ts";
+import { approvedChildRuns, bios, equip } from "../firmware/site.ts";
 import { type Rig, seenToGo, startRig } from "../rig.ts";
 import { minutes, scaleOf } from "../scaling/site.ts";
 import { fallSick } from "../sick.ts";
@@ -66,6 +67,10 @@ const asleep = { watch: true, prepare: after("sleep") };
 const stories: Record<string, readonly Story[]> = {
   "node-lost": [{ prepare: lose }, { prepare: lose, box: { withoutBmc: true, outlets: 1 } }],
   recover: [{ prepare: lose }],
+  "firmware-rollout": [{ data: noMachine, box: { firmware: [{ bios }] }, prepare: ({ world }) => equip(world) }],
+  "firmware-update": [
+    { box: { firmware: [{ bios }] }, prepare: ({ ports, world }) => Object.assign(ports.childRuns, approvedChildRuns(equip(world))) },
+  ],
   "late-return": [{ data: { recovery: "earlier", bootBefore: "earlier", systemBefore: null } }],
   "recover-each": [{ prepare: lose, data: { ...noMachine, machines: [machine] } }],
   repair: [
@@ -163,6 +168,7 @@ const ofChild: Record<string, RegExp> = {
   upgrade: /^Upgrade each/,
   "drift-check": /^Compare it/,
   "config-apply": /^Give each machine/,
+  "firmware-update": /^Drain each machine, change/,
   "component-upgrade": /^Change the version/,
   recover: /^Recover each/,
   "power-on": /^Switch each machine on/,

@@ -1,0 +1,39 @@
+import { firmwareRolloutRequested } from "#events";
+import { defineFunction } from "./define.ts";
+import { compareFirmware } from "./firmware/read.ts";
+import { alreadyUpdated } from "./firmware/rules/journal.ts";
+import { approvalStep, planFirmwareRollout, questionOf } from "./firmware/steps/plan.ts";
+import { subjects } from "./upgrade/rules/rollout-plan.ts";
+import { rollOut } from "./upgrade/steps/rollout.ts";
+import { rolloutUses } from "./upgrade/steps/rollout-room.ts";
+
+const subject = subjects["firmware-rollout"];
+
+/** Give machines their declared firmware and BIOS settings, with a canary for each model. It always asks, and stops at the first failure. */
+export default defineFunction(
+  {
+    id: "firmware-rollout",
+    revision: 1,
+    on: firmwareRolloutRequested,
+    uses: [...rolloutUses, "power", "snapshots"],
+    timeout: "30d",
+  },
+  async ({ event, step, ports }) => {
+    const { confirm, now = false } = event.data;
+    const plan = await step.read(subject.planStep, (signal) => planFirmwareRollout(event.data, ports, signal), { timeout: "2h" });
+    if (plan.order.length > 0) await step.approve(approvalStep, { ask: questionOf(plan), plan, within: "24h", kinds: ["fleet"] });
+    return await rollOut(
+      {
+        subject,
+        plan,
+        now,
+        anySystem: true,
+        dataFor: ({ machine }) => ({ machine, now, ...(confirm === machine && { confirm }) }),
+        hasTested: ({ reason }) => reason !== alreadyUpdated,
+        keeps: async ({ machine }, signal) => (await compareFirmware(machine, ports, signal)).differences.every(({ isManual }) => isManual),
+      },
+      step,
+      ports,
+    );
+  },
+);

@@ -1,0 +1,75 @@
+import type { Machine } from "#adapters/inventory/port.ts";
+import {
+  type Controller,
+  encodeToken,
+  explain,
+  ignoreDeviceFailure,
+  type PowerSeen,
+  type Problem,
+  powerKey,
+  type RunSummary,
+  type RuntimeContext,
+  shareOf,
+} from "#events";
+import type { Ports } from "../define.ts";
+import { declarationOf, driftKey, type FirmwareDrift, storeDrift } from "./drift-records.ts";
+import { driftProblems } from "./problems.ts";
+import { compareFirmware } from "./read.ts";
+
+const readEveryMs = 60 * 60_000;
+const retryMs = 15 * 60_000;
+const atOnce = 16;
+
+/** Compares the firmware of machines with their declaration: hourly, and when the declaration changes. It only reports. */
+export function firmwareDriftController(runtime: RuntimeContext, ports: Pick<Ports, "inventory" | "power">): Controller {
+  const { clock, picture, store } = runtime;
+  const watched = ports.inventory
+    .machines()
+    .filter(({ bmc, firmware }) => bmc && firmware)
+    .map((machine) => ({ machine, key: driftKey(machine.name), declaration: declarationOf(machine) }));
+
+  /** The machines, each with its comparison if that was of the present declaration. */
+  const lastCompared = async (): Promise<{ machine: Machine; last: FirmwareDrift | undefined }[]> => {
+    const seen = await picture.records<FirmwareDrift>("seen");
+    return watched.map(({ declaration, key, machine }) => {
+      const last = seen.get(key)?.value;
+      return { machine, last: last?.declaration === declaration ? last : undefined };
+    });
+  };
+  const isFresh = ({ at, failure }: FirmwareDrift): boolean => Math.abs(clock.now() - at) < (failure === undefined ? readEveryMs : retryMs);
+
+  return {
+    name: "firmware-drift",
+    task: "compare firmware with its declaration",
+    runsOn: "share",
+    everyMs: 60_000,
+    async reconcile({ each, signal }): Promise<void> {
+      const due = (await lastCompared()).flatMap(({ last, machine }) => (last && isFresh(last) ? [] : machine));
+      if (due.length === 0) return;
+      const { isMine } = await shareOf(runtime.worker(), store);
+      await each(
+        due.filter(({ name }) => isMine(name)),
+        atOnce,
+        async (machine) => {
+          const [powers, claims] = await Promise.all([picture.records<PowerSeen>("seen"), picture.records("claims")]);
+          // The power controller reports a silent BMC.
+          if (powers.get(powerKey(machine.name))?.value.silent || claims.has(encodeToken(machine.name))) return;
+          const found = await compareFirmware(machine.name, ports, signal).then(
+            ({ differences }) => differences,
+            (error: unknown) => ignoreDeviceFailure(error) ?? explain(error),
+          );
+          if (!signal.aborted) await storeDrift(store, machine, found, clock.now());
+        },
+      );
+    },
+    async problems(): Promise<Problem[]> {
+      const found = (await lastCompared()).flatMap(({ last, machine }) =>
+        last?.failure || last?.differences.length ? { ...last, machine } : [],
+      );
+      if (found.length === 0) return [];
+      const runs = (await picture.records<RunSummary>("runs")).values().map(({ value }) => value);
+      const rolling = new Set(runs.filter((run) => run.function === "firmware-rollout" && run.status !== "finished").map(({ key }) => key));
+      return rolling.has("cluster") ? [] : driftProblems(found.filter(({ machine }) => !rolling.has(machine.pool)));
+    },
+  };
+}

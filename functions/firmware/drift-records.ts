@@ -1,0 +1,38 @@
+import type { Machine } from "#adapters/inventory/port.ts";
+import { createRecords, type EventStore, encodeToken } from "#events";
+import { tokenOf } from "../drift/tokens.ts";
+import type { FirmwareDifference } from "./rules/declared.ts";
+
+/** The last comparison of a machine's firmware with its declaration. Kept in the bucket `seen`. */
+export interface FirmwareDrift {
+  readonly at: number;
+  /** Stands for the declaration that was compared. */
+  readonly declaration: string;
+  readonly differences: readonly FirmwareDifference[];
+  /** Why the last reading failed. `differences` is then that of an earlier one. */
+  readonly failure?: string;
+}
+
+export const driftKey = (machine: string): string => `firmware-drift.${encodeToken(machine)}`;
+
+/** It leaves out the paths of images, which may differ between instances. */
+export const declarationOf = ({ bmc, firmware }: Machine): string =>
+  tokenOf(
+    bmc?.address,
+    JSON.stringify(firmware, (key, value) => (key === "file" ? undefined : value)),
+  );
+
+/** Stores the differences of a machine, or why they could not be read. */
+export async function storeDrift(
+  { kv }: Pick<EventStore, "kv">,
+  machine: Machine,
+  found: readonly FirmwareDifference[] | string,
+  at: number,
+): Promise<void> {
+  const declaration = declarationOf(machine);
+  await createRecords<FirmwareDrift>(kv, "seen").change(driftKey(machine.name), (last) =>
+    typeof found === "string"
+      ? { at, declaration, differences: last?.declaration === declaration ? last.differences : [], failure: found }
+      : { at, declaration, differences: found },
+  );
+}

@@ -1,0 +1,58 @@
+import type { Machine } from "#adapters/inventory/port.ts";
+import { lightsout, listed, type Problem } from "#events";
+import type { FirmwareDrift } from "./drift-records.ts";
+import { differencesText } from "./rules/declared.ts";
+
+type Compared = FirmwareDrift & { readonly machine: Machine };
+
+const maxNamed = 20;
+/** Long enough for two more readings. */
+const unreadMs = 40 * 60_000;
+
+const namesOf = (some: readonly Compared[]): string[] => some.map(({ machine }) => machine.name);
+
+/** For each pool: one problem for the machines that differ, and one for those that cannot be compared. */
+export const driftProblems = (all: readonly Compared[]): Problem[] =>
+  [...Map.groupBy(all, ({ machine }) => machine.pool)].flatMap(([pool, some]) => [...differing(pool, some), ...unread(pool, some)]);
+
+function differing(pool: string, all: readonly Compared[]): Problem[] {
+  const some = all.filter(({ differences }) => differences.length > 0);
+  const [first] = some;
+  if (!first) return [];
+  const machines = namesOf(some);
+  const fixable = namesOf(some.filter(({ differences }) => differences.some(({ isManual }) => !isManual)));
+  const update = fixable.length > maxNamed ? lightsout("firmware", undefined, "--pool", pool) : lightsout("firmware", ...fixable);
+  const manual = {
+    hands: "Declare an image, correct firmware: in lightsout.yaml, or use the vendor's tools",
+    commands: [lightsout("drift", ...machines.slice(0, maxNamed), "--wait")],
+  };
+  return [
+    {
+      kind: "firmware-drift",
+      subject: pool,
+      severity: "normal",
+      machines,
+      what: `The firmware or BIOS settings of ${listed(machines)} differ from the declaration`,
+      why: `${first.machine.name}: ${differencesText(first.differences)}`,
+      ...(fixable.length > 0 ? { commands: [update] } : manual),
+    },
+  ];
+}
+
+function unread(pool: string, all: readonly Compared[]): Problem[] {
+  const some = all.filter(({ failure }) => failure !== undefined);
+  const [first] = some;
+  if (first?.failure === undefined) return [];
+  return [
+    {
+      kind: "firmware-unread",
+      subject: pool,
+      severity: "normal",
+      machines: namesOf(some),
+      what: `The firmware of ${listed(namesOf(some))} cannot be compared with the declaration`,
+      why: first.failure,
+      commands: [lightsout("drift", first.machine.name, "--wait")],
+      afterMs: unreadMs,
+    },
+  ];
+}

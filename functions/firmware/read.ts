@@ -1,0 +1,51 @@
+import type { DeclaredFirmware } from "#adapters/inventory/port.ts";
+import type { BiosSettings, Firmware, RunningFirmware } from "#adapters/power/firmware/port.ts";
+import { present, RefusedError, UnsupportedError } from "#events";
+import type { Ports } from "../define.ts";
+import { declaredFor, type FirmwareDifference, settingDifferences, typedSettings, versionDifferences } from "./rules/declared.ts";
+
+type ReadPorts = Pick<Ports, "inventory" | "power">;
+
+/** The firmware port of a machine. Refuses a machine that has none. */
+export function firmwareOf(machine: string, { inventory, power }: ReadPorts): Firmware {
+  const { bmc } = inventory.machine(machine);
+  const firmware = bmc && power.of(machine, "bmc-only").firmware;
+  if (firmware) return firmware;
+  throw new RefusedError(`${machine} has ${bmc ? `a BMC of the kind ${bmc.kind}` : "no BMC"}, and changing firmware needs Redfish`, {
+    hint: "Use the vendor's tools for this machine",
+  });
+}
+
+/** A machine's firmware beside its declaration. */
+export interface FirmwareReading {
+  readonly running: RunningFirmware;
+  /** `undefined` if nothing is declared for its model. */
+  readonly declared: DeclaredFirmware | undefined;
+  readonly settings: BiosSettings;
+  readonly differences: readonly FirmwareDifference[];
+}
+
+/** Compares a machine that has a BMC with its declaration. */
+export async function compareFirmware(machine: string, { inventory, power }: ReadPorts, signal: AbortSignal): Promise<FirmwareReading> {
+  const bmc = power.of(machine, "bmc-only");
+  const running: RunningFirmware = await (bmc.firmware?.running(signal) ??
+    bmc.identity(signal).then(({ firmware, model }) => present({ model, bmc: firmware })));
+  const declared = declaredFor(inventory.machine(machine).firmware ?? [], running.model);
+  if (!declared) return { running, declared, settings: {}, differences: [] };
+  const attributes = Object.keys(declared.settings ?? {}).length > 0 ? (await readBios(bmc.firmware, signal)).attributes : {};
+  const settings = typedSettings(declared, attributes);
+  const differences = [...versionDifferences(declared, running), ...settingDifferences(settings, attributes)];
+  return { running, declared, settings, differences: bmc.firmware ? differences : differences.map((one) => ({ ...one, isManual: true })) };
+}
+
+/** The current and the pending BIOS settings. Both are empty if the BMC shows none. */
+export async function readBios(
+  firmware: Firmware | undefined,
+  signal: AbortSignal,
+): Promise<Record<"attributes" | "pending", BiosSettings>> {
+  const state = await firmware?.bios(signal).catch((error: unknown) => {
+    if (error instanceof UnsupportedError) return undefined;
+    throw error;
+  });
+  return state ?? { attributes: {}, pending: {} };
+}

@@ -1,0 +1,126 @@
+import type { BiosSettings, TaskRef } from "#adapters/power/firmware/port.ts";
+import { type Act, present, type Step } from "#events";
+import { actWhenDrained } from "../../fragments/drained.ts";
+import { orBackInService } from "../../fragments/service.ts";
+import { prefixed } from "../../fragments/steps.ts";
+import { firmwareOf } from "../read.ts";
+import type { FirmwareChange, Update } from "../rules/change.ts";
+import { differencesText, notReported, settingDifferences } from "../rules/declared.ts";
+import { verifyStep } from "../rules/journal.ts";
+import { type BmcRequest, stageSettings, upload } from "./acts.ts";
+import { requireIdle, validateSettings } from "./change.ts";
+import { bootToApply, powerDown, type UpdatePorts } from "./power-cycle.ts";
+import { appliedProbe, failed, steadyFor, untilResult, type WaitResult, writtenProbe } from "./waits.ts";
+
+/** A BMC that has restarted may answer, and then fail again. */
+const bmcSteadyMs = 60_000;
+/** Some BMCs restart the host as soon as an image is staged. Our shutdown must not race with that. */
+const stagedSteadyMs = 10_000;
+
+/** Flashes one image of a drained machine, activates it, and checks the running version. */
+export async function applyImage(machine: string, update: Update, change: FirmwareChange, run: Step, ports: UpdatePorts): Promise<void> {
+  const { activation, image, needsHostOff, to } = update;
+  // The guard `firmware` records the flash under the name of its act.
+  const name = `${update.name} update to ${to}`;
+  const step = prefixed(run, `${name}: `);
+  const request = await prepare(machine, "update", change.settings, step, ports);
+  const difference = async (signal: AbortSignal): Promise<string | undefined> => {
+    const running = (await request.firmware.running(signal))[image.component];
+    return running === to ? undefined : `the ${update.name} version is ${running ?? notReported}, not ${to}`;
+  };
+  const endFlash = (title: string): Promise<void> => step.run(title, () => ports.restrictions.flashes?.finish(machine, run.self.run));
+
+  let down = needsHostOff && (await powerDown(machine, step, ports));
+  await send(name, upload(update, request), { isUnchanged: !down && update === change.updates[0] }, run, ports);
+  const isWritten = writtenProbe(request, async (signal) => (await difference(signal)) === undefined, ports);
+  const staysWritten = steadyFor(stagedSteadyMs, "the BMC has just written the image", isWritten, ports);
+  const written = await untilResult({ name: "the BMC has written the image", probe: staysWritten, within: "60m" }, machine, step);
+  // A BMC that restarts by itself goes on flashing after its task has ended.
+  if (activation !== "automatic" || written.failure !== undefined) await endFlash("record the end of the flash");
+  requireSuccess(machine, written);
+
+  if (activation === "bmc-restart") await step.act("restart the BMC", activateBmc(machine, difference, ports));
+  if (activation === "host-restart") down ??= await powerDown(machine, step, ports);
+  if (down) await bootToApply(machine, name, down, step, ports);
+  const probe = steadyFor(
+    image.component === "bmc" ? bmcSteadyMs : 0,
+    "the BMC has only just returned",
+    appliedProbe(request, difference),
+    ports,
+  );
+  const applied = await untilResult({ name: verifyStep(name), probe, within: "20m" }, machine, run);
+  if (activation !== "host-restart") await endFlash("record that the BMC is back");
+  requireSuccess(machine, applied);
+}
+
+/** Sets the BIOS settings that differ now, with one power cycle, and reads them back. */
+export async function applySettings(machine: string, { settings, updates }: FirmwareChange, run: Step, ports: UpdatePorts): Promise<void> {
+  const name = "BIOS settings";
+  const step = prefixed(run, `${name}: `);
+  const compare = (signal: AbortSignal) => validateSettings(machine, settings, firmwareOf(machine, ports), signal);
+  if ((await step.read("compare", compare, { timeout: "2m", attempts: 10 })).length === 0) return;
+  const request = await prepare(machine, "settings", settings, step, ports);
+  await send(name, stageSettings(settings, request), { isUnchanged: updates.length === 0 }, run, ports);
+  // Only some BMCs have a task for settings.
+  const isStaged = writtenProbe(request, async () => true, ports);
+  requireSuccess(machine, await untilResult({ name: "the BMC has staged them", probe: isStaged, within: "20m" }, machine, step));
+  await bootToApply(machine, name, await powerDown(machine, step, ports), step, ports);
+  const probe = appliedProbe(request, async (signal) => {
+    const { attributes, messages } = await request.firmware.bios(signal);
+    const left = settingDifferences(settings, attributes);
+    return left.length === 0 ? undefined : [differencesText(left), ...messages].join("; ");
+  });
+  requireSuccess(machine, await untilResult({ name: verifyStep(name), probe, within: "10m" }, machine, run));
+}
+
+/** Records the tasks from before a request, so that its own task can be found after a crash. */
+async function prepare(
+  machine: string,
+  kind: BmcRequest["kind"],
+  settings: BiosSettings,
+  step: Step,
+  ports: UpdatePorts,
+): Promise<BmcRequest> {
+  const firmware = firmwareOf(machine, ports);
+  const read = async (signal: AbortSignal): Promise<TaskRef[]> =>
+    (await requireIdle(machine, settings, firmware, signal)).map(({ id, startedAt }) => ({ id, ...present({ startedAt }) }));
+  return { machine, firmware, kind, before: await step.read("note the BMC's jobs", read, { timeout: "2m", attempts: 10 }) };
+}
+
+/** If the request is rejected, a machine that the run has not changed yet returns to service. */
+async function send(
+  name: string,
+  act: Act,
+  { isUnchanged }: { readonly isUnchanged: boolean },
+  step: Step,
+  ports: UpdatePorts,
+): Promise<void> {
+  const perform = (): Promise<unknown> => actWhenDrained(name, act, step, ports);
+  await (isUnchanged ? orBackInService(act.machine, step, ports, perform) : perform());
+}
+
+function requireSuccess(machine: string, { failure }: WaitResult): void {
+  if (failure !== undefined) throw failed(machine, failure);
+}
+
+/** Restarts a BMC into its new image, once. The guard `firmware` protects that restart like the flash. */
+function activateBmc(machine: string, difference: (signal: AbortSignal) => Promise<string | undefined>, { power }: UpdatePorts): Act {
+  const observe =
+    (otherwise: "not-done" | "cannot-tell"): Act["observe"] =>
+    async (signal) => {
+      const seen = await difference(signal);
+      return seen === undefined ? { is: "done", seen: "it runs the new version" } : { is: otherwise, seen };
+    };
+  return {
+    machine,
+    verb: "reset-controller",
+    before: observe("not-done"),
+    observe: observe("cannot-tell"),
+    perform: async (permit) => (await power.of(machine, "bmc-only").resetController(permit)).answer,
+    settle: "10m",
+    every: "5s",
+    // The version decides afterwards.
+    mayFail: true,
+    undo: `lightsout why ${machine}`,
+  };
+}

@@ -1,0 +1,96 @@
+import type { BiosSettings, Firmware, FirmwareTask } from "#adapters/power/firmware/port.ts";
+import { ignoreDeviceFailure, listed, RefusedError } from "#events";
+import type { Ports } from "../../define.ts";
+import { isIndispensable } from "../../probes/etcd-picture.ts";
+import { type FirmwareReading, firmwareOf, readBios } from "../read.ts";
+import { changesBios, type FirmwareChange, isEmpty, type Update } from "../rules/change.ts";
+import { components, type FirmwareDifference, notReported, versionDifferences } from "../rules/declared.ts";
+
+type ChangePorts = Pick<Ports, "inventory" | "power" | "talos" | "configs">;
+
+/** Finds what a machine needs. Refuses invalid settings, wrong images, and a BMC that has unfinished work. Changes nothing. */
+export async function validateChange(
+  machine: string,
+  reading: FirmwareReading,
+  ports: ChangePorts,
+  signal: AbortSignal,
+): Promise<FirmwareChange> {
+  const { declared = {}, running, settings } = reading;
+  const firmware = firmwareOf(machine, ports);
+  const change: FirmwareChange = {
+    model: running.model ?? notReported,
+    settings,
+    changedSettings: await validateSettings(machine, settings, firmware, signal),
+    updates: await validateImages(machine, reading, ports, signal),
+    withoutImage: versionDifferences(declared, running).filter(({ isManual }) => isManual),
+  };
+  if (isEmpty(change)) return change;
+  await requireIdle(machine, settings, firmware, signal);
+  // Vendors name their TPM and Secure Boot settings differently, so every setting counts.
+  return changesBios(change) ? { ...change, ...(await readSealing(machine, ports, signal)) } : change;
+}
+
+/** The settings that differ. Refuses those that the machine's attribute registry does not allow. */
+export async function validateSettings(
+  machine: string,
+  settings: BiosSettings,
+  firmware: Firmware,
+  signal: AbortSignal,
+): Promise<FirmwareDifference[]> {
+  if (Object.keys(settings).length === 0) return [];
+  const { changes, invalid } = await firmware.planBios(settings, signal);
+  if (invalid.length === 0) return changes.map(({ from, name, to }) => ({ name, from: String(from), to: String(to) }));
+  throw new RefusedError(`${machine} does not accept its BIOS settings: ${invalid.map(({ name, why }) => `${name} ${why}`).join("; ")}`, {
+    hint: "Correct firmware.settings in lightsout.yaml",
+  });
+}
+
+async function validateImages(
+  machine: string,
+  { declared, running }: FirmwareReading,
+  ports: ChangePorts,
+  signal: AbortSignal,
+): Promise<Update[]> {
+  const unsupported = (why: string): RefusedError => new RefusedError(why, { hint: "Use the vendor's tools for this machine" });
+  const updates: Update[] = [];
+  for (const component of components) {
+    const wanted = declared?.[component];
+    const from = running[component];
+    const name = component.toUpperCase();
+    if (!wanted?.image || wanted.version === from) continue;
+    if (from === undefined) throw unsupported(`${machine} does not report its ${name} version, so an update could not be verified`);
+    // The declaration was chosen by this model, but may spell it differently.
+    const image = { ...wanted.image, component, model: running.model ?? notReported };
+    const plan = await firmwareOf(machine, ports).planUpdate(image, signal);
+    if (plan.needsHostOff && isIndispensable(machine, ports))
+      throw unsupported(`${machine} must be off during its ${name} update, and the cluster is down without it`);
+    updates.push({ ...plan, name, from, to: wanted.version, image });
+  }
+  return updates;
+}
+
+/** Returns the BMC's tasks. Refuses if a restart would apply more than was declared. */
+export async function requireIdle(
+  machine: string,
+  settings: BiosSettings,
+  firmware: Firmware,
+  signal: AbortSignal,
+): Promise<readonly FirmwareTask[]> {
+  const hint = `Lightsout deletes no jobs. Cancel this on the BMC, or apply it first: lightsout power cycle ${machine}`;
+  const tasks = await firmware.tasks(signal);
+  const open = tasks.find(({ state }) => state === "running") ?? tasks.find(({ state }) => state === "staged");
+  if (open)
+    throw new RefusedError(`The BMC of ${machine} has the unfinished job "${open.name}" (${open.raw})`, {
+      hint: open.state === "running" ? "Wait until it has finished" : hint,
+    });
+  const { pending } = await readBios(firmware, signal);
+  const others = Object.keys(pending).filter((name) => pending[name] !== settings[name]);
+  if (others.length > 0) throw new RefusedError(`${machine} has pending BIOS settings that are not declared: ${listed(others)}`, { hint });
+  return tasks;
+}
+
+async function readSealing(machine: string, { configs, talos }: ChangePorts, signal: AbortSignal): Promise<Pick<FirmwareChange, "tpm">> {
+  const read = async (): Promise<boolean | undefined> => configs.sealsToTpm?.(await talos.of(machine).configuration(signal));
+  const isSealed = await read().catch(ignoreDeviceFailure);
+  return isSealed === false ? {} : { tpm: isSealed ? "sealed" : "unknown" };
+}

@@ -1,0 +1,105 @@
+import { type CloudEvent, listed, RefusedError, type Step } from "#events";
+import type { Ports } from "../../define.ts";
+import { canariesText, type MachinePlan, namedOnly, paceText, planRollout, type Scope } from "../../fragments/rollout-plan.ts";
+import { sleepNow } from "../../fragments/sleeper.ts";
+import { type RolloutPlan, subjects } from "../../upgrade/rules/rollout-plan.ts";
+import type { RolloutPorts } from "../../upgrade/steps/rollout-room.ts";
+import { requireSnapshots } from "../../upgrade/steps/small-cluster.ts";
+import { compareFirmware } from "../read.ts";
+import { changeLines, digestOf, type FirmwareChange, isEmpty, profileOf, sideText, warningsOf, withoutImageText } from "../rules/change.ts";
+import { notReported } from "../rules/declared.ts";
+import { validateChange } from "./change.ts";
+
+type PlanPorts = RolloutPorts & Pick<Ports, "power" | "snapshots">;
+type Request = Scope & { readonly confirm?: string | undefined };
+export type FirmwarePlan = RolloutPlan & { readonly warnings: readonly string[] };
+
+export const approvalStep = "approve the changes";
+
+/** Plans the rollout of the declared firmware. One invalid setting or image refuses all of it. */
+export async function planFirmwareRollout(request: Request, ports: PlanPorts, signal: AbortSignal): Promise<FirmwarePlan> {
+  const changes = new Map<string, FirmwareChange>();
+  const examine = async (machine: string): Promise<MachinePlan> => {
+    const change = await findChange(machine, request, ports, signal);
+    if ("is" in change) return change;
+    changes.set(machine, change);
+    const planned = { from: sideText(change, "from"), to: sideText(change, "to"), digest: digestOf(change) };
+    return { is: "due", planned, profile: profileOf(change), changes: changeLines(change) };
+  };
+  const plan = await planRollout({ ...request, anySystem: true }, examine, ports, signal);
+  return { ...plan, warnings: warningsOf(changes) };
+}
+
+async function findChange(
+  machine: string,
+  { confirm, machines }: Request,
+  ports: PlanPorts,
+  signal: AbortSignal,
+): Promise<FirmwareChange | Exclude<MachinePlan, { is: "due" }>> {
+  const { bmc, carriesLightsout, firmware } = ports.inventory.machine(machine);
+  if (!firmware) return { is: "left", why: "no firmware is declared for it" };
+  if (!bmc) return { is: "left", why: "it has no BMC" };
+  // Such a machine is refused if it was named, but does not block its pool.
+  if (!machines && !ports.power.of(machine, "bmc-only").firmware) return { is: "left", why: "changing firmware needs Redfish" };
+  if (await sleepNow(machine, ports)) return { is: "left", why: `it is asleep: lightsout wake ${machine}` };
+  const reading = await compareFirmware(machine, ports, signal);
+  if (!reading.declared) return { is: "left", why: `no firmware is declared for its model (${reading.running.model ?? notReported})` };
+  const change = await validateChange(machine, reading, ports, signal);
+  if (isEmpty(change))
+    return change.withoutImage.length > 0 ? { is: "left", why: withoutImageText(change) } : { is: "there", runs: "as declared" };
+  if (carriesLightsout) return { is: "left", why: "it runs Lightsout, which could not follow the update while the machine is off" };
+  if (ports.cluster.absent) return { is: "left", why: "no cluster is configured, so it can be neither drained nor verified" };
+  if ((await ports.cluster.node(machine, signal))?.ready !== "true") return { is: "left", isBroken: true, why: "it has no Ready Node" };
+  const command = `lightsout firmware ${machine} --confirm ${machine}`;
+  const special = confirm === machine ? undefined : namedOnly(machine, ports);
+  if (special !== undefined) return { is: "left", why: `${special}: ${command}` };
+  await requireSnapshots({ machine, change: "updated", command }, ports);
+  return change;
+}
+
+/** The plan has the rest. */
+const maxLines = 6;
+
+export function questionOf(plan: FirmwarePlan): string {
+  const { changes = [], order, warnings } = plan;
+  const lines = [...new Set(changes.flatMap((some) => some.lines))];
+  const more = lines.length > maxLines ? `; and ${lines.length - maxLines} more` : "";
+  const who = `${listed(order.map(({ machine }) => machine))}${order.length > 1 ? `, ${canariesText(plan)}` : ""}`;
+  return `Change the firmware of ${who}? ${warnings.join(" ")}${paceText(plan)} ${lines.slice(0, maxLines).join("; ")}${more}.`;
+}
+
+/** Validates a machine's change again, and refuses it unless an open rollout has approval for exactly this. `null`: nothing differs. */
+export function readApprovedChange(
+  event: CloudEvent<{ readonly machine: string; readonly confirm?: string | undefined }>,
+  step: Step,
+  ports: PlanPorts,
+): Promise<FirmwareChange | null> {
+  const { confirm, machine } = event.data;
+  const read = async (signal: AbortSignal): Promise<FirmwareChange | null> => {
+    const emitted = subjects["firmware-rollout"].childStep(machine);
+    const plan = await ports.childRuns.agreed(event, { function: "firmware-rollout", asked: approvalStep, emitted });
+    const approved = (plan as RolloutPlan | undefined)?.order.find((one) => one.machine === machine);
+    if (!approved) throw notChanged(machine, "no open rollout has approval for it");
+    const found = await findChange(machine, { confirm }, ports, signal);
+    if (!("is" in found)) return requireDigest(machine, found, approved.digest);
+    if (found.is === "left") throw notChanged(machine, found.why);
+    return null;
+  };
+  return step.read("validate the approved change", read, { timeout: "10m" });
+}
+
+/** A drain can take hours, in which the declaration, the image or the machine may change. */
+export async function requireSameChange(machine: string, approved: FirmwareChange, step: Step, ports: PlanPorts): Promise<void> {
+  const check = async (signal: AbortSignal): Promise<void> => {
+    requireDigest(machine, await validateChange(machine, await compareFirmware(machine, ports, signal), ports, signal), digestOf(approved));
+  };
+  await step.read("validate it again after the drain", check, { timeout: "10m" });
+}
+
+function requireDigest(machine: string, change: FirmwareChange, digest: string | undefined): FirmwareChange {
+  if (digestOf(change) === digest) return change;
+  throw notChanged(machine, "the change is no longer the one that was approved");
+}
+
+const notChanged = (machine: string, why: string): RefusedError =>
+  new RefusedError(`The firmware of ${machine} was not changed: ${why}`, { hint: `To plan again: lightsout firmware ${machine}` });

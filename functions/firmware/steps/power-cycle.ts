@@ -1,0 +1,65 @@
+import { drillPassed, present, type Step } from "#events";
+import type { Ports } from "../../define.ts";
+import { calibrate } from "../../drill/steps/calibrate.ts";
+import { hardwareOf } from "../../fleet/drills.ts";
+import { stayOff } from "../../fragments/power.ts";
+import { type Before, noteBefore, noteBootId, proveReturned } from "../../fragments/service.ts";
+import { prefixed } from "../../fragments/steps.ts";
+import { askIfSwitchedOff, switchOff } from "../../fragments/switch-off.ts";
+import { switchOn } from "../../fragments/switch-on.ts";
+import { bootTimeout } from "../../probes/lost.ts";
+
+export type UpdatePorts = Parameters<typeof switchOff>[3] & Parameters<typeof calibrate>[3] & Pick<Ports, "drills" | "restrictions">;
+
+/** Shuts a drained machine down. A shutdown that hangs is never ended by a cut. */
+export async function powerDown(machine: string, step: Step, ports: UpdatePorts): Promise<Before> {
+  // If its BMC has restarted it, the machine would ignore a shutdown until it has booted.
+  const isUp = async (signal: AbortSignal): Promise<boolean> => {
+    const [node, signs] = await Promise.all([ports.cluster.node(machine, signal), ports.os.signsOfLife(machine, signal)]);
+    return node?.ready === "true" && (signs.length === 0 || signs.some(({ answered }) => answered));
+  };
+  await step.until("it is up", isUp, { every: "5s", within: bootTimeout(machine, ports) });
+  const before = await noteBefore(machine, step, ports);
+  if ((await switchOff(machine, false, step, ports)).result === "already") await askIfSwitchedOff(machine, step);
+  // Some BMCs restart the host by themselves while the shutdown waits for their flash.
+  const last = await noteBootId(machine, prefixed(step, "while it is off: "), ports, { unlessAway: true });
+  return { ...before, bootId: last ?? before.bootId };
+}
+
+/** Powers a machine on to apply a change. That boot is protected even if the BMC shows nothing staged. */
+export async function bootToApply(
+  machine: string,
+  name: string,
+  { bootId, system }: Before,
+  step: Step,
+  ports: UpdatePorts,
+): Promise<void> {
+  const { flashes } = ports.restrictions;
+  await step.sleep("let it be off long enough", ports.inventory.machine(machine).offFor);
+  await step.run("protect the boot", () => flashes?.startBoot(machine, { name, run: step.self.run, ...(bootId && { bootId }) }));
+  await switchOn(machine, step, ports);
+  await proveReturned(machine, step, ports, bootId, system);
+  await step.run("record the end of the boot", () => flashes?.change(machine, (record) => ({ ...record, boot: undefined })));
+}
+
+/** New firmware voids a drill and its boot signal. The outlets are not switched: their proof does not depend on firmware. */
+export async function drillAgain(machine: string, run: Step, ports: UpdatePorts): Promise<void> {
+  const prefix = "drill: ";
+  const step = prefixed(run, prefix);
+  const noteTime = (name: string): Promise<number> => step.read(name, () => ports.history.now());
+  const hardware = await step.read("read its identity", (signal) => hardwareOf(machine, ports, signal));
+  const began = await noteTime("note when it began");
+  const { bootId, system } = await powerDown(machine, step, ports);
+  const off = await noteTime("note when it was off");
+  await stayOff(machine, step, ports, `${prefix}power off`);
+  await switchOn(machine, step, ports);
+  await proveReturned(machine, step, ports, bootId, system);
+  const back = await noteTime("note when it was back");
+  await calibrate(machine, false, run, ports);
+  const measured = { offMs: off - began, bootMs: back - off, gpus: ports.inventory.machine(machine).gpus };
+  await step.run("store the result", async () => {
+    const { outlets, startsWithMains } = (await ports.drills.of(machine)) ?? {};
+    await ports.drills.pass(machine, { run: run.self.run, hardware, ...measured, ...present({ outlets, startsWithMains }) });
+  });
+  await run.emit("publish the passed drill", drillPassed, { machine, ...measured });
+}

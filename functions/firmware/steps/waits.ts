@@ -1,0 +1,96 @@
+import type { FirmwareTask } from "#adapters/power/firmware/port.ts";
+import { type Duration, explain, LightsoutError, type Step, TerminalError } from "#events";
+import type { Ports } from "../../define.ts";
+import { type BmcRequest, queryOf } from "./acts.ts";
+
+/** What a wait has found. Without `failure` it has succeeded. */
+export type WaitResult = { readonly failure?: string };
+
+/** A BMC that returns without its login or with another certificate needs a person. More logins could lock the account. */
+const needsPerson: readonly string[] = ["LO_BMC_AUTH", "LO_BMC_LOCKED", "LO_BMC_CERTIFICATE", "LO_BMC_IDENTITY"];
+
+interface Wait {
+  readonly name: string;
+  readonly within: Duration;
+  /** Returns the result, or a text that says why there is none yet. */
+  probe(signal: AbortSignal): Promise<WaitResult | string>;
+}
+
+/** Waits for a BMC that may be restarting. Throws if there is no result in time. */
+export async function untilResult({ name, probe, within }: Wait, machine: string, step: Step): Promise<WaitResult> {
+  const poll = async (signal: AbortSignal): Promise<WaitResult | { readonly lockedOut: string }> => {
+    const found = await probe(signal).catch((error: unknown) => {
+      if (error instanceof LightsoutError && needsPerson.includes(error.code)) return { lockedOut: explain(error) };
+      throw error;
+    });
+    // Lists show the error as what the run waits for.
+    if (typeof found === "string") throw new Error(found);
+    return found;
+  };
+  const found =
+    (await step.until(name, poll, { every: "5s", within })) ??
+    (await step.read(`${name}: last reading`, (signal) => probe(signal).catch(explain), { timeout: "2m" }));
+  if (typeof found === "string") throw failed(machine, `after ${within}, ${found}`);
+  if ("lockedOut" in found) throw failed(machine, found.lockedOut);
+  return found;
+}
+
+export const failed = (machine: string, why: string): TerminalError =>
+  new TerminalError(`The firmware change of ${machine} did not succeed: ${why}. It stays cordoned, and nothing is sent again`, {
+    hint: "Check the job on its BMC and its console, and leave the power on while an update makes progress",
+  });
+
+export const taskText = ({ name, percent, raw, state }: FirmwareTask): string =>
+  `the job "${name}" ${state === "failed" ? "has failed" : `is ${state}`}${state === "running" && percent ? ` at ${percent}%` : ""} (${raw})`;
+
+/** The same probe, which succeeds only after it has done so without a break for this long. */
+export function steadyFor(ms: number, what: string, probe: Wait["probe"], { history }: Pick<Ports, "history">): Wait["probe"] {
+  let since: number | undefined;
+  return async (signal) => {
+    const began = since ?? history.now();
+    since = undefined;
+    const found = await probe(signal);
+    if (typeof found === "string" || found.failure !== undefined) return found;
+    since = began;
+    return history.now() - began >= ms ? found : what;
+  };
+}
+
+/** How long a BMC that shows no task for an image must be idle, before the restart and the version decide. */
+const idleMs = 10 * 60_000;
+
+/** A probe that succeeds when the BMC has written or staged what it was sent. */
+export function writtenProbe(
+  request: BmcRequest,
+  needsNoTask: (signal: AbortSignal) => Promise<boolean>,
+  ports: Pick<Ports, "history" | "power">,
+): Wait["probe"] {
+  const idle: Wait["probe"] = async (signal) => {
+    const { firmwareUpdate, raw, updatesUnknown } = await ports.power.of(request.machine, "bmc-only").activity(signal);
+    return firmwareUpdate || updatesUnknown ? `the BMC may still be flashing (${raw})` : {};
+  };
+  const idleTimer = (): Wait["probe"] => steadyFor(idleMs, "the BMC shows no task for the image", idle, ports);
+  let staysIdle = idleTimer();
+  return async (signal) => {
+    const timer = staysIdle;
+    // A task, or a reading that fails, restarts the timer.
+    staysIdle = idleTimer();
+    const task = await request.firmware.findTask(queryOf(request), signal);
+    if (task?.state === "failed") return { failure: taskText(task) };
+    if (task) return task.state === "running" ? taskText(task) : {};
+    if (await needsNoTask(signal)) return {};
+    staysIdle = timer;
+    return timer(signal);
+  };
+}
+
+/** A probe that succeeds when the machine runs what it was sent. A task can only delay or fail it. */
+export function appliedProbe(request: BmcRequest, difference: (signal: AbortSignal) => Promise<string | undefined>): Wait["probe"] {
+  return async (signal) => {
+    const task = await request.firmware.findTask(queryOf(request), signal);
+    if (task?.state === "failed") return { failure: taskText(task) };
+    // Dell shows new values before its job has ended.
+    if (task?.state === "running") return taskText(task);
+    return (await difference(signal)) ?? {};
+  };
+}

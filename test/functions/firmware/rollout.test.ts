@@ -1,0 +1,138 @@
+import { expect, test } from "vitest";
+import { DeviceError } from "#events";
+import { readBoots } from "#functions/fleet/boots.ts";
+import { drillLapsed } from "#functions/fleet/drills.ts";
+import { shows } from "../rig.ts";
+import { bios, bmc, machine, minutes, settings, startFirmwareSite } from "./site.ts";
+
+const three = [machine, "w-02", "w-03"];
+
+test("a machine gets its BMC, BIOS and settings, and a new drill before its uncordon", async () => {
+  const { begin, box, end, record, rig, serves } = await startFirmwareSite({ bios, bmc, settings }, { watch: true, drills: true });
+  box.firmware.flashMs = 12 * minutes;
+  const outlets = { plug: "id" };
+  await rig.ports.drills.pass(machine, { run: "old", hardware: { firmware: "6.00" }, offMs: 1, bootMs: 1, gpus: 0, outlets });
+  const run = await begin();
+  await shows(rig, run, "uploading BMC 7.10: 50% of 30 MB");
+  expect(await end(run)).toMatchObject({ status: "ok" });
+  expect(box.firmware).toMatchObject({ bios: "2.0.0", attributes: { SriovGlobalEnable: "Enabled", AcPwrRcvryUserDelay: 120 } });
+  expect(box.writes.map(({ verb }) => verb).join(" ")).toBe("flash flash power-on set-bios power-on power-on");
+  expect([serves(), box.did.reboot, box.did.uncordon, rig.world.violations()]).toEqual([true, 0, 1, []]);
+  expect(await rig.ports.drills.of(machine)).toMatchObject({ run, outlets, hardware: { firmware: "7.10" } });
+  expect(await drillLapsed(machine, rig.runtime.settings, rig.ports)).toBeUndefined();
+  const steps = (await rig.journal(run)).map(({ step }) => step);
+  expect(steps.filter((step) => ["drill: store the result", "uncordon"].includes(step))).toEqual(["drill: store the result", "uncordon"]);
+
+  await rig.clock.sleep(5 * minutes);
+  expect(await record()).toEqual({ machine });
+  expect((await rig.runtime.attention.all()).filter(({ severity }) => severity !== "news")).toEqual([]);
+  // The boot that flashed is no boot time.
+  expect(Math.max(...(await readBoots(rig.runtime.store, machine)).map(({ tookMs = 0 }) => tookMs))).toBeLessThan(5 * minutes);
+});
+
+test("it asks for one machine with trust auto, and changes nothing if you decline", async () => {
+  const { box, plan, rig } = await startFirmwareSite({ bios });
+  const { ask, run } = await plan({ machines: [machine] });
+  expect(ask).toMatch(/No real BMC has been flashed.*BIOS: 1.0.0 → 2.0.0/);
+  await rig.answer(run, false);
+  expect([await rig.ended(run), box.writes, box.did.cordon]).toEqual(["denied", [], 0]);
+});
+
+test("each model has a canary, and a machine that needs less is no canary for the others", async () => {
+  const entries = [
+    { bios, settings },
+    { model: "poweredge r650", bios },
+  ];
+  const { box, plan, rig } = await startFirmwareSite(entries, { names: [...three, "w-04", "w-05"] });
+  box.firmware.bios = bios.version;
+  rig.world.machine("w-04").bmc.identity.model = "PowerEdge R650";
+  rig.world.machine("w-05").bmc.identity.model = "ProLiant";
+  const { left, order, run } = await plan();
+  expect(order.map((one) => `${one.machine} ${one.canary}`)).toEqual(["w-01 true", "w-02 true", "w-04 true", "w-03 false"]);
+  expect(left).toEqual({ "w-05": "no firmware is declared for its model (ProLiant)" });
+  await rig.answer(run, true);
+  expect(await rig.ended(run)).toBe("ok");
+  expect(rig.world.machines().map(({ firmware }) => firmware.bios)).toEqual(["2.0.0", "2.0.0", "2.0.0", "2.0.0", "1.0.0"]);
+  expect((await plan()).reason).toContain("4 already run the declared firmware");
+});
+
+test.each(["fails", "loses its version"])("a canary that %s stops the rollout", async (how) => {
+  const { box, plan, rig } = await startFirmwareSite({ bios }, { names: three });
+  if (how === "fails") box.firmware.fault = "task-fails";
+  const { run } = await plan();
+  await rig.answer(run, true);
+  if (how !== "fails") await shows(rig, run, "stays healthy");
+  box.firmware.bios = "1.0.0";
+  expect([await rig.ended(run), rig.world.machine("w-02").did.cordon]).toEqual(["failed", 0]);
+});
+
+test.each([
+  [{ settings: { SriovGlobalEnable: "On" } }, "must be Enabled or Disabled"],
+  [{ settings: { Sriov: "Enabled" } }, "Sriov is not a setting"],
+  [{ settings: { AcPwrRcvryUserDelay: "soon" } }, "must be a number"],
+  [{ bios: { ...bios, image: { ...bios.image, sha256: "0" } } }, "checksum"],
+])("%j is refused before any question or drain", async (declared, why) => {
+  const { box, plan } = await startFirmwareSite(declared);
+  expect(await plan()).toMatchObject({ ask: undefined, reason: expect.stringContaining(why) });
+  expect(box.did.cordon).toBe(0);
+});
+
+test.each([
+  [{ bios: { version: "3" } }, {}, "no image is declared"],
+  [{ bios }, { carriesLightsout: true }, "runs Lightsout"],
+  [{ bios }, { off: true }, "no Ready Node"],
+  [{ bios }, { role: "control-plane" }, "--confirm w-01"],
+  [{ bios }, { bmc: { kind: "ipmi", address: "192.0.2.1" } }, "needs Redfish"],
+])("case %#: a machine is left out with the reason", async (declared, facts, why) => {
+  const { plan } = await startFirmwareSite(declared, { facts });
+  expect((await plan()).left[machine]).toContain(why);
+});
+
+test.each([1, 2, 3])("one of %i control planes is updated", async (count) => {
+  const { rig, update } = await startFirmwareSite({ bios }, { names: three.slice(0, count), facts: { role: "control-plane" }, etcd: true });
+  expect(await update({ machines: [machine], ...(count < 3 && { confirm: machine }) })).toMatchObject({ status: "ok" });
+  if (count === 3) expect(rig.world.violations()).toEqual([]);
+});
+
+test.each([
+  ["needs a restart for its image", { bmc }, ({ plans }) => Object.assign(plans.bmc, { activation: "bmc-restart" }), 1],
+  ["needs the host off", { bios }, ({ plans }) => Object.assign(plans.bios, { needsHostOff: true }), 0],
+  ["restarts the host unasked", { bios }, (firmware) => Object.assign(firmware, { fault: "restarts-host" }), 0],
+  ["shows no task", { bios }, (firmware) => Object.assign(firmware, { fault: "hides-task" }), 0],
+])("a BMC that %s is updated", async (_, declared, prepare, restarts) => {
+  const { box, rig, sent, serves, update } = await startFirmwareSite(declared);
+  prepare(box.firmware);
+  expect(await update()).toMatchObject({ status: "ok" });
+  expect([serves(), sent("flash"), sent("reset-controller"), rig.world.violations()]).toEqual([true, 1, restarts, []]);
+});
+
+test("a setting that the new BIOS resets is set again", async () => {
+  const { begin, box, rig } = await startFirmwareSite({ bios, settings: { TpmSecurity: "On" } });
+  const run = await begin();
+  await rig.until("it is flashed", () => box.firmware.bios === bios.version);
+  box.firmware.attributes.TpmSecurity = "Off";
+  expect([await rig.ended(run), box.firmware.attributes.TpmSecurity]).toEqual(["ok", "On"]);
+});
+
+test("after a rejected image the machine returns to service, and nothing blocks it", async () => {
+  const { record, rig, serves, update } = await startFirmwareSite({ bios });
+  let uploads = 0;
+  rig.world.ports.power.of(machine).firmware.update = async (permit) => {
+    await permit.gate();
+    uploads += 1;
+    throw new DeviceError("LO_BMC_REFUSED", { target: machine, operation: "flash", effect: "none" }, "bad signature");
+  };
+  expect(await update()).toMatchObject({ status: "refused", reason: expect.stringContaining("bad signature") });
+  expect([uploads, serves(), await record()]).toEqual([1, true, { machine }]);
+});
+
+test("a BMC that returns without its login stops the update at once", async () => {
+  const { rig, serves, update } = await startFirmwareSite({ bmc });
+  let logins = 0;
+  rig.world.ports.power.of(machine).firmware.findTask = async () => {
+    logins += 1;
+    throw new DeviceError("LO_BMC_AUTH", { target: machine, operation: "log in", effect: "none" }, "wrong password");
+  };
+  expect(await update()).toMatchObject({ status: "failed", reason: expect.stringContaining("wrong password") });
+  expect([logins, serves()]).toEqual([1, false]);
+});
