@@ -1,15 +1,16 @@
-import { installRequested, RefusedError, type Step } from "#events";
+import { installRequested, type Step } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
 import { agreedTo, type Question } from "./fragments/agreed.ts";
 import { disarmEarlier } from "./fragments/arm.ts";
 import { proveJoined } from "./fragments/joined.ts";
 import { uncordon } from "./fragments/service.ts";
-import { savedSleepOf, scales } from "./fragments/sleeper.ts";
 import { isAgreed } from "./install/steps/cluster-plan.ts";
 import { type DiskPlan, isAsShown, planDisks } from "./install/steps/disks.ts";
 import { requireAccepted } from "./install/steps/dry-run.ts";
-import { type BeforeInstall, installMachine, prepareBoot, requireValidConfig } from "./install/steps/install.ts";
-import { requireUnused } from "./install/steps/unused.ts";
+import { type BeforeInstall, installMachine, prepareBoot } from "./install/steps/install.ts";
+import { offerDisks } from "./install/steps/offer-disks.ts";
+import { requireSettings } from "./install/steps/settings.ts";
+import { refuseSleeper, requireUnused } from "./install/steps/unused.ts";
 
 /** Install a machine that is off or in maintenance and that the cluster does not know. Nothing that is in use is touched. */
 export default defineFunction(
@@ -25,8 +26,9 @@ export default defineFunction(
   },
   async ({ event, step, ports }) => {
     const { machine } = event.data;
+    const lacks = await step.read("its configuration is right", (signal) => requireSettings(machine, ports, signal));
     await step.read("see that it carries nothing", (signal) => requireUnused(machine, ports, signal));
-    await step.read("its configuration is right", () => requireValidConfig(machine, ports));
+    if (lacks?.missing === "talos.disk") return offerDisks(machine, step, ports);
     const steps = { read: "look at its disks", ask: "install it" };
     const read = async (signal: AbortSignal) => ({
       ...(await requireUnused(machine, ports, signal)),
@@ -40,7 +42,7 @@ export default defineFunction(
       covers: (shown, now) => shown.is === now.is && isAsShown(shown.disks, now.disks),
     };
     const agreed = await step.read("see whether an agreed bootstrap asks for it", () => isAgreed(machine, first.disks, event, ports));
-    if (!agreed && scales(machine, ports)) await step.read("see that it is no sleeper", () => requireNoSleeper(machine, ports));
+    if (!agreed) await refuseSleeper(machine, step, ports);
     const { disks, is, joins } = agreed ? first : await agreedTo(question, step, first);
     const found: BeforeInstall = is === "off" ? { is, profile: await prepareBoot(machine, false, step, ports) } : { is };
     await disarmEarlier(machine, step, ports);
@@ -53,14 +55,6 @@ export default defineFunction(
     await uncordon(machine, step, ports);
   },
 );
-
-/** Refuses a sleeping machine. It is off and has no Node, so it looks like a new one. */
-async function requireNoSleeper(machine: string, ports: Pick<Ports, "capacity" | "inventory" | "policy">): Promise<void> {
-  if (!(await savedSleepOf(machine, ports))) return;
-  throw new RefusedError(`${machine} is installed, and has no Node only because it fell asleep`, {
-    hint: `Nothing was done. To wipe and reinstall it: lightsout rebuild ${machine}`,
-  });
-}
 
 /**
  * Asks a person to agree to what is overwritten. For a machine that is declared disposable nobody is asked, unless the site demands a

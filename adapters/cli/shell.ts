@@ -1,6 +1,6 @@
 import type { Link } from "#adapters/http/routes/session.ts";
 import type { MachineProblems, NotChecked } from "#adapters/operator/port.ts";
-import type { Recording, RecordingOptions } from "#adapters/power/port.ts";
+import type { Drive, Recording, RecordingOptions } from "#adapters/power/port.ts";
 import type { Clock } from "#events";
 import type { Client } from "./client.ts";
 import type { Exit } from "./failure.ts";
@@ -162,6 +162,14 @@ export interface InitOptions {
   readonly outlet?: string;
   /** The machine of the file that the outlet feeds. */
   readonly feeds?: string;
+  /** The machine of the file whose settings the new one gets. */
+  readonly like?: string;
+  /** The machine's own address, and those of its further networks, with commas between them. */
+  readonly address?: string;
+  /** The serial or WWID of the disk for Talos. */
+  readonly disk?: string;
+  /** Writes nothing. */
+  readonly plan?: boolean;
   readonly terminal: Terminal | undefined;
   /** Prints what was found. */
   say(line: string): void;
@@ -184,6 +192,8 @@ export interface InitMachine {
   readonly model?: string;
   readonly power?: string;
   readonly macs: readonly string[];
+  /** Only read for a machine that is prepared for its installation. */
+  readonly drives?: readonly Drive[];
   /** What a person should know about the machine. */
   readonly notes: readonly string[];
 }
@@ -211,6 +221,28 @@ export interface InitResult {
   /** The environment variables that have to be set. */
   readonly variables: readonly string[];
   readonly cluster?: InitCluster;
+  readonly install?: InitInstall;
+  /** Nothing was written, because of `--plan`. */
+  readonly planned?: true;
+}
+
+/** How `init` has prepared a machine for its installation. */
+export interface InitInstall {
+  readonly machine: string;
+  /** The keys that it got, such as `talos.disk`. */
+  readonly set: Readonly<Record<string, unknown>>;
+  /** Its own base and patches that were written. */
+  readonly files: readonly string[];
+  readonly missing: readonly { readonly key: string; readonly fix: string }[];
+  /** The disks to choose from, while none is chosen. */
+  readonly disks: readonly InitDisk[];
+  readonly trust: string;
+}
+
+export interface InitDisk {
+  /** Its serial, or else its WWID. */
+  readonly id: string;
+  readonly description: string;
 }
 
 /** What `init --cluster` has found and done besides. */

@@ -2,11 +2,13 @@ import { LightsoutError, present } from "#events";
 import { FileError } from "../files/error.ts";
 import { readText } from "../files/read.ts";
 import { withRunningFacts } from "./as-running.ts";
+import { requireNoBlanks } from "./blanks.ts";
 import { checkMachineConfig } from "./check.ts";
 import { type ComposedConfig, composeMachineConfig, type InstallerImage, installerImage } from "./compose.ts";
 import { type ConfigDifference, diffConfig, fingerprint } from "./diff.ts";
 import { createDigests } from "./digests.ts";
 import { type Document, parseDocuments, printDocuments } from "./documents.ts";
+import { findDuplicates } from "./duplicates.ts";
 import { effectsOf, sealsToTpm } from "./effects.ts";
 import {
   kubernetesComponents,
@@ -91,6 +93,7 @@ export function createMachineConfigs(
       });
     }
     const [text, ...changes] = await Promise.all([base, ...patches].map((file) => read(machine, file, writers)));
+    requireNoBlanks([base, ...patches], [text ?? "", ...changes]);
     const composed = composeMachineConfig({
       base: text ?? "",
       patches: changes,
@@ -105,6 +108,8 @@ export function createMachineConfigs(
   return {
     versions: declarationOf,
     digests: createDigests(declarationOf),
+    duplicates: (asked, all) => findDuplicates(asked, all, declarationOf),
+    undeclared: (machine) => (["version", "base", "disk"] as const).filter((key) => declarationOf(machine)?.[key] === undefined),
     has(machine) {
       const declaration = declarationOf(machine);
       const { installer, schematic } = declaration?.stated ?? declaration ?? {};

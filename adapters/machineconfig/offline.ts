@@ -2,6 +2,7 @@ import { explain, LightsoutError } from "#events";
 import { decodeText } from "../files/decode.ts";
 import { isAbsent } from "../files/error.ts";
 import { readBytesSync } from "../files/read.ts";
+import { requireNoBlanks } from "./blanks.ts";
 import { createMachineConfigs, type Declaration } from "./configs.ts";
 import { decodeDocuments } from "./decode.ts";
 import { asDocuments, parseYaml } from "./documents.ts";
@@ -94,6 +95,7 @@ export function inspectFile(file: string): Content {
 function checkPatch(text: string, file: string, { unchecked, version }: Declaration): readonly ConfigProblem[] {
   const release = { ...releaseOf(version), unchecked };
   try {
+    requireNoBlanks([file], [text]);
     const values = parseYaml(text, file);
     if (Array.isArray(values[0]) && values.length === 1) return [];
     const { problems } = decodeDocuments(asDocuments(values, file, { repeats: release.minor >= 14 }), release, { patch: true });

@@ -21,6 +21,10 @@ export interface MachineConfigs {
   render(machine: string, target?: Target, running?: string): Promise<Rendered>;
   /** Problems of the machine's configuration, errors first. A machine with an error is not armed. Contains no secret. */
   problems(machine: string): Promise<readonly ConfigProblem[]>;
+  /** The addresses and host names that the asked machines share with any of `all`, by machine. It reads the files of all. */
+  duplicates?(asked: readonly Addressed[], all: readonly Addressed[]): Promise<ReadonlyMap<string, readonly ConfigProblem[]>>;
+  /** What an installation needs and the machine's declaration lacks. */
+  undeclared?(machine: string): readonly ("version" | "base" | "disk")[];
   /** Differences between `running` and the declared configuration. Contains no secret. */
   diff(machine: string, running: string, target?: Target): Promise<readonly string[]>;
   /** Like `diff`, for any configuration. `secrets` are the places where the two have other secrets of the cluster. */
@@ -44,6 +48,13 @@ export interface MachineConfigs {
   kubernetesVersion(running: string, component: KubernetesComponent): string | undefined;
   /** The image that a running configuration would name for a component in this version; `undefined` if the machine does not run it. */
   kubernetesImage(running: string, component: KubernetesComponent, version: string): string | undefined;
+}
+
+/** A machine of the inventory. */
+export interface Addressed {
+  readonly name: string;
+  readonly node: string;
+  readonly address?: string | undefined;
 }
 
 /** The effects of a change that a trial does not show. Contains no configuration value. */

@@ -38,6 +38,8 @@ export interface NetbootOptions {
   readonly diskBoot?: (machine: string) => DiskBoot;
   /** A folder with iPXE's own programs (`*.efi`), for UEFI HTTP boot. */
   readonly programs?: string;
+  /** Called for a client that matches no machine. It boots from its disk. */
+  readonly onUnknown?: (seen: Seen, address: string) => void;
   readonly onNotice?: (notice: NetbootNotice) => void;
   readonly log?: Pick<RuntimeLog, "note">;
 }
@@ -85,6 +87,7 @@ export function createNetboot(options: NetbootOptions): BootServer {
     const found = await identify(seenIn(c));
     if (!found.machine) {
       notice("script-disk", c, found.why);
+      options.onUnknown?.(seenIn(c), peerOf(c));
       return diskScript("auto", "not a machine of the inventory, booting the disk");
     }
     const { machine, macAlone } = found;

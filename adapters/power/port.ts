@@ -56,6 +56,8 @@ export interface Power {
   openConsole?(listener: ConsoleListener, how: { readonly takeOver: boolean; readonly signal: AbortSignal }): Promise<SerialConsole>;
   /** The GPUs that the BMC knows both the uuid and the serial of. Many list none. Absent if the protocol cannot tell. */
   gpus?(signal?: AbortSignal): Promise<readonly { readonly uuid: string; readonly serial: string }[]>;
+  /** The drives that have a serial and are in no RAID volume. Many BMCs list none while the machine is off. */
+  drives?(signal?: AbortSignal): Promise<readonly Drive[]>;
   /**
    * The health of supplies, fans, memory and drives, and the versions of the firmware. Absent if the protocol cannot tell. With `last`, a
    * recent reading, a healthy roll-up may stand for the parts that were healthy then. Without it every part is read, which can take minutes.
@@ -281,3 +283,11 @@ export interface Powers {
 
 /** `raw` of a machine whose outlets are all off. Stored readings have it, so it never changes. */
 export const noMains = "no mains";
+
+/** A drive as its BMC reports it. */
+export interface Drive {
+  readonly serial: string;
+  readonly model?: string;
+  /** Bytes. */
+  readonly size?: number;
+}

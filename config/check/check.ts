@@ -3,6 +3,7 @@ import { dirname, relative, sep } from "node:path";
 import { isJobCheck } from "#adapters/checks/port.ts";
 import type { FileCheck } from "#adapters/cli/shell.ts";
 import { nearest } from "#adapters/inventory/mod.ts";
+import { findDuplicates } from "#adapters/machineconfig/duplicates.ts";
 import { createOfflineCheck, type OfflineVerdict } from "#adapters/machineconfig/offline.ts";
 import type { MachineProblems, NotChecked } from "#adapters/operator/port.ts";
 import { LightsoutError, listed } from "#events";
@@ -50,6 +51,7 @@ async function checkMachines({ config, file }: LoadedConfig, asked: readonly Mac
   const mayBeAbsent = (path: string) => !path.startsWith(`${dirname(file)}${sep}`) || hasEncryptedTwin(path);
   const checkConfiguration = createOfflineCheck(mayBeAbsent);
   const missing = new Set([...new Set(asked.flatMap(jobsOf))].filter((job) => !existsSync(job) && !mayBeAbsent(job)));
+  const duplicates = await findDuplicates(asked, config.machines, declarationOf);
   const machines: MachineProblems[] = [];
   const gaps: { readonly what: string; readonly why: string; readonly machine: string }[] = [];
   const standIns = new Map<string, string>();
@@ -62,7 +64,12 @@ async function checkMachines({ config, file }: LoadedConfig, asked: readonly Mac
     const ofVersions = checkVersions(machine);
     // The same mistake would show again in each image of the configuration.
     const ofConfiguration = verdict.problems.filter(({ code }) => !ofVersions.some((one) => one.code === code));
-    const problems = [...ofVersions, ...ofConfiguration, ...jobsOf(machine).flatMap((job) => (missing.has(job) ? missingJob(job) : []))];
+    const problems = [
+      ...ofVersions,
+      ...ofConfiguration,
+      ...(duplicates.get(name) ?? []),
+      ...jobsOf(machine).flatMap((job) => (missing.has(job) ? missingJob(job) : [])),
+    ];
     if (verdict.incomplete === undefined || problems.length > 0)
       machines.push({ machine: name, problems: problems.toSorted((a, b) => a.level.localeCompare(b.level)) });
     if (verdict.incomplete !== undefined) gaps.push({ what: "the machine configuration", why: verdict.incomplete, machine: name });

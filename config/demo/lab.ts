@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { readBytesSync } from "#adapters/files/read.ts";
 import { nvidiaModules } from "#adapters/machineconfig/mod.ts";
 import type { RuntimeLog } from "#events";
 import { steadyClock } from "#events/testing/mod.ts";
@@ -19,7 +20,9 @@ export interface Lab {
   readonly clock: AdjustableClock;
   readonly rack: Rack;
   readonly lightsout: Lightsout;
-  /** Loads the folder `functions` again. If that fails, nothing changes. */
+  /** Its `lightsout.yaml`. */
+  readonly file: string;
+  /** Loads that file and the folder `functions` again. If that fails, nothing changes. */
   reload(): Promise<void>;
   close(): Promise<void>;
 }
@@ -69,6 +72,8 @@ export interface LabOptions {
   readonly stopFile?: string;
   /** Default: seven servers, all installed. */
   readonly machines?: readonly RackMachine[];
+  /** Machines of the rack that its `lightsout.yaml` does not have yet. */
+  readonly unlisted?: readonly string[];
   /** Installs Longhorn and Rook's Ceph in the cluster. */
   readonly withStorage?: boolean;
   /** A folder with functions, as an absolute path. */
@@ -81,9 +86,9 @@ export interface LabOptions {
   readonly cluster?: (rack: Rack) => Promise<string>;
 }
 
-/** Only a lab with functions has something to reload. */
-async function serve(config: Config, options: ComposeOptions): Promise<Pick<Serving, "close" | "lightsout" | "replace">> {
-  if (config.functions !== undefined) return startServing(config, { ...options, store: await openSiteStore(config, options) });
+/** Only a lab with functions or unlisted machines has something to reload. */
+async function serve(config: Config, reloads: boolean, options: ComposeOptions): Promise<Pick<Serving, "close" | "lightsout" | "replace">> {
+  if (reloads) return startServing(config, { ...options, store: await openSiteStore(config, options) });
   const lightsout = await compose(config, options);
   return { lightsout, close: lightsout.close, replace: async () => [] };
 }
@@ -105,10 +110,16 @@ export async function startLab(options: LabOptions): Promise<Lab> {
       listen,
       more: { ...declared(rack, folder), storage: options.withStorage ? "auto" : "none", stopFile, ...options.more },
       moreOf,
+      without: options.unlisted ?? [],
     });
-    const parsed = parseConfig(yaml, { file: "the lab's configuration", folder, env: { ...rack.env, ...options.env } });
-    const config = { ...parsed, ...(options.functions !== undefined && { functions: options.functions }) };
-    const serving = await serve(config, {
+    const file = join(folder, "lightsout.yaml");
+    writeFileSync(file, yaml, { mode: 0o600 });
+    const load = (): Config => ({
+      ...parseConfig(readBytesSync(file, "configuration"), { file, folder, env: { ...rack.env, ...options.env } }),
+      ...(options.functions !== undefined && { functions: options.functions }),
+    });
+    const config = load();
+    const serving = await serve(config, (config.functions ?? options.unlisted) !== undefined, {
       log,
       clock,
       osAddress: rack.osAddress,
@@ -123,10 +134,11 @@ export async function startLab(options: LabOptions): Promise<Lab> {
     return {
       clock,
       rack,
+      file,
       get lightsout() {
         return serving.lightsout;
       },
-      reload: async () => void (await serving.replace(config)),
+      reload: async () => void (await serving.replace(load())),
       close,
     };
   } catch (error) {

@@ -6,7 +6,7 @@ import { Secret } from "#adapters/values.ts";
 import { type Clock, isPlaceholderSerial, isPlaceholderUuid, listed, present, shellWord } from "#events";
 import { notSetHere } from "../load.ts";
 import type { MachineConfig } from "../schema/schema.ts";
-import { keysOf, machinesIn, type Setup, settingsOf, withinMs } from "./device.ts";
+import { keysOf, machinesIn, preparesInstall, type Setup, settingsOf, withinMs } from "./device.ts";
 import type { Keys } from "./insert.ts";
 import { candidatesOf, findMachine, type Reported, withoutShared } from "./match.ts";
 import type { Answer } from "./probe.ts";
@@ -81,7 +81,7 @@ async function chooseListed(setup: Setup, bmc: Bmc) {
 }
 
 /** Logs in, reads and logs out. A placeholder uuid or serial is left out. */
-export async function read(bmc: Bmc, clock: Clock) {
+export async function read(bmc: Bmc, clock: Clock, { withDrives = false } = {}) {
   const driver: PowerDriver = drivers[bmc.kind];
   const opened = driver.open({ clock, pins: noPins });
   const power = opened.create({ name: bmc.address, macs: [] }, bmc);
@@ -91,6 +91,8 @@ export async function read(bmc: Bmc, clock: Clock) {
     const { configured, firmware, manufacturer, model, otherSerials, serial: given, sharedSerials, uuids } = await power.identity(signal);
     const can = await power.capabilities(signal);
     const { account, macs } = await power.about(signal);
+    // The drives are only a convenience: Talos can list them later.
+    const drives = withDrives ? await power.drives?.(signal).catch(() => undefined) : undefined;
     const uuid = uuids.find((one) => !isPlaceholderUuid(one));
     const serial = given === undefined || isPlaceholderSerial(given) ? undefined : given;
     const notes = [
@@ -103,7 +105,13 @@ export async function read(bmc: Bmc, clock: Clock) {
         : [`the BMC offers no way to switch it on${unit(bmc) === undefined ? "" : ": check that --system names the host"}`]),
       ...(account?.may === "too-little" ? [`the account is ${account.role}, which is not allowed to switch power`] : []),
     ];
-    return { configured, firmware, notes, otherSerials, seen: { ...present({ uuid, serial, manufacturer, model }), power: raw, macs } };
+    return {
+      configured,
+      firmware,
+      notes,
+      otherSerials,
+      seen: { ...present({ uuid, serial, manufacturer, model, drives }), power: raw, macs },
+    };
   } finally {
     await power.close();
     await opened.close?.();
@@ -117,9 +125,11 @@ export interface Reading extends Awaited<ReturnType<typeof read>> {
   readonly reported: Reported;
 }
 
-export async function readThrough({ clock, logins }: Setup, device: Answer, bmc: Bmc): Promise<Reading> {
+export async function readThrough({ asked, clock, logins }: Setup, device: Answer, bmc: Bmc): Promise<Reading> {
   const { address } = device;
-  const found = await logins.attempt(address, bmc, () => read(bmc, clock));
+  const found = await logins.attempt(address, bmc, () =>
+    read(bmc, clock, { withDrives: preparesInstall(asked) && asked.disk === undefined }),
+  );
   const isBmcOf = ({ bmc: own }: MachineConfig) => own !== undefined && isAt(own, device) && unit(own) === unit(bmc);
   const reported = { ...found.seen, otherSerials: found.otherSerials, address, isOneOfSeveral: unit(bmc) !== undefined, isBmcOf };
   return { ...found, device, bmc, reported };

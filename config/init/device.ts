@@ -33,6 +33,9 @@ export function setupOf(task: Task, env: Environment, found: readonly { device: 
   return { ...task, logins: createLogins(task.asked, env, named), stored };
 }
 
+/** Whether the command prepares one machine for its installation. */
+export const preparesInstall = ({ address, disk, like }: InitOptions): boolean => (like ?? address ?? disk) !== undefined;
+
 /** How long a device may take for everything that it is asked. */
 export const withinMs = 60_000;
 

@@ -8,7 +8,7 @@ export interface Entry {
   readonly name: string;
   /** The comment in the line above a new machine. */
   readonly comment: string;
-  /** Every value is a text. A map is merged with the one in the file. Of a list, the items that the file already has stay as they are. */
+  /** Every value is a text. A map other than `disk` is merged with the one in the file. Of a list, the items that the file already has stay as they are. */
   readonly keys: Readonly<Record<string, unknown>>;
   /** Lists replace those in the file, and an empty text removes its key. */
   readonly overwrites?: boolean;
@@ -91,7 +91,7 @@ function merge(document: Document, map: YAMLMap, keys: object, machine: string):
       const list = isSeq(found) ? found : document.createNode([found]);
       for (const item of value.slice(list.items.length)) list.add(document.createNode(item));
       map.set(key, list);
-    } else if (isObject(value)) {
+    } else if (isObject(value) && key !== "disk") {
       merge(document, mapAt(document, map, key, machine), value, machine);
     } else map.set(key, document.createNode(value));
   }

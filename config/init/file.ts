@@ -177,7 +177,7 @@ const readIfThere = (file: string, kind: FileKind): Promise<Buffer | undefined> 
   });
 
 /** Replaces a file atomically: readers see either the old or the new text. Mode and owner are kept. Only this user can read a new file. */
-async function replaceFile(file: string, text: Uint8Array): Promise<void> {
+export async function replaceFile(file: string, text: Uint8Array): Promise<void> {
   const target = await realpath(file).catch(() => file);
   const before = await stat(target).catch(() => undefined);
   const fresh = `${target}.new-${process.pid}`;

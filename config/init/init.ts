@@ -1,11 +1,14 @@
-import type { InitMachine, InitOptions, InitResult, SkippedDevice } from "#adapters/cli/mod.ts";
-import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
+import { Failure, type InitMachine, type InitOptions, type InitResult, type SkippedDevice } from "#adapters/cli/mod.ts";
 import { type Clock, LightsoutError, present, shellWord, systemClock } from "#events";
 import type { Environment } from "../schema/secret.ts";
+import type { OsAddress } from "./add/disks.ts";
+import { loginLike, machineNamed } from "./add/like.ts";
+import { prepareInstall } from "./add/prepare.ts";
 import { completeThroughBmc, enterBmc } from "./bmc.ts";
-import { machinesIn, type Setup, setupOf, type Task } from "./device.ts";
+import { machinesIn, preparesInstall, type Setup, setupOf, type Task } from "./device.ts";
 import { openDraft } from "./file.ts";
 import { type Found, findIncomplete, findInSubnet, findNamed } from "./find.ts";
+import type { Logins } from "./logins.ts";
 import { enterOutlets } from "./outlet.ts";
 import { isBmcKind } from "./probe.ts";
 import { agrees, described, noTerminal } from "./questions.ts";
@@ -24,20 +27,42 @@ type Entered = Pick<InitResult, "machines" | "left">;
 export async function init(
   asked: InitOptions,
   env: Environment,
-  { clock = systemClock, osAddress }: { clock?: Clock; osAddress?: (machine: string) => ProbeAddress | undefined } = {},
+  { clock = systemClock, osAddress }: { clock?: Clock; osAddress?: OsAddress } = {},
 ): Promise<InitResult> {
   const subnet = asked.scan === undefined ? undefined : readSubnet(asked.scan);
   const draft = await openDraft(asked.out, asked.add, env);
   const task = { asked, draft, clock };
+  if (preparesInstall(asked)) return addForInstall(task, env, osAddress);
   const byTalos = await completeThroughTalos(task, osAddress);
   const { found, silent = [], together = false } = subnet ? await findInSubnet(task, subnet) : await find(task);
   const setup = setupOf(task, env, found);
   const { left, machines } = await (together ? enterAll(setup, found) : enterEach(setup, found));
-  await draft.save();
+  return finish(setup, { machines: [...byTalos.machines, ...machines], left: [...byTalos.left, ...silent, ...left] });
+}
+
+/** Adds one machine with the settings for its installation. Without an address, it is a machine of the file, and no BMC is asked. */
+async function addForInstall(task: Task, env: Environment, osAddress: OsAddress | undefined): Promise<InitResult> {
+  const { asked, draft } = task;
+  const sibling = asked.like === undefined ? undefined : machineNamed(draft, asked.like);
+  const { found } = asked.addresses.length > 0 ? await findNamed(task, asked.addresses) : { found: [] };
+  const setup = setupOf(task, env, found);
+  const lender = (asked.user ?? asked.passwordEnv) === undefined ? sibling : undefined;
+  const logins: Logins = { ...setup.logins, of: async (device) => (lender && loginLike(draft, lender, device)) ?? setup.logins.of(device) };
+  const entered = await enterAll({ ...setup, logins }, found);
+  const [machine = { name: asked.name ?? "" }, second] = entered.machines;
+  if (second) throw new Failure("usage", "Several machines are chosen. Nothing was written", { hint: "Add one at a time" });
+  const install = await prepareInstall(task, machine, { env, osAddress });
+  return { ...(await finish(setup, entered)), install };
+}
+
+async function finish(setup: Setup, entered: Entered): Promise<InitResult> {
+  const { asked, draft } = setup;
+  if (!asked.plan) await draft.save();
   return {
-    ...{ file: asked.out, ...present({ csv: draft.csv }) },
-    machines: [...byTalos.machines, ...machines],
-    left: [...byTalos.left, ...silent, ...left],
+    file: asked.out,
+    ...present({ csv: draft.csv }),
+    ...entered,
+    ...(asked.plan && { planned: true }),
     observes: machinesIn(draft).every(({ trust }) => trust === "observe"),
     variables: setup.logins.typed(),
   };
@@ -104,9 +129,9 @@ async function enterEach(setup: Setup, found: readonly Found[]): Promise<Entered
       left.push({ ...about, error: error.message, todo: error.hint ?? todo });
       if (asked.terminal) asked.say(`  Not added: ${error.message}`);
     }
-    await draft.save();
+    if (!asked.plan) await draft.save();
     machines.push(...entered);
-    if (asked.terminal) for (const { name } of entered) asked.say(`  ${name} is in ${draft.csv ?? asked.out}`);
+    if (asked.terminal && !asked.plan) for (const { name } of entered) asked.say(`  ${name} is in ${draft.csv ?? asked.out}`);
   }
   return { machines, left };
 }

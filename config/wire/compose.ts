@@ -173,14 +173,14 @@ async function openParts(config: Config, options: ComposeOptions, { opened }: St
 /** Creates the interfaces for people and programs: the operator API, and the chats and the HTTP app that use it. Nothing listens yet. */
 async function openInterfaces(config: Config, parts: Parts, { opened, started }: Stops) {
   const { clock, cluster, drills, guardsOver, inventory, log, ports, refused, store, tally, worker } = parts;
-  const { arms } = parts.netboot;
+  const { arms, unknown } = parts.netboot;
   const { tokens, url } = config.http;
   const triggers = openTriggers(config, { worker, inventory, readinessOf: cluster.readinessOf });
   const tokenUses = opened(createTokenUses(store, systemClock, log));
   const chats = await openChats(config);
   const operator = createOperatorApi({
     ...{ version, ingress: ingressName("http"), worker, ports, arms, guardsOver, drills, tally },
-    ...createDeclared({ config, ports, arms, refused }),
+    ...createDeclared({ config, ports, arms, unknown, refused }),
     stopFile: parts.stopped,
     consoleOf: parts.powers.consoleOf,
     testMessages: async (test) => (await import("#adapters/notify/test-messages.ts")).createTestMessages(config.site, chats)(test),

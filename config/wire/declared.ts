@@ -1,6 +1,6 @@
 import { parseDocuments, printDocuments, shownDocuments } from "#adapters/machineconfig/mod.ts";
 import type { ConfigProblem } from "#adapters/machineconfig/port.ts";
-import { createDnsmasqConfig } from "#adapters/netboot/mod.ts";
+import { createDnsmasqConfig, type UnknownMachines } from "#adapters/netboot/mod.ts";
 import type { Arm, Arms } from "#adapters/netboot/port.ts";
 import type { ArmRow, OperatorApi } from "#adapters/operator/port.ts";
 import { LightsoutError } from "#events";
@@ -17,10 +17,11 @@ export function createDeclared(options: {
   ports: Pick<Ports, "inventory" | "talos" | "configs" | "snapshots" | "restrictions">;
   /** `undefined` if no boot server is configured. Then no machine can be armed. */
   arms: Arms | undefined;
+  unknown?: UnknownMachines | undefined;
   /** Why a newer configuration is not in use. */
   refused: () => RefusedConfig | undefined;
 }): Pick<OperatorApi, "configs" | "netboot" | "snapshots"> {
-  const { arms, config, ports, refused } = options;
+  const { arms, config, ports, refused, unknown } = options;
   const { configs, inventory, snapshots, talos } = ports;
   const known = (machine: string) => inventory.machine(machine).name;
   /** Its installer follows from what it runs, so the file alone gives no whole configuration. */
@@ -43,14 +44,14 @@ export function createDeclared(options: {
         return printDocuments(shownDocuments(parseDocuments(text)));
       },
       async problems(machine) {
-        const asked =
-          machine === undefined
-            ? inventory
-                .machines()
-                .map(({ name }) => name)
-                .filter(configs.has)
-            : [known(machine)];
-        return await Promise.all(asked.map(async (name) => ({ machine: name, problems: await problemsOf(name) })));
+        const asked = machine === undefined ? inventory.machines() : [inventory.machine(machine)];
+        const duplicates = await configs.duplicates?.(asked, inventory.machines());
+        const rows = asked.map(async ({ name }) => {
+          const isChecked = machine !== undefined || configs.has(name);
+          const problems = [...(isChecked ? await problemsOf(name) : []), ...(duplicates?.get(name) ?? [])];
+          return isChecked || problems.length > 0 ? [{ machine: name, problems }] : [];
+        });
+        return (await Promise.all(rows)).flat();
       },
       notChecked() {
         const left = config.machines.filter(({ name }) => !configs.has(name));
@@ -71,6 +72,7 @@ export function createDeclared(options: {
     },
     netboot: {
       arms: async () => ((await arms?.all()) ?? []).map(row),
+      unknown: async () => ((await unknown?.list()) ?? []).map((one) => ({ ...one, at: new Date(one.at).toISOString() })),
       async disarm(machine, why) {
         const name = known(machine);
         const arm = await arms?.disarm(name, { why });

@@ -11,14 +11,16 @@ import {
   createClientCheck,
   createNetboot,
   createPreparation,
+  createUnknownMachines,
   imageOf,
   type NetbootNotice,
   type RefusedBoot,
+  type UnknownMachines,
 } from "#adapters/netboot/mod.ts";
 import type { Arms, Netboot } from "#adapters/netboot/port.ts";
 import { createDownloads, type Downloads } from "#adapters/power/firmware/downloads.ts";
 import { isLoopback } from "#adapters/url-host.ts";
-import { type Clock, type EventStore, LightsoutError, type RuntimeLog, systemClock } from "#events";
+import { type Clock, type EventStore, explain, LightsoutError, type RuntimeLog, systemClock } from "#events";
 import type { Config } from "../schema/schema.ts";
 import type { SerialsOf } from "./serials.ts";
 
@@ -32,6 +34,7 @@ export interface OpenNetboot {
   readonly arms?: Arms;
   /** Firmware images for BMCs, on the same listener. Absent like `arms`. */
   readonly downloads?: Downloads;
+  readonly unknown?: UnknownMachines;
   /** Starts the boot server and returns its URL. Returns `undefined` if none is configured. Throws `LO_NETBOOT_URL`. */
   listen(onRefused: OnRefused): Promise<{ readonly url: string; close(): Promise<void> } | undefined>;
 }
@@ -54,6 +57,7 @@ export function openNetboot(
   if (!netboot) return { port: noNetboot, listen: async () => undefined };
   const talos = new Map(config.machines.map((machine) => [machine.name, machine.talos]));
   const arms = createArms({ kv: store.kv, clock });
+  const unknown = createUnknownMachines({ kv: store.kv, clock, machines: inventory.machines, serialsOf });
   const { dnsmasq, programs, source } = netboot;
   const leases = dnsmasq?.mode === "dhcp" ? dnsmasq.leaseFile : undefined;
   const assets = createAssets({
@@ -102,6 +106,12 @@ export function openNetboot(
       ...(!isLoopback(netboot.listen.host) && { check: createClientCheck(leases === undefined ? {} : { leases }) }),
       diskBoot: (machine) => talos.get(machine)?.diskBoot ?? "auto",
       ...(programs !== undefined && { programs }),
+      onUnknown(seen, address) {
+        unknown.record(seen, address).then(
+          (isNew) => isNew && log.note("info", `netboot: an unknown machine (${address}) was sent to its disk. See: lightsout arms`),
+          (error: unknown) => log.note("error", `netboot: an unknown machine (${address}) could not be recorded: ${explain(error)}`),
+        );
+      },
       onNotice(notice) {
         logNotice(notice, log);
         const { detail: why, machine, peer: address, run, what } = notice;
@@ -114,6 +124,7 @@ export function openNetboot(
     port,
     arms,
     downloads,
+    unknown,
     async listen(onRefused) {
       let server: BootServer | undefined = url === undefined ? undefined : serverAt(url, onRefused);
       const early = () => new Response("Try again\n", { status: 503, headers: { "retry-after": "1" } });

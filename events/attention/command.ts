@@ -11,6 +11,7 @@ export type Verb =
   | "drift" | "drill" | "gpus" | "gpus dismiss" | "gpus release" | "gpus repair" | "gpus report" | "hold" | "identify" | "init"
   | "kubernetes-upgrade" | "machines" | "notify test" | "power cycle" | "power off" | "power on" | "rebuild" | "recover" | "release"
   | "release all" | "release pool" | "release rack" | "repair" | "resume" | "retire" | "revive" | "runs" | "scale retry" | "show" | "sleep" | "snapshot"
+  | "install"
   | "console" | "report" | "report clear"
   | "status" | "trust" | "unfreeze" | "upgrade" | "wake" | "why" | "why pod";
 

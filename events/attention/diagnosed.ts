@@ -58,6 +58,7 @@ const maxCauses = 3;
 const namesOf = (group: Group): string[] => group.map(({ machine }) => machine);
 const isOnlyDown = ({ kind }: DiagnosedMachine): boolean => kind === "down";
 const isForRepair = ({ fix }: DiagnosedMachine): boolean => fix === "repair" || fix === "repair-blocked";
+const awaitsInstall = ({ advice, machine }: DiagnosedMachine): boolean => isCommand(advice.commands[0], "install", machine);
 /** A machine that never had a Node has no pods. */
 const strandsPods = ({ is, node }: DiagnosedMachine): boolean => node === "not-ready" && is !== "intermittent";
 
@@ -89,6 +90,9 @@ export function withDiagnoses(problem: Problem, diagnoses: Diagnoses): MergedPro
   const covered = coveredBy(problem, diagnoses);
   if (covered.length === 0 || covers === "missing-gpus" || covers === "etcd")
     return withoutRestarts(withPowerOnLater(problem, diagnoses), diagnoses);
+  const [first] = covered;
+  if (first && problem.kind === "off" && covered.length === problem.machines.length && covered.every(awaitsInstall))
+    return { ...problem, what: `${listed(problem.machines)}: off, and not in the cluster yet`, ...first.advice };
   const causes = causesIn(problem, covered);
   const only = problem.machines.length === 1 ? covered[0] : undefined;
   const explained = withCauses(problem, causes, only);

@@ -78,6 +78,8 @@ function adviceFor({ diagnosis: { cause, code, next, remedy }, facts }: Diagnose
   if (code === "configuration-failed" && facts.health?.os?.misconfiguration?.isDeclared)
     return { ...hands, commands: [why, lightsout("config apply", name)] };
   if (!next.action) return { ...hands, commands: [why] };
+  // A machine that looks new may have been installed before Lightsout knew it.
+  if (next.action.verb === "install") return { commands: [next.action, why, ...(code === "off" ? [lightsout("power on", name)] : [])] };
   const wasRestarted = attemptsFor(facts.repairs, cause).some(({ level }) => level === "restart");
   const hard = facts.node?.ready === "true" ? [] : ["--hard"];
   const others = [

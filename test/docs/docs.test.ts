@@ -214,7 +214,8 @@ describe("every lightsout command in the pages is understood by a running Lights
         schema: async () => jsonSchema(),
         doctor: () => doctor({ config: join(folder, "lightsout.yaml"), env, osAddress: lab.rack.osAddress }),
         // The addresses in the pages do not exist, so a BMC of the lab replaces them.
-        init: ({ scan: _, system: __, ...asked }) => init({ ...asked, ...bmc, out: join(folder, "lightsout.yaml") }, env),
+        init: ({ scan: _, system: __, ...asked }) =>
+          init({ ...asked, ...bmc, out: join(folder, "lightsout.yaml") }, env, { osAddress: lab.rack.osAddress }),
       });
       const code = await cli.run(words(args).map((word) => (word.startsWith("https://") ? lab.lightsout.url : word)));
       // 2 is a usage error, 3 no answer, 4 not authorised. No documented command may end with one of these.

@@ -40,6 +40,8 @@ export interface Host {
   readonly macs: readonly string[];
   /** The version of its BIOS. */
   bios: string;
+  /** What its BMC knows about its first drives. */
+  drives?: readonly { readonly serial: string; readonly size: number; readonly model?: string }[];
   readonly gpus: number;
   /** Its GPUs one by one, and the ways to make them fail. */
   readonly nvidia: FakeGpus;

@@ -103,6 +103,7 @@ export async function createRackBox(machine: RackMachine, address: string, aroun
   const identity = { serial: `SN-${name.toUpperCase()}`, manufacturer, model, ...machine.identity };
   const host = createHost({ name, clock, gpus, bootMs, faults, identity, power: state === "installed" ? "on" : "off" });
   if (machine.watts) Object.assign(host.draw, { standby: 1, booting: machine.watts, idle: machine.watts, busy: 2 * machine.watts });
+  host.drives = disksOf(machine);
   const slot = { version: machine.version ?? "v1.13.9", schematic: schematicOf(machine) };
   const blank = state === "blank";
   const storage = createTalosStorage({

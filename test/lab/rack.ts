@@ -53,6 +53,8 @@ export interface Rack {
     listen: string;
     more?: Readonly<Record<string, unknown>>;
     moreOf?: (machine: RackMachine) => Readonly<Record<string, unknown>>;
+    /** The machines that are left out. */
+    without?: readonly string[];
   }) => string;
   readonly env: Readonly<Record<string, string>>;
   osAddress(machine: string): { host: string; kubeletPort: number; talosPort: number } | undefined;
@@ -190,7 +192,7 @@ export async function createRack(options: {
     talosconfig: authority.talosconfig(["os:admin"]),
     assets,
     env: { LAB_BMC_PASSWORD: password },
-    yaml: ({ store, listen, more = {}, moreOf = () => ({}) }) =>
+    yaml: ({ store, listen, more = {}, moreOf = () => ({}), without = [] }) =>
       [
         "site: lab",
         `store: ${store}`,
@@ -200,7 +202,9 @@ export async function createRack(options: {
           patience: "60s",
           grace: "30s",
           ...more,
-          machines: [...boxes.values()].map((box) => ({ ...entry(box), ...moreOf(box.machine) })),
+          machines: [...boxes.values()]
+            .filter(({ machine }) => !without.includes(machine.name))
+            .map((box) => ({ ...entry(box), ...moreOf(box.machine) })),
         }),
       ].join("\n"),
     osAddress(machine) {

@@ -34,7 +34,11 @@ export function partDocuments(
     put(at.chassis(name), { Status: statusOf(host, names), [key]: collection(names, (...more) => at.chassis(name, key, ...more)) });
 
   const { drive, fan, memory, supply } = partNames;
-  const drives = each(drive, (...more) => at.system("Storage", "1", "Drives", ...more));
+  const drives = drive.map((name, index) => {
+    const disk = host.drives?.[index];
+    const about = disk && { SerialNumber: disk.serial, Model: disk.model ?? null, CapacityBytes: disk.size };
+    return put(at.system("Storage", "1", "Drives", name), { ...part(name), ...about });
+  });
   const storage = put(at.system("Storage", "1"), { Id: "1", Name: "Storage", Status: statusOf(host, drive), Drives: drives });
   return {
     documents,

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { listed, shellWord } from "#plain";
 import { Failure } from "../failure.ts";
 import { withHashes } from "../layout.ts";
-import type { InitCluster, InitMachine, InitOptions, InitResult, Shell, SkippedDevice } from "../shell.ts";
+import type { InitCluster, InitInstall, InitMachine, InitOptions, InitResult, Shell, SkippedDevice } from "../shell.ts";
 import { paint } from "../text.ts";
 import { groups, summary } from "./doctor.ts";
 
@@ -40,6 +40,10 @@ export function initCommand(program: Command, shell: Shell): void {
     .option("--feeds <machine>", "the machine in the file that the outlet feeds; --name adds a new one")
     .option("--out <file>", "the file to write", "lightsout.yaml")
     .option("--add", "add to the existing file, and fill in the missing values of its machines; the rest is kept")
+    .option("--like <machine>", "with --add: copy this machine's pool, BMC login and Talos configuration, but not its name or addresses")
+    .option("--address <address>", "with --add: the address that the machine will have; for several networks, separate them with commas")
+    .option("--disk <serial>", "with --add: the serial or WWID of the disk to install Talos on")
+    .option("--plan", "show what would be written, and write nothing")
     .action(
       shell.action(async (addresses: readonly string[], flags: Flags) => {
         checkFlags(addresses, flags);
@@ -57,7 +61,11 @@ export function initCommand(program: Command, shell: Shell): void {
         shell.show(made, () =>
           (cluster
             ? [...left.flatMap(leftLines), ...clusterLines(made, cluster)]
-            : [...machines.flatMap(machineLines), ...left.flatMap(leftLines), ...lastLines(made)]
+            : [
+                ...machines.flatMap(machineLines),
+                ...left.flatMap(leftLines),
+                ...(made.install ? installLines(made, made.install) : lastLines(made)),
+              ]
           ).map(withHashes),
         );
         return left.some(({ error }) => error !== undefined) || cluster?.account === "failed" ? "failed" : "ok";
@@ -84,7 +92,16 @@ function checkFlags(addresses: readonly string[], flags: Flags): void {
   if (flags.name !== undefined && flags.feeds !== undefined) {
     throw new Failure("usage", "--name and --feeds cannot be used together", { hint: "Write --feeds for a machine that is in the file" });
   }
-  const forOne = (["name", "pin", "system", "outlet", "feeds"] as const).find((key) => flags[key] !== undefined);
+  if (flags.plan && flags.cluster) throw new Failure("usage", "--plan cannot be used with --cluster", { hint: "Leave it out" });
+  const forInstall = (["like", "address", "disk"] as const).find((key) => flags[key] !== undefined);
+  const isForOne = addresses.length === 1 || (addresses.length === 0 && flags.name !== undefined);
+  if (forInstall !== undefined && (!flags.add || !isForOne || flags.cluster || flags.scan !== undefined)) {
+    throw new Failure("usage", `--${forInstall} needs --add and one machine`, {
+      hint: `lightsout init --add <bmc> --${forInstall} …, or for a machine of the file: lightsout init --add --name <machine> --${forInstall} …`,
+    });
+  }
+  const ofDevice = ["pin", "system", "outlet", "feeds"] as const;
+  const forOne = (forInstall ? ofDevice : (["name", ...ofDevice] as const)).find((key) => flags[key] !== undefined);
   const why =
     addresses.length > 1
       ? `${addresses.length} addresses are given`
@@ -143,12 +160,29 @@ function clusterLines(made: InitResult, { checks, next, pools, unswitched }: Ini
 
 const isUnchanged = ({ machines }: InitResult): boolean => machines.every(({ completed }) => completed?.length === 0);
 
+function installLines(made: InitResult, { disks, files, machine, missing, set, trust }: InitInstall): string[] {
+  const keys = Object.entries(set).map(([key, value]) => `  ${key}: ${typeof value === "string" ? value : JSON.stringify(value)}`);
+  const install = `lightsout install ${machine}`;
+  const offer = disks.length > 0 ? ["Its disks:", ...disks.map(({ description }) => `  ${description}`)] : [`${install} lists its disks`];
+  return [
+    ...keys,
+    ...files.map((file) => (made.planned ? `${file} would be written` : `${paint("green", "✔")} ${file} is written`)),
+    ...(keys.length === 0 && isUnchanged(made) ? [`${made.csv ?? made.file} is unchanged`] : writtenLines(made)),
+    ...(missing.length > 0 ? [`To be installed, ${machine} still needs:`, ...missing.map(({ fix, key }) => `  ${key}: ${fix}`)] : []),
+    ...(missing.some(({ key }) => key === "talos.disk") ? offer : []),
+    ...(trust === "observe" ? [`Its trust is observe. To allow the installation: lightsout trust ${machine} ask`] : []),
+    ...(missing.length === 0 && !made.planned ? [`Next: ${install}`] : []),
+  ];
+}
+
 function lastLines(made: InitResult): string[] {
   if (isUnchanged(made)) return ["Nothing was written"];
+  if (made.planned) return writtenLines(made);
   return [...writtenLines(made), `  Next: lightsout doctor${made.file === "lightsout.yaml" ? "" : ` --config ${shellWord(made.file)}`}`];
 }
 
-function writtenLines({ csv, file, observes, variables }: InitResult): string[] {
+function writtenLines({ csv, file, observes, planned, variables }: InitResult): string[] {
+  if (planned) return [`${csv ?? file} would be written. Nothing was changed`];
   const trust = observes ? ", with trust observe: Lightsout shows what it would do, and does nothing" : "";
   return [
     `${paint("green", "✔")} ${csv ?? file} is written${trust}`,

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { ArmRow } from "#adapters/operator/port.ts";
+import type { ArmRow, UnknownMachine } from "#adapters/operator/port.ts";
 import { segment } from "../client.ts";
 import { asIs } from "../layout.ts";
 import { confirm } from "../orders.ts";
@@ -11,13 +11,14 @@ import { paint } from "../text.ts";
 export function armsCommands(program: Command, shell: Shell): void {
   program
     .command("arms")
-    .description("list each machine's last permission to boot from the network, and how it was used")
+    .description("list each machine's last permission to boot from the network, and unknown machines that asked the boot server")
     .action(
       shell.action(async () => {
-        const answer = await shell.client.get<{ arms: ArmRow[] }>("/v1/arms");
-        shell.show(answer, () =>
-          answer.arms.length === 0 ? ["No machine was ever armed: all boot from disk"] : answer.arms.flatMap(lines),
-        );
+        const answer = await shell.client.get<{ arms: ArmRow[]; unknown?: UnknownMachine[] }>("/v1/arms");
+        shell.show(answer, () => [
+          ...(answer.arms.length === 0 ? ["No machine was ever armed: all boot from disk"] : answer.arms.flatMap(lines)),
+          ...unknownLines(answer.unknown ?? []),
+        ]);
         return "ok";
       }),
     );
@@ -46,6 +47,20 @@ const lines = ({ boots, evidence, expires, machine, refused, run, state }: ArmRo
   ...evidence.map(({ at, detail, stage }) => `  ${at}  ${stage}  ${detail}`),
   ...refused.map(({ address, at, why }) => `  ${at}  ${paint("red", "refused")}  ${address}: ${why}`),
 ];
+
+function unknownLines(machines: readonly UnknownMachine[]): string[] {
+  if (machines.length === 0) return [];
+  return [
+    "",
+    paint("bold", "Unknown machines that asked the boot server, and were sent to their disks:"),
+    ...machines.flatMap(({ address, at, macs, serial = "unknown", uuid = "unknown", why }) => [
+      `  ${at}  ${address}  serial ${serial}`,
+      `    uuid ${uuid}, MAC ${macs.join(", ") || "unknown"}`,
+      `    ${why}`,
+    ]),
+    "To add one: lightsout init --add <bmc> --like <machine>",
+  ];
+}
 
 const outcome = (machine: string, arm: ArmRow | null): string => {
   if (!arm) return `${machine} was never armed`;

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { json, type Route, route } from "../route.ts";
-import { armRow } from "../schema/fleet.ts";
+import { armRow, unknownMachine } from "../schema/fleet.ts";
 
 /** What machines may load from the network. Only runs create arms; a person can revoke one. */
 export const netbootRoutes: readonly Route[] = [
@@ -11,8 +11,12 @@ export const netbootRoutes: readonly Route[] = [
     path: "/v1/arms",
     needs: "viewer",
     summary: "each machine's last permission to boot from the network, and how it was used",
-    responses: { 200: z.strictObject({ arms: z.array(armRow) }) },
-    handle: async ({ operator }) => json({ arms: await operator.netboot.arms() }),
+    notes: "`unknown` has the last 100 unknown machines of the past 7 days, if there are any.",
+    responses: { 200: z.strictObject({ arms: z.array(armRow), unknown: z.array(unknownMachine).optional() }) },
+    async handle({ operator }) {
+      const unknown = (await operator.netboot.unknown?.()) ?? [];
+      return json({ arms: await operator.netboot.arms(), ...(unknown.length > 0 && { unknown }) });
+    },
   }),
   route({
     id: "disarm",

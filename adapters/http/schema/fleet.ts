@@ -1,6 +1,17 @@
 import { z } from "zod";
 import type { Accepted, AttentionEntry } from "#events";
-import type { ArmRow, DeadLetter, Health, Hold, MachineProblems, Outage, Question, Scorecard, Snapshot } from "../../operator/port.ts";
+import type {
+  ArmRow,
+  DeadLetter,
+  Health,
+  Hold,
+  MachineProblems,
+  Outage,
+  Question,
+  Scorecard,
+  Snapshot,
+  UnknownMachine,
+} from "../../operator/port.ts";
 import { action } from "./action.ts";
 import { sleepShadow } from "./capacity.ts";
 import { component } from "./component.ts";
@@ -190,6 +201,20 @@ export const machineProblems = component<MachineProblems>()(
 );
 
 export const refusedBoot = z.strictObject({ address: z.string(), at: timestamp, why: z.string() });
+
+export const unknownMachine = component<UnknownMachine>()(
+  "UnknownMachine",
+  z
+    .strictObject({
+      uuid: z.string().exactOptional(),
+      serial: z.string().exactOptional(),
+      macs: z.array(z.string()),
+      address: z.string(),
+      at: timestamp,
+      why: z.string().describe("why it matches no machine"),
+    })
+    .describe("a machine that asked the boot server and is not in the inventory; its identity is what it claims"),
+);
 
 export const armRow = component<ArmRow>()(
   "Arm",

@@ -7,6 +7,7 @@ import { offersHttp } from "./boot.ts";
 import { readBootSignals } from "./boot-signals.ts";
 import { createConsole } from "./console.ts";
 import type { Service } from "./discovery.ts";
+import { readDrives } from "./drives.ts";
 import { createEvents } from "./events.ts";
 import { createFirmware } from "./firmware/firmware.ts";
 import { readPower } from "./front-panel.ts";
@@ -83,6 +84,7 @@ export function createRedfishPower(options: RedfishOptions): Power & SelfDescrib
     activity: async (signal) => readActivity(extras, await session.system(reads, signal), progress, signal),
     openConsole: serial.openConsole,
     gpus: async (signal) => readGpus(extras, (await session.system(reads, signal)).system, signal),
+    drives: (signal) => readDrives(session, signal),
     hardware: createHealth(session),
     firmware: createFirmware(options, session),
     events: createEvents(machine, session, expect),

@@ -27,7 +27,7 @@ export interface Bases {
   readonly failed: readonly { readonly machine: string; readonly why: string }[];
 }
 
-const basesFolder = "machine-configs";
+export const basesFolder = "machine-configs";
 const atOnce = 16;
 const answerMs = 20_000;
 

@@ -16,6 +16,7 @@ import { type Checked, requireAccepted, requireNoNewRisk } from "./dry-run.ts";
 import { requireValidConfig } from "./install.ts";
 import { halfInstalled } from "./netboot.ts";
 import { requireKept } from "./rebuilt-system.ts";
+import { duplicatesOf } from "./settings.ts";
 import { readSilentDisks } from "./silent-disks.ts";
 import { agreeAgain, lookBeforeWiping, reports, type WipeFacts } from "./wipe-question.ts";
 
@@ -38,7 +39,7 @@ type Wiping = Pick<
 
 /** Refuses a rebuild with a wrong configuration, or with a role that may not remove the etcd member or reset the machine. */
 export async function requireRebuildable(machine: string, ports: Wiping): Promise<void> {
-  await requireValidConfig(machine, ports);
+  await requireValidConfig(machine, ports, await duplicatesOf(machine, ports));
   const needsAdmin = ports.inventory.machine(machine).role === "control-plane" || ports.netboot.way(machine).by === "media";
   if (needsAdmin) requireTalosRole("os:admin", `Rebuilding ${machine}`, ports);
 }

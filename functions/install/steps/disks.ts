@@ -4,6 +4,7 @@ import type { SystemInformation, TalosDisk, TalosMaintenance } from "#adapters/o
 import { compareIdentity, explain, type Json, RefusedError, shellWord } from "#events";
 import type { Ports } from "../../define.ts";
 import { isDisk } from "../../rules/disks.ts";
+import { initCommand } from "../rules/missing.ts";
 
 type Reading = Pick<Ports, "inventory" | "configs" | "talos">;
 
@@ -73,6 +74,15 @@ export async function planDisks(
   }
 }
 
+/** Lists the disks of a machine in maintenance mode, smallest first, after it has shown its identity. */
+export async function describeDisks(machine: string, at: string | undefined, ports: Reading, signal: AbortSignal): Promise<string> {
+  const { maintenance } = ports.talos.of(machine, at);
+  mustBe(ports.inventory.machine(machine), await maintenance.system(signal));
+  const disks = (await maintenance.disks(signal)).filter(({ readonly }) => !readonly);
+  disks.sort((one, other) => one.size - other.size);
+  return disks.map(lineOf).join("; ") || "none";
+}
+
 /** The versions and the schematic of a plan. Plans of earlier versions have none. */
 export const targetOf = ({ image, kubernetes, schematic, version }: Target = {}): Target => ({
   ...(image !== undefined && { image }),
@@ -139,7 +149,12 @@ function judgeDisks(machine: string, declared: DiskName, disks: readonly TalosDi
   const there = disks.map(lineOf).join("; ") || "none";
   const found = disks.filter((disk) => isDisk(disk, declared));
   const [disk] = found;
-  if (!disk) throw refused(machine, `it does not have ${nameOf(declared)}. It has: ${there}`, "Correct the declared disk");
+  if (!disk)
+    throw refused(
+      machine,
+      `it does not have ${nameOf(declared)}. It has: ${there}`,
+      `Correct the declared disk: ${initCommand(machine, "--disk <serial or WWID>")}`,
+    );
   if (found.length > 1)
     throw refused(
       machine,
@@ -197,7 +212,7 @@ export function mustBe(machine: Pick<Machine, "name" | "uuid" | "serial">, found
 const nameOf = (disk: DiskName): string => ("serial" in disk ? `the disk with serial ${disk.serial}` : `the disk with WWID ${disk.wwid}`);
 
 /** `/dev/nvme0n1 (SAMSUNG MZQL2, 480 GB, serial S64G), contains gpt, STATE xfs`. */
-function lineOf({ device, model, size, serial, wwid, signatures }: TalosDisk): string {
+export function lineOf({ device, model, size, serial, wwid, signatures }: TalosDisk): string {
   const about = [model, `${Math.round(size / 1e9)} GB`, serial === undefined ? wwid && `WWID ${wwid}` : `serial ${serial}`];
   const carries = [...new Set(signatures.map(({ found, label }) => [label, found].filter(Boolean).join(" ")))];
   return `${device} (${about.filter(Boolean).join(", ")})${carries.length === 0 ? ", empty" : `, contains ${carries.join(", ")}`}`;

@@ -1,3 +1,4 @@
+import type { ConfigProblem } from "#adapters/machineconfig/port.ts";
 import type { BootProfile } from "#adapters/netboot/port.ts";
 import {
   type Act,
@@ -34,8 +35,12 @@ export type BeforeInstall =
 const installTimeout = "30m";
 
 /** Refuses a machine without a declared configuration, or with errors in it. */
-export async function requireValidConfig(machine: string, ports: Pick<Ports, "configs">): Promise<void> {
-  const errors = (await ports.configs.problems(machine)).filter(({ level }) => level === "error");
+export async function requireValidConfig(
+  machine: string,
+  ports: Pick<Ports, "configs">,
+  known: readonly ConfigProblem[] = [],
+): Promise<void> {
+  const errors = [...(await ports.configs.problems(machine)), ...known].filter(({ level }) => level === "error");
   const [first] = errors;
   if (!first) return;
   const more = errors.length > 1 ? ` (and ${errors.length - 1} more)` : "";
@@ -122,7 +127,7 @@ export async function installMachine(
 }
 
 /** @param at the address that its Talos has reported, if it has */
-async function waitsInMaintenance(machine: string, at: string | undefined, step: Step, ports: Installing): Promise<void> {
+export async function waitsInMaintenance(machine: string, at: string | undefined, step: Step, ports: Installing): Promise<void> {
   const within = at === undefined ? bootTimeout(machine, ports) : "5m";
   const look = (signal: AbortSignal) => inMaintenance(machine, at, ports, signal);
   if (await step.until("it waits in maintenance", look, { every: "5s", within })) return;
@@ -148,7 +153,8 @@ async function inMaintenance(machine: string, at: string | undefined, ports: Ins
 
 /** Gives a machine in maintenance its configuration, after its disks were read there and the declared disk carries nothing foreign. */
 async function configure(machine: string, agreed: DiskPlan, at: string | undefined, step: Step, ports: Installing): Promise<void> {
-  await step.read("read its disks in maintenance", (signal) => requireReadableDisks(machine, agreed, at, ports, signal));
+  // A plan has not started the machine.
+  await step.read("read its disks in maintenance", (signal) => requireReadableDisks(machine, agreed, at, ports, signal), { planned: null });
   await step.act("hand it its configuration", firstConfiguration(machine, agreed, at, ports));
 }
 

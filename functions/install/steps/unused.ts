@@ -1,6 +1,7 @@
-import { DeviceError, explain, RefusedError, UnsupportedError } from "#events";
+import { DeviceError, explain, RefusedError, type Step, UnsupportedError } from "#events";
 import type { Ports } from "../../define.ts";
 import { etcdAnywhere } from "../../fragments/etcd.ts";
+import { savedSleepOf, scales } from "../../fragments/sleeper.ts";
 
 type Looking = Pick<Ports, "inventory" | "power" | "talos">;
 
@@ -39,8 +40,9 @@ export async function requireUnused(
   signal?: AbortSignal,
 ): Promise<UnusedMachine> {
   const { is, seen } = await whatItDoes(machine, ports, signal);
+  const ifNew = is === "busy" ? `. If it is new and runs nothing: lightsout power off ${machine} --hard, then install it` : "";
   const refused = (why: string) =>
-    new RefusedError(`${machine} ${why}`, { hint: `Nothing was done. To wipe and reinstall it: lightsout rebuild ${machine}` });
+    new RefusedError(`${machine} ${why}`, { hint: `Nothing was done. To wipe and reinstall it: lightsout rebuild ${machine}${ifNew}` });
   if (is === "installed" || is === "busy") throw refused(`is neither off nor waiting for a configuration: ${seen}`);
   try {
     const node = await ports.cluster.node(machine, signal);
@@ -51,4 +53,15 @@ export async function requireUnused(
     if (first && (await etcdAnywhere(ports, signal)).is === "nowhere") return { is, joins: false };
     throw error;
   }
+}
+
+/** Refuses a sleeping machine. It is off and has no Node, so it looks like a new one. */
+export async function refuseSleeper(machine: string, step: Step, ports: Pick<Ports, "capacity" | "inventory" | "policy">): Promise<void> {
+  if (!scales(machine, ports)) return;
+  await step.read("see that it is no sleeper", async () => {
+    if (!(await savedSleepOf(machine, ports))) return;
+    throw new RefusedError(`${machine} is installed, and has no Node only because it fell asleep`, {
+      hint: `Nothing was done. To wipe and reinstall it: lightsout rebuild ${machine}`,
+    });
+  });
 }

@@ -15,6 +15,7 @@ import {
 } from "#events";
 import type { Ports } from "../../define.ts";
 import type { Member } from "../../fleet/fleet.ts";
+import { listDisksStep } from "../../install/rules/missing.ts";
 import { isIndispensable } from "../../probes/etcd-picture.ts";
 import { allowsRepair } from "../../repair/rules/repair.ts";
 import { cutQuestion, hungPrefix, isOfWake, sawReady, snapshotStep, storeStep, wentOff } from "../../rules/journals.ts";
@@ -157,6 +158,8 @@ function stepsOf(name: string, journal: readonly Entry[], member: Planned | unde
   if (name === "remove") return stepsOfRemoval(journal, actWords);
   if (name === "firmware-update")
     return [...snapshotOf(run, sources), ...outOfService(run), ...ofFirmware, ...lastSteps(run), look("Compare it with what is declared")];
+  if (journal.some((entry) => entry.is === "asked" && entry.step === listDisksStep))
+    return [...actsOf(run, (verb) => verb === "boot-once" || verb === "power-on"), look("List its disks")];
   if (name === "check") return ofCheck(run);
   if (name === "late-return") return [act("Remove its out-of-service taint, if needed"), ...lastSteps(run)];
   if (name === "gpu-release") return [act("Allow GPU pods on it"), act(`${uncordon}, if needed`)];

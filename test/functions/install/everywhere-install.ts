@@ -22,6 +22,8 @@ export interface Story {
   readonly long?: boolean;
   /** The machine that the run holds, if it holds one. */
   readonly machine?: string;
+  /** Status and reason without a crash, if that is no success. */
+  readonly ends?: readonly [string, unknown];
   /** Checks what must hold after any end. */
   readonly always: (world: FakeWorld, where: string) => void;
   /** Checks what must hold after a success. */
@@ -58,7 +60,7 @@ export function tellInstalled(
     timeout: 240_000,
   }, async () => {
     const histories = await everywhere(story, how, faults);
-    expect([histories[0]?.status, histories[0]?.reason]).toEqual(["ok", undefined]);
+    expect([histories[0]?.status, histories[0]?.reason]).toEqual(story.ends ?? ["ok", undefined]);
     expect(histories.length).toBeGreaterThan(20);
     for (const history of histories) await check(story, history);
   });

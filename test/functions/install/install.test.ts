@@ -1,11 +1,13 @@
 import { describe, expect, test } from "vitest";
 import install from "#functions/install.ts";
+import powerOff from "#functions/power-off.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
 import { cluster as anyCluster, controlPlanes, endOf, inService, leftDisarmed, story, wasUntouched } from "../clusters.ts";
-import { type Rig, untouched } from "../rig.ts";
+import { type Rig, startRig, untouched } from "../rig.ts";
+import { losing, tellInstalled } from "./everywhere-install.ts";
 
 /** A cluster, and `gpu-02` as a new machine: off and blank unless it is given otherwise. */
-const cluster = (worker: Partial<FakeMachineOptions> = { blank: true }) => anyCluster({ functions: [install], worker });
+const cluster = (worker: Partial<FakeMachineOptions> = { blank: true }) => anyCluster({ functions: [install, powerOff], worker });
 
 /** It is on, started from an image that somebody has put in. */
 async function inMaintenance(rig: Rig): Promise<void> {
@@ -172,3 +174,76 @@ test("an event that claims to come from a bootstrap is asked about like any othe
   }
   wasUntouched(rig.box);
 });
+
+test("the attention list offers install for a machine that was never in the cluster", async () => {
+  const rig = await startRig({ machines: ["w", { name: "new", blank: true }], functions: [install], watch: true });
+  await rig.clock.sleep(15 * 60_000);
+  const entries = (await rig.runtime.attention.all()).filter(({ machines }) => machines.includes("new"));
+  expect(entries.map(({ commands }) => commands[0])).toEqual(["lightsout install new"]);
+});
+
+describe("without a declared disk", () => {
+  async function diskless(): Promise<Rig> {
+    const rig = await cluster();
+    rig.world.configs.declare("gpu-02", { disk: undefined });
+    return rig;
+  }
+
+  test.for(["pxe", "first", "media"] as const)("a machine that boots by %s is started to list its disks", async (by) => {
+    const rig = await diskless();
+    rig.world.netboot.ways.set("gpu-02", by === "media" ? { by, uri: "http://boot.test/metal.iso" } : { by });
+    const listing = await rig.say("install-requested", { machine: "gpu-02" });
+    await rig.answer(listing, true);
+    const { reason } = await endOf(rig, listing);
+    expect(reason).toContain("Its disks: /dev/nvme0n1 (480 GB, serial S-gpu-02), empty");
+    expect(reason).toContain("lightsout init --add --name gpu-02 --disk <serial or WWID>");
+    expect(rig.box.did).toEqual({ ...untouched, on: 1 });
+
+    // After a network boot, a fake machine waits at a temporary address.
+    const off = by === "media" ? 0 : 1;
+    expect(reason?.includes("lightsout power off gpu-02 --hard")).toBe(off === 1);
+    if (off)
+      expect(await endOf(rig, await rig.say("power-off-requested", { machine: "gpu-02", hard: true }))).toMatchObject({ status: "ok" });
+    rig.world.configs.declare("gpu-02", { disk: { serial: "S-gpu-02" } });
+    const run = await rig.say("install-requested", { machine: "gpu-02" });
+    await rig.answer(run, true);
+    expect(await endOf(rig, run)).toMatchObject({ status: "ok" });
+    expect(rig.box.did).toEqual({ ...untouched, off, on: 1 + off, apply: 1, install: 1 });
+    await inService(rig);
+  });
+
+  test("a machine stays off if you decline", async () => {
+    const rig = await diskless();
+    const run = await rig.say("install-requested", { machine: "gpu-02" });
+    await rig.answer(run, false);
+    expect(await rig.ended(run)).toBe("denied");
+    wasUntouched(rig.box);
+  });
+
+  test("a machine that somebody starts meanwhile is left alone, and its disks are then listed without a question", async () => {
+    const rig = await diskless();
+    const run = await rig.say("install-requested", { machine: "gpu-02" });
+    await rig.until("it asks", async () => (await rig.journal(run)).some(({ is }) => is === "asked"));
+    await inMaintenance(rig);
+    await rig.answer(run, true);
+    expect((await endOf(rig, run)).reason).toContain("Somebody switched gpu-02 on");
+    expect((await endOf(rig, await rig.say("install-requested", { machine: "gpu-02" }))).reason).toContain("Its disks: /dev/nvme0n1");
+    expect(rig.box.writes).toEqual([]);
+  });
+});
+
+tellInstalled(
+  {
+    spec: install,
+    data: { machine: "gpu-02" },
+    machines: [...controlPlanes, { name: "gpu-02", blank: true }],
+    machine: "gpu-02",
+    prepare: (world) => world.configs.declare("gpu-02", { disk: undefined }),
+    ends: ["refused", expect.stringContaining("Its disks: /dev/nvme0n1")],
+    always: (world, where) => expect([untouched, { ...untouched, on: 1 }], where).toContainEqual(world.machine("gpu-02").did),
+    good: (_, where) => expect.fail(`it succeeded without a disk: ${where}`),
+  },
+  "listing disks, with lost answers",
+  "crash",
+  losing,
+);

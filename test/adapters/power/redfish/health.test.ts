@@ -217,3 +217,21 @@ test("a supply without input is degraded, although it calls itself healthy", asy
   });
   expect(faults).toEqual([{ kind: "supply", health: "degraded", name: "PSU1", raw: "LossOfInput" }]);
 });
+
+test("the drives to install on leave out empty bays, drives without a serial and members of a RAID volume", async () => {
+  const { power } = await replayed(
+    extended({
+      "Systems/1": { Storage: ref("S") },
+      S: { Members: [ref("C")] },
+      C: { Drives: ["D0", "D1", "D2", "D3"].map((path) => ref(path)), Volumes: ref("V") },
+      V: { Members: [ref("V0"), ref("V1")] },
+      V0: { VolumeType: "RawDevice", Links: { Drives: [ref("D0")] } },
+      V1: { RAIDType: "RAID1", Links: { Drives: [ref("D1")] } },
+      D0: { SerialNumber: " S0  ", Model: "SSD", CapacityBytes: 480e9 },
+      D1: { SerialNumber: "S1" },
+      D2: { SerialNumber: "N/A", ...status("OK", "Absent") },
+      D3: { SerialNumber: null },
+    }),
+  );
+  expect(await power.drives()).toEqual([{ serial: "S0", model: "SSD", size: 480e9 }]);
+});

@@ -1,0 +1,30 @@
+import type { Machine } from "#adapters/inventory/port.ts";
+import { shellWord } from "#events";
+
+/** A key of lightsout.yaml that an installation needs. */
+export type Setting = "address" | "netboot" | "talos.talosconfig" | "talos.version" | "talos.base" | "talos.disk";
+
+export interface Missing {
+  readonly key: string;
+  readonly fix: string;
+}
+
+/** The question of an installation that only lists the disks. */
+export const listDisksStep = "start it to list its disks";
+
+/** The command that changes a machine of the file. */
+export const initCommand = (machine: string, flags: string): string => `lightsout init --add --name ${shellWord(machine)} ${flags}`;
+
+/** The settings that a machine lacks, each with how to set it. */
+export function missingSettings({ name, role }: Pick<Machine, "name" | "role">, has: Readonly<Record<Setting, boolean>>): Missing[] {
+  const base = `talos.base.${role === "worker" ? "worker" : "controlPlane"}`;
+  const fixes: Readonly<Record<Setting, string>> = {
+    address: initCommand(name, "--address <address>"),
+    netboot: "set up the boot server (docs/how-to/network-boot.md), or start the machine from a Talos ISO",
+    "talos.talosconfig": "name a talosconfig with the role os:admin",
+    "talos.version": "set the Talos version, for the machine, its pool or all",
+    "talos.base": `set ${base}, or copy the talos.config of a machine: ${initCommand(name, "--like <machine>")}`,
+    "talos.disk": initCommand(name, "--disk <serial or WWID>"),
+  };
+  return (Object.keys(fixes) as Setting[]).filter((key) => !has[key]).map((key) => ({ key, fix: fixes[key] }));
+}
