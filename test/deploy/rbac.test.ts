@@ -61,6 +61,17 @@ test("rbac-checks.yaml grants exactly what the Jobs of checks need, in their nam
   expect([...jobPermissions(usualJobNamespace), dryRun].map(spelled).toSorted()).toEqual(grantedBy("deploy/kubernetes/rbac-checks.yaml"));
 });
 
+test("rbac-remove.yaml grants only the deletion of Nodes, and a removal names each missing permission", async () => {
+  const manifest = "deploy/kubernetes/rbac-remove.yaml";
+  expect(grantedBy(manifest)).toEqual(["delete /nodes everywhere"]);
+  const { api, cluster } = await account(["rbac.yaml"]);
+  api.deny("create", "pods/eviction");
+  expect(await cluster.scheduling.missingForRemoval?.("w1")).toEqual([
+    { permission: "create pods/eviction", manifest: base },
+    { permission: "delete nodes", manifest },
+  ]);
+});
+
 /** A simulated cluster that judges by the roles in it, and the adapter with the account that they are for. */
 async function account(granted: readonly string[]) {
   const clock = scaledClock(50);

@@ -274,7 +274,7 @@ export async function createKubeApi(options: {
 const account = { name: "lightsout", namespace: "kube-system" };
 
 /** The objects of a file in `deploy/kubernetes`, each with its resource. */
-function readManifests(file: string): readonly (readonly [resource: string, object: KubeObject])[] {
+export function readManifests(file: string): readonly (readonly [resource: string, object: KubeObject])[] {
   const text = readFileSync(new URL(`../../deploy/kubernetes/${file}`, import.meta.url), "utf8");
   return parseAllDocuments(text).map((document) => {
     const object = document.toJS() as KubeObject;

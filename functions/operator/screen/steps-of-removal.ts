@@ -1,11 +1,19 @@
+import type { Machine } from "#adapters/inventory/port.ts";
 import type { StepToCome } from "#adapters/operator/port.ts";
 import { type ActVerb, type Entry, hasActed, isObject, lastAct, switchesOff } from "#events";
+import { hasOnlyOutlets } from "../../rules/mains.ts";
 import { fieldsOf } from "./question.ts";
 
-/** What a removal has yet to do, by the plan of its last question. */
-export function stepsOfRemoval(journal: readonly Entry[], words: Readonly<Record<ActVerb, string>>): StepToCome[] {
+/** What a removal has yet to do, by the plan of its last question. Before that, the machine is assumed to serve. */
+export function stepsOfRemoval(
+  journal: readonly Entry[],
+  machine: Machine | undefined,
+  words: Readonly<Record<ActVerb, string>>,
+): StepToCome[] {
   const plans = journal.flatMap((entry) => (entry.is === "asked" && isObject(entry.plan) && "state" in entry.plan ? [entry.plan] : []));
-  const { disks, member, state } = fieldsOf(plans.at(-1));
+  const [started] = journal;
+  const { wipe } = fieldsOf(started?.is === "started" ? started.event.data : undefined);
+  const { member, state } = fieldsOf(plans.at(-1) ?? { state: "serving", member: machine?.role === "control-plane" });
   const isOff = state === "off" || lastAct(journal, (verb) => switchesOff(verb) || verb === "os-reset") !== undefined;
   const act = (verb: ActVerb, isDue: unknown = true, what: string = words[verb]): StepToCome[] =>
     isDue && !hasActed(journal, verb) ? [{ is: "act", what }] : [];
@@ -22,5 +30,13 @@ export function stepsOfRemoval(journal: readonly Entry[], words: Readonly<Record
     ];
   const isDrained = state !== "serving" || journal.some((entry) => entry.is === "done" && entry.step === "drain");
   const drain: StepToCome[] = isDrained ? [] : [{ is: "act", what: "Evict its pods, if needed" }];
-  return [...act("cordon"), ...drain, ...leave, ...act(disks ? "os-reset" : "os-shutdown", !isOff), proof, ...act("delete-node")];
+  return [
+    ...act("cordon"),
+    ...drain,
+    ...leave,
+    ...act(wipe ? "os-reset" : "os-shutdown", !isOff),
+    ...act("mains-off", machine !== undefined && hasOnlyOutlets(machine)),
+    proof,
+    ...act("delete-node"),
+  ];
 }

@@ -155,7 +155,7 @@ function stepsOf(name: string, journal: readonly Entry[], member: Planned | unde
   if (isSickRepair(spec.on.type)) return stepsOfRepair(journal, member?.machine, !sources.ports.talos.absent);
   if (name === "config-apply")
     return [...wake, ...snapshotOf(run, sources), ...ofConfiguration(run), look("Compare it with what is declared")];
-  if (name === "remove") return stepsOfRemoval(journal, actWords);
+  if (name === "remove") return stepsOfRemoval(journal, member?.machine, actWords);
   if (name === "firmware-update")
     return [...snapshotOf(run, sources), ...outOfService(run), ...ofFirmware, ...lastSteps(run), look("Compare it with what is declared")];
   if (journal.some((entry) => entry.is === "asked" && entry.step === listDisksStep))

@@ -2,6 +2,7 @@ import type { RemovalEffect } from "#adapters/storage/port.ts";
 import { listed, RefusedError, shellWord } from "#events";
 import type { Ports } from "../../define.ts";
 import { findMember, type OwnMember } from "../../fragments/etcd.ts";
+import { mustBeOff } from "../../fragments/off.ts";
 import { requireTalosRole } from "../../fragments/talos-role.ts";
 import { type DiskPlan, identityOf, planDisks } from "../../install/steps/disks.ts";
 import { reports } from "../../install/steps/wipe-question.ts";
@@ -126,7 +127,11 @@ async function readState(machine: string, ports: RemovalPorts, signal: AbortSign
       hint: `Fix its BMC. Or ${activity ? "drain it, shut it down, " : ""}${attest}`,
     });
   }
-  if (power.state === "off") return "off";
+  if (power.state === "off") {
+    // Its Node may only be stale. If the machine answers, this refuses.
+    if (activity) await mustBeOff(machine, ports, signal);
+    return "off";
+  }
   if (activity || !cannotBeCut(ports.inventory.machine(machine))) return activity ?? "dead";
   throw new RefusedError(`${machine} does not respond, and Lightsout cannot cut its power`, { hint: `Find the machine, ${attest}` });
 }

@@ -54,7 +54,7 @@ export async function recordRemoval(facts: RemovalFacts, reason: string | undefi
   for (const clears of marks) await step.run(`drop the cleanup ${clears}`, () => undefined, { clears });
   await step.run("record the removal", () => ports.restrictions.removals?.record(machine, reason), { attempts: outageAttempts });
   const sentences = [
-    `${machine} is off and removed from the cluster`,
+    "It is off, and its Node is deleted",
     disks ? "Its system disk was wiped" : "It was not wiped, and will try to rejoin if it is powered on",
     `Delete ${machine} from lightsout.yaml or its inventory file, then reload Lightsout`,
     member && "Remove its address from talosconfig endpoints, load balancers and DNS",

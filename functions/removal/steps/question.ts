@@ -85,8 +85,9 @@ export function whileAgreed(facts: RemovalFacts, step: Step, ports: RemovalPorts
     if (!switchesOff(verb) && !["cordon", "etcd-remove-member", "os-reset"].includes(verb)) return;
     const storage = await readStorage(facts, ports, signal);
     if (!addsNothing(atRiskIn(facts), atRiskIn({ storage }))) throw changed("More data has come to depend on it");
-    const cutsDead = !isRunning(facts) && switchesOff(verb);
-    if (cutsDead && (state === "off" || (await readActivity(machine, ports, signal)))) throw changed("It has started again");
+    // An act that powers off is checked only while the machine is on.
+    const hasStarted = state === "off" ? switchesOff(verb) : state === "dead" && (await readActivity(machine, ports, signal));
+    if (hasStarted) throw changed("It has started again");
     if (disks && verb === "os-reset" && (await readDisks(machine, ports, signal)).wiped !== disks.wiped)
       throw changed("Its system disk has changed");
   };

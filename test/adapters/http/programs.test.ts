@@ -30,6 +30,7 @@ test.for([
   "run-resume-requested",
   "run-cancel-requested",
   "off-attested",
+  "removal-requested",
   "hold-released",
   "gpu-release-requested",
   "gpu-faults-dismissed",

@@ -212,6 +212,13 @@ export const stories = {
     done: allServe,
     parks: rest,
   },
+  remove: {
+    machines: planes(),
+    etcd: true,
+    order: ["removal-requested", { machine: "cp-02" }],
+    done: (world) => expect([world.machine("cp-02").node.exists, world.etcd.members.length]).toEqual([false, 2]),
+    parks: unknownShutdown,
+  },
   install: {
     machines: [{ name: "cp-01", role: "control-plane" }, ...rack({ blank: true })],
     order: ["install-requested", { machine }],

@@ -102,6 +102,7 @@ const stories: Record<string, readonly Story[]> = {
     { box: { checks } },
     { prepare: ({ world }) => world.netboot.ways.set(machine, { by: "media", uri: "http://10.0.10.2/metal.iso" }) },
   ],
+  remove: [{}, { data: { wipe: true } }, { box: { withoutBmc: true, outlets: 1 } }],
   install: [{ box: { blank: true } }],
   bootstrap: [{ data: noMachine, box: { blank: true }, others: [{ name: "cp", ...controlPlane, blank: true }] }],
   "etcd-bootstrap": [{ box: controlPlane, others: [], prepare: withoutEtcd }],

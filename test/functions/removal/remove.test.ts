@@ -44,7 +44,7 @@ test.each([
   const asked = await question(rig, run);
   expect(asked).toMatch(data.wipe ? /This wipes \/dev\/.*serial .*db-0/ : /not wiped.*db-0/);
   expect(asked.includes("Two voters tolerate no failure")).toBe(machine !== "gpu-02");
-  const shown = stepsOfRemoval(await rig.journal(run), actWords).filter(({ is }) => is === "act");
+  const shown = stepsOfRemoval(await rig.journal(run), box.facts, actWords).filter(({ is }) => is === "act");
   expect(shown).toHaveLength(acts.length + (kind === "dead" ? 0 : 1));
   wasUntouched(box);
 
@@ -196,4 +196,46 @@ test("power on returns a removed worker to service", async () => {
   await approve(rig, await request(rig));
   expect(await outcome(rig, await rig.say("power-on-requested", { machine: "gpu-02" }))).toBe("ok");
   expect([rig.box.isReady(), (await rig.runtime.ledger.of("gpu-02")).removed]).toEqual([true, undefined]);
+});
+
+test("a Node is not deleted if somebody powers its machine on again", async () => {
+  const rig = await start();
+  const run = await request(rig);
+  const pressButton = async () => {
+    rig.box.press("on");
+    await rig.clock.sleep(5000);
+  };
+  expect(await changeAfter(rig, run, "os-shutdown", pressButton)).toContain("not off");
+  expect(rig.box.node.deletions).toBe(0);
+});
+
+test("a Node is not deleted if its BMC falsely reports off", async () => {
+  const rig = await start();
+  rig.box.bmc.reads = { state: "off", raw: "Off" };
+  expect(await outcome(rig, await request(rig))).toContain("reports off, but");
+  wasUntouched(rig.box);
+});
+
+test("a dead machine that returns while its removal waits keeps its power", async () => {
+  const rig = await start();
+  rig.box.isolate();
+  await rig.clock.sleep(60_000);
+  rig.stopFile = "STOP";
+  const run = await request(rig);
+  await rig.answer(run, true);
+  await shows(rig, run, "STOP");
+  rig.box.isolate(false);
+  await rig.clock.sleep(60_000);
+  rig.stopFile = undefined;
+  expect(await outcome(rig, run)).toContain("It has started again");
+  wasUntouched(rig.box);
+  expect((await rig.runtime.ledger.of("gpu-02")).want).toBeUndefined();
+});
+
+test("a control plane with only an outlet leaves etcd", async () => {
+  const rig = await cluster({ functions: [remove], machines: controlPlanes.map((one) => ({ ...one, withoutBmc: true, outlets: 1 })) });
+  const run = await request(rig, "cp-02");
+  expect(await approve(rig, run)).toContain("outlet");
+  expect(await approve(rig, run)).toBe("ok");
+  await expectRemoved(rig, "cp-02");
 });
