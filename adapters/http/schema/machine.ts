@@ -154,7 +154,7 @@ const desiredPower = component<DesiredPower>()(
       by: text,
       since: text,
       event: text,
-      removed: z.literal(true).describe("set once `lightsout remove` has deleted its Node"),
+      removed: z.literal(true).exactOptional().describe("set once `lightsout remove` has deleted its Node"),
       partly: text.describe("set if it was carried out only in part: how its run ended"),
       emitted: z.literal(true).exactOptional().describe("a run has set it, not a person"),
       before: z.lazy((): z.ZodType<DesiredPower> => desiredPower).exactOptional(),
