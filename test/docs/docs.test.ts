@@ -159,6 +159,7 @@ function commands(): string[] {
       .replaceAll("<pool>", "worker")
       .replaceAll("<run>", "0000")
       .replace(/ happened\|.*$/, " happened")
+      .replace(/ > \S+$/, "")
       .replaceAll("…", "now")
       .replace(/^events --follow/, "events")
       .trim(),

@@ -96,6 +96,7 @@ test("at a terminal it asks for missing values, shows the fingerprint, and says 
   expect(await made).toMatchObject({ machines: [{ name: "gpu-07" }], variables: ["GPU_PASSWORD"] });
   expect(said.join("\n")).toContain(`its certificate: sha256 ${fingerprint}`);
   expect(questions.map((question) => question.split(/[ :]/)[0])).toEqual(["Address", "Is", "Account", "Environment", "The", "Name"]);
+  expect(questions[2]).toContain("Account on 127.0.0.1");
   expect(loadConfig(file, { env: { GPU_PASSWORD: login.password } }).config.machines[0]?.name).toBe("gpu-07");
   expect(readFileSync(file, "utf8")).not.toContain(login.password);
 });
