@@ -47,10 +47,11 @@ ${systems.map(({ uuid, power }) => `  {"uuid": "${uuid}", "name": "${uuid}", "po
 export async function startSushyEmulator(
   systems: readonly FakeSystem[],
   certificate?: { readonly cert: string; readonly key: string },
+  moreConfiguration = "",
 ): Promise<SushyEmulator> {
   const folder = mkdtempSync(join(tmpdir(), "sushy-emulator-"));
   const file = (name: string) => join(folder, name);
-  writeFileSync(file("config.py"), configuration(folder, systems, certificate !== undefined));
+  writeFileSync(file("config.py"), configuration(folder, systems, certificate !== undefined) + moreConfiguration);
   // "secret", by bcrypt at its lowest cost.
   writeFileSync(file("users"), "admin:$2b$04$fsGANq2Chzcemmv/Ai/7AeL/t/M4ijYl2JRonLVhcOlwz/Osckz86\n");
   writeFileSync(file("cert.pem"), certificate?.cert ?? "");

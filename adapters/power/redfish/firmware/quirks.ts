@@ -103,14 +103,14 @@ export const lenovoFirmware: FirmwareQuirks = {
   ],
 };
 
-/** bmcweb (bmclib providers/openbmc). */
+/** bmcweb (its update_service.hpp; bmclib providers/openbmc). The manager as target means the BMC's own image. */
 export const openbmcFirmware: FirmwareQuirks = {
   recipes: [
     graceTray,
     blueField,
     {
       methods: ["push"],
-      bios: { target: "manager", parameters: immediate, activation: "host-restart", needsHostOff: true },
+      bios: { parameters: immediate, activation: "host-restart", needsHostOff: true },
       bmc: { target: "manager", parameters: immediate, activation: "automatic" },
     },
   ],

@@ -42,7 +42,7 @@ export function taskOf(body: Fields, kind: FirmwareTask["kind"], quirks: Quirks)
   let state: State = states.get(word) ?? "running";
   const isWaiting = text(body, "State") === "Pending" || (word !== "Running" && awaitsRestart.test(messageId));
   if (state === "running" && isWaiting) state = "staged";
-  if (state === "done" && (text(body, "TaskStatus") ?? text(body, "JobStatus")) === "Critical") state = "failed";
+  if (state === "done" && text(body, "TaskStatus") === "Critical") state = "failed";
   if (state === "staged" && quirks.firmware?.stuckJob?.test(messageId)) state = "failed";
 
   // The id of a job is never used again, and its start time changes when it runs.

@@ -1,5 +1,5 @@
 import { DeviceError, present } from "#events";
-import { type Fields, fields, link, pathOf, text } from "../../fields.ts";
+import { type Fields, fields, link, list, pathOf, text, texts } from "../../fields.ts";
 import type { FirmwareTask, TaskQuery, TaskRef } from "../../firmware/port.ts";
 import { isRefusal } from "../client.ts";
 import { maxMembers, pagesOf } from "../collection.ts";
@@ -25,7 +25,7 @@ export async function readTasks(reading: Reading): Promise<FirmwareTask[]> {
   for (const collection of collections) {
     for (const body of collection === undefined ? [] : await readMembers(reading, collection)) {
       const kind = kindOf(body, quirks);
-      const task = kind && taskOf(body, kind, quirks);
+      const task = kind && taskOf(await withJob(reading, body), kind, quirks);
       // A job replaces its task, but hides no failure.
       if (task && found.get(task.id)?.state !== "failed") found.set(task.id, task);
     }
@@ -45,6 +45,13 @@ async function readMembers(reading: Reading, collection: string, expand: string 
     if (statusOfError(error) !== 404) throw error;
   }
   return found;
+}
+
+/** A task may end by handing its work to a job (DMTF's Update registry). The job's state then counts. */
+async function withJob(reading: Reading, task: Fields): Promise<Fields> {
+  const handover = list(task, "Messages").find((message) => text(message, "MessageId")?.endsWith(".OperationTransitionedToJob"));
+  const { JobState, JobStatus, Messages, PercentComplete } = await readIfThere(reading, pathOf(texts(handover, "MessageArgs")[0]));
+  return JobState === undefined ? task : { ...task, JobState, TaskStatus: JobStatus, Messages, PercentComplete };
 }
 
 /** Throws `LO_BMC_BUSY` (effect none) if a task is unfinished. */
@@ -99,6 +106,6 @@ export async function findTask(reading: Reading, { before, kind, task }: TaskQue
 /** A task that is in no collection, or whose wording does not say what it does. */
 async function readUnlisted(reading: Reading, task: TaskRef, kind: FirmwareTask["kind"]): Promise<FirmwareTask | undefined> {
   const body = await readIfThere(reading, task.path);
-  const found = hasState(body) ? taskOf(body, kind, reading.service.quirks) : undefined;
+  const found = hasState(body) ? taskOf(await withJob(reading, body), kind, reading.service.quirks) : undefined;
   return found && isSameTask(task, found) ? found : undefined;
 }

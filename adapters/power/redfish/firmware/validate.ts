@@ -24,7 +24,7 @@ export function createValidator(
     const entry = registry.entries.get(name);
     if (isSecret(name) || text(entry, "Type") === "Password") return "is a password, which Lightsout does not set";
     if (!Object.hasOwn(current, name)) return `is not a BIOS setting of this machine${suggestion(name, current)}`;
-    if (factoryReset.test(name)) return "restores factory settings, which Lightsout never does";
+    if (factoryReset.test(name) && !/^(No|Disabled?)$/.test(String(value))) return "restores factory settings, which Lightsout never does";
     if (!entry) return "is not in the BIOS's attribute registry";
     const expected = expectation(entry, value, choiceKey);
     if (expected !== undefined) return `must be ${expected}, not ${JSON.stringify(value)}`;
@@ -71,7 +71,9 @@ function expectation(entry: Fields, value: BiosValue, choiceKey: string): string
 
 function bound(value: number, least: number | undefined, most: number | undefined): string | undefined {
   if (least !== undefined && value < least) return `at least ${least}`;
-  return most !== undefined && value > most ? `at most ${most}` : undefined;
+  // A GB200 reports the largest 64-bit number as -1.
+  const isAbove = most !== undefined && value > most && (least === undefined || most >= least);
+  return isAbove ? `at most ${most}` : undefined;
 }
 
 /** The pattern is the BMC's, in Perl's dialect. If JavaScript cannot evaluate it, or not quickly, the BMC decides. */

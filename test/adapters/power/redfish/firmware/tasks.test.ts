@@ -90,6 +90,18 @@ test("Supermicro's finished verification does not end the update", async () => {
   expect(await state()).toBe("done");
 });
 
+test("a task that has handed its work to a job runs as long as that job", async () => {
+  const { bmc, state, task } = await updating("lenovo");
+  const job = "/redfish/v1/JobService/Jobs/1";
+  const Messages = [{ MessageId: "Update.1.0.OperationTransitionedToJob", MessageArgs: [job] }];
+  const bodies = new Map<unknown, object>([[task?.path, { Id: task?.id, TaskState: "Completed", Messages }]]);
+  bmc.intercept = ({ path }) => (bodies.has(path) ? { status: 200, body: bodies.get(path) } : undefined);
+  bodies.set(job, { JobState: "Running" });
+  expect(await state()).toBe("running");
+  bodies.set(job, { JobState: "Completed", JobStatus: "Critical" });
+  expect(await state()).toBe("failed");
+});
+
 test("the client follows a BMC that returns and fails again", async () => {
   const { lab, pass, state } = await updating("dell", "bmc");
   lab.faults.restartsAgainMs = 80_000;

@@ -146,6 +146,18 @@ test.each([
   });
 });
 
+test.each([
+  ["Enabled", true],
+  ["Absent", undefined],
+])("an iLO whose TPM is %s gets TPMOverrideFlag: %s", async (State, flag) => {
+  const { bmc, firmware, power, writes } = await firmwareRig("hpe");
+  await power.state();
+  const body = { Model: "Box1", TrustedModules: [{ Status: { State } }] };
+  bmc.intercept = ({ path }) => (path.endsWith("/Systems/1/") ? { status: 200, body } : undefined);
+  await firmware.update(permit("flash"), await image("bios"));
+  expect(writes()[0]?.body).toEqual({ ImageURI: expect.stringMatching(/image\.bin$/), TransferProtocol: "HTTP", TPMOverrideFlag: flag });
+});
+
 test("a Supermicro BMC is told to keep its configuration", async () => {
   const { firmware, lab } = await firmwareRig("supermicro");
   await firmware.update(permit("flash"), await image("bmc"));

@@ -8,16 +8,27 @@ const entries = {
   CStates: { ...choice("On", "Off"), ReadOnly: true },
   Cores: choice("All", "2"),
   Delay: { Type: "Integer", LowerBound: 10, UpperBound: 60, ScalarIncrement: 5 },
+  Pattern: { Type: "Integer", LowerBound: 0, UpperBound: -1 },
   Quiet: { Type: "Boolean" },
   Tag: { Type: "String", MaxLength: 4, ValueExpression: "^[a-z]*$" },
   RestoreDefaults: choice("Yes", "No"),
 };
-const current = { Profile: "Fast", CStates: "Off", Cores: "All", Delay: 10, Quiet: true, Tag: "", RestoreDefaults: "No", Order: "a" };
+const current = {
+  Profile: "Fast",
+  CStates: "Off",
+  Cores: "All",
+  Delay: 10,
+  Pattern: 0,
+  Quiet: true,
+  Tag: "",
+  RestoreDefaults: "No",
+  Order: "a",
+};
 const term = { MapFromAttribute: "Profile", MapFromCondition: "NEQ", MapFromProperty: "CurrentValue", MapFromValue: "Custom" };
 const registry = { entries: new Map(Object.entries(entries)), locks: [{ MapFrom: [term], MapToAttribute: "CStates", MapToValue: true }] };
 
 test.each<[BiosSettings, string]>([
-  [{ Cores: "2", Delay: 60, Quiet: false, Tag: "abcd" }, ""],
+  [{ Cores: "2", Delay: 60, Pattern: 7, RestoreDefaults: "No", Quiet: false, Tag: "abcd" }, ""],
   [{ Cores: 2 }, 'must be one of "All", "2", not 2'],
   [{ Delay: "15" }, 'must be a whole number, not "15"'],
   [{ Delay: 5 }, "must be at least 10, not 5"],
