@@ -4,12 +4,21 @@ import { readHost } from "./url-host.ts";
 
 // Reads the values in `lightsout.yaml`. Each reader is a zod schema that says what to write instead, and describes itself to editors.
 
+/** What the file of a secret contains now, or why it cannot be used. */
+export type Reread = { readonly value: string; readonly problem?: never } | { readonly problem: string; readonly value?: never };
+
 /** A value that is never shown: as text, as JSON and in `console.log` it is `‹secret›`. Only `reveal` returns it. */
 export class Secret {
   #value: string | (() => string);
+  readonly #reread: (() => Reread | undefined) | undefined;
   /** @param value the value, or a function that reads it when it is needed for the first time */
-  constructor(value: string | (() => string)) {
+  constructor(value: string | (() => string), reread?: () => Reread | undefined) {
     this.#value = value;
+    this.#reread = reread;
+  }
+  /** Reads its file again, without changing what `reveal` returns. `undefined` if it is not from a regular file. */
+  reread(): Reread | undefined {
+    return this.#reread?.();
   }
   /** Returns the value itself. Only pass it to the device, and never to anything that is stored or logged. */
   reveal(): string {

@@ -114,7 +114,14 @@ export function unansweredBefore(entries: readonly Entry[], verb: ActVerb): Inte
 }
 
 /** Acts during which a machine keeps running as it is. */
-const nonDisruptive: readonly ActVerb[] = ["cordon", "approve-serving", "settle-node", "apply-config", "service-restart"];
+const nonDisruptive: readonly ActVerb[] = [
+  "cordon",
+  "approve-serving",
+  "settle-node",
+  "apply-config",
+  "service-restart",
+  "reset-controller",
+];
 
 /** When the run's last act that stopped the machine or changed its system was over; `undefined` if there was no such act. */
 export function lastDisruption(entries: readonly Entry[]): { readonly until: number } | undefined {

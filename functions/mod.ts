@@ -45,7 +45,7 @@ export {
 
 export {
   approvalDecided, approvalRequested, attestationEnded, auditNoted, 
-  baselineAccepted,batteryBackRequested, batteryOffRequested, bmcAlerted, bootRefused,
+  baselineAccepted,batteryBackRequested, batteryOffRequested, bmcAlerted, bmcRestartRequested, bootRefused,
   bootstrapRequested, 
   checkRequested, clusterSeen, coldStartRequested, componentUpgradeRequested, configApplyRequested, configRolloutRequested,driftCheckRequested, driftFound, driftGone, drillPassed,
   drillRequested, drillsRequested, etcdBootstrapRequested, etcdRestoreRequested, etcdSnapshotRequested, etcdSnapshotTaken, 

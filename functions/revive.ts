@@ -1,4 +1,4 @@
-import { RefusedError, reviveRequested, TerminalError } from "#events";
+import { RefusedError, reviveRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { disarmEarlier } from "./fragments/arm.ts";
 import { finishRestart, noteRevival } from "./fragments/bring-back.ts";
@@ -10,12 +10,12 @@ import { cordon, noteBefore, orBackInService, proveReturned, uncordon, untilTheC
 import { restoreIfAsleep } from "./fragments/sleeper.ts";
 import { halt } from "./fragments/switch-off.ts";
 import { switchOn, untilBmcAnswers } from "./fragments/switch-on.ts";
-import { revivalFailed } from "./probes/mains.ts";
+import { restartBeforeCut, stillSilent } from "./recovery/steps/restart-first.ts";
 import { conditionOf, requireRevivable, restoreMainsAndLeaveOff, whileBmcIsSilent, whileItHangs } from "./recovery/steps/revival.ts";
 
 /**
- * After a person has agreed, revive a silent BMC: switch the machine's outlets off and on again, once. A machine that runs is drained and
- * shut down first. Afterwards the machine returns to its desired state: in service, off or asleep.
+ * Revive a hung BMC: try one restart, then ask to switch the machine's outlets off and on again, once. A machine that runs is drained and
+ * shut down before the cut. Afterwards the machine returns to its desired state: in service, off or asleep.
  */
 export default defineFunction(
   {
@@ -29,8 +29,7 @@ export default defineFunction(
         await (staysOff ? noteRevival(run) : finishRestart({ ...run, isRevival: true }));
         const answers = await (staysOff ? restoreMainsAndLeaveOff : untilBmcAnswers)(machine, step, ports);
         if (answers) return { is: "done", reason: "its BMC answers again" };
-        const { hint, message } = revivalFailed(machine, step.self.run);
-        throw new TerminalError(message, { ...(hint && { hint }) });
+        throw stillSilent(machine, step);
       },
     },
     on: reviveRequested,
@@ -38,7 +37,7 @@ export default defineFunction(
       ...(["inventory", "power", "mains", "drills", "cluster", "os", "talos", "storage", "netboot", "restrictions"] as const),
       ...(["history", "capacity", "scheduling", "policy"] as const),
     ],
-    acts: ["cordon", "os-shutdown", "power-off", "mains-off", "mains-on", "power-on"],
+    acts: ["cordon", "os-shutdown", "power-off", "mains-off", "mains-on", "power-on", "reset-controller"],
     keeps: ["cordon"],
     question: (machine) => `May Lightsout cut the mains of ${machine}, to revive its BMC?`,
     timeout: "3h",
@@ -46,9 +45,11 @@ export default defineFunction(
   },
   async ({ event, step, ports }) => {
     const { machine, hard } = event.data;
-    const revivable = (signal: AbortSignal) => requireRevivable(machine, ports, signal);
+    const restart = await restartBeforeCut(event.data, step, ports);
+    if (restart.isOk) return restart.text;
+    const revivable = (signal: AbortSignal) => requireRevivable(machine, ports, signal, restart.text);
     const silence = await step.read("see that its BMC is silent", revivable);
-    const ask = `The BMC of ${machine} does not answer (${silence}). Cut the machine's mains once, to revive it? If it runs, it is drained and shut down first.`;
+    const ask = `The BMC of ${machine} does not answer (${silence}; ${restart.text}). Cut the machine's mains once, to revive it? If it runs, it is drained and shut down first.`;
     const whileSilent = whileBmcIsSilent(machine, step, ports);
     await agreeToCut(machine, ask, whileSilent, ports);
     await step.read("see that its BMC is still silent", revivable);
@@ -80,7 +81,6 @@ export default defineFunction(
       answers = await untilBmcAnswers(machine, step, ports);
     }
     if (answers) return "its BMC answers again";
-    const { hint, message } = revivalFailed(machine, step.self.run);
-    throw new TerminalError(message, { ...(hint && { hint }) });
+    throw stillSilent(machine, step);
   },
 );

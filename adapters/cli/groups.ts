@@ -55,7 +55,7 @@ export const groups: Readonly<Record<string, Readonly<Record<string, () => Promi
     "wake sleep scale": async () => (await import("./commands/scale.ts")).scaleCommands,
   },
   Maintenance: {
-    "rebuild install drill revive remove retire": async () => (await import("./commands/maintenance.ts")).maintenanceCommands,
+    "rebuild install drill restart-bmc revive remove retire": async () => (await import("./commands/maintenance.ts")).maintenanceCommands,
     replace: async () => (await import("./commands/replace.ts")).replaceCommand,
     check: async () => (await import("./commands/check.ts")).checkCommand,
     upgrade: async () => (await import("./commands/upgrade.ts")).upgradeCommand,

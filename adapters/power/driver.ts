@@ -2,7 +2,7 @@ import type { z } from "zod";
 import type { Clock, Duration } from "#events";
 import type { Os, Probed } from "../os/port.ts";
 import { duration, whole } from "../quantities.ts";
-import { host, secret, user } from "../values.ts";
+import { host, secret, section, user } from "../values.ts";
 import type { Downloads } from "./firmware/downloads.ts";
 import type { Capability, Power, SelfDescribing } from "./port.ts";
 import type { Pins, ShownCertificate } from "./tls.ts";
@@ -137,6 +137,14 @@ export const login = {
   user: user.describe("The user's name, itself or a reference; the operator role is enough for power."),
   password: secret.describe("Reference to the user's password."),
 };
+
+/** The key of BMCs that can restart themselves, which most allow only to an administrator. */
+export const admin = section({
+  user: user.describe("The administrator's name, itself or a reference."),
+  password: secret.describe("Reference to the administrator's password."),
+})
+  .optional()
+  .describe("An administrator account for restarting the BMC; default: user and password.");
 
 /** Asks whether anything on one machine answers. `undefined` if there is no address to ask; that does not mean that it is silent. */
 export type Life = (signal?: AbortSignal) => Promise<Probed | undefined>;

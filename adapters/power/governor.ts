@@ -1,6 +1,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { setImmediate } from "node:timers/promises";
 import { type Clock, DeviceError } from "#events";
+import type { Password } from "./password.ts";
 
 /**
  * Protects one BMC: one request at a time, a minimum pause between requests, and no further login after a rejected one until the
@@ -9,11 +10,11 @@ import { type Clock, DeviceError } from "#events";
 export interface Governor {
   /**
    * Queues `work` and runs it in order. Work that was queued inside `withLowPriority` runs after all other work. Rejects with `LO_BMC_LOCKED`
-   * (effect none) once `rejected` was called.
+   * (effect none) after `rejected`, until the password allows another login.
    */
   turn<T>(operation: string, work: () => Promise<T>): Promise<T>;
-  /** Call this when the BMC rejects the credentials. All further requests are refused. */
-  rejected(): void;
+  /** Call this when the BMC rejects the credentials. Returns true if another password can be tried at once. */
+  rejected(): boolean;
 }
 
 const lowPriority = new AsyncLocalStorage<true>();
@@ -25,7 +26,7 @@ const lowPriority = new AsyncLocalStorage<true>();
 export const withLowPriority = <T>(work: () => Promise<T>): Promise<T> => lowPriority.run(true, work);
 
 /** @param spacingMs minimum time between the end of one request and the start of the next; default 0 */
-export function createGovernor(options: { machine: string; clock: Clock; spacingMs?: number }): Governor {
+export function createGovernor(options: { machine: string; clock: Clock; spacingMs?: number }, password?: Password): Governor {
   const { machine, clock, spacingMs = 0 } = options;
   const waiting: (() => Promise<void>)[] = [];
   const waitingLast: (() => Promise<void>)[] = [];
@@ -34,9 +35,10 @@ export function createGovernor(options: { machine: string; clock: Clock; spacing
   let locked = false;
 
   const run = async <T>(operation: string, work: () => Promise<T>): Promise<T> => {
+    locked &&= !password?.mayRetry();
     if (locked) {
       throw new DeviceError("LO_BMC_LOCKED", { target: machine, operation, effect: "none" }, "the BMC rejected these credentials before", {
-        hint: "Correct the user or password in lightsout.yaml and reload; no login is tried until then",
+        hint: password?.hint() ?? "Correct the user or password in lightsout.yaml and reload; no login is tried until then",
       });
     }
     try {
@@ -66,7 +68,9 @@ export function createGovernor(options: { machine: string; clock: Clock; spacing
         void serve();
       }),
     rejected() {
-      locked = true;
+      if (!locked) password?.rejected();
+      locked = !password?.renew();
+      return !locked;
     },
   };
 }

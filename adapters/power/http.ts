@@ -14,6 +14,7 @@ import {
 import { gatedBody } from "../gated-body.ts";
 import { hostInUrl } from "../url-host.ts";
 import type { Secret } from "../values.ts";
+import { loginOf, type PasswordSource } from "./password.ts";
 import { type BmcTls, createConnector, type Pins, type TlsCheck, tlsCheck } from "./tls.ts";
 
 /**
@@ -74,13 +75,12 @@ export interface Timeouts {
 }
 
 /** How to reach a device that speaks HTTP, and how to log in. */
-export interface HttpDevice {
+export interface HttpDevice extends PasswordSource {
   /** Named in errors, and the key of the pinned certificate. */
   readonly machine: string;
   /** Host and port, as in a URL. */
   readonly address: string;
   readonly user: string;
-  readonly password: string;
   readonly tls: TlsCheck;
   readonly clock: Clock;
   /** Minimum pause between two requests, in milliseconds. Default: what suits the protocol. */
@@ -96,8 +96,7 @@ export const httpDeviceOf = (
 ): HttpDevice => ({
   machine,
   address: `${hostInUrl(bmc.address)}:${bmc.port}`,
-  user: bmc.user,
-  password: bmc.password.reveal(),
+  ...loginOf(bmc),
   tls: tlsCheck(bmc.tls, pins),
   clock,
   ...(bmc.spacing !== undefined && { spacingMs: milliseconds(bmc.spacing) }),

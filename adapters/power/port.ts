@@ -47,6 +47,8 @@ export interface Power {
   identify(seconds: number, signal?: AbortSignal): Promise<void>;
   /** Restarts the BMC itself, not the host. */
   resetController(permit: Permit): Promise<Receipt>;
+  /** How `resetController` would reach the BMC now, also one that is partly hung. Rejects if nothing answers. Absent without that verb. */
+  restartRoute?(signal: AbortSignal): Promise<RestartRoute>;
   /** Whether a firmware update or a boot is running. A machine is not recovered while this fails, so every driver must answer it. */
   activity(signal?: AbortSignal): Promise<Activity>;
   /**
@@ -70,6 +72,14 @@ export interface Power {
   /** Closes sessions and sockets. */
   close(): Promise<void>;
 }
+
+export type RestartRoute = {
+  readonly protocol: string;
+  /** When the BMC last started, in milliseconds on its own clock. */
+  readonly startedAt?: number;
+  /** This route shows a firmware update that `activity` cannot read. `resetController` refuses. */
+  readonly isFlashing?: boolean;
+};
 
 export interface ConsoleListener {
   output(bytes: Uint8Array): void;

@@ -14,7 +14,7 @@ const ownErrorMs = 100;
  * responses and all retries. `close` aborts the running reads. Acts are not limited here, because their permit has a deadline.
  */
 export function limitReads(power: Power & SelfDescribing, ms = defaultMs): Power & SelfDescribing {
-  const { bootSignals, checkBoot, firmware, gpus, hardware } = power;
+  const { bootSignals, checkBoot, firmware, gpus, hardware, restartRoute } = power;
   const running = new Set<AbortController>();
 
   const read = <Result>(
@@ -63,6 +63,7 @@ export function limitReads(power: Power & SelfDescribing, ms = defaultMs): Power
     powerReading: (signal) => read("read power draw", signal, power.powerReading),
     activity: (signal) => read("read activity", signal, power.activity),
     ...(bootSignals && { bootSignals: (options, signal) => read("read boot signals", signal, (within) => bootSignals(options, within)) }),
+    ...(restartRoute && { restartRoute: (signal: AbortSignal) => read("find a route for a restart", signal, restartRoute) }),
     ...(gpus && { gpus: (signal?: AbortSignal) => read("read GPUs", signal, gpus) }),
     ...(hardware && {
       hardware: (last, signal) => read("read hardware health", signal, (within) => hardware(last, within), "none", ms * hardwareFactor),

@@ -74,6 +74,6 @@ export function completeBmc(
   const { defaults, driver } = found;
   const values = Object.entries(defaults).map(([key, usual]) => [key, bmc[key] ?? usual]);
   const complete = present({ kind: bmc.kind, ...Object.fromEntries(values) }) as AnyBmc;
-  for (const { key, ...misfit } of driver.misfits?.(complete, machine) ?? []) report({ path: ["bmc", key], ...misfit });
+  for (const { key, ...misfit } of driver.misfits?.(complete, machine) ?? []) report({ path: ["bmc", ...key.split(".")], ...misfit });
   return complete;
 }

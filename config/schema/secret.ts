@@ -1,10 +1,11 @@
+import { type Stats, statSync } from "node:fs";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
 import { bareValue } from "#adapters/files/decode.ts";
 import { FileError, orFileError } from "#adapters/files/error.ts";
 import { readTextSync } from "#adapters/files/read.ts";
-import { Secret } from "#adapters/values.ts";
-import { writableByOthers } from "./file-access.ts";
+import { type Reread, Secret } from "#adapters/values.ts";
+import { type AccessTrouble, writableByOthers } from "./file-access.ts";
 
 export { Secret } from "#adapters/values.ts";
 
@@ -26,10 +27,11 @@ export function readReference(text: string, from: { env: Environment; folder: st
   const match = reference.exec(text.trim());
   if (!match) return undefined;
   const name = (match[2] ?? "").trim();
-  const found = match[1] === "env" ? fromEnvironment(name, from.env) : fromFile(absolute(name, from));
+  const path = match[1] === "file" ? absolute(name, from) : undefined;
+  const found = path === undefined ? fromEnvironment(name, from.env) : fromFile(path);
   if (typeof found !== "string") return found;
   const value = bareValue(found);
-  if (value !== "") return { secret: new Secret(value) };
+  if (value !== "") return { secret: new Secret(value, path === undefined ? undefined : () => reread(path)) };
   return { message: `${describe(match[1], name)} is empty`, fix: "Write the secret into it" };
 }
 
@@ -61,7 +63,31 @@ function fromEnvironment(name: string, env: Environment): string | Referenced {
   };
 }
 
-function fromFile(path: string): string | Referenced {
+/** A file that has changed within this time may be half written. */
+const settleMs = 2000;
+
+/** Opens the path again, so a symbolic link that Kubernetes has swapped leads to the new file. */
+function reread(path: string): Reread | undefined {
+  // A pipe can be read only once.
+  if (statOf(path)?.isFile() === false) return undefined;
+  const found = fromFile(path);
+  if (typeof found !== "string") return { problem: `${found.message}. ${found.fix}` };
+  // Checked after the read, so that a write during it shows.
+  const changedAt = statOf(path)?.mtimeMs ?? Date.now();
+  if (Math.abs(Date.now() - changedAt) < settleMs) return { problem: `The file ${path} has just changed, and is read again shortly` };
+  const value = bareValue(found);
+  return value === "" ? { problem: `The file ${path} is empty. Write the secret into it` } : { value };
+}
+
+function statOf(path: string): Stats | undefined {
+  try {
+    return statSync(path);
+  } catch {
+    return undefined;
+  }
+}
+
+function fromFile(path: string): string | AccessTrouble {
   const text = orFileError(() => readTextSync(path, "secret"));
   if (!(text instanceof FileError)) return writableByOthers(path) ?? text;
   const why = text.systemCode === "ENOENT" ? "does not exist" : text.systemCode === "EISDIR" ? "is a folder" : text.reason;

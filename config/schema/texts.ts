@@ -136,10 +136,12 @@ export function createTexts(written: Raw, refer: (text: string) => Referenced | 
         if (!isReference(filled)) return filled;
         const at = [...path];
         // Read the secret only when it is needed. The file may not exist for a machine that has its own password.
-        return new Secret(() => {
-          const secret = refuseAbsent(filled, at) ? unread : read(filled, at);
+        let secret: Secret | string | undefined;
+        const reveal = (): string => {
+          secret = refuseAbsent(filled, at) ? unread : read(filled, at);
           return secret instanceof Secret ? secret.reveal() : secret;
-        });
+        };
+        return new Secret(reveal, () => (secret instanceof Secret ? secret.reread() : undefined));
       }),
     settle(merged, machine) {
       if (inherits) settle(merged, ["machines", machine]);

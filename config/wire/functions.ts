@@ -53,6 +53,7 @@ import recoverEach from "#functions/recover-each.ts";
 import remove from "#functions/remove.ts";
 import repair from "#functions/repair.ts";
 import repairNow from "#functions/repair-now.ts";
+import restartBmc from "#functions/restart-bmc.ts";
 import revive from "#functions/revive.ts";
 import rollout from "#functions/rollout.ts";
 import scaleUp from "#functions/scale-up.ts";
@@ -82,6 +83,7 @@ const builtinFunctions: readonly FunctionSpec[] = [
   drill,
   drillEach,
   check,
+  restartBmc,
   revive,
   coldStart,
   batteryOff,

@@ -15,7 +15,7 @@ const causes = {
   error: (devices: string) => ({ seen: `only errors from ${devices}`, hands: `Check the settings and the state of ${devices}` }),
   login: (devices: string) => ({
     seen: `${devices} rejected the login`,
-    hands: `Correct the user or password of ${devices}, then reload or restart Lightsout`,
+    hands: `Correct the user or password of ${devices}, then reload or restart Lightsout. A BMC's password file needs neither`,
   }),
   certificate: (devices: string) => ({
     seen: `the certificate of ${devices} has changed or is not trusted`,

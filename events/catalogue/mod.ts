@@ -53,6 +53,7 @@ export {
   batteryBackRequested,
   batteryOffRequested,
   bmcAlerted,
+  bmcRestartRequested,
   drillPassed,
   drillRequested,
   drillsRequested,

@@ -68,7 +68,14 @@ export const drillsRequested = defineEvent("drills-requested", {
   key: () => "fleet",
 });
 
-/** Revive a silent BMC by cutting the mains of its machine. `hard` is for a machine that hangs while the cluster does not answer. */
+/** Restart a machine's BMC, but not the machine. */
+export const bmcRestartRequested = defineEvent("bmc-restart-requested", {
+  origin: "operator",
+  schema: machineOrder,
+  key: (data) => data.machine,
+});
+
+/** Revive a hung BMC by a restart, or by cutting its mains. `hard` is for a machine that hangs while the cluster does not answer. */
 export const reviveRequested = defineEvent("revive-requested", {
   origin: "operator",
   schema: stopOrder,

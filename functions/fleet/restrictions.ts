@@ -4,10 +4,12 @@ import type { Clock } from "#events";
 import {
   createClaims,
   createLedger,
+  createRuns,
   createSettings,
   type EventStore,
   failedRevival,
   type Hold,
+  hasActed,
   type LedgerEntry,
   lastDisruption,
   offSince,
@@ -60,7 +62,11 @@ export interface MachineRestrictions {
   failedRevivalOf(machine: string): Promise<{ readonly run: string } | undefined>;
   /** Notes that this run has cut the mains of a machine whose BMC was silent. `undefined`: the BMC answers again. */
   setRevival(machine: string, run: string | undefined): Promise<void>;
+  /** The run that has asked the machine's BMC to restart within the last hour, or may have. */
+  recentBmcRestart?(machine: string): Promise<string | undefined>;
 }
+
+const hourMs = 3_600_000;
 
 /** Why a machine must be left as it is, judged by the given facts: held, quarantined, or meant to be off. */
 export function leftAlone(
@@ -131,6 +137,14 @@ export function createRestrictions(options: {
     async failedRevivalOf(machine) {
       const [entry, seen] = await Promise.all([ledger.of(machine), store.kv.get("seen", powerKey(machine))]);
       return failedRevival(entry, seen?.value as PowerSeen | undefined);
+    },
+    async recentBmcRestart(machine) {
+      const since = now() - hourMs;
+      for (const { run, subject } of await createRuns(store).since(since, machine)) {
+        const recent = (await readJournal(store, subject)).entries.filter(({ at }) => at >= since);
+        if (hasActed(recent, "reset-controller")) return run;
+      }
+      return undefined;
     },
     async setRevival(machine, run) {
       const revival = run === undefined ? {} : { revival: { run, at: new Date(now()).toISOString() } };

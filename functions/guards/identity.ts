@@ -11,7 +11,16 @@ import {
   UnsupportedError,
   verdictOfError,
 } from "#events";
-import { disrupts, isNonDisruptive, isShedding, removes, returnsLate, revives, worksWithoutCluster } from "../rules/acts.ts";
+import {
+  disrupts,
+  isNonDisruptive,
+  isShedding,
+  removes,
+  restartsBmcOnRequest,
+  returnsLate,
+  revives,
+  worksWithoutCluster,
+} from "../rules/acts.ts";
 import { judgeIdentity, judgeNode, twinsIn } from "../rules/identity.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { type Answer, allow, ask, refuse } from "../rules/verdict.ts";
@@ -94,7 +103,8 @@ export function identityGuard(options: {
       const machine = options.inventory.machine(intent.machine);
       const twin = twinsIn(options.inventory.machines()).get(machine.name);
       if (twin !== undefined) return refuse(`${twin} has the same uuid in the inventory, so the two machines cannot be told apart`);
-      const told = needsNoBmc(machine, intent) ? undefined : await askBmc(options.power, machine.name);
+      // A hung BMC reports no identity. Its driver checks it on the route of the restart.
+      const told = needsNoBmc(machine, intent) || restartsBmcOnRequest(intent) ? undefined : await askBmc(options.power, machine.name);
       const isSilent = told instanceof LightsoutError;
       if (isSilent && !(await passesSilence(intent, machine.mains !== undefined, options))) return verdictOfError("identity", told);
       const bmc = isSilent ? undefined : told;

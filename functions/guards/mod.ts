@@ -10,6 +10,7 @@ import { batteryGuard, obeyingBattery } from "./battery.ts";
 import { budgetGuard } from "./budget.ts";
 import { burstGuard } from "./burst.ts";
 import { capacityGuard } from "./capacity.ts";
+import { fenceGuard } from "./fence.ts";
 import { firmwareGuard } from "./firmware.ts";
 import { gpuStormGuard } from "./gpu-storm.ts";
 import { freezeGuard, holdGuard, ledgerGuard } from "./holds.ts";
@@ -94,6 +95,7 @@ export function createGuards(
     lostGuard(ports, incident, createJustFound(runs, runtime.store, now)),
     // After `lost`, whose reading of the BMC it uses.
     firmwareGuard(ports, runtime),
+    fenceGuard(ports, runtime, node),
     maintenanceGuard(ports, options, node),
     againGuard({
       incident,

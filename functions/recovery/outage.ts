@@ -149,5 +149,5 @@ export async function readStorms(nodes: readonly NodeView[], sources: OutageSour
 async function isTakenAway(machine: string, { claims, specs }: OutageSources): Promise<boolean> {
   const holder = await claims.holder(machine);
   const spec = specs.find(({ id }) => id === holder?.function);
-  return spec !== undefined && !recovers({ function: spec }) && spec.acts.some((verb) => disrupts({ verb }));
+  return spec !== undefined && !recovers({ function: spec }) && spec.acts.some((verb) => disrupts({ function: spec, verb }));
 }

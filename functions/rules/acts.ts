@@ -2,6 +2,7 @@ import {
   type ActIntent,
   type ActVerb,
   batteryOffRequested,
+  bmcRestartRequested,
   builtinTypeOf,
   type CloudEvent,
   componentUpgradeRequested,
@@ -87,7 +88,11 @@ export const isNonDisruptive = (intent: Pick<ActIntent, "verb">): boolean =>
 const startsOrSetsUp = (intent: Pick<ActIntent, "verb">): boolean =>
   ["power-on", "mains-on", "boot-once", "configure", "bootstrap"].includes(intent.verb);
 
-type Observed = Pick<ActIntent, "verb"> & Partial<Pick<ActIntent, "observed">>;
+type Observed = Pick<ActIntent, "verb"> & Partial<Pick<ActIntent, "observed" | "function">>;
+
+/** Whether the act restarts a BMC on request. The machine keeps running, but a site's own restarts stay under all guards and limits. */
+export const restartsBmcOnRequest = ({ function: spec, verb }: Observed): boolean =>
+  verb === "reset-controller" && (spec?.on === bmcRestartRequested || spec?.on === reviveRequested);
 
 /** Switching off a machine that is off already, or cutting the mains of one that was shut down. */
 const isOffAlready = ({ observed, verb }: Observed): boolean =>
@@ -98,7 +103,11 @@ const isOffAlready = ({ observed, verb }: Observed): boolean =>
  * off wait for a guard's answer: it may be the control plane whose return the cluster needs.
  */
 export const disrupts = (intent: Observed): boolean =>
-  !isNonDisruptive(intent) && !startsOrSetsUp(intent) && !isOffAlready(intent) && !intent.observed?.isNeedless;
+  !isNonDisruptive(intent) &&
+  !startsOrSetsUp(intent) &&
+  !isOffAlready(intent) &&
+  !restartsBmcOnRequest(intent) &&
+  !intent.observed?.isNeedless;
 
 /** Like `disrupts`, but without the out-of-service taint and the deletion of a Node: the machine is already off, and nothing runs on it. */
 export const mayStopWork = (intent: Observed): boolean =>

@@ -60,6 +60,7 @@ const always: Readonly<Record<string, readonly string[]>> = {
   "reboot-request": clusterOnly,
   "machine-reboot": clusterOnly,
   revive: clusterOnly,
+  "restart-bmc": clusterOnly,
   wake: clusterOnly,
   sleep: clusterOnly,
   "etcd-bootstrap": ["power-on", ...clusterOnly],
@@ -101,6 +102,10 @@ export const precedence: Precedence = (by, holder) => {
     return isPlanned(holder) && !isPlanned(by) && waitsFor(holder.entries) !== undefined && !hasActed(holder.entries);
   // A run that waits for a silent BMC cannot continue until that BMC is revived.
   if (by.function === "revive") return holder.function !== by.function && waitsForBmc(holder);
+  // A restart brings no machine back, so a run that has taken its machine down keeps it.
+  if (by.function === "restart-bmc") return waitsForBmc(holder) && lastDisruption(holder.entries) === undefined;
+  // A recovery needs the BMC that is being restarted.
+  if (recoveries.includes(by.function) && waitsForRestartedBmc(holder)) return false;
   if (recoveries.includes(by.function)) return isOvertaken(by, holder);
   // Whatever the other run waits for, it cannot finish without etcd.
   if (by.function === "etcd-bootstrap" && holder.function !== by.function) return isHeldUp(holder.entries);
@@ -198,6 +203,9 @@ function isOvertaken(by: Contender, holder: Contender): boolean {
  * hint, and the machine may be healthy.
  */
 const isLoss = ({ event, function: name }: Contender): boolean => name === "recover" || incidentOf(event) !== undefined;
+
+const waitsForRestartedBmc = ({ entries }: Contender): boolean =>
+  entries.findLast((entry) => entry.is === "intent")?.verb === "reset-controller" && !isHeldUp(entries);
 
 /** Whether the run only switches power, and is held up or has not cut it yet. An installation or an upgrade keeps its machine. */
 function waitsForBmc({ entries, function: name }: Contender): boolean {

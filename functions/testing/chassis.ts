@@ -267,7 +267,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
       if (!hasMains) gpus.lost("mains");
       beforeCut = hasMains ? undefined : power;
       bmcFrom = hasMains ? now + bmc.startMs : Number.POSITIVE_INFINITY;
-      if (hasMains && !bmc.broken) bmc.silent = false;
+      if (hasMains && !bmc.broken) Object.assign(bmc, { silent: false, hung: false });
       turn(starts ? "on" : "off");
     },
     bmcRuns: () => timeline.now() >= bmcFrom,

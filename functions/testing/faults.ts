@@ -65,6 +65,8 @@ export interface BmcFaults {
   answerMs: number;
   /** Answers neither reads nor writes; nothing reaches it. */
   silent: boolean;
+  /** Answers nothing but a request to restart, which ends this unless it is `broken`. */
+  hung?: boolean;
   /** It stays `silent` when its mains are cut and return. Default false: that revives it. */
   broken: boolean;
   /** From the return of mains until it answers. Default 60 s. */

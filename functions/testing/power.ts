@@ -41,6 +41,7 @@ export function createFakePower(
 ): Power {
   const { bmc, host, facts, name } = machine;
   const can = facts.bmc?.can ?? everything;
+  let startedAt = 0;
   let silentUntil = Number.NEGATIVE_INFINITY;
 
   const fail = (
@@ -49,10 +50,11 @@ export function createFakePower(
     effect: "none" | "unknown",
     why: string,
   ) => new DeviceError(code, { target: name, operation, effect }, why);
-  const isSilent = () => bmc.silent || clock.mono() < silentUntil || !machine.bmcRuns();
+  const isSilent = (operation?: string) =>
+    bmc.silent || (bmc.hung && operation !== "reset-controller") || clock.mono() < silentUntil || !machine.bmcRuns();
   const answered = (operation: string) => {
     timeline.catchUp();
-    if (isSilent()) throw fail(operation, "LO_BMC_TIMEOUT", "none", "no answer in 3 s");
+    if (isSilent(operation)) throw fail(operation, "LO_BMC_TIMEOUT", "none", "no answer in 3 s");
   };
   const who = () => ({
     uuids: facts.uuid === undefined ? [] : [facts.uuid],
@@ -74,7 +76,7 @@ export function createFakePower(
   };
 
   const write = async (permit: Permit, verb: ActVerb, effect: () => void): Promise<Receipt> => {
-    if (isSilent() || bmc.unreachable-- > 0) {
+    if (isSilent(verb) || bmc.unreachable-- > 0) {
       throw fail(verb, "LO_BMC_UNREACHABLE", "none", "connection refused");
     }
     const { uuids, serial } = who();
@@ -179,11 +181,18 @@ export function createFakePower(
     async identify() {
       answered("identify");
     },
+    async restartRoute() {
+      if (!can.includes("reset-controller")) throw new UnsupportedError(name, "reset-controller", "its device cannot do this");
+      answered("reset-controller");
+      return { protocol: "Redfish", startedAt };
+    },
     async resetController(permit) {
       admit(permit, name, "reset-controller");
       return write(permit, "reset-controller", () => {
         if (machine.firmware.staged.bmc) return machine.firmware.staged.bmc();
         silentUntil = clock.mono() + host.bootMs;
+        startedAt = clock.now();
+        if (!bmc.broken) bmc.hung = false;
       });
     },
     async activity(signal) {

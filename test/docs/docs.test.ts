@@ -132,6 +132,7 @@ test("the configurations on the pages are valid", ({ onTestFinished }) => {
     TRUENAS_KEY: "key",
     GATE_TOKEN: "token",
     BMC_PASSWORD: "c0rrect-horse",
+    BMC_ADMIN_PASSWORD: "c0rrect-horse",
     AMT_PASSWORD: "c0rrect-horse",
     ...{ PROXMOX_TOKEN: "token", PIKVM_PASSWORD: "password", PLUG_PASSWORD: "password", PDU_COMMUNITY: "community" },
     PDU_PASSWORD: "c0rrect-horse",

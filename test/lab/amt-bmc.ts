@@ -25,6 +25,7 @@ export interface AmtBmc {
   readonly requests: readonly AmtRequest[];
   /** How many requests came with a wrong password. */
   failedLogins(): number;
+  changePassword(password: string): void;
   /** Makes every client log in again. */
   expireNonce(): void;
   /** Asked for every request with a valid login. `drop` closes the connection instead of the work, `then-drop` after it. */
@@ -131,6 +132,7 @@ export async function createAmtBmc(options: {
     settings,
     serial,
     requests,
+    changePassword: login.change,
     failedLogins: login.failed,
     expireNonce: login.expire,
     intercept: undefined,
@@ -164,11 +166,15 @@ const md5 = (...parts: (string | undefined)[]) => createHash("md5").update(parts
 function createLogin({ password, realm, user }: { user: string; password: string; realm: string }) {
   let nonce = randomBytes(24).toString("base64");
   let failed = 0;
+  let current = password;
   const expected: RedirectionLogin["expected"] = (given, method, uri) =>
-    md5(md5(user, realm, password), given.nonce, given.nc, given.cnonce, "auth", md5(method, uri));
+    md5(md5(user, realm, current), given.nonce, given.nc, given.cnonce, "auth", md5(method, uri));
   return {
     expected,
     failed: () => failed,
+    change(next: string) {
+      current = next;
+    },
     expire() {
       nonce = randomBytes(24).toString("base64");
     },

@@ -28,6 +28,9 @@ export interface IpmiBmc {
   sessions(): number;
   /** Forgets all sessions, as a BMC does that restarted. */
   forgetSessions(): void;
+  /** Also ends all sessions. */
+  changePassword(password: string): void;
+  failedLogins(): number;
   close(): Promise<void>;
 }
 
@@ -81,7 +84,8 @@ export async function createIpmiBmc(options: {
 }): Promise<IpmiBmc> {
   const { host, clock, userPrivilege = 4, slots = 16, sessionMs = 60_000, guidOrder = "smbios" } = options;
   const offered = options.suites ?? [3, 17];
-  const password = secretKey(options.password);
+  let password = secretKey(options.password);
+  let failedLogins = 0;
   const nobodys = secretKey(randomBytes(20));
   const kg: KeyObject | undefined = options.kg === undefined ? undefined : secretKey(options.kg);
   const lost = seededLoss(options.seed ?? 1);
@@ -163,6 +167,7 @@ export async function createIpmiBmc(options: {
     if (!session) return encodeRakp(tag, 0x02, 0);
     const { known } = session;
     if (payload[1] !== 0) {
+      failedLogins += 1;
       sessions.delete(bmcId);
       return undefined;
     }
@@ -251,6 +256,11 @@ export async function createIpmiBmc(options: {
     requests,
     serial: sol.serial,
     sessions: () => sessions.size,
+    changePassword(next) {
+      password = secretKey(next);
+      sessions.clear();
+    },
+    failedLogins: () => failedLogins,
     forgetSessions: () => sessions.clear(),
     close() {
       sol.close();

@@ -39,7 +39,7 @@ export async function createPikvm(
     const power = comet === "flag" ? isLit : isLit ? "on" : "off";
     return { enabled: true, busy: faults.busy, leds: { power: isLit && !comet, hdd: false }, ...(comet && { power }), ...board };
   };
-  const login = `Basic ${Buffer.from(`${options.user}:${options.password}`).toString("base64")}`;
+  const login = () => `Basic ${Buffer.from(`${options.user}:${options.password}`).toString("base64")}`;
 
   const ofSystem = (id: string, host: Host, action: string | undefined, { body, method }: DeviceRequest): DeviceAnswer => {
     const isLit = isLitAt(id);
@@ -71,7 +71,7 @@ export async function createPikvm(
     const [, kind, id, action] = /^\/redfish\/v1\/(Systems|Managers)(?:\/(\w+)(\/Actions\/ComputerSystem\.Reset)?)?$/.exec(path) ?? [];
     if (kind === undefined && path !== "/api/atx") return { status: 404 };
     const { authorization } = request.headers;
-    if (authorization !== login) return authorization === undefined ? failed(401, "UnauthorizedError") : failed(403, "ForbiddenError");
+    if (authorization !== login()) return authorization === undefined ? failed(401, "UnauthorizedError") : failed(403, "ForbiddenError");
     if (kind === undefined) return { status: 200, body: { ok: true, result: atx() } };
     const members = kind === "Systems" ? [...systems.keys()] : ["BMC"];
     if (id === undefined) return { status: 200, body: { ...link(`/${kind}`), Members: members.map((one) => link(`/${kind}/${one}`)) } };

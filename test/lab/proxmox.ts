@@ -49,7 +49,7 @@ const refuse = (status: number, reason: string): DeviceAnswer => ({ status, reas
 export async function createProxmox(
   options: Listening & { hosts: readonly Host[]; user: string; password: string; version?: string },
 ): Promise<Proxmox> {
-  const { hosts, password, user, version = "8.4.1" } = options;
+  const { hosts, user, version = "8.4.1" } = options;
   const vms = hosts.map((host, index) => createVm(100 + index, host, "pve1"));
   const down = new Set<string>();
   const rights = new Set(["VM.Audit", "VM.PowerMgmt", "VM.Config.Disk", "VM.Config.Options"]);
@@ -103,7 +103,7 @@ export async function createProxmox(
   const answer = ({ body, headers: { authorization }, method, url }: DeviceRequest): DeviceAnswer => {
     const path = decodeURIComponent(url.pathname).replace(/^\/api2\/json/, "");
     if (path === "/access/domains") return ok([{ realm: "pam", type: "pam" }]);
-    if (faults.noTokens || authorization !== `PVEAPIToken=${user}=${password}`) return refuse(401, "authentication failure");
+    if (faults.noTokens || authorization !== `PVEAPIToken=${user}=${options.password}`) return refuse(401, "authentication failure");
     if (path === "/version") return ok({ version });
     if (path === "/cluster/resources") return ok(rights.has("VM.Audit") ? [...vms.map(listed), ...others] : []);
     if (path === "/access/permissions")

@@ -1,3 +1,4 @@
+import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
@@ -14,6 +15,7 @@ import { type IpmiSim, startIpmiSim, uuids } from "#test/peers/ipmi-sim.ts";
 import { peer } from "#test/peers/peer.ts";
 
 const ipmiSim = peer("ipmi_sim", "openipmi");
+const ipmitool = peer("ipmitool", "ipmitool");
 
 const login = { user: "admin", password: "secret" };
 const identity = { uuid: uuids[0] ?? "", serial: "SN-m1" };
@@ -27,6 +29,29 @@ async function makeRig(state: "on" | "off"): Promise<PowerRig> {
 describe.skipIf(!ipmiSim)("our client drives OpenIPMI's ipmi_sim", () => {
   // It reads boot flags back without their valid bit, and has no Cold Reset, which IPMI leaves open to a BMC.
   powerContract("OpenIPMI's ipmi_sim", makeRig, { bootOnce: "unmarked", lacks: ["reset-controller"] });
+
+  // `ipmitool mc reset cold` reports success for the same answer.
+  it("reports that it refuses a Cold Reset, and leaves the machine alone", async () => {
+    const rig = ipmiRig(await startIpmiSim(ipmiSim ?? ""), identity, login);
+    onTestFinished(() => rig.close());
+    const { signal } = new AbortController();
+    expect(await rig.power.restartRoute?.(signal)).toEqual({ protocol: "IPMI" });
+    await expect(rig.power.resetController(rig.permit("reset-controller"))).rejects.toThrow("Cold Reset: C1");
+    expect([(await rig.power.state()).state, await rig.pressed()]).toEqual(["on", []]);
+  });
+
+  it.skipIf(!ipmitool)("follows a password that ipmitool has rotated", async () => {
+    const own = await startIpmiSim(ipmiSim ?? "");
+    const rig = ipmiRig(own, identity, login);
+    onTestFinished(() => rig.close());
+    let value = "secret2";
+    const operator = rig.client({ user: "oper", password: value, rereadPassword: () => ({ value }) });
+    await operator.off(rig.permit("force-off"), "hard");
+    execFileSync(ipmitool ?? "", `-I lanplus -C 3 -H 127.0.0.1 -p ${own.port} -U admin -P secret user set password 3 rotated2`.split(" "));
+    expect([await code(operator.state()), await code(operator.state())]).toEqual(["LO_BMC_AUTH", "LO_BMC_LOCKED"]);
+    value = "rotated2";
+    expect((await operator.state()).state).toBe("off");
+  });
 
   it("has a serial console: long texts both ways, busy for a second person, and free again", async () => {
     const serialPort = createServer((socket) => socket.on("error", () => undefined).pipe(socket));

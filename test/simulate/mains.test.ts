@@ -165,6 +165,24 @@ test("an old off and a shared meter break no promise", { timeout: 120_000 }, asy
   expect(await expectNoViolation(happenings, 0.08)).toContainEqual(expect.stringContaining("make sure that"));
 });
 
+test("a revival restarts a hung BMC, and the judge finds one that does so twice", { timeout: 120_000 }, async () => {
+  const happenings = [happening(600, "revive, and a restart helps", "worker-3")];
+  expect(await expectNoViolation(happenings, 0.02)).toContainEqual(expect.stringContaining('intent "restart its BMC"'));
+  const sabotage = misled("revive", ({ step }) => ({
+    step: {
+      ...step,
+      async act(name, act) {
+        await step.act(name, act);
+        await step.sleep("wait", "5m");
+        return step.act("again", act);
+      },
+    },
+  }));
+  const invariant = "a BMC is restarted once in a run, and never behind a taint";
+  const history = { seed: 1, days: 0.02, machines: 10, processes: 1, outlets: true, happenings };
+  expect((await simulate(history, { only: invariant, sabotage })).violations).toMatchObject([{ invariant }]);
+});
+
 test("only high seeds have outlets, so that the histories of the others stay as they are", () => {
   expect([10_001, 100_001, 100_002].map((seed) => historyOf(seed, 1).outlets)).toEqual([undefined, true, undefined]);
 });

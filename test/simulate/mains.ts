@@ -65,6 +65,15 @@ export const atOutlets = {
     },
     tell: ({ machine }) => `the BMC of ${machine} is silent: lightsout revive ${machine}, and yes`,
   },
+  "revive, and a restart helps": {
+    // Only for written histories, so that those of the seeds stay as they are.
+    weight: 0,
+    happen(scene, { machine }) {
+      scene.world.machine(machine).bmc.hung = true;
+      scene.send(reviveRequested.type, { machine });
+    },
+    tell: ({ machine }) => `the BMC of ${machine} hangs, but takes a restart: lightsout revive ${machine}`,
+  },
   "revive, and the API is away": {
     weight: 2,
     happen(scene, { lasts, machine }) {
@@ -233,6 +242,13 @@ export function createMainsJudge({ observed, world }: Site) {
     "a revival shuts down no machine that takes pods"({ function: name, machine, run, served, verb }) {
       const takesPods = served && !world.machine(machine).node.unschedulable && !observed.runs.get(run)?.acts.has("cordon");
       return name === "revive" && verb === "os-shutdown" && takesPods ? `${machine} is shut down without a drain` : undefined;
+    },
+
+    "a BMC is restarted once in a run, and never behind a taint"({ at, machine, run, verb }) {
+      if (verb !== "reset-controller") return undefined;
+      if (world.machine(machine).node.taintedAt !== undefined) return `the BMC of ${machine} is restarted while its Node is tainted`;
+      const isRepeated = observed.sent.some((one) => one.run === run && one.verb === verb && one.at < at);
+      return isRepeated ? `the BMC of ${machine} is restarted twice` : undefined;
     },
 
     "no run presses the button of a machine that it has started"(sent) {

@@ -64,8 +64,18 @@ export function maintenanceCommands(program: Command, shell: Shell): void {
     );
 
   command(
+    "restart-bmc",
+    "restart a machine's BMC once, over Redfish or IPMI; the machine keeps running",
+    "had a BMC restart in the last hour",
+  ).action(
+    shell.action(async (names: readonly string[], { confirm, ...given }: Options) =>
+      sendToEach(shell, names, { what: "restart the BMC of", type: "bmc-restart-requested", data: { confirm } }, given),
+    ),
+  );
+
+  command(
     "revive",
-    "revive an unresponsive BMC by cutting the machine's mains once; shuts a running machine down; asks first",
+    "revive an unresponsive BMC: tries one restart, then asks to shut the machine down and cut its mains once",
     "runs Lightsout",
   )
     .option("--hard", "for a machine that hangs: do not wait for a cluster that does not answer")

@@ -126,7 +126,7 @@ export const orders = {
   drill: run("Drill", "Switches it off and on, and measures that.", "drill-requested", "off", atOnce, confirm),
   revive: run(
     "Revive its BMC",
-    "Switches its outlets off and on, once. If it runs, it is shut down first.",
+    "Tries to restart its BMC, then asks to switch its outlets off and on, once. If it runs, it is shut down first.",
     "revive-requested",
     "off",
     confirm,

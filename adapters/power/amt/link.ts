@@ -2,6 +2,7 @@ import { DeviceError, type DeviceErrorCode, type Effect, type Permit } from "#ev
 import { createDigest } from "../digest.ts";
 import { createGovernor } from "../governor.ts";
 import { brokeOff, type Connection, createConnection, type HttpAnswer, type HttpDevice } from "../http.ts";
+import { createPassword } from "../password.ts";
 import { loadMessages, type Messages } from "./messages.ts";
 import { type Element, text } from "./xml.ts";
 
@@ -25,6 +26,8 @@ export interface Link {
   act<Result>(permit: Permit, work: (writer: Writer) => Promise<Result>): Promise<Result>;
   /** The `Server` header of the last response. */
   server(): string | undefined;
+  /** The password in use. */
+  password(): string;
   close(): void;
 }
 
@@ -39,8 +42,14 @@ const whenSilent =
 /** Sends nothing before the first read or act. By default it pauses a second between requests: the firmware is slow (MAAS, amt.py). */
 export function createLink(options: HttpDevice): Link {
   const { address, clock, machine, spacingMs = 1000, timeouts = { connectMs: 10_000, requestMs: 15_000 }, tls } = options;
-  const governor = createGovernor({ machine, clock, spacingMs });
-  const digest = createDigest(options);
+  const password = createPassword(options);
+  const governor = createGovernor({ machine, clock, spacingMs }, password);
+  const digest = createDigest({
+    user: options.user,
+    get password() {
+      return password.current();
+    },
+  });
   const closed = new AbortController();
   let server: string | undefined;
 
@@ -60,18 +69,27 @@ export function createLink(options: HttpDevice): Link {
     const headers = { "content-type": "application/soap+xml; charset=utf-8", ...(authorization && { authorization }) };
     const request = { method: "POST", path: wsmanPath, operation, headers, body: message, signal } as const;
     const answer = await connection.exchange({ ...request, gate, changes: gate !== undefined });
+    if (authorization && answer.status === 200) password.accepted();
     server = answer.header("server");
-    return { answer, challenge: answer.status === 401 ? digest.learn(answer.header("www-authenticate")) : undefined };
+    return {
+      answer,
+      hadLogin: authorization !== undefined,
+      challenge: answer.status === 401 ? digest.learn(answer.header("www-authenticate")) : undefined,
+    };
   };
 
-  /** The first 401 brings a challenge. If the answer to it gets 401 too, the password is wrong, and no further login is tried. */
+  /** The first 401 brings a challenge. If the answer to it gets 401 too, the password is wrong, and only a new one is tried. */
   const postLoggedIn = async (connection: Connection, request: Request): Promise<HttpAnswer> => {
     const first = await post(connection, request);
     if (!first.challenge) return first.answer;
-    const { answer, challenge } = await post(connection, request);
-    if (answer.status !== 401 || challenge?.stale) return answer;
-    governor.rejected();
+    if (first.hadLogin && !first.challenge.stale) password.doubted();
+    do {
+      const { answer, challenge } = await post(connection, request);
+      if (answer.status !== 401 || challenge?.stale) return answer;
+    } while (governor.rejected());
     const about = { target: machine, operation: request.operation, effect: "none" } as const;
+    // The next login begins without a challenge, so that it costs one attempt.
+    digest.learn(undefined);
     throw new DeviceError("LO_BMC_AUTH", about, "AMT did not accept the login", {
       hint: "Check the user and password of this machine's AMT",
     });
@@ -107,6 +125,7 @@ export function createLink(options: HttpDevice): Link {
         return await work({ ...reader, write });
       }),
     server: () => server,
+    password: password.current,
     close: () => closed.abort(),
   };
 }

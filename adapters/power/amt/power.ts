@@ -79,7 +79,7 @@ export function createAmtPower(options: HttpDevice & { readonly expect: Identity
       await checkIdentity(reader, "open the console");
       await requireConsole(reader);
       if (takeOver) await serial?.end("somebody has taken it over");
-      serial = await openConsole(options, listener, signal);
+      serial = await openConsole({ ...options, password: link.password() }, listener, signal);
       return serial;
     },
     async close() {

@@ -1,5 +1,6 @@
 import { type Clock, DeviceError, type DeviceErrorCode } from "#events";
-import { type CipherSuite, suites } from "./algorithms.ts";
+import type { Password } from "../password.ts";
+import { type CipherSuite, secretKey, suites } from "./algorithms.ts";
 import { setSessionPrivilege } from "./commands/app.ts";
 import { completionText, firmwareUpdating, isBusy } from "./completion.ts";
 import { handshake, type Login, type SetupFailure } from "./handshake.ts";
@@ -22,15 +23,16 @@ export interface ConnectOptions {
   readonly machine: string;
   readonly host: string;
   readonly port: number;
-  readonly login: Login;
+  readonly login: Omit<Login, "password">;
+  readonly password: Password;
   /** The privilege that every session can be raised to at least. */
   readonly role: number;
   readonly cipherSuite: CipherSuite | undefined;
   readonly timeouts: IpmiTimeouts;
   readonly clock: Clock;
   readonly transport: IpmiTransport;
-  /** Called when the BMC refuses the credentials. */
-  rejected(): void;
+  /** Called when the BMC refuses the credentials. Returns true if there is another password to try. */
+  rejected(): boolean;
 }
 
 /**
@@ -38,7 +40,7 @@ export interface ConnectOptions {
  * 3 if the BMC returns no list. A suite that is listed may still be disabled. Keeps the first suite that worked, and never falls back to a weaker one.
  */
 export function createConnect(options: ConnectOptions): Connect {
-  const { machine, host, port, login, role, timeouts, transport } = options;
+  const { machine, host, port, password, role, timeouts, transport } = options;
   let known: CipherSuite | undefined = options.cipherSuite;
   /** Whether the last login that the BMC answered was accepted. */
   let wasAccepted = false;
@@ -60,6 +62,7 @@ export function createConnect(options: ConnectOptions): Connect {
   const attempt = async (line: Line, suite: CipherSuite, privilege: number, waitMs: number, signal: AbortSignal) => {
     let session: Session | SetupFailure | undefined;
     try {
+      const login = { ...options.login, password: secretKey(password.current()) };
       session = await handshake({ line, login, suite: suites[suite], privilege, waitMs, signal });
       return session;
     } finally {
@@ -89,9 +92,10 @@ export function createConnect(options: ConnectOptions): Connect {
         // A damaged datagram looks like a wrong password. So credentials that have worked get a second try before all logins stop.
         if (wasAccepted) {
           wasAccepted = false;
+          password.doubted();
           return undefined;
         }
-        options.rejected();
+        if (options.rejected()) return undefined;
         return fail(operation, "LO_BMC_AUTH", refused.why, refused.hint);
       case "privilege":
         return fail(operation, "LO_BMC_AUTH", refused.why, refused.hint);
@@ -125,6 +129,7 @@ export function createConnect(options: ConnectOptions): Connect {
         const result = await attempt(line, suite, Math.max(role, privilege), waitMs, signal);
         if (!("failed" in result)) {
           wasAccepted = true;
+          password.accepted();
           if (await raise(operation, result, privilege, signal)) {
             known = suite;
             return result;

@@ -1,6 +1,7 @@
 import { milliseconds, systemClock } from "#events";
 import { choice, Refused, type Secret, secret, value } from "../../values.ts";
-import { login, type Misfit, network, powerDriver } from "../driver.ts";
+import { admin, login, type Misfit, network, powerDriver } from "../driver.ts";
+import { loginOf } from "../password.ts";
 import { createIpmiPower, ipmiCan } from "./power.ts";
 import { probeIpmi } from "./probe.ts";
 import { createIpmiTransport } from "./transport.ts";
@@ -19,17 +20,20 @@ export const ipmi = powerDriver({
   keys: {
     ...network,
     ...login,
+    admin,
     kg: secret.optional().describe("Reference to the BMC-wide second key of IPMI (K_g), as text or as 0x followed by hexadecimal digits."),
     cipherSuite: cipherSuite.optional().describe("Cipher suite of IPMI; default the best that the BMC lists."),
     bootMode: choice(["uefi", "legacy"], { efi: "Write uefi", bios: "Write legacy" })
       .optional()
       .describe("How the machine's firmware boots, which IPMI names with every boot override; default uefi."),
   },
-  misfits({ kg, password, user }): Misfit[] {
+  misfits({ admin, kg, password, user }): Misfit[] {
     // IPMI 2.0, 22.28 to 22.30: user names have 16 bytes; passwords and keys 20.
     const lengths = {
       user: [Buffer.byteLength(user), 16],
       password: [Buffer.byteLength(password.reveal()), 20],
+      "admin.user": [Buffer.byteLength(admin?.user ?? ""), 16],
+      "admin.password": [Buffer.byteLength(admin?.password.reveal() ?? ""), 20],
       kg: [kg ? kgBytes(kg).length : 0, 20],
     } as const;
     return Object.entries(lengths)
@@ -54,14 +58,30 @@ export const ipmi = powerDriver({
   open({ clock }) {
     const transport = createIpmiTransport({ clock });
     return {
-      create: (machine, { address, bootMode, cipherSuite, kg, password, port, spacing, user }) =>
-        createIpmiPower({
-          ...{ machine: machine.name, expect: machine, host: address, port, user, password: password.reveal(), clock, transport },
+      create(machine, bmc) {
+        const { address, admin, bootMode, cipherSuite, kg, port, spacing } = bmc;
+        const settings = {
+          machine: machine.name,
+          expect: machine,
+          host: address,
+          port,
+          clock,
+          transport,
           ...(spacing !== undefined && { spacingMs: milliseconds(spacing) }),
           ...(kg !== undefined && { kg: kgBytes(kg) }),
           ...(cipherSuite !== undefined && { cipherSuite }),
           ...(bootMode !== undefined && { bootMode }),
-        }),
+        };
+        const power = createIpmiPower({ ...settings, ...loginOf(bmc) });
+        if (!admin) return power;
+        const { close, resetController, restartRoute } = createIpmiPower({ ...settings, ...loginOf(admin) });
+        return {
+          ...power,
+          resetController,
+          ...(restartRoute && { restartRoute }),
+          close: async () => void (await Promise.all([power.close(), close()])),
+        };
+      },
       close: () => transport.close(),
     };
   },

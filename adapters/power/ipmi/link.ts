@@ -34,7 +34,7 @@ export interface Link {
 export function createLink(options: Omit<ConnectOptions, "rejected"> & { spacingMs: number }): Link {
   const { machine, host, port, timeouts, spacingMs, transport } = options;
   const clock: Clock = options.clock;
-  const governor = createGovernor({ machine, clock, spacingMs });
+  const governor = createGovernor({ machine, clock, spacingMs }, options.password);
   const connect = createConnect({ ...options, rejected: () => governor.rejected() });
   let isClosed = false;
   /** Aborts the work whose turn it is. */

@@ -1,4 +1,5 @@
 import { admit, type Clock, LightsoutError, UnsupportedError } from "#events";
+import { createPassword, type PasswordSource } from "../password.ts";
 import type { Capability, Power, SelfDescribing } from "../port.ts";
 import { limitReads } from "../reads.ts";
 import { readAbout } from "./about.ts";
@@ -20,7 +21,7 @@ import { defaultTimeouts, type IpmiTimeouts } from "./timing.ts";
 import type { IpmiTransport } from "./transport.ts";
 
 /** One BMC and how to talk to it. */
-export interface IpmiPowerOptions {
+export interface IpmiPowerOptions extends PasswordSource {
   readonly machine: string;
   readonly host: string;
   /** Default 623. */
@@ -36,6 +37,8 @@ export interface IpmiPowerOptions {
   /** Default: the best suite that the BMC lists. If the BMC returns no list: 17, then 3. */
   readonly cipherSuite?: CipherSuite;
   readonly expect: Expectation;
+  /** Another driver restarts its BMC through this one, and has admitted the permit already. */
+  readonly isFallback?: boolean;
   /** The boot mode that boot overrides request. Default uefi. */
   readonly bootMode?: "uefi" | "legacy";
   readonly clock: Clock;
@@ -63,14 +66,15 @@ export function createIpmiPower(options: IpmiPowerOptions): Power & SelfDescribi
   const level = levels[options.privilege ?? "operator"];
   const efi = options.bootMode !== "legacy";
   const user = bounded(machine, "the user name", options.user, 16);
-  const password = secretKey(bounded(machine, "the password", options.password, 20));
+  bounded(machine, "the password", options.password, 20);
   const kg = options.kg === undefined ? {} : { kg: secretKey(bounded(machine, "K_g", options.kg, 20)) };
   const timeouts = options.timeouts ? { ...defaultTimeouts, ...options.timeouts } : defaultTimeouts;
   const link = createLink({
     machine,
     host,
     port,
-    login: { user, password, ...kg },
+    login: { user, ...kg },
+    password: createPassword(options, 20),
     role: level,
     cipherSuite: options.cipherSuite,
     timeouts,
@@ -183,8 +187,12 @@ export function createIpmiPower(options: IpmiPowerOptions): Power & SelfDescribi
           hint: "Find the machine by its serial number, or by the MAC address on its label",
         });
       }),
+    async restartRoute(signal) {
+      await link.use("log in as an administrator (bmc.admin)", levels.administrator, signal, check);
+      return { protocol: "IPMI" };
+    },
     async resetController(permit) {
-      admit(permit, machine, "reset-controller");
+      if (!options.isFallback) admit(permit, machine, "reset-controller");
       return link.use("reset the BMC", levels.administrator, permit.signal, async (bmc) => {
         const receipt = await resetBmc(bmc, permit, check);
         link.forget();

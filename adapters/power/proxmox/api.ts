@@ -2,6 +2,7 @@ import { DeviceError, type DeviceErrorCode, jsonOf, type Permit } from "#events"
 import { at, type Fields, text } from "../fields.ts";
 import { createGovernor } from "../governor.ts";
 import { createConnection, type Exchange, type HttpDevice } from "../http.ts";
+import { createPassword } from "../password.ts";
 
 /** The API of Proxmox VE (pve.proxmox.com/pve-docs/api-viewer). Calls return the `data` of the answer. */
 export interface Api {
@@ -13,15 +14,22 @@ export interface Api {
 
 /** Talks to one node, which passes requests on to the others. `user` is the id of a token (`user@realm!name`), and `password` its secret. */
 export function createApi(options: HttpDevice): Api {
-  const { machine, password, user } = options;
+  const { machine, user } = options;
   const http = createConnection(options);
   const governor = createGovernor(options);
-  const login = { authorization: `PVEAPIToken=${user}=${password}` };
+  const token = createPassword(options);
 
   const send = async (request: Exchange): Promise<unknown> => {
     const operation = `${request.method} ${request.path}`;
-    const headers = { ...login, ...(request.body !== undefined && { "content-type": "application/json" }) };
+    const password = token.current();
+    const headers = {
+      authorization: `PVEAPIToken=${user}=${password}`,
+      ...(request.body !== undefined && { "content-type": "application/json" }),
+    };
     const reply = await governor.turn(operation, () => http.exchange({ ...request, path: `/api2/json${request.path}`, headers }));
+    // Proxmox locks no token, so a rejected one stays in use until its file changes.
+    const isRotated = reply.status === 401 && (token.renew() || token.current() !== password);
+    if (isRotated && !request.changes) return send(request);
     const body = jsonOf(reply.text);
     const data = at(body, "data");
     if (reply.status === 200 && (data !== undefined || request.changes)) return data;

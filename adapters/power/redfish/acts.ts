@@ -28,7 +28,6 @@ export interface Acts {
    */
   press(permit: Permit, verb: ActVerb, preferred: (service: Service) => readonly string[], until?: "on" | "off"): Promise<Receipt>;
   bootOnce(permit: Permit, target: BootTarget, uri?: string): Promise<Receipt>;
-  resetController(permit: Permit): Promise<Receipt>;
 }
 
 /** Creates the acts for one session. */
@@ -80,21 +79,19 @@ export function createActs(options: { machine: string; session: Session; clock: 
           throw new UnsupportedError(machine, "boot-once", `${vendor} accepts a boot override and ignores it`);
         return setOverride({ ...context, machine, clock, permit }, target, uri);
       }),
-
-    resetController: (permit) =>
-      act(permit, "reset-controller", async (context) => {
-        const action = context.service.managerReset;
-        const type = offered(action, controllerTypes);
-        if (action === undefined || type === undefined) throw unsupported(machine, "reset-controller", controllerTypes, action);
-        return finish(permit, "reset-controller", context, await post(permit, context, action.target, type));
-      }),
   };
 }
 
 /** The reset types for restarting the BMC itself, the graceful one first. */
 export const controllerTypes: readonly string[] = ["GracefulRestart", "ForceRestart"];
 
-function unsupported(machine: string, capability: string, preferred: readonly string[], action: Action | undefined): UnsupportedError {
+/** The error for an action that offers none of the `preferred` types. */
+export function unsupported(
+  machine: string,
+  capability: string,
+  preferred: readonly string[],
+  action: Action | undefined,
+): UnsupportedError {
   const offer = action ? `the BMC offers ${(action.types ?? safeTypes).join(", ")}, not` : "the BMC does not offer";
   return new UnsupportedError(machine, capability, `${offer} ${preferred.join(" or ")}`);
 }

@@ -2,6 +2,7 @@ import { type Clock, DeviceError } from "#events";
 import { link, pathOf, pathWithin } from "../fields.ts";
 import type { Governor } from "../governor.ts";
 import { brokeOff } from "../http.ts";
+import type { Password } from "../password.ts";
 import type { Http, JsonExchange } from "./http.ts";
 import { accepted, hasNoFreeSession, isPassing, maxWaits, notesOf, type Reply, waitIfAsked } from "./reply.ts";
 
@@ -11,14 +12,21 @@ export type RedfishAuth = "auto" | "session" | "basic";
 /** Timeout of a logout, so that a BMC cannot delay a stopping worker for longer. */
 const logoutMs = 10_000;
 
+type Headers = Readonly<Record<string, string>>;
+
 /** The login to one BMC: at most one session, shared by all connections. */
 export interface Auth {
   /** Returns the authentication headers for the next request, and logs in first if needed. One rejected login locks the governor. */
-  headers(http: Http, signal?: AbortSignal): Promise<Readonly<Record<string, string>>>;
+  headers(http: Http, signal?: AbortSignal): Promise<Headers>;
+  /** The same headers with the current password, for a request that has waited for its turn. */
+  refresh(headers: Headers): Headers;
+  /** Call this after a 403 for a system, which is how a PiKVM rejects a password. Returns true if there is a new password to try. */
+  forbidden(used: Headers): boolean;
   /**
-   * Call this after a 401 response to a request with the headers `used`. Returns true if the session had ended; a read can then be retried.
+   * Call this after a 401 response to a request with the headers `used`. Returns true if a read can be retried: the session had ended,
+   * or there is a new password.
    */
-  rejected(used: Readonly<Record<string, string>>): boolean;
+  rejected(used: Headers): boolean;
   /** Ends the session on the BMC. */
   close(http: Http): Promise<void>;
 }
@@ -27,13 +35,13 @@ export interface Auth {
 export function createAuth(options: {
   machine: string;
   user: string;
-  password: string;
+  password: Password;
   mode?: RedfishAuth;
   governor: Governor;
   clock: Clock;
 }): Auth {
   const { machine, user, password, mode = "auto", governor, clock } = options;
-  const basic = { authorization: `Basic ${Buffer.from(`${user}:${password}`, "utf8").toString("base64")}` };
+  const basic = (): Headers => ({ authorization: `Basic ${Buffer.from(`${user}:${password.current()}`, "utf8").toString("base64")}` });
   let session: { token: string; location: string | undefined } | undefined;
   let hadSession = false;
   let useBasic = mode === "basic";
@@ -53,7 +61,7 @@ export function createAuth(options: {
     }
   };
 
-  const login = async (http: Http, signal?: AbortSignal) => {
+  const login = async (http: Http, signal?: AbortSignal): Promise<void> => {
     const root = await send(http, { method: "GET", path: "/redfish/v1/", signal });
     // DSP0266 13.3.4.1: the link is readable without a login. Older services only name the SessionService.
     const service = link(root.body, "SessionService");
@@ -67,9 +75,13 @@ export function createAuth(options: {
     if (reply.status < 300 && token !== undefined) {
       session = { token, location: pathOf(reply.header("location")) };
       hadSession = true;
+      password.accepted();
       return;
     }
-    if (refusesCredentials(reply)) throw refused(reply);
+    if (refusesCredentials(reply)) {
+      if (governor.rejected()) return login(http, signal);
+      throw refused(reply);
+    }
     if (mode === "auto" && !hadSession && standIn === "untried") {
       if (hasNoFreeSession(reply)) standIn = "in-use";
       // Without a SessionService the answer is 404 or 405 (sushy-tools). After a 400 without a reason, Basic shows whether the password is wrong.
@@ -89,14 +101,13 @@ export function createAuth(options: {
 
   // iLO 5 before 1.40 answers 308 to paths without a trailing slash, so a login follows redirects on the same BMC.
   const post = async (http: Http, path: string, signal?: AbortSignal): Promise<Reply> => {
-    const body = { UserName: user, Password: password };
+    const body = { UserName: user, Password: password.current() };
     const reply = await send(http, { method: "POST", path, body, signal });
     const target = [307, 308].includes(reply.status) ? pathWithin(http.origin, reply.header("location")) : undefined;
     return target === undefined ? reply : send(http, { method: "POST", path: target, body, signal });
   };
 
   const refused = (reply: Reply): DeviceError => {
-    governor.rejected();
     const change = notesOf(reply.body).some((note) => note.key === "PasswordChangeRequired");
     return new DeviceError(
       "LO_BMC_AUTH",
@@ -110,25 +121,24 @@ export function createAuth(options: {
 
   return {
     async headers(http, signal) {
-      if (useBasic) return basic;
+      if (useBasic) return basic();
       if (!session) {
         pending ??= login(http, signal).finally(() => {
           pending = undefined;
         });
         await pending;
       }
-      return session ? { "x-auth-token": session.token } : basic;
+      return session ? { "x-auth-token": session.token } : basic();
     },
+    refresh: (headers) => (headers.authorization === undefined ? headers : basic()),
+    forbidden: (used) => used.authorization !== undefined && password.renew(),
     rejected(used) {
       if (used.authorization !== undefined && standIn !== "untried") {
         standIn = "refused";
         useBasic = false;
         return true;
       }
-      if (used.authorization !== undefined) {
-        governor.rejected();
-        return false;
-      }
+      if (used.authorization !== undefined) return used.authorization !== basic().authorization || governor.rejected();
       if (session?.token === used["x-auth-token"]) session = undefined;
       return true;
     },

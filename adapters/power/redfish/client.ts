@@ -17,6 +17,8 @@ interface Change {
   readonly signal?: AbortSignal | undefined;
 }
 
+const systemPath = /\/Systems(\/[^/]*)?$/;
+
 type Proof = string | (() => string | undefined);
 
 /** Logged-in requests to one BMC, one at a time. */
@@ -53,10 +55,13 @@ export function createClient(
     let where = path;
     const left = { login: 1, reset: 1, redirects: 3, waits: maxWaits };
     for (;;) {
-      const headers = await auth.headers(http, signal);
+      let headers = await auth.headers(http, signal);
       let reply: Reply;
       try {
-        reply = await governor.turn(operation, () => http.exchange({ method: "GET", path: where, headers, signal, maxBytes }));
+        reply = await governor.turn(operation, () => {
+          headers = auth.refresh(headers);
+          return http.exchange({ method: "GET", path: where, headers, signal, maxBytes });
+        });
       } catch (error) {
         if (!brokeOff(error) || left.reset === 0) throw error;
         left.reset -= 1;
@@ -70,6 +75,7 @@ export function createClient(
         if (left.login === 0 || isSameJson(headers, await auth.headers(http, signal))) return { ...reply, status: 403 };
         left.login -= 1;
       } else if (isUnauthorized(reply) && auth.rejected(headers) && left.login > 0) left.login -= 1;
+      else if (reply.status === 403 && systemPath.test(where) && left.login > 0 && auth.forbidden(headers)) left.login -= 1;
       else if (target !== undefined && left.redirects > 0) {
         left.redirects -= 1;
         where = target;

@@ -1,9 +1,13 @@
 import { milliseconds } from "#events";
+import { whole } from "../../quantities.ts";
 import { hostInUrl } from "../../url-host.ts";
 import { choice, text } from "../../values.ts";
-import { lifeOf, login, network, powerDriver } from "../driver.ts";
+import { admin, lifeOf, login, network, powerDriver } from "../driver.ts";
 import { httpDeviceOf } from "../http.ts";
 import { ipmi } from "../ipmi/driver.ts";
+import { createIpmiPower } from "../ipmi/power.ts";
+import { createIpmiTransport } from "../ipmi/transport.ts";
+import { loginOf } from "../password.ts";
 import { fetchBmcCertificate, tls } from "../tls.ts";
 import { createRedfishPower, redfishCan } from "./power.ts";
 import { probeRedfish } from "./root.ts";
@@ -16,6 +20,10 @@ export const redfish = powerDriver({
   keys: {
     ...network,
     ...login,
+    admin,
+    ipmiPort: whole(1, 65_535)
+      .optional()
+      .describe("Port of IPMI over LAN, usually 623, to restart a BMC whose Redfish hangs; default none."),
     auth: choice(["auto", "session", "basic"]).default("auto").describe("How to log in to Redfish; default auto."),
     system: text("the Id of a Redfish system, such as SwitchPort0")
       .optional()
@@ -35,9 +43,10 @@ export const redfish = powerDriver({
   },
   open(options) {
     const consoles = ipmi.open(options);
+    const transport = createIpmiTransport(options);
     return {
       create(machine, bmc) {
-        const { address, auth, password, system, user } = bmc;
+        const { address, admin, auth, ipmiPort, password, system, user } = bmc;
         return createRedfishPower({
           ...httpDeviceOf(machine.name, bmc, options),
           auth,
@@ -45,10 +54,24 @@ export const redfish = powerDriver({
           downloads: options.downloads,
           life: lifeOf(machine, options.os),
           ...(machine.bootTime && { bootMs: milliseconds(machine.bootTime) }),
+          ...(admin && { admin: loginOf(admin) }),
+          ...(ipmiPort && {
+            restartOverIpmi: () =>
+              createIpmiPower({
+                ...loginOf(admin ?? bmc),
+                machine: machine.name,
+                expect: machine,
+                host: address,
+                port: ipmiPort,
+                clock: options.clock,
+                transport,
+                isFallback: true,
+              }),
+          }),
           overIpmi: (port) => consoles.create(machine, { address, port, user, password }),
         });
       },
-      close: async () => consoles.close?.(),
+      close: async () => void (await Promise.all([consoles.close?.(), transport.close()])),
     };
   },
 });

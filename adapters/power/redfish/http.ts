@@ -13,7 +13,7 @@ export interface Http extends Omit<Connection, "exchange"> {
 }
 
 /** @param secret removed from all texts about a response */
-export function createHttp(options: { machine: string; address: string; tls: TlsCheck; timeouts?: Timeouts; secret: string }): Http {
+export function createHttp(options: { machine: string; address: string; tls: TlsCheck; timeouts?: Timeouts; secret: () => string }): Http {
   const connection = createConnection(options);
   return {
     ...connection,
@@ -29,7 +29,7 @@ export function createHttp(options: { machine: string; address: string; tls: Tls
         body: body === undefined ? undefined : JSON.stringify(body),
       });
       const parsed = parse(text);
-      return { status, header, body: parsed, summary: summarize(status, parsed, options.secret) };
+      return { status, header, body: parsed, summary: summarize(status, parsed, options.secret()) };
     },
   };
 }

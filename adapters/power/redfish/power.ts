@@ -21,6 +21,7 @@ import { idOf } from "./paths.ts";
 import { createProgress } from "./progress.ts";
 import { readActivity, readGpus } from "./readings.ts";
 import { recordService } from "./record.ts";
+import { createRestart } from "./restart.ts";
 import { createSession, type RedfishOptions } from "./session.ts";
 import { createMeter, mayHaveMeter } from "./watts.ts";
 
@@ -33,6 +34,7 @@ export function createRedfishPower(options: RedfishOptions): Power & SelfDescrib
   const meter = createMeter(extras, clock);
   const acts = createActs({ machine, session, clock, expect, life });
   const serial = createConsole(options, session);
+  const restart = createRestart(options, session, (client, reading, signal) => readActivity(client, reading, progress, signal));
   const light = createLight({ machine, client: reads, clock });
 
   const power: Power & SelfDescribing = {
@@ -80,7 +82,8 @@ export function createRedfishPower(options: RedfishOptions): Power & SelfDescrib
     eventLog: async ({ limit = 32 } = {}, signal) => readLog(machine, extras, await session.service(reads, signal), limit, signal),
     powerReading: async (signal) => meter.read(await session.service(reads, signal), signal),
     identify: async (seconds, signal) => light.blink(await session.service(reads, signal), seconds, signal),
-    resetController: (permit) => acts.resetController(permit),
+    resetController: restart.resetController,
+    restartRoute: restart.restartRoute,
     activity: async (signal) => readActivity(extras, await session.system(reads, signal), progress, signal),
     openConsole: serial.openConsole,
     gpus: async (signal) => readGpus(extras, (await session.system(reads, signal)).system, signal),
@@ -93,7 +96,7 @@ export function createRedfishPower(options: RedfishOptions): Power & SelfDescrib
     async close() {
       light.close();
       progress.close();
-      await Promise.all([session.close(), serial.close()]);
+      await Promise.all([session.close(), serial.close(), restart.close()]);
     },
   };
   return limitReads(power, options.readMs);

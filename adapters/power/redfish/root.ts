@@ -22,7 +22,7 @@ export async function probeRedfish(options: {
   signal: AbortSignal;
 }): Promise<RedfishRoot | undefined> {
   const { address, signal, target, tls } = options;
-  const http = createHttp({ machine: target, address, tls, secret: "" });
+  const http = createHttp({ machine: target, address, tls, secret: () => "" });
   try {
     const read = (path: string) => http.exchange({ method: "GET", path, signal });
     const first = await read("/redfish/v1/");

@@ -4,6 +4,7 @@ import type { Fields } from "../fields.ts";
 import type { Downloads } from "../firmware/downloads.ts";
 import { createGovernor } from "../governor.ts";
 import type { HttpDevice } from "../http.ts";
+import { createPassword, type PasswordSource } from "../password.ts";
 import type { Power } from "../port.ts";
 import { createAuth, type RedfishAuth } from "./auth.ts";
 import { type Client, createClient } from "./client.ts";
@@ -26,6 +27,10 @@ export interface RedfishOptions extends HttpDevice {
   readonly overIpmi?: (port: number) => Power;
   /** The server from which BMCs download firmware images, if the site has one. */
   readonly downloads?: (() => Downloads | undefined) | undefined;
+  /** Creates the IPMI client that restarts the BMC while Redfish hangs. */
+  readonly restartOverIpmi?: () => Power;
+  /** The account that restarts the BMC. Default: the usual one. */
+  readonly admin?: PasswordSource & { readonly user: string };
   /** Timeout of one read with all its requests, in real milliseconds. Default 120 000. */
   readonly readMs?: number;
 }
@@ -39,6 +44,8 @@ export interface Session {
   alone<T>(work: (client: Client) => Promise<T>): Promise<T>;
   /** The resources of the machine. Discovered once, and again after the system could not be read. */
   service(client: Client, signal?: AbortSignal): Promise<Service>;
+  /** The last discovery that succeeded, however old. */
+  lastService(): Service | undefined;
   /** The current system resource. */
   system(client: Client, signal?: AbortSignal): Promise<{ service: Service; system: Fields; reply: Reply }>;
   close(): Promise<void>;
@@ -53,13 +60,16 @@ const partialMs = 5 * 60_000;
  * @param saw gets every reading of the system
  */
 export function createSession(options: RedfishOptions, saw: (system: Fields, service: Service) => void): Session {
-  const { machine, address, tls, user, password, clock, expect } = options;
-  const governor = createGovernor({ machine, clock, ...(options.spacingMs === undefined ? {} : { spacingMs: options.spacingMs }) });
+  const { machine, address, tls, user, clock, expect } = options;
+  const password = createPassword(options);
+  const governor = createGovernor(options, password);
   const auth = createAuth({ machine, user, password, governor, clock, ...(options.auth ? { mode: options.auth } : {}) });
-  const open = () => createHttp({ machine, address, tls, secret: password, ...(options.timeouts ? { timeouts: options.timeouts } : {}) });
+  const open = () =>
+    createHttp({ machine, address, tls, secret: password.current, ...(options.timeouts ? { timeouts: options.timeouts } : {}) });
   const http = open();
   const reads = createClient({ machine, http, auth, governor, clock });
   let known: Service | undefined;
+  let last: Service | undefined;
   let knownAt = 0;
   let closed = false;
 
@@ -71,6 +81,7 @@ export function createSession(options: RedfishOptions, saw: (system: Fields, ser
     assertOpen();
     if (known && !(known.isPartial && clock.mono() - knownAt > partialMs)) return known;
     known = await discover(machine, client, expect, signal);
+    last = known;
     knownAt = clock.mono();
     return known;
   };
@@ -86,10 +97,12 @@ export function createSession(options: RedfishOptions, saw: (system: Fields, ser
       }
     },
     service,
+    lastService: () => last,
     async system(client, signal) {
       const found = await service(client, signal);
       try {
         const { body, reply } = await client.get(found.system, signal);
+        password.accepted();
         saw(body, found);
         return { service: found, system: body, reply };
       } catch (error) {

@@ -1,4 +1,4 @@
-import { type Secret, secret } from "../../values.ts";
+import { secret } from "../../values.ts";
 import { lifeOf, type Misfit, network, powerDriver } from "../driver.ts";
 import { createWolPower, limitedBroadcast, wolCan } from "./power.ts";
 
@@ -13,7 +13,7 @@ export const wol = powerDriver({
   },
   misfits({ secureOn }, { macs }): Misfit[] {
     if (macs.length === 0) return [{ key: "kind", message: "Wake-on-LAN needs the MAC address of the machine", fix: "Write its macs" }];
-    if (!secureOn || secureOnBytes(secureOn)) return [];
+    if (!secureOn || secureOnBytes(secureOn.reveal())) return [];
     return [
       { key: "secureOn", message: "This is not a SecureOn password", fix: "Use six bytes like 01:23:45:67:89:ab, or four like 1.2.3.4" },
     ];
@@ -28,15 +28,18 @@ export const wol = powerDriver({
     create: (machine, { address, port, secureOn }) =>
       createWolPower({
         ...{ machine: machine.name, macs: machine.macs, address, port },
-        secureOn: secureOn && secureOnBytes(secureOn),
+        // A card rejects nothing, so each wake uses what the file has by then.
+        get secureOn() {
+          return secureOn && (secureOnBytes(secureOn.reread()?.value ?? "") ?? secureOnBytes(secureOn.reveal()));
+        },
         life: lifeOf(machine, os),
       }),
   }),
 });
 
 /** Reads a password in the two forms that `ethtool` and `etherwake` take. */
-function secureOnBytes(password: Secret): Uint8Array | undefined {
-  const written = password.reveal().trim();
+function secureOnBytes(password: string): Uint8Array | undefined {
+  const written = password.trim();
   if (/^([0-9a-f]{2}[:-]){3}(([0-9a-f]{2}[:-]){2})?[0-9a-f]{2}$/i.test(written)) return Buffer.from(written.replace(/[:-]/g, ""), "hex");
   const dotted = /^(\d{1,3}\.){3}\d{1,3}$/.test(written) ? written.split(".").map(Number) : undefined;
   return dotted?.every((byte) => byte < 256) ? Uint8Array.from(dotted) : undefined;

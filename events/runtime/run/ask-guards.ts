@@ -191,7 +191,8 @@ export function intentOf(context: RunContext, step: string, act: Pick<Act, "mach
     step,
     machine: act.machine,
     verb: act.verb,
-    first: !entries.some((entry) => entry.is === "intent" || entry.is === "obliged"),
+    // A restart of the BMC leaves nothing on the machine that the run must finish.
+    first: !entries.some((entry) => (entry.is === "intent" && entry.verb !== "reset-controller") || entry.is === "obliged"),
     hasCut: hasCut(entries),
     restarts: countRestarts(entries),
     approved: approvedIn(withValidApprovals(entries), interruptionOf(entries) !== undefined),

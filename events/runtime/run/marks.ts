@@ -27,8 +27,10 @@ export function needsQuarantine(entries: readonly Entry[], status: RunStatus, ke
   const open = openObligations(entries).filter(({ kind }) => kind !== "no-gpu-pods");
   const own = open.filter(({ run }) => run === undefined);
   if (status === "ok") return own.some(({ kind }) => !keeps.includes(kind));
-  const acted = entries.some((entry) => entry.is === "intent");
-  return own.length > 0 || (acted && open.length > 0) || unresolvedIntent(entries) !== undefined;
+  // A failed restart of a BMC must not block the revival or recovery that follows it.
+  const onMachine = entries.filter((entry) => entry.is !== "intent" || entry.verb !== "reset-controller");
+  const acted = onMachine.some((entry) => entry.is === "intent");
+  return own.length > 0 || (acted && open.length > 0) || unresolvedIntent(onMachine) !== undefined;
 }
 
 const refusalsIn = (entries: readonly Entry[]) =>

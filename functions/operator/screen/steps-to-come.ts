@@ -301,7 +301,7 @@ function lastSteps(run: Run): StepToCome[] {
   if (spec.id === "sleep") return member?.scale?.node === "keep" ? [] : [act("Delete its Node, until it wakes")];
   const gpus = member?.machine.gpus ? `, with ${member.machine.gpus} of ${member.machine.gpus} GPUs` : "";
   const returns = spec.id === "revive" ? member?.entry.want !== "off" : spec.aim !== "off";
-  if (!returns) return [];
+  if (!returns || spec.id === "restart-bmc") return [];
   const ready = journal.some(sawReady) ? [] : [look(`See it Ready${gpus}`)];
   const back = journal.some((entry) => entry.is === "done" && entry.step === "uncordon") ? [] : [act(uncordon, "uncordon")];
   // A kubelet asks for its certificate only when it has joined.
@@ -318,6 +318,8 @@ function needlessActs({ journal, member, order, spec }: Run): ActVerb[] {
   const needless: ActVerb[] = member?.machine.role === "worker" ? ["etcd-remove-member"] : [];
   if (member && !member.machine.bmc) needless.push(...throughBmc);
   if (member && wakesOnly(member.machine)) needless.push("power-off", "force-off", "boot-once");
+  // A revival has tried the restart before it asks.
+  if (spec.id === "revive") needless.push("reset-controller");
   if (order.hard === true) needless.push("os-shutdown", "power-off");
   // Only a lost machine that still answers has its power button pressed before the cut.
   const probed = probeIn(journal);

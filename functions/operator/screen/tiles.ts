@@ -63,6 +63,7 @@ const doing: Readonly<Record<string, string>> = {
   remove: "Being removed",
   install: "Installing",
   drill: "In a drill",
+  "restart-bmc": "Restarting its BMC",
   revive: "Reviving its BMC",
 };
 

@@ -18,14 +18,15 @@ type Resting = PowerCutPorts & Parameters<typeof finishSleep>[1];
 /**
  * Refuses unless the machine's BMC is silent, its outlets answer, and no revival was tried since the BMC last answered. Returns how the BMC
  * fails.
+ *
+ * @param restart why a restart has not fixed the BMC
  */
-export async function requireRevivable(machine: string, ports: PowerCutPorts, signal: AbortSignal): Promise<string> {
+export async function requireRevivable(machine: string, ports: PowerCutPorts, signal: AbortSignal, restart: string): Promise<string> {
   const facts = ports.inventory.machine(machine);
   if (!facts.mains)
-    throw new RefusedError(`${machine} has no outlets that Lightsout can switch`, {
+    throw new RefusedError(`${machine} has no outlets that Lightsout can switch, and ${restart}`, {
       hint: "Pull its cords for half a minute, or name its outlets under mains: in lightsout.yaml",
     });
-  if (isCutByOutlets(facts)) throw new RefusedError(`${machine} has no BMC to revive`, { hint: `lightsout power cycle ${machine}` });
   const [silence, tried] = await Promise.all([silenceOf(machine, ports, signal), ports.restrictions.failedRevivalOf(machine)]);
   if (tried) throw revivalFailed(machine, tried.run);
   await requireOutlets(machine, ports, signal);
@@ -33,11 +34,18 @@ export async function requireRevivable(machine: string, ports: PowerCutPorts, si
 }
 
 /** The errors of a BMC that answers, and that a restart does not cure. */
-const misconfigured = ["LO_BMC_AUTH", "LO_BMC_CERTIFICATE", "LO_BMC_IDENTITY"];
+const misconfigured = ["LO_BMC_AUTH", "LO_BMC_LOCKED", "LO_BMC_CERTIFICATE", "LO_BMC_IDENTITY"];
 
-async function silenceOf(machine: string, { power }: PowerCutPorts, signal: AbortSignal): Promise<string> {
+/** Without outlets, nothing else ends the reading before its step times out. */
+const silentMs = 20_000;
+
+/** How the BMC fails. Refuses if there is none, or if it is not hung. */
+export async function silenceOf(machine: string, { inventory, power }: PowerCutPorts, signal: AbortSignal): Promise<string> {
+  const facts = inventory.machine(machine);
+  if (!facts.bmc || isCutByOutlets(facts))
+    throw new RefusedError(`${machine} has no BMC to revive`, facts.mains ? { hint: `lightsout power cycle ${machine}` } : {});
   try {
-    const { raw } = await power.of(machine, "bmc-only").state(signal);
+    const { raw } = await power.of(machine, "bmc-only").state(withTimeout(signal, silentMs));
     throw new RefusedError(`The BMC of ${machine} answers (power ${raw}), so there is nothing to revive`);
   } catch (error) {
     if (!(error instanceof DeviceError)) throw error;

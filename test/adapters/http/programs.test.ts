@@ -36,6 +36,7 @@ test.for([
   "gpu-faults-dismissed",
   "baseline-accepted",
   "check-requested",
+  "bmc-restart-requested",
   "freeze-released",
   "recovery-requested",
   "recoveries-requested",

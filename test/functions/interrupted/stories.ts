@@ -98,6 +98,12 @@ export const stories = {
     parks: new RegExp(`${unknownShutdown.source}|${rest.source}`),
     ends: /has measured nothing/,
   },
+  "restart-bmc": {
+    machines: rack(),
+    order: ["bmc-restart-requested", { machine }],
+    done: (world) => expect(box(world).writes).toHaveLength(1),
+    parks: /unknown whether reset-controller happened/,
+  },
   revive: {
     machines: rack({ outlets: 2 }),
     prepare: ({ world }) => Object.assign(box(world).bmc, { silent: true }),

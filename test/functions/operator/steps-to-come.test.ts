@@ -91,6 +91,7 @@ const stories: Record<string, readonly Story[]> = {
   "machine-reboot": [{}],
   drill: [{ data: { now: true } }, { data: { now: true }, ...asleep }],
   "drill-each": [{ data: { ...noMachine, machines: [machine], now: true } }],
+  "restart-bmc": [{}],
   revive: [{ box: { outlets: 1 }, prepare: (rig) => Object.assign(boxOf(rig).bmc, { silent: true }) }],
   "cold-start": [{ data: noMachine, box: { off: true }, others: [{ name: "cp", ...controlPlane, off: true }] }],
   "battery-off": [{ data: battery }],

@@ -1,0 +1,40 @@
+import type { NodeView } from "#adapters/cluster/port.ts";
+import { type ActIntent, type Guard, type GuardSources, openObligations, readJournal } from "#events";
+import type { Ports } from "../define.ts";
+import { whyMustStayOff } from "../probes/stays-off.ts";
+import { isNameConfirmed } from "../rules/acts.ts";
+import { type Answer, allow, refuse } from "../rules/verdict.ts";
+
+/** At the gate every guard must answer within a second. */
+const gateMs = 700;
+
+const concerns = ({ verb }: ActIntent): boolean => verb === "reset-controller";
+
+/** A BMC is not restarted while an out-of-service taint or an etcd restore relies on its machine being off: the restart can power it on. */
+export function fenceGuard(
+  ports: Pick<Ports, "cluster" | "restrictions">,
+  { claims, ledger, store }: GuardSources["runtime"],
+  nodeOf: (machine: string) => Promise<NodeView | undefined>,
+): Guard {
+  const hasOwnTaint = async (machine: string): Promise<boolean> => {
+    const [holder, { left }] = await Promise.all([claims.holder(machine), ledger.of(machine)]);
+    const open = holder ? openObligations((await readJournal(store, holder.subject)).entries) : [];
+    return [...open, ...(left?.obligations ?? [])].some(({ kind }) => kind === "out-of-service-taint");
+  };
+  const judge = async (intent: ActIntent, read: typeof nodeOf): Promise<Answer> => {
+    if (!concerns(intent)) return allow("no BMC is restarted");
+    const { machine } = intent;
+    const why = await whyMustStayOff(machine, ports, {
+      node: () => read(machine),
+      hasOwnTaint: () => hasOwnTaint(machine),
+      isConfirmed: isNameConfirmed(intent),
+    });
+    return why === undefined ? allow("nothing relies on it being off") : refuse(why);
+  };
+  return {
+    name: "fence",
+    concerns,
+    check: (intent) => judge(intent, nodeOf),
+    atGate: (intent) => judge(intent, (machine) => ports.cluster.node(machine, AbortSignal.timeout(gateMs))),
+  };
+}

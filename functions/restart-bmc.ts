@@ -1,0 +1,45 @@
+import { bmcRestartRequested, RefusedError, TerminalError } from "#events";
+import { defineFunction } from "./define.ts";
+import { checkBmc, flashRefusal, restartBmc } from "./fragments/restart-bmc.ts";
+
+/** Restart a machine's BMC once, over Redfish or IPMI, and wait until it answers again. The machine keeps running. */
+export default defineFunction(
+  {
+    id: "restart-bmc",
+    revision: 1,
+    ifInterrupted: {
+      after: ["reset-controller"],
+      finish: async () => ({ is: "done", reason: "the restart was requested, but not verified. Check the BMC: lightsout doctor" }),
+    },
+    on: bmcRestartRequested,
+    uses: ["inventory", "power", "restrictions"],
+    acts: ["reset-controller"],
+    question: (machine) => `May Lightsout restart the BMC of ${machine}?`,
+    timeout: "45m",
+  },
+  async ({ event, step, ports }) => {
+    const { confirm, machine } = event.data;
+    const earlier = await step.read(
+      "check for a recent restart",
+      async () => (await ports.restrictions.recentBmcRestart?.(machine)) ?? null,
+    );
+    if (earlier !== null && confirm !== machine) {
+      throw new RefusedError(`Run ${earlier} has asked the BMC of ${machine} to restart within the last hour`, {
+        hint: `To restart it again: lightsout restart-bmc ${machine} --confirm ${machine}`,
+      });
+    }
+
+    const { bmc, mains } = ports.inventory.machine(machine);
+    const hint = `If the BMC hangs, ${mains ? `cut its outlets: lightsout revive ${machine}` : "shut the machine down and unplug it for 30 seconds"}`;
+    const before = await checkBmc(machine, step, ports);
+    if (typeof before === "string") {
+      const fallback = bmc?.kind === "redfish" ? "IPMI is tried only if bmc.ipmiPort is set. " : "";
+      throw new RefusedError(`The BMC of ${machine} cannot be restarted: ${before}`, bmc ? { hint: `${fallback}${hint}` } : {});
+    }
+    if (before.isFlashing) throw flashRefusal(machine, before);
+
+    const { isOk, text } = await restartBmc(machine, before, step, ports);
+    if (isOk) return text;
+    throw new TerminalError(`${machine}: ${text}`, { hint });
+  },
+);
