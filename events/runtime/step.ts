@@ -186,6 +186,8 @@ export interface Step {
     options: {
       readonly every: Duration;
       readonly within: Duration;
+      /** Time limit of each probe; default `every`, and at least 5 s. */
+      readonly timeout?: Duration;
       readonly wakeOn?: EventDefinition;
       /** Also counts time in which the cluster is unreachable. */
       readonly countsOutages?: boolean;

@@ -88,7 +88,7 @@ export function createRollouts({ ports, runs, runtime }: Sources): Required<Pick
 
   const table = (course: Pick<Course, "subject" | "plan" | "turns" | "rest">) => {
     const bootMs = (machine: string) => milliseconds(ports.inventory.has(machine) ? ports.inventory.machine(machine).bootTime : "5m");
-    const guessMs = ({ machine, reboots = true }: Planned) => (reboots ? bootMs(machine) : 70_000);
+    const guessMs = ({ expectedMs, machine, reboots = true }: Planned) => expectedMs ?? (reboots ? bootMs(machine) : 70_000);
     return tableOf({ ...course, now: clock.now(), soakMs: milliseconds(ports.policy.upgrade.soak), guessMs });
   };
 

@@ -71,7 +71,7 @@ export function createStep(memory: StepMemory): FunctionStep {
 
     act: (name, act, options) => memory.enter(name, () => actStep(context, name, act, options?.attempts ?? 2)),
 
-    until: (name, probe, { every, within, wakeOn, countsOutages = false, expectsTimeout }) =>
+    until: (name, probe, { every, within, wakeOn, countsOutages = false, expectsTimeout, timeout = every }) =>
       memory.enter(name, async () => {
         const before = memory.done(name);
         if (before) return before.result as never;
@@ -79,7 +79,7 @@ export function createStep(memory: StepMemory): FunctionStep {
         let position = wakeOn ? await retryStore(context, () => runtime.bus.position()) : 0;
         let shown = name;
         for (;;) {
-          const probed = await probeOnce(context, probe, Math.max(milliseconds(every), 5000));
+          const probed = await probeOnce(context, probe, Math.max(milliseconds(timeout), 5000));
           control.boundary();
           const met = "found" in probed ? probed.found : undefined;
           const isMet = met !== undefined && met !== null && met !== false;

@@ -34,6 +34,14 @@ export function profileOf({ changedSettings, model, updates }: FirmwareChange): 
   return `${model} ${hash("sha256", canonical(targets)).slice(0, 8)}`;
 }
 
+const flashMs = 10 * 60_000;
+
+/** A rough guess for the plan: each image with a restart, the settings, and the drill. */
+export function guessDuration({ changedSettings, updates }: FirmwareChange, bootMs: number): number {
+  const boots = updates.length + Number(changedSettings.length > 0) + Number(updates.length > 0);
+  return updates.length * flashMs + boots * bootMs;
+}
+
 /** One side of a change, short enough for a table. */
 export function sideText({ changedSettings, updates }: FirmwareChange, side: "from" | "to"): string {
   const settings = changedSettings.length > 0 ? [side === "from" ? "old settings" : "new settings"] : [];

@@ -44,7 +44,7 @@ export async function applyImage(machine: string, update: Update, change: Firmwa
   if (down) await bootToApply(machine, name, down, step, ports);
   const probe = steadyFor(
     image.component === "bmc" ? bmcSteadyMs : 0,
-    "the BMC has only just returned",
+    "the BMC has not answered for a whole minute yet",
     appliedProbe(request, difference),
     ports,
   );

@@ -64,6 +64,8 @@ async function validateImages(
     const plan = await firmwareOf(machine, ports).planUpdate(image, signal);
     if (plan.needsHostOff && isIndispensable(machine, ports))
       throw unsupported(`${machine} must be off during its ${name} update, and the cluster is down without it`);
+    if (plan.activation === "bmc-restart" && !(await ports.power.of(machine, "bmc-only").capabilities(signal)).has("reset-controller"))
+      throw unsupported(`The BMC of ${machine} needs a restart after its update, and offers none`);
     updates.push({ ...plan, name, from, to: wanted.version, image });
   }
   return updates;

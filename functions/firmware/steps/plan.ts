@@ -1,4 +1,4 @@
-import { type CloudEvent, listed, RefusedError, type Step } from "#events";
+import { type CloudEvent, listed, milliseconds, RefusedError, type Step } from "#events";
 import type { Ports } from "../../define.ts";
 import { canariesText, type MachinePlan, namedOnly, paceText, planRollout, type Scope } from "../../fragments/rollout-plan.ts";
 import { sleepNow } from "../../fragments/sleeper.ts";
@@ -6,7 +6,17 @@ import { type RolloutPlan, subjects } from "../../upgrade/rules/rollout-plan.ts"
 import type { RolloutPorts } from "../../upgrade/steps/rollout-room.ts";
 import { requireSnapshots } from "../../upgrade/steps/small-cluster.ts";
 import { compareFirmware } from "../read.ts";
-import { changeLines, digestOf, type FirmwareChange, isEmpty, profileOf, sideText, warningsOf, withoutImageText } from "../rules/change.ts";
+import {
+  changeLines,
+  digestOf,
+  type FirmwareChange,
+  guessDuration,
+  isEmpty,
+  profileOf,
+  sideText,
+  warningsOf,
+  withoutImageText,
+} from "../rules/change.ts";
 import { notReported } from "../rules/declared.ts";
 import { validateChange } from "./change.ts";
 
@@ -23,7 +33,8 @@ export async function planFirmwareRollout(request: Request, ports: PlanPorts, si
     const change = await findChange(machine, request, ports, signal);
     if ("is" in change) return change;
     changes.set(machine, change);
-    const planned = { from: sideText(change, "from"), to: sideText(change, "to"), digest: digestOf(change) };
+    const expectedMs = guessDuration(change, milliseconds(ports.inventory.machine(machine).bootTime));
+    const planned = { from: sideText(change, "from"), to: sideText(change, "to"), digest: digestOf(change), expectedMs };
     return { is: "due", planned, profile: profileOf(change), changes: changeLines(change) };
   };
   const plan = await planRollout({ ...request, anySystem: true }, examine, ports, signal);

@@ -28,7 +28,7 @@ export async function untilResult({ name, probe, within }: Wait, machine: string
     return found;
   };
   const found =
-    (await step.until(name, poll, { every: "5s", within })) ??
+    (await step.until(name, poll, { every: "10s", within, timeout: "2m" })) ??
     (await step.read(`${name}: last reading`, (signal) => probe(signal).catch(explain), { timeout: "2m" }));
   if (typeof found === "string") throw failed(machine, `after ${within}, ${found}`);
   if ("lockedOut" in found) throw failed(machine, found.lockedOut);

@@ -15,6 +15,8 @@ export type Planned = Pick<Placed, "machine" | "role" | "profile" | "canary" | "
   readonly reboots?: boolean;
   /** For firmware: identifies the approved change. */
   readonly digest?: string;
+  /** A guess of how long it takes, if that is more than one boot. */
+  readonly expectedMs?: number;
 };
 
 /** What a rollout will do, as shown to a person. */

@@ -136,3 +136,25 @@ test("a BMC that returns without its login stops the update at once", async () =
   expect(await update()).toMatchObject({ status: "failed", reason: expect.stringContaining("wrong password") });
   expect([logins, serves()]).toEqual([1, false]);
 });
+
+test("a BMC that takes 20 seconds for a reading is updated, and passes as a canary", async () => {
+  const { plan, rig } = await startFirmwareSite({ bmc }, { names: [machine, "w-02"] });
+  const { firmware } = rig.world.ports.power.of(machine);
+  const { running } = firmware;
+  firmware.running = (signal) => rig.clock.sleep(20_000, signal).then(running);
+  const { run } = await plan();
+  await rig.answer(run, true);
+  expect(await rig.ended(run)).toBe("ok");
+});
+
+test("machines without a declared Talos are compared and updated", async () => {
+  const { end, plan, rig } = await startFirmwareSite({ settings }, { names: [machine, "w-02"] });
+  Object.assign(rig.ports.configs, { has: () => false, versions: () => undefined });
+  for (const { system } of rig.world.machines()) system.faults.silent = true;
+  Object.assign(rig.ports.talos, { absent: true });
+  expect(JSON.stringify(await end(await rig.say("drift-check-requested", {})))).toContain("SriovGlobalEnable Disabled");
+  const { run } = await plan();
+  await rig.answer(run, true);
+  expect(await end(run)).toMatchObject({ status: "ok" });
+  expect(rig.world.machine("w-02").firmware.attributes.SriovGlobalEnable).toBe("Enabled");
+});
