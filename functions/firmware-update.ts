@@ -4,7 +4,7 @@ import { changeText } from "./firmware/rules/change.ts";
 import { alreadyUpdated } from "./firmware/rules/journal.ts";
 import { applyImage, applySettings } from "./firmware/steps/apply.ts";
 import { readApprovedChange, requireSameChange } from "./firmware/steps/plan.ts";
-import { drillAgain } from "./firmware/steps/power-cycle.ts";
+import { drillAgain, isDrillOutdated } from "./firmware/steps/power-cycle.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { takingDown } from "./fragments/bring-back.ts";
 import { checkBeforeChange, checkWhenDrained, returnChecked } from "./fragments/checks.ts";
@@ -45,7 +45,7 @@ export default defineFunction(
 
     for (const update of change.updates) await applyImage(machine, update, change, step, ports);
     await applySettings(machine, change, step, ports);
-    if (change.updates.length > 0) await drillAgain(machine, step, ports);
+    if (change.updates.length > 0 || (await isDrillOutdated(machine, step, ports))) await drillAgain(machine, step, ports);
     await returnChecked(proof, "after", step, ports);
     await step.emit("check it for drift", driftCheckRequested, { machine });
     return step.endsAs(undefined, changeText(change));

@@ -48,7 +48,7 @@ const phrases: Readonly<Record<string, Phrases>> = {
   rollout: passive("upgraded"),
   "config-rollout": passive("configured"),
   "config-apply": passive("configured"),
-  "firmware-rollout": passive("given the declared firmware"),
+  "firmware-rollout": passive("updated"),
   "firmware-update": passive("given the declared firmware"),
   "kubernetes-upgrade": passive("upgraded"),
   rebuild: passive("rebuilt"),

@@ -15,11 +15,12 @@ export interface BmcRequest {
 
 export const queryOf = ({ before, kind, receipt }: BmcRequest): TaskQuery => ({ kind, before, task: receipt?.task });
 
-const transient: readonly string[] = ["LO_BMC_UNREACHABLE", "LO_BMC_TIMEOUT"];
+export const isSilence = (error: unknown): boolean =>
+  error instanceof DeviceError && ["LO_BMC_UNREACHABLE", "LO_BMC_TIMEOUT"].includes(error.code);
 
 /** A request that the BMC or the port has rejected is not sent again. */
 function refuseIfRejected(error: unknown): never {
-  const isRejected = error instanceof DeviceError && error.effect === "none" && !transient.includes(error.code);
+  const isRejected = error instanceof DeviceError && error.effect === "none" && !isSilence(error);
   if (error instanceof GateClosedError || !(isRejected || error instanceof UnsupportedError)) throw error;
   throw new RefusedError(explain(error), { cause: error });
 }

@@ -1,6 +1,7 @@
 import type { BiosSettings, TaskRef } from "#adapters/power/firmware/port.ts";
 import { type Act, present, type Step } from "#events";
 import { actWhenDrained } from "../../fragments/drained.ts";
+import { restartController } from "../../fragments/restart-bmc.ts";
 import { orBackInService } from "../../fragments/service.ts";
 import { prefixed } from "../../fragments/steps.ts";
 import { firmwareOf } from "../read.ts";
@@ -39,7 +40,8 @@ export async function applyImage(machine: string, update: Update, change: Firmwa
   if (activation !== "automatic" || written.failure !== undefined) await endFlash("record the end of the flash");
   requireSuccess(machine, written);
 
-  if (activation === "bmc-restart") await step.act("restart the BMC", activateBmc(machine, difference, ports));
+  // The guard `firmware` protects this restart like the flash.
+  if (activation === "bmc-restart") await step.act("restart the BMC", restartController(machine, ports), { attempts: 1 });
   if (activation === "host-restart") down ??= await powerDown(machine, step, ports);
   if (down) await bootToApply(machine, name, down, step, ports);
   const probe = steadyFor(
@@ -101,26 +103,4 @@ async function send(
 
 function requireSuccess(machine: string, { failure }: WaitResult): void {
   if (failure !== undefined) throw failed(machine, failure);
-}
-
-/** Restarts a BMC into its new image, once. The guard `firmware` protects that restart like the flash. */
-function activateBmc(machine: string, difference: (signal: AbortSignal) => Promise<string | undefined>, { power }: UpdatePorts): Act {
-  const observe =
-    (otherwise: "not-done" | "cannot-tell"): Act["observe"] =>
-    async (signal) => {
-      const seen = await difference(signal);
-      return seen === undefined ? { is: "done", seen: "it runs the new version" } : { is: otherwise, seen };
-    };
-  return {
-    machine,
-    verb: "reset-controller",
-    before: observe("not-done"),
-    observe: observe("cannot-tell"),
-    perform: async (permit) => (await power.of(machine, "bmc-only").resetController(permit)).answer,
-    settle: "10m",
-    every: "5s",
-    // The version decides afterwards.
-    mayFail: true,
-    undo: `lightsout why ${machine}`,
-  };
 }

@@ -42,6 +42,13 @@ export async function bootToApply(
   await step.run("record the end of the boot", () => flashes?.change(machine, (record) => ({ ...record, boot: undefined })));
 }
 
+/** Whether the BMC was flashed since the last drill, for example by an update that then failed. */
+export const isDrillOutdated = (machine: string, step: Step, ports: UpdatePorts): Promise<boolean> =>
+  step.read("check whether its drill is outdated", async (signal) => {
+    const drill = await ports.drills.of(machine);
+    return drill !== undefined && drill.hardware.firmware !== (await hardwareOf(machine, ports, signal)).firmware;
+  });
+
 /** New firmware voids a drill and its boot signal. The outlets are not switched: their proof does not depend on firmware. */
 export async function drillAgain(machine: string, run: Step, ports: UpdatePorts): Promise<void> {
   const prefix = "drill: ";

@@ -1,7 +1,7 @@
 import type { FirmwareTask } from "#adapters/power/firmware/port.ts";
 import { type Duration, explain, LightsoutError, type Step, TerminalError } from "#events";
 import type { Ports } from "../../define.ts";
-import { type BmcRequest, queryOf } from "./acts.ts";
+import { type BmcRequest, isSilence, queryOf } from "./acts.ts";
 
 /** What a wait has found. Without `failure` it has succeeded. */
 export type WaitResult = { readonly failure?: string };
@@ -21,6 +21,8 @@ export async function untilResult({ name, probe, within }: Wait, machine: string
   const poll = async (signal: AbortSignal): Promise<WaitResult | { readonly lockedOut: string }> => {
     const found = await probe(signal).catch((error: unknown) => {
       if (error instanceof LightsoutError && needsPerson.includes(error.code)) return { lockedOut: explain(error) };
+      // The usual hint would send a person to the power cord.
+      if (isSilence(error)) return "the BMC does not answer, and may be restarting. Leave the power on";
       throw error;
     });
     // Lists show the error as what the run waits for.
@@ -40,7 +42,7 @@ export const failed = (machine: string, why: string): TerminalError =>
     hint: "Check the job on its BMC and its console, and leave the power on while an update makes progress",
   });
 
-export const taskText = ({ name, percent, raw, state }: FirmwareTask): string =>
+const taskText = ({ name, percent, raw, state }: FirmwareTask): string =>
   `the job "${name}" ${state === "failed" ? "has failed" : `is ${state}`}${state === "running" && percent ? ` at ${percent}%` : ""} (${raw})`;
 
 /** The same probe, which succeeds only after it has done so without a break for this long. */

@@ -158,3 +158,32 @@ test("machines without a declared Talos are compared and updated", async () => {
   expect(await end(run)).toMatchObject({ status: "ok" });
   expect(rig.world.machine("w-02").firmware.attributes.SriovGlobalEnable).toBe("Enabled");
 });
+
+test("after a failure and a release, a new rollout does the rest, with the drill", async () => {
+  const { begin, box, plan, rig, sent, serves } = await startFirmwareSite({ bmc, settings });
+  await rig.ports.drills.pass(machine, { run: "old", hardware: { firmware: "6.00" }, offMs: 1, bootMs: 1, gpus: 0 });
+  const first = await begin();
+  await rig.until("the settings are staged", () => sent("set-bios"));
+  box.firmware.pending = {};
+  expect(await rig.ended(first)).toBe("failed");
+  await rig.say("hold-released", { scope: "machine", name: machine });
+  const { run } = await plan();
+  await rig.answer(run, true);
+  expect([await rig.ended(run), sent("flash"), serves()]).toEqual(["ok", 1, true]);
+  expect(await drillLapsed(machine, rig.runtime.settings, rig.ports)).toBeUndefined();
+});
+
+test.each([
+  ["happened", 1],
+  ["did-not-happen", 2],
+])("a parked upload is resumed with %s", async (word, uploads) => {
+  const { begin, box, rig, sent, serves } = await startFirmwareSite({ bios });
+  Object.assign(box.bmc, { losesAnswers: true, ignores: uploads - 1 });
+  box.firmware.fault = "hides-task";
+  const run = await begin();
+  expect(await rig.ended(run)).toBe("parked");
+  box.bmc.losesAnswers = false;
+  await rig.say("run-resume-requested", { run, word, step: "BIOS update to 2.0.0" });
+  await rig.until("it serves", serves);
+  expect([sent("flash"), box.firmware.bios]).toEqual([uploads, bios.version]);
+});
