@@ -286,7 +286,7 @@ export interface DemoOptions {
   /** Ends after the story. Otherwise the lab stays up for a person to look around. */
   readonly once: boolean;
   readonly store?: string;
-  readonly story?: "closet" | "upgrade" | "rebuild" | "bootstrap" | "scale" | "people" | "gpu" | "functions";
+  readonly story?: "closet" | "upgrade" | "rebuild" | "bootstrap" | "scale" | "people" | "gpu" | "functions" | "lifecycle";
   /** A folder with functions that the lab loads. */
   readonly functions?: string;
   readonly fault?: "rollback" | "boot" | "lemon" | "deaf";

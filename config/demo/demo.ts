@@ -8,6 +8,7 @@ import { closet, closetLine, closetRack, deafAmt, playCloset } from "./closet.ts
 import { functionsLine, openFunctions, playFunctions, watchFunctions, watchPhone } from "./functions.ts";
 import { gpuLine, gpuRack, playGpu } from "./gpu.ts";
 import { type Lab, type LabOptions, labSpeed, startLab } from "./lab.ts";
+import { lifecycleLine, lifecycleRack, playLifecycle } from "./lifecycle.ts";
 import { blank, followed, playStory, type StoryResult } from "./ordered.ts";
 import { type PeopleResult, playPeople, startPhone } from "./people.ts";
 import { playScale, type ScaleResult, scalingRack } from "./scale.ts";
@@ -96,6 +97,7 @@ export async function demo(options: DemoOptions & { log: RuntimeLog; out: (line:
     bootstrap: { machines: blank },
     scale: scalingRack,
     gpu: gpuRack,
+    lifecycle: lifecycleRack,
   };
   const own = (story && racks[story]) ?? {};
   const closeOthers = async (): Promise<void> => {
@@ -130,6 +132,7 @@ export async function demo(options: DemoOptions & { log: RuntimeLog; out: (line:
     if (story === "scale") return end(await playScale(lab, { say, bootFails: fault === "boot" }), scaleLine);
     if (story === "gpu") return end(await playGpu(lab, { say, isLemon: fault === "lemon" }), gpuLine);
     if (story !== "bootstrap") await healthy(lab);
+    if (story === "lifecycle") return end(await playLifecycle(lab, say), lifecycleLine);
     if (story === "closet") return end(await playCloset(lab, say, fault === "deaf" ? deafAmt : undefined), closetLine);
     if (phone && story === "functions") return end(await playFunctions(lab, phone.ntfy, say), functionsLine);
     if (phone && story === "people") return end(await playPeople(lab, phone.ntfy, say), peopleLine);
@@ -166,6 +169,7 @@ function next(story: DemoOptions["story"]): string[] {
     functions: ["functions", "emit nic-stuck machine=worker-01"],
     gpu: ["gpus", "why gpu-01"],
     rebuild: ["machines", "why gpu-01"],
+    lifecycle: ["runs", "why worker-02"],
     bootstrap: ["machines", "runs"],
   };
   const usual = ["machines", `why ${machine}`, "attention", "power cycle worker-01 --plan"];

@@ -99,7 +99,11 @@ export async function startLab(options: LabOptions): Promise<Lab> {
   const folder = mkdtempSync(join(tmpdir(), "lightsout-lab-"));
   const clock = adjustableClock(steadyClock(1), scale);
   const rack = await createRack({ scale, clock, ...(options.machines && { machines: options.machines }) });
-  if (options.withStorage) addStorage(rack, options.machines ?? servers);
+  if (options.withStorage)
+    addStorage(
+      rack,
+      (options.machines ?? servers).filter(({ name }) => !options.unlisted?.includes(name)),
+    );
   const written = store === "embedded" ? `{ embedded: { path: ${join(folder, "lab.db")} } }` : store;
   try {
     const moreOf = ({ gpus = 0, name }: RackMachine) => ({

@@ -4,7 +4,7 @@ import type { RackMachine } from "#test/lab/rack.ts";
 import type { Lab } from "./lab.ts";
 
 /** A story of `lightsout demo` that is one run, which a person requests. */
-export type Story = Exclude<DemoOptions["story"], "closet" | "scale" | "people" | "functions" | "gpu" | undefined>;
+export type Story = Exclude<DemoOptions["story"], "closet" | "scale" | "people" | "functions" | "gpu" | "lifecycle" | undefined>;
 
 /** The result of a story. Milliseconds are in the lab's time. */
 export interface StoryResult {

@@ -47,6 +47,19 @@ async function play(asked: Pick<DemoOptions, "story" | "fault">): Promise<object
 
 // The first story, a worker that hangs, runs in test/docs/pages.test.ts as `npm start`, and in test/deploy/package.test.ts with `--json`.
 describe.concurrent("the demo and the lab", { timeout: 600_000 }, () => {
+  test("a blank machine is added, gets a BIOS setting and a new BIOS, and is removed", async ({ expect }) => {
+    const old = expect.stringContaining("2.4.1");
+    expect(await play({ story: "lifecycle" })).toMatchObject({
+      exit: 0,
+      jobs: [
+        { job: "add", status: "ok", after: { node: "in service", sriov: "Disabled", bios: old } },
+        { job: "bios-setting", status: "ok", after: { node: "in service", sriov: "Enabled", bios: old } },
+        { job: "firmware", status: "ok", after: { node: "in service", sriov: "Enabled", bios: "2.22.2" } },
+        { job: "remove", reason: expect.stringContaining("wiped"), after: { node: "absent", power: "off" } },
+      ],
+    });
+  });
+
   test("an event starts a site's function, which restarts a machine and posts to chat", async ({ expect }) => {
     const message = "gpu-02 was restarted and is back in service";
     expect(await play({ story: "functions" })).toMatchObject({ exit: 0, ok: true, message, powerActions: { on: 1 } });

@@ -39,6 +39,7 @@ export function demoCommand(program: Command, shell: Shell): void {
         "people",
         "gpu",
         "functions",
+        "lifecycle",
       ]),
     )
     .option("--once", "exit when the story has ended; --json does the same")
