@@ -51,6 +51,11 @@ async function addForInstall(task: Task, env: Environment, osAddress: OsAddress 
   const entered = await enterAll({ ...setup, logins }, found);
   const [machine = { name: asked.name ?? "" }, second] = entered.machines;
   if (second) throw new Failure("usage", "Several machines are chosen. Nothing was written", { hint: "Add one at a time" });
+  // A mistyped BMC address must not reconfigure a machine that is in service.
+  if (asked.name === undefined && entered.machines[0]?.completed) {
+    const hint = `Check the BMC's address. To change that machine, add --name ${machine.name}`;
+    throw new Failure("failed", `This BMC belongs to ${machine.name}, which is in the file already. Nothing was written`, { hint });
+  }
   const install = await prepareInstall(task, machine, { env, osAddress });
   return { ...(await finish(setup, entered)), install };
 }

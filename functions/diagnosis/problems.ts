@@ -1,9 +1,9 @@
 import { causeText, type DiagnosisCode } from "#adapters/operator/port.ts";
 import { type Advice, type DiagnosedMachine, lightsout, program } from "#events";
-import { isRecovering, type MachineFacts } from "../fleet/status.ts";
+import { isRecovering, type MachineFacts, symptomsOf } from "../fleet/status.ts";
 import { attemptsFor } from "../repair/rules/repair.ts";
 import { type Diagnosed, type DiagnosisSources, readDiagnosed } from "./diagnoses.ts";
-import { isBeyondRecovery } from "./rules/diagnosis.ts";
+import { awaitsInstall, isBeyondRecovery } from "./rules/diagnosis.ts";
 
 /** A machine that has not served for this long is listed, whatever works on it. The list is up to three minutes behind. */
 const overdueMs = 12 * 60_000;
@@ -77,9 +77,10 @@ function adviceFor({ diagnosis: { cause, code, next, remedy }, facts }: Diagnose
   const hands = next.hands === undefined ? {} : { hands: next.hands };
   if (code === "configuration-failed" && facts.health?.os?.misconfiguration?.isDeclared)
     return { ...hands, commands: [why, lightsout("config apply", name)] };
-  if (!next.action) return { ...hands, commands: [why] };
   // A machine that looks new may have been installed before Lightsout knew it.
-  if (next.action.verb === "install") return { commands: [next.action, why, ...(code === "off" ? [lightsout("power on", name)] : [])] };
+  if (!facts.run && awaitsInstall(code, symptomsOf(facts)))
+    return { ...hands, commands: [lightsout("install", name), why, ...(code === "off" ? [lightsout("power on", name)] : [])] };
+  if (!next.action) return { ...hands, commands: [why] };
   const wasRestarted = attemptsFor(facts.repairs, cause).some(({ level }) => level === "restart");
   const hard = facts.node?.ready === "true" ? [] : ["--hard"];
   const others = [

@@ -1,4 +1,4 @@
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { createListeners } from "#adapters/http/mod.ts";
 import { createInventory } from "#adapters/inventory/mod.ts";
 import { createMachineConfigs } from "#adapters/machineconfig/mod.ts";
@@ -13,15 +13,16 @@ async function booting(more: Record<string, unknown> = {}) {
   const { config } = await declaredSite(more);
   const notes: string[] = [];
   const refused: RefusedBoot[] = [];
+  const store = createMemoryStore({ clock: systemClock });
   const netboot = openNetboot(config, {
-    store: createMemoryStore({ clock: systemClock }),
+    store,
     clock: systemClock,
     inventory: createInventory({ site: "test", machines: machinesOf(config) }),
     configs: createMachineConfigs(declarationsOf(config)),
     listeners: createListeners(),
     log: { note: (level, message) => notes.push(`${level} ${message}`) },
   });
-  return { ...netboot, notes, refused };
+  return { ...netboot, notes, refused, store };
 }
 
 /** Lets the boot server listen until the test ends. */
@@ -115,4 +116,11 @@ it.each([
 
 it("an HTTP boot is refused while the boot server lacks iPXE", async () => {
   await expect((await bootingOverHttp({})).port.prepare("gpu-01", { wipe: true })).rejects.toThrow("does not have iPXE's snponly.efi");
+});
+
+it("an unknown machine boots its disk even if it cannot be recorded, which is logged", async () => {
+  const { notes, script, store } = await listening();
+  vi.spyOn(store.kv, "put").mockRejectedValue(new Error("disk full"));
+  expect(await script("3c-ec-ef-99-99-99")).toContain("not a machine of the inventory, booting the disk");
+  await expect.poll(() => notes.join()).toMatch(/error netboot: an unknown machine .* disk full/);
 });

@@ -101,6 +101,7 @@ test("install reports every missing setting and a duplicate address at once", { 
   const { edit, type } = await site("dell");
   await type("lightsout init --add 10.0.10.14 --name worker-04 --user lightsout --password-env LAB_BMC_PASSWORD");
   await edit((document) => document.setIn(["machines", 1, "talos"], { patches: ["./worker-01.yaml"] }));
+  expect((await type("lightsout init --add 10.0.10.14 --like worker-01")).out).toContain("This BMC belongs to worker-04");
   const duplicate = { exit: 1, out: expect.stringContaining("10.0.20.11 is also an address of worker-01") };
   expect(await type("lightsout rebuild worker-04 --plan")).toEqual(duplicate);
   await edit((document) => {

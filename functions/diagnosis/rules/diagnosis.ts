@@ -85,7 +85,7 @@ const distinct = (all: readonly Clue[]): Clue[] => all.filter((one, at) => all.f
 
 function nextStep(finding: RuleMatch, symptoms: Symptoms): NextStep {
   const { barred, isRecovering, machine, run } = symptoms;
-  const command = awaitsInstall(finding, symptoms) ? lightsout("install", machine.name) : orderFor(finding, symptoms);
+  const command = awaitsInstall(finding.code, symptoms) ? lightsout("install", machine.name) : orderFor(finding, symptoms);
   if (command === undefined) return { hands: finding.hands };
   if (barred) return { hands: `${unbar[barred](machine.name)}, and then order ${commandText(command)}` };
   // Only a hard power cycle takes a machine from a run that has taken it down.
@@ -102,7 +102,7 @@ const unbar: Readonly<Record<NonNullable<Symptoms["barred"]>, (machine: string) 
 };
 
 /** Whether a machine has never been seen in the cluster, and can be installed as it is. */
-function awaitsInstall({ code }: RuleMatch, { cluster, hasTalos, machine, node, record }: Symptoms): boolean {
+export function awaitsInstall(code: DiagnosisCode, { cluster, hasTalos, machine, node, record }: Symptoms): boolean {
   const isNew = cluster === "answers" && hasTalos === true && !node && !record?.boots;
   return isNew && (code === "maintenance-mode" || (code === "off" && machine.bmc !== undefined));
 }

@@ -175,11 +175,11 @@ test("an event that claims to come from a bootstrap is asked about like any othe
   wasUntouched(rig.box);
 });
 
-test("the attention list offers install for a machine that was never in the cluster", async () => {
-  const rig = await startRig({ machines: ["w", { name: "new", blank: true }], functions: [install], watch: true });
+test.for(["auto", "observe"] as const)("at trust %s, the attention list offers install for a new machine", async (trust) => {
+  const rig = await startRig({ machines: ["w", { name: "new", blank: true, trust }], functions: [install], watch: true });
   await rig.clock.sleep(15 * 60_000);
   const entries = (await rig.runtime.attention.all()).filter(({ machines }) => machines.includes("new"));
-  expect(entries.map(({ commands }) => commands[0])).toEqual(["lightsout install new"]);
+  expect(entries.map(({ commands }) => commands)).toEqual([expect.arrayContaining(["lightsout install new"])]);
 });
 
 describe("without a declared disk", () => {
