@@ -40,7 +40,8 @@ export function mapScalars(documents: readonly unknown[], visit: Visit): unknown
 /** One spelling for each IP address; `undefined` for any other text. */
 export function canonicalAddress(text: string | undefined = ""): string | undefined {
   const family = isIP(text);
-  return family === 0 ? undefined : new SocketAddress({ address: text, family: family === 4 ? "ipv4" : "ipv6" }).address;
+  if (family === 0) return undefined;
+  return family === 4 ? text : new SocketAddress({ address: text, family: "ipv6" }).address;
 }
 
 export interface StaticAddress {

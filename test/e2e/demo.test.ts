@@ -55,7 +55,7 @@ describe.concurrent("the demo and the lab", { timeout: 600_000 }, () => {
         { job: "add", status: "ok", after: { node: "in service", sriov: "Disabled", bios: old } },
         { job: "bios-setting", status: "ok", after: { node: "in service", sriov: "Enabled", bios: old } },
         { job: "firmware", status: "ok", after: { node: "in service", sriov: "Enabled", bios: "2.22.2" } },
-        { job: "remove", reason: expect.stringContaining("wiped"), after: { node: "absent", power: "off" } },
+        { job: "remove", status: "ok", after: { node: "absent", power: "off" } },
       ],
     });
   });
