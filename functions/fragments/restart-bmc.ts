@@ -55,7 +55,7 @@ export const flashRefusal = (machine: string, { protocol }: RestartRoute): Refus
  * Asks the BMC to restart. `done` only means that it has accepted the request. No reading proves that an unanswered request was not
  * carried out, so run this with one attempt, and check the BMC afterwards.
  */
-function restartController(machine: string, ports: PowerPort): Act {
+export function restartController(machine: string, ports: PowerPort): Act {
   let receipt: string | undefined;
   return {
     machine,
