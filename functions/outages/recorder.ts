@@ -13,6 +13,9 @@ import { type Sighting, stateOf } from "./sightings.ts";
 /** Applies a sighting to the log, and returns whether the machine has an open outage afterwards. Repeating it is safe. */
 export type Recorder = (sighting: Sighting, facts: MachineFacts) => Promise<boolean>;
 
+/** One sighting can end an earlier outage and an unseen restart. The limit keeps a fault here from blocking the process. */
+const maxEnded = 4;
+
 export function createRecorder(runtime: RuntimeContext, ports: Pick<Ports, "cluster">): Recorder {
   const { clock, site, store } = runtime;
   const logs = machineLogs(store);
@@ -74,7 +77,9 @@ export function createRecorder(runtime: RuntimeContext, ports: Pick<Ports, "clus
     if (!offKindOf(entry) || entry.before) return amend(outage, await describer.update(outage, facts), machine.pool);
     const fields = await describer.update(outage, facts, { state: "down", at: clock.now(), node: undefined });
     const endedBy = entry.emitted || entry.asleep ? ({ kind: "lightsout" } as const) : ({ kind: "person", name: entry.by } as const);
-    return amend(outage, { ...fields, endedBy, isAbandoned: true }, machine.pool);
+    // The boot belongs to this outage. Otherwise it would count again, as a restart that nobody saw.
+    const endBootId = sighting.state === "down" ? undefined : sighting.node?.bootID;
+    return amend(outage, { ...fields, endBootId, endedBy, isAbandoned: true }, machine.pool);
   }
 
   /** Ends an off period when the machine serves, or should serve. */
@@ -92,7 +97,8 @@ export function createRecorder(runtime: RuntimeContext, ports: Pick<Ports, "clus
     return true;
   }
 
-  return async function record(sighting, facts): Promise<boolean> {
+  return async function record(sighting, facts, ended: number = 0): Promise<boolean> {
+    if (ended > maxEnded) throw new Error(`The outage log of ${facts.machine.name} does not settle: one change ended ${ended} outages`);
     const log = await logOf(sighting, facts);
     if (!log || log.removedAt !== undefined) return false;
     if (log.off) return followOff(log, sighting, facts);
@@ -112,6 +118,6 @@ export function createRecorder(runtime: RuntimeContext, ports: Pick<Ports, "clus
     if (outage.end === undefined) outage = await follow(outage, sighting, facts);
     if (outage.end === undefined) return true;
     await advance(log, outage);
-    return record(sighting, facts);
+    return record(sighting, facts, ended + 1);
   };
 }

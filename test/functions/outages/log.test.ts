@@ -2,7 +2,9 @@ import { text } from "node:stream/consumers";
 import { expect, test, vi } from "vitest";
 import { exposition } from "#adapters/http/metrics.ts";
 import { runController } from "#events";
+import { readFacts } from "#functions/fleet/read-facts.ts";
 import { outagesController } from "#functions/outages/controller.ts";
+import { createRecorder } from "#functions/outages/recorder.ts";
 import {
   attachEvidence,
   followOutages,
@@ -238,4 +240,18 @@ test("outages are deleted after 90 days or beyond 1,000 of a machine, and a remo
   const { outages } = await readOutageLog(rig.runtime);
   expect(outages.map(outageKey).sort()).toEqual(["outage.a.1001", "outage.gone.2", "outage.gone.3"]);
   expect(outages.find(({ number }) => number === 3)).toMatchObject({ isAbandoned: true, end: expect.any(Number) });
+});
+
+test("a machine that is ordered off just as it returns with a new boot has one outage", async () => {
+  const rig = await startRig({ machines: ["a"] });
+  const { cluster, inventory } = rig.ports;
+  const record = createRecorder(rig.runtime, rig.ports);
+  const node = await inNoTime(rig, cluster.node("a"));
+  const facts = (await readFacts(rig, { nodes: new Map() }))(inventory.machine("a"));
+  await record({ state: "up", at: rig.clock.now(), node }, facts);
+  await record({ state: "down", at: rig.clock.now(), node }, facts);
+  // Its time is ahead, as after a clock that was set back.
+  const returning = { state: "returning", at: rig.clock.now() + minutes, node: node && { ...node, bootID: "new" } } as const;
+  expect(await record(returning, { ...facts, entry: { ...facts.entry, want: "off" } })).toBe(false);
+  expect((await readOutageLog(rig.runtime)).outages).toMatchObject([{ isAbandoned: true, endBootId: "new" }]);
 });
