@@ -8,7 +8,7 @@ import { type ComposedConfig, composeMachineConfig, type InstallerImage, install
 import { type ConfigDifference, diffConfig, fingerprint } from "./diff.ts";
 import { createDigests } from "./digests.ts";
 import { type Document, parseDocuments, printDocuments } from "./documents.ts";
-import { findDuplicates } from "./duplicates.ts";
+import { createDuplicates } from "./duplicates.ts";
 import { effectsOf, sealsToTpm } from "./effects.ts";
 import {
   kubernetesComponents,
@@ -108,7 +108,7 @@ export function createMachineConfigs(
   return {
     versions: declarationOf,
     digests: createDigests(declarationOf),
-    duplicates: (asked, all) => findDuplicates(asked, all, declarationOf),
+    duplicates: createDuplicates(declarationOf),
     undeclared: (machine) => (["version", "base", "disk"] as const).filter((key) => declarationOf(machine)?.[key] === undefined),
     has(machine) {
       const declaration = declarationOf(machine);

@@ -21,13 +21,40 @@ type DeclarationOf = (machine: string) => Files | undefined;
 
 const filesOf = ({ base, patches }: Files = { patches: [] }): readonly string[] => (base === undefined ? patches : [base, ...patches]);
 
-/** Implements `duplicates` of the port. Of the other machines, only those whose files mention one of the addresses are parsed. */
+type Duplicates = ReadonlyMap<string, readonly ConfigProblem[]>;
+
+/**
+ * Implements `duplicates` of the port. A search reads every machine's files, and thousands of installations may start together. So all
+ * requests that arrive during one search share the next.
+ */
+export function createDuplicates(
+  declarationOf: DeclarationOf,
+): (asked: readonly Addressed[], all: readonly Addressed[]) => Promise<Duplicates> {
+  let previous: Promise<unknown> = Promise.resolve();
+  let next: Promise<Duplicates> | undefined;
+  let fleet: readonly Addressed[] = [];
+  const waiting: (readonly Addressed[])[] = [];
+  const search = (): Promise<Duplicates> => {
+    next = undefined;
+    return findDuplicates(waiting.splice(0).flat(), fleet, declarationOf);
+  };
+  return async (asked, all) => {
+    waiting.push(asked);
+    fleet = all;
+    next ??= previous.then(search, search);
+    previous = next;
+    const found = await next;
+    return new Map(asked.map(({ name }) => [name, found.get(name) ?? []]));
+  };
+}
+
+/** Finds shared addresses and host names. Of the other machines, only those whose files mention one of the addresses are parsed. */
 export async function findDuplicates(
   asked: readonly Addressed[],
   all: readonly Addressed[],
   declarationOf: DeclarationOf,
   unsaved: ReadonlyMap<string, string> = new Map(),
-): Promise<ReadonlyMap<string, readonly ConfigProblem[]>> {
+): Promise<Duplicates> {
   // A file that cannot be read is reported by the check of its machine.
   const read: Read = async (file) => unsaved.get(file) ?? readText(file, "machineConfig").catch(() => "");
   const valuesOf = createReader(declarationOf, read);
