@@ -4,7 +4,7 @@ import { LightsoutError, messageOf, systemClock } from "#plain";
 import { createClient } from "./client.ts";
 import { exitCodes, Failure } from "./failure.ts";
 import { loadCommands } from "./groups.ts";
-import { type CommandHelp, helpOf, withSuggestion } from "./help.ts";
+import { type CommandHelp, helpOf, setProgramHelp, withSuggestion } from "./help.ts";
 import { type Line, layOut, pageOf, wrapped } from "./layout.ts";
 import { targetOf } from "./logins.ts";
 import type { CliHooks, Shell } from "./shell.ts";
@@ -42,6 +42,7 @@ async function runOnce(hooks: CliHooks, argv: readonly string[]): Promise<number
     left.code = code;
   };
   const program = await assemble(hooks, leave, argv[0]);
+  setProgramHelp(program, { all: argv.includes("--all") });
   await program.parseAsync([...argv], { from: "user" });
   return left.code;
 }
@@ -53,7 +54,7 @@ async function assemble(hooks: CliHooks, leave: (code: number) => void, only?: s
     program.commandsGroup(`${heading}:`);
     add(program, shell);
   }
-  program.helpCommand(true);
+  program.helpCommand("help [command]", "show the help of a command; --all lists every command");
   for (const command of program.commands) nameInErrors(command, command.name());
   refuseSecondGroup(program);
   program.hook("preAction", (_, command) => checkOptions(command));
@@ -65,7 +66,6 @@ function createProgram(hooks: CliHooks): Command {
   const print = (to: (line: string) => void) => (text: string) => {
     for (const line of text.replace(/\n$/, "").split("\n")) for (const part of wrapped(line, helpWidth)) to(part);
   };
-  const codes = Object.values(exitCodes).map(({ code, meaning }) => `  ${code}  ${meaning}`);
   return new Command("lightsout")
     .description("Event-driven, lights-out automation for bare-metal Talos clusters")
     .version(readVersion(), "--version", "print the version")
@@ -76,8 +76,7 @@ function createProgram(hooks: CliHooks): Command {
     .configureHelp({ showGlobalOptions: true, helpWidth, minWidthToWrap: 20, subcommandTerm: (command) => command.name() })
     .configureOutput({ writeOut: print(hooks.out), writeErr: print(hooks.err), outputError: () => undefined })
     .showSuggestionAfterError()
-    .exitOverride()
-    .addHelpText("after", `\nExit codes:\n${codes.join("\n")}`);
+    .exitOverride();
 }
 
 /** Adds the command's name to usage errors, so that the hint can point to that command's help. */

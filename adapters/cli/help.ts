@@ -1,4 +1,45 @@
 import type { Command } from "commander";
+import { exitCodes } from "./failure.ts";
+
+/** The commands in `--help`. With them it fills a screen of 80 by 24, so a new one must replace another. */
+const everyday: Readonly<Record<string, string>> = {
+  demo: "try Lightsout on simulated machines",
+  init: "write a first lightsout.yaml",
+  doctor: "check the configuration, BMCs and cluster",
+  serve: "run Lightsout",
+  status: "show open problems, running work and what is protected",
+  machines: "list the machines",
+  why: "explain what happened to a machine",
+  show: "show a run, step by step",
+  approve: "approve or refuse a run that is waiting for you",
+  power: "power machines on or off, or power-cycle them",
+  upgrade: "upgrade Talos",
+  drill: "test a machine's recovery",
+  trust: "choose whether Lightsout observes, asks or acts automatically",
+  hold: "keep Lightsout from acting on some machines (undo: release)",
+  freeze: "stop all changes to all machines now (undo: unfreeze)",
+};
+
+/** Chooses between the short and the full help. No command is marked as hidden, so completion and suggestions still offer all. */
+export function setProgramHelp(program: Command, { all }: { readonly all: boolean }): void {
+  if (all) {
+    const codes = Object.values(exitCodes).map(({ code, meaning }) => `  ${code}  ${meaning}`);
+    program.addHelpText("after", `\nExit codes:\n${codes.join("\n")}`);
+    return;
+  }
+  program.helpInformation = (): string =>
+    [
+      `Usage: ${program.name()} ${program.usage()}`,
+      "",
+      program.description(),
+      "",
+      "Everyday commands:",
+      ...Object.entries(everyday).map(([name, summary]) => `  ${name.padEnd(10)}${summary}`),
+      "",
+      "Help for one command: lightsout <command> --help",
+      "All commands, global options and exit codes: lightsout help --all",
+    ].join("\n");
+}
 
 /** The help of one command. */
 export interface CommandHelp {

@@ -40,7 +40,8 @@ export async function describeCommands(createCli: CreateCli): Promise<Part> {
 async function helpOf(createCli: CreateCli, words: readonly string[]): Promise<string> {
   const lines: string[] = [];
   const print = (line: string): void => void lines.push(line);
-  const code = await createCli({ out: print, err: print, env: {} } as CliHooks).run([...words, "--help"]);
+  const argv = words.length === 0 ? ["help", "--all"] : [...words, "--help"];
+  const code = await createCli({ out: print, err: print, env: {} } as CliHooks).run(argv);
   if (code !== 0) throw new Error(`lightsout ${words.join(" ")} --help failed: ${lines.join("\n")}`);
   return lines.join("\n");
 }

@@ -3,6 +3,7 @@ import type { Question, RunDetails } from "#adapters/operator/port.ts";
 import type { Accepted } from "../accepted.ts";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
+import { findQuestion } from "../find-run.ts";
 import { type Line, table } from "../layout.ts";
 import { findRollout, rolloutLines } from "../rollout.ts";
 import type { Shell } from "../shell.ts";
@@ -19,8 +20,8 @@ interface Options {
 export function approveCommand(program: Command, shell: Shell): void {
   program
     .command("approve")
-    .description("answer a run's question; shows the exact plan first")
-    .argument("<run>", "its id, or the first characters of it")
+    .description("answer a run's question; shows the exact plan first; takes a run or a machine")
+    .argument("<run>", "its id or the start of it; or a machine that has one open question")
     .option("--refuse", "refuse instead of approving")
     .option("--note <text>", "a note that is recorded with the decision")
     .option("--yes", "approve without a prompt; needed if there is no terminal")
@@ -44,24 +45,6 @@ export function approveCommand(program: Command, shell: Shell): void {
         return "ok";
       }),
     );
-}
-
-async function findQuestion(shell: Shell, given: string): Promise<Question> {
-  const { questions } = await shell.client.get<{ questions: Question[] }>("/v1/questions");
-  const exact = questions.filter(({ run }) => run === given);
-  const found = exact.length > 0 ? exact : questions.filter(({ run }) => given !== "" && run.startsWith(given));
-  const [first] = found;
-  if (!first) {
-    throw new Failure("failed", `No run whose id begins with "${given}" has an open question`, {
-      hint: "`lightsout questions` lists the open questions",
-    });
-  }
-  if (new Set(found.map(({ run }) => run)).size > 1) {
-    throw new Failure("usage", `Several runs with this id have questions: ${found.map(({ run }) => run).join(", ")}`, {
-      hint: "Give more of the id",
-    });
-  }
-  return first;
 }
 
 const questionLines = ({ ask, digest, from, function: name, machine, run, step, until }: Question): Line[] => [

@@ -121,10 +121,13 @@ async function candidates(
   if (group === "pool" || group === "rack") return operands(group);
   const all = command.registeredArguments;
   const argument = all[given] ?? (all.at(-1)?.variadic ? all.at(-1) : undefined);
+  if (argument && takesMachineForRun.includes(command.name())) return operands("machine");
   const found = argument ? (argument.argChoices ?? (await operands(argument.name()))) : [];
   // The level of `trust` follows any number of machines, so it is not an argument of its own.
   return command.name() === "trust" && before.at(-1) !== "trust" ? [...trustLevels, ...found] : found;
 }
+
+const takesMachineForRun = ["approve", "show", "cancel"];
 
 /** `gpus gpu-01` means `gpus list gpu-01`. */
 const listOf = (command: Command): Command | undefined => command.commands.find((one) => one.name() === "list");

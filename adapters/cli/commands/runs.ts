@@ -4,7 +4,7 @@ import type { RunSummary } from "#events";
 import { waitsFor } from "#plain";
 import type { Accepted } from "../accepted.ts";
 import { segment } from "../client.ts";
-import { Failure } from "../failure.ts";
+import { findRun, findRunOrMachine } from "../find-run.ts";
 import { createJournalLines, nextLines, saysOf, summaryLine } from "../journal.ts";
 import { table } from "../layout.ts";
 import { findRollout, rolloutLines } from "../rollout.ts";
@@ -79,13 +79,13 @@ const row = (run: Listed) => [
 export function showCommand(program: Command, shell: Shell): void {
   program
     .command("show")
-    .description("show what a run did, step by step")
-    .argument("<run>", "its id, or the first characters of it")
+    .description("show what a run did, step by step; takes a run or a machine")
+    .argument("<run>", "its id or the start of it; or a machine, for its only unfinished run, else its latest")
     .option("--follow", "follow it until it has finished")
     .option("--all", "with the verdict of every guard, long results in full, and the steps of a rollout")
     .action(
       shell.action(async (given: string, { all, follow }: { all?: boolean; follow?: boolean }) => {
-        const { run } = await findRun(shell, given);
+        const { run } = await findRunOrMachine(shell, given, { orLatest: true });
         if (follow) {
           const { exit, ...ended } = await watch(shell, run, { untilPerson: false, all });
           shell.show(ended, () => []);
@@ -113,13 +113,13 @@ export function showCommand(program: Command, shell: Shell): void {
 export function cancelCommand(program: Command, shell: Shell): void {
   program
     .command("cancel")
-    .description("end a run at its next step; an act that has begun is finished first")
-    .argument("<run>", "its id, or the first characters of it")
+    .description("end a run at its next step; an act that has begun is finished first; takes a run or a machine")
+    .argument("<run>", "its id or the start of it; or a machine that has one unfinished run")
     .option("--reason <text>", "why; it is recorded with your name")
     .option("--confirm <machine>", "the machine's name; needed if the run would leave it half installed")
     .action(
       shell.action(async (given: string, body: { reason?: string; confirm?: string }) => {
-        const { run } = await findRun(shell, given);
+        const { run } = await findRunOrMachine(shell, given);
         const accepted = await shell.client.post<Accepted & { off?: string }>(`/v1/runs/${segment(run)}/cancel`, body);
         const { off } = accepted;
         shell.show(accepted, () => [
@@ -150,17 +150,4 @@ export function resumeCommand(program: Command, shell: Shell): void {
         return "ok";
       }),
     );
-}
-
-/** Finds the one run whose id is, or begins with, `given`. */
-async function findRun(shell: Shell, given: string): Promise<RunSummary> {
-  if (given === "") throw new Failure("usage", "The run's id is empty", { hint: "`lightsout runs` lists them" });
-  try {
-    return (await shell.client.get<{ summary: RunSummary }>(`/v1/runs/${segment(given)}`)).summary;
-  } catch (error) {
-    const exit = { LO_UNKNOWN_RUN: "failed", LO_RUN_AMBIGUOUS: "usage" } as const;
-    if (!(error instanceof Failure) || !(error.code in exit)) throw error;
-    const { code, message } = error;
-    throw new Failure(exit[code as keyof typeof exit], message, { code, hint: "`lightsout runs` lists them" });
-  }
 }

@@ -20,7 +20,7 @@ async function answering(listener: RequestListener) {
 describe("exit codes", () => {
   it("are documented in the help", async () => {
     const { run } = await createRig();
-    const { exit, out } = await run("--help");
+    const { exit, out } = await run("help", "--all");
     expect(exit).toBe(0);
     for (const { code, meaning } of Object.values(exitCodes)) expect(out.replace(/\n {5}(?=\S)/g, " ")).toContain(`  ${code}  ${meaning}`);
     expect(Object.values(exitCodes).map(({ code }) => code)).toEqual([0, 1, 2, 3, 4, 5]);

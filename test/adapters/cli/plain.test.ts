@@ -89,7 +89,7 @@ test("every command that reads fits 80 columns and shows no internals", async ()
 test("the help of every command fits 80 columns", async () => {
   const { run } = await createRig();
   const commands = await createCli({ env: {} } as never).commands();
-  for (const words of [[], ...commands.map(({ usage }) => usage.split(" ").filter((word) => /^\w/.test(word)))]) {
+  for (const words of [[], ["help", "--all"], ...commands.map(({ usage }) => usage.split(" ").filter((word) => /^\w/.test(word)))]) {
     const { out } = await run(...words, "--help");
     expect
       .soft(
