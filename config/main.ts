@@ -38,12 +38,13 @@ const cli = createCli({
   env: process.env,
   // Commands that need all of Lightsout load it on demand. The others only send HTTP requests to a running Lightsout, and should start
   // fast.
-  async serve({ accept, config }) {
+  async serve({ accept, config, logLevel = "info" }) {
     // The server runs for months and shares its host with other programs.
     await limitHeap();
     const [{ serve }, { jsonLog, terminalLog }] = await Promise.all([import("./serve/serve.ts"), import("./serve/logging.ts")]);
+    const { atLevel } = await import("./serve/log-level.ts");
     // A person at a terminal reads lines, a log collector reads JSON.
-    const log = process.stdout.isTTY ? terminalLog(out) : jsonLog();
+    const log = atLevel(logLevel, process.stdout.isTTY ? terminalLog(out) : jsonLog());
     return serve({ log, out, accept, config, listen: process.env.LIGHTSOUT_LISTEN, isInteractive: process.stdout.isTTY });
   },
   async demo(asked) {
@@ -57,6 +58,10 @@ const cli = createCli({
   async doctor(asked) {
     const { doctor } = await import("./doctor/doctor.ts");
     return doctor({ ...asked, env: process.env, listen: process.env.LIGHTSOUT_LISTEN });
+  },
+  async support(options) {
+    const { writeBundle } = await import("./support/support.ts");
+    return writeBundle(options, this);
   },
   async checkFile(asked) {
     const { checkFile } = await import("./check/check.ts");

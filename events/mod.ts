@@ -23,6 +23,7 @@ export { createAges, scaledClock, systemClock, withinOr } from "./clock.ts";
 export { type Controller, type ControllerContext, type Round, type RunningController, runController } from "./controller.ts";
 export { allowForRealTimeouts, type ControllerHealth, controllerHealth, isBroken, registerController } from "./controller-health.ts";
 export { controllerProblem } from "./controller-problems.ts";
+export { traced } from "./debug.ts";
 export type {
   ChatCommand,
   CloudEvent,

@@ -1,6 +1,6 @@
 import { Agent, type Dispatcher, request } from "undici";
 import type { z } from "zod";
-import { type Clock, harmless, jsonOf, LightsoutError } from "#events";
+import { type Clock, harmless, jsonOf, LightsoutError, traced } from "#events";
 import type { Secret } from "../values.ts";
 import { isConfidential } from "./keys.ts";
 
@@ -75,7 +75,8 @@ export function createClient(options: ClientOptions): Client {
     if (headers?.authorization && !isConfidential(new URL(url))) throw chatError(`A token for ${name} needs https`, `Correct ${key}`);
     const all = { "user-agent": "lightsout", ...(body && { "content-type": "application/json; charset=utf-8" }), ...headers };
     const text = typeof body === "object" ? JSON.stringify(body) : body;
-    return request(url, { method, headers: all, body: text ?? null, dispatcher, signal }).catch(fail);
+    const sent = request(url, { method, headers: all, body: text ?? null, dispatcher, signal });
+    return traced(`${name} ${method}`, sent, ({ statusCode }) => statusCode).catch(fail);
   };
   const once = async (call: Call, signal: AbortSignal) => {
     const response = await open(call, AbortSignal.any([signal, AbortSignal.timeout(call.timeoutMs ?? 15_000)]));

@@ -181,7 +181,7 @@ function describe(error: unknown): { code: string; message: string; hint?: strin
     return { code: error.code, message: error.message, hint: error.hint, exit };
   }
   const message = messageOf(error);
-  const hint = "This is a bug in Lightsout; please report it with the command that you gave";
+  const hint = "This is a bug in Lightsout; please report it with the command that you gave, and the file from: lightsout support";
   return { code: "LO_CLI_DEFECT", message: `unexpected: ${message}`, hint, exit: exitCodes.failed.code };
 }
 

@@ -73,6 +73,7 @@ export const groups: Readonly<Record<string, Readonly<Record<string, () => Promi
     token: async () => (await import("./commands/token.ts")).tokenCommand,
     sessions: async () => (await import("./commands/sessions.ts")).sessionsCommand,
     notify: async () => (await import("./commands/notify.ts")).notifyCommand,
+    support: async () => (await import("./commands/support.ts")).supportCommand,
     nkey: async () => (await import("./commands/nkey.ts")).nkeyCommand,
     openapi: async () => (await import("./commands/openapi.ts")).openapiCommand,
     "completion complete": async () => (await import("./commands/completion.ts")).completionCommands,

@@ -5,13 +5,15 @@ import type { Clock } from "#events";
 import type { Client } from "./client.ts";
 import type { Exit } from "./failure.ts";
 import type { Line } from "./layout.ts";
+import type { LogLevel } from "./log-levels.ts";
 import type { Replacement, ReplaceOptions } from "./replace-hooks.ts";
 import type { StoreHooks } from "./store-hooks.ts";
+import type { SupportOptions, SupportResult } from "./support-hooks.ts";
 
 /** What the command line needs from the program that runs it. */
 export interface CliHooks {
   /** Runs Lightsout until it is told to stop. `accept` is the id of a file that is accepted although it lacks machines. */
-  serve(options: { readonly config: string; readonly accept?: string }): Promise<void>;
+  serve(options: { readonly config: string; readonly accept?: string; readonly logLevel?: LogLevel }): Promise<void>;
   /** The JSON Schema of `lightsout.yaml`. */
   schema(): Promise<object>;
   /** Runs the demonstration and returns the exit code. */
@@ -35,6 +37,8 @@ export interface CliHooks {
   replace?(options: ReplaceOptions): Promise<Replacement>;
   /** Gets a one-time link for a person from the Lightsout that runs on this host. */
   personLink?(asked: { readonly config: string; readonly person: string }): Promise<Link>;
+  /** Writes a bundle for a bug report. */
+  support?(options: SupportOptions): Promise<SupportResult>;
   /** Writes a function and its test. */
   newFunction?(asked: { readonly folder: string; readonly name: string }): Promise<NewFunction>;
   /** Backs up and restores stores. */

@@ -1,6 +1,14 @@
 import { type DestinationStream, pino } from "pino";
+import type { LogLevel } from "#adapters/cli/log-levels.ts";
 import { paint, printable, shortened } from "#adapters/cli/mod.ts";
 import { type Fact, harmlessJson, type RunName, type RuntimeLog } from "#events";
+
+/** Writes messages of every level; `atLevel` filters them. */
+export interface LogOutput extends RuntimeLog {
+  note(level: LogLevel, message: string, about?: Readonly<Record<string, string>>): void;
+}
+
+const levelColours = { debug: "cyan", warn: "yellow", error: "red" } as const;
 
 /** The maximum length of a logged message, in characters. Devices can send texts of any length. */
 const most = 2000;
@@ -59,14 +67,14 @@ function bookkeeping(fact: Fact): string {
  * Prints journal entries and messages as they happen, for a person at a terminal.
  * @param out prints a line, as `createPrinter` does
  */
-export function terminalLog(out: (line: string) => void): RuntimeLog {
+export function terminalLog(out: (line: string) => void): LogOutput {
   return {
     fact({ function: functionId, key }: RunName, fact: Fact) {
       const line = formatFact(fact);
       if (line !== undefined) out(shortened(`${paint("bold", key)} ${functionId}: ${line}`, most));
     },
     note(level, message) {
-      out(shortened(`${level === "info" ? "" : `${paint(level === "warn" ? "yellow" : "red", level)} `}${message}`, most));
+      out(shortened(`${level === "info" ? "" : `${paint(levelColours[level], level)} `}${message}`, most));
     },
   };
 }
@@ -76,8 +84,8 @@ export function terminalLog(out: (line: string) => void): RuntimeLog {
  * unchanged. Only names, steps and reasons are logged: credentials are wrapped and never reach a log.
  * @param to default: the standard output
  */
-export function jsonLog(to: DestinationStream = pino.destination(1)): RuntimeLog {
-  const log = pino({ base: null, hooks: { streamWrite: harmlessJson } }, to);
+export function jsonLog(to: DestinationStream = pino.destination(1)): LogOutput {
+  const log = pino({ base: null, level: "debug", hooks: { streamWrite: harmlessJson } }, to);
   const cleaned = (text: string) => shortened(printable(text, { coloured: false }), most);
   return {
     fact: ({ run, function: functionId, key }, fact) =>

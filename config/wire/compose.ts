@@ -51,6 +51,7 @@ import { openSnapshots } from "./snapshots.ts";
 import { openStorage } from "./storage.ts";
 import { openStore } from "./stores.ts";
 import { createTokenUses, tokenRows } from "./token-uses.ts";
+import { tracePort } from "./trace.ts";
 import { openTriggers, watchAlerts } from "./triggers.ts";
 import { startWatchers } from "./watchers.ts";
 
@@ -143,7 +144,10 @@ async function openParts(config: Config, options: ComposeOptions, { opened }: St
   const addressOf = options.osAddress ?? addressesOf(inventory, cluster.addressOf);
   const os = createOs(addressOf, clock);
   const downloads = (): OpenNetboot["downloads"] => netboot.downloads;
-  const powers = opened(createPowers({ machines: config.machines, clock: systemClock, pins: createPins(store), os, downloads }));
+  const powers = tracePort(
+    "power",
+    opened(createPowers({ machines: config.machines, clock: systemClock, pins: createPins(store), os, downloads })),
+  );
   const kubeconfig = createKubeconfigFile(config.cluster?.kubeconfig);
   const serialsOf = createSerialsOf(inventory, powers, store);
   const netboot = openNetboot(config, { store, clock, inventory, serialsOf, configs, listeners, log });
@@ -152,12 +156,12 @@ async function openParts(config: Config, options: ComposeOptions, { opened }: St
     world: {
       configs,
       power: powers,
-      mains: createMains({ machines: config.machines, clock: systemClock }),
+      mains: tracePort("outlet", createMains({ machines: config.machines, clock: systemClock })),
       supplies: await openSupplies(config),
       cluster: cluster.cluster,
       scheduling: cluster.scheduling,
       os,
-      talos: opened(await openTalos(config, { inventory, addressOf, serialsOf, text: options.talosconfigText })),
+      talos: tracePort("talos", opened(await openTalos(config, { inventory, addressOf, serialsOf, text: options.talosconfigText }))),
       etcd: await openEtcd(config, addressOf),
       netboot: netboot.port,
       snapshots: await openSnapshots(config, clock),

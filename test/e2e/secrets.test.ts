@@ -110,6 +110,14 @@ const machines: RackMachine[] = [
   { name: "silent", bmc: "ipmi", model: "Box4" },
 ];
 
+const debugLines = [
+  /^debug gpu power\.state: off in \d+ ms/,
+  /^debug wrong power\.\w+: failed \(LO_BMC_/,
+  /^debug redfish \w+ https:\S+: 401/,
+  /^debug kubernetes PATCH \/api\/v1\/nodes\/gpu\S*: 200/,
+  /^\{"level":20.*guard trust says allow/,
+];
+
 describe.concurrent("no secret is ever written down", { timeout: 300_000 }, () => {
   for (const kind of ["embedded", "nats"] as const) {
     test.skipIf(kind === "nats" && !peer("nats-server"))(`on the ${kind} store: logs, store, HTTP`, async (context) => {
@@ -122,7 +130,7 @@ describe.concurrent("no secret is ever written down", { timeout: 300_000 }, () =
       const site = await createSite(context, {
         machines,
         token: apiToken,
-        env: { WRONG_PASSWORD: wrongPassword, NATS_TOKEN: natsToken },
+        env: { WRONG_PASSWORD: wrongPassword, NATS_TOKEN: natsToken, LAB_LOG_LEVEL: "debug" },
         ...(nats ? { store: `{ nats: { servers: "nats://${nats.url}", auth: { token: "\${env:NATS_TOKEN}" } } }` } : {}),
         change(config) {
           const sha256 = createHash("sha256").update(apiToken).digest("hex");
@@ -142,6 +150,13 @@ describe.concurrent("no secret is ever written down", { timeout: 300_000 }, () =
       // Makes sure that the searched texts have the expected content.
       context.expect(worker.said.join("\n")).toContain("rejected the login");
       context.expect(worker.said.some((line) => line.startsWith("{"))).toBe(true);
+      for (const line of debugLines)
+        context
+          .expect(
+            worker.said.some((said) => line.test(said)),
+            String(line),
+          )
+          .toBe(true);
       context.expect(stored).toContain("node-lost");
       context.expect(answers).toContain('"machine":"gpu"');
       for (const [name, secret] of Object.entries(secrets)) {

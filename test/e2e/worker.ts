@@ -4,6 +4,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { createPrinter } from "#adapters/cli/mod.ts";
 import { loadConfig } from "#config/load.ts";
+import { atLevel } from "#config/serve/log-level.ts";
 import { jsonLog, terminalLog } from "#config/serve/logging.ts";
 import { compose } from "#config/wire/compose.ts";
 import { type Clock, type RuntimeLog, systemClock } from "#events";
@@ -54,7 +55,7 @@ const clock: Clock = {
   sleep: (ms, signal) => systemClock.sleep(ms / scale, signal),
 };
 
-const logs = [jsonLog(), terminalLog(createPrinter(process.stderr))];
+const logs = [jsonLog(), terminalLog(createPrinter(process.stderr))].map((output) => atLevel(process.env.LAB_LOG_LEVEL ?? "info", output));
 const log: RuntimeLog = {
   fact(name, fact) {
     for (const one of logs) one.fact(name, fact);

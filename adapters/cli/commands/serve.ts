@@ -1,5 +1,6 @@
 import { Argument, type Command, Option } from "commander";
 import { Failure } from "../failure.ts";
+import { readLogLevel } from "../log-levels.ts";
 import type { DemoOptions, Shell } from "../shell.ts";
 
 /** `serve`: runs Lightsout. */
@@ -12,9 +13,11 @@ export function serveCommand(program: Command, shell: Shell): void {
       "--accept <id>",
       "use a machine list even though many known machines are missing from it; Lightsout shows the id when it refuses to start",
     )
+    .option("--log-level <level>", "debug, info, warn or error (default: LIGHTSOUT_LOG_LEVEL, else info)")
     .action(
-      shell.action(async (asked: { config: string; accept?: string }) => {
-        await shell.hooks.serve(asked);
+      shell.action(async ({ logLevel, ...asked }: { config: string; accept?: string; logLevel?: string }) => {
+        const level = logLevel ?? shell.hooks.env.LIGHTSOUT_LOG_LEVEL;
+        await shell.hooks.serve(level ? { ...asked, logLevel: readLogLevel(level) } : asked);
         return "ok";
       }),
     );

@@ -1,5 +1,5 @@
 import { request as send } from "undici";
-import { type Clock, DeviceError, jsonOf, readAll, TooLongError } from "#events";
+import { type Clock, DeviceError, jsonOf, readAll, TooLongError, traced } from "#events";
 import { gatedBody } from "../../gated-body.ts";
 import { raceAbort } from "../../race-abort.ts";
 import type { Authenticated } from "./credentials.ts";
@@ -106,7 +106,7 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
         // JSON is valid YAML, and not every version of Kubernetes accepts another media type for server-side apply.
         const patch = call.patch === "apply" ? "application/apply-patch+yaml" : "application/merge-patch+json";
         const type = call.method === "PATCH" ? patch : "application/json";
-        const answer = await send(server + call.path, {
+        const sent = send(server + call.path, {
           method: call.method,
           headers: {
             ...headers,
@@ -117,6 +117,7 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
           signal,
           dispatcher,
         });
+        const answer = await traced(`kubernetes ${call.method} ${call.path}`, sent, ({ statusCode }) => statusCode);
         if (answer.statusCode === 401) credentials.refused();
         const text = (await readAll(maxBytes, answer.body)).toString("utf8");
         const body = jsonOf(text);

@@ -51,6 +51,7 @@ const direct = {
     "events/clock.ts",
   ],
   "a record that only Lightsout writes": ["config/serve/failure-record.ts"],
+  "only the end of a log": ["config/support/support.ts"],
   streams: [
     "adapters/netboot/assets.ts",
     "adapters/netboot/send.ts",
