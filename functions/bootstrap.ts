@@ -10,7 +10,7 @@ import { controlPlanesOf } from "./probes/etcd-picture.ts";
 export default defineFunction(
   {
     id: "bootstrap",
-    revision: 2,
+    revision: 3,
     on: bootstrapRequested,
     uses: ["inventory", "power", "cluster", "talos", "configs", "childRuns", "cni", "kubeconfig", "policy", "restrictions"],
     timeout: "3d",

@@ -11,7 +11,7 @@ import { evictsMore } from "./rules/journals.ts";
 export default defineFunction(
   {
     id: "drift-repair",
-    revision: 2,
+    revision: 3,
     ifInterrupted: beginningAnew,
     on: driftFound,
     uses: ["inventory", "cluster", "configs", "history", "policy", "capacity"],

@@ -4,7 +4,7 @@ import { dispatch } from "./fragments/dispatch.ts";
 
 /** Recover the lost machines that a person has named, one after another. It stops at the first failure. */
 export default defineFunction(
-  { id: "recover-each", revision: 1, on: recoveriesRequested, uses: ["cluster", "childRuns"], timeout: "7d" },
+  { id: "recover-each", revision: 2, on: recoveriesRequested, uses: ["cluster", "childRuns"], timeout: "7d" },
   async ({ event, step, ports }) => {
     const { machines, reason } = event.data;
     const ask = `Recover ${machines.length} machines (${listed(machines)}) in this order?`;
