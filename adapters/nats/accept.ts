@@ -10,6 +10,8 @@ export interface AcceptOptions {
   readonly worker: Pick<Worker, "accept">;
   readonly operator: OperatorApi;
   readonly ingress: string;
+  /** The names in the inventory. */
+  readonly machines: ReadonlySet<string>;
   /** Absent unless the site accepts operator events. Every message is then anonymous. */
   readonly tokens: readonly Token[] | undefined;
   onUse(token: string, from: string): void;
@@ -19,7 +21,7 @@ const forbidden = (message: string, hint: string): LightsoutError => new Lightso
 const createOne = "Create one with `lightsout token --program`, and add it to http.tokens";
 
 /** Accepts a message without a token as a hint, and one with a program's token through the same checks as HTTP. */
-export function createAccept({ ingress, onUse, operator, tokens, worker }: AcceptOptions): IngressOptions["accept"] {
+export function createAccept({ ingress, machines, onUse, operator, tokens, worker }: AcceptOptions): IngressOptions["accept"] {
   const noteRefusal = (by: string, detail: string): void => operator.note({ by, ingress, what: "refused", detail });
   const authenticate = createAuthenticator(tokens ?? [], systemClock.now, (name) => noteRefusal(name, "the token has expired"));
 
@@ -31,20 +33,19 @@ export function createAccept({ ingress, onUse, operator, tokens, worker }: Accep
       throw forbidden("Only a program's token is accepted over NATS", createOne);
     }
     onUse(who.name, "nats");
-    if (key !== "" && isObject(event.data) && event.data.machine !== key)
-      throw new LightsoutError("LO_EVENT_INVALID", `The subject names ${key}, but the data names another machine`, {
-        hint: "Name only one",
-      });
+    if (key !== "") requireSameMachine(key, event.data);
     const request = { ...event, origin: "operator", actor: who.name, isProgram: true } as const;
     return submitEvent(operator, request, (role, what) => requireRole(who, role, what), true);
   }
 
-  function anonymously(event: Omit<Incoming, "origin">): Promise<Accepted> {
+  function anonymously(event: Omit<Incoming, "origin">, key: string): Promise<Accepted> {
     if (operator.events.some(({ origin, type }) => type === event.type && origin === "operator")) {
       const where = tokens ? "here" : "set nats.operatorEvents in lightsout.yaml and send it here";
       const hint = `Send it as an operator: with a token over HTTP, or ${where} with a program's token in the header Authorization: Bearer <token>`;
       throw forbidden(`only an operator may send ${event.type}`, hint);
     }
+    // Other keys are allowed: the subject of a CloudEvent may be an alert or a job.
+    if (machines.has(key)) requireSameMachine(key, event.data);
     return worker.accept({ ...event, origin: "external" });
   }
 
@@ -53,13 +54,20 @@ export function createAccept({ ingress, onUse, operator, tokens, worker }: Accep
     const about = origin === undefined ? { source: "nats" } : { source: `nats/${origin.source}`, id: origin.id };
     const event = { type, data: withMachine(key, body), ingress, ...about };
     try {
-      const { runs, waits } = await (tokens && authorization !== undefined ? withToken(event, key, authorization) : anonymously(event));
+      const { runs, waits } = await (tokens && authorization !== undefined
+        ? withToken(event, key, authorization)
+        : anonymously(event, key));
       return { accepted: true, runs, ...(waits && { waits }) };
     } catch (error) {
       if (statusOf(error) < 500) return { accepted: false, why: explain(error) };
       throw error;
     }
   };
+}
+
+function requireSameMachine(key: string, data: unknown): void {
+  if (!isObject(data) || data.machine === key) return;
+  throw new LightsoutError("LO_EVENT_INVALID", `The subject names ${key}, but the data names another machine`, { hint: "Name only one" });
 }
 
 /** Adds the machine from the subject if the body names none, as in `…in.node-lost.gpu-02` with an empty body. */

@@ -24,11 +24,12 @@ export async function natsControllers(
   const { runtime } = worker;
   const tokens = config.nats?.operatorEvents ? config.http.tokens : undefined;
   const address = { ...natsAddress(connection), failsFast: true };
+  const machines = new Set(config.machines.map(({ name }) => name));
   const triggers = triggersController({
     ...address,
     site: config.site,
     carriesTokens: tokens !== undefined,
-    accept: createAccept({ worker, operator, tokens, ingress: ingressName("nats"), onUse: tokenUses.note }),
+    accept: createAccept({ worker, operator, machines, tokens, ingress: ingressName("nats"), onUse: tokenUses.note }),
     reject: keepRefused(runtime, runtime.log),
   });
   if (!config.nats?.feed || !operator.feed) return { triggers };

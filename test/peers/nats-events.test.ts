@@ -88,6 +88,7 @@ describe.skipIf(!program).for(["embedded", "nats"])("programs on NATS, with the 
       ["power-cycle.w4", "[]", "ci", "expected object"],
       ["power-cycle.w4", { hard: "yes" }, "ci", "hard: "],
       ["power-cycle.w4", { machine: "w3" }, "ci", "names another machine"],
+      ["node-lost.w4", { machine: "w3" }, undefined, "names another machine"],
       ["power-cycle.w9", {}, "ci", "w9"],
       ["make-coffee", {}, "ci", "unknown event type"],
       ["power-cycle.w4", { reason: "x".repeat(300_000) }, "ci", "at most 262144"],
