@@ -17,7 +17,8 @@ export default defineFunction(
   },
   async ({ event, step, ports }) => {
     const { machine } = event.data;
+    const isMeantOff = async (): Promise<boolean> => (await ports.capacity.of(machine)).entry.want === "off";
     // A sleeper cannot confirm a request. Its wake approves it.
-    if (!(await noteSleep(machine, step, ports))) await approveServing(machine, step, ports);
+    if (!(await noteSleep(machine, step, ports))) await approveServing(machine, step, ports, isMeantOff);
   },
 );

@@ -1,10 +1,12 @@
 import type { ServingRequest } from "#adapters/cluster/port.ts";
-import { type Act, compareIdentity, RefusedError, type Step } from "#events";
+import { type Act, compareIdentity, DeviceError, RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { judgeServing, type ServingAnswer } from "../rules/kubelet-certificates.ts";
 import { asRefusal } from "./steps.ts";
 
 type Approving = Pick<Ports, "inventory" | "cluster" | "talos" | "policy">;
+
+type MayBeOff = () => boolean | Promise<boolean>;
 
 /** A request, and whether to approve it. */
 type Judged = { readonly name: string; readonly uid: string; readonly approve: boolean; readonly why: string };
@@ -13,9 +15,17 @@ type Judged = { readonly name: string; readonly uid: string; readonly approve: b
  * Approves the certificate requests of the machine's kubelet that Talos on the machine confirms. All others are left alone and reported on
  * its Node. If the policy is `report`, none is approved. For runs that have claimed the machine; otherwise `csr-approver` handles the
  * requests.
+ *
+ * @param mayBeOff whether a silent Talos is expected, so that waiting for it is pointless. A plan has not powered the machine on
  */
-export async function approveServing(machine: string, step: Step, ports: Approving): Promise<void> {
-  const requests = await step.read("what its kubelet asks for", (signal) => judgedRequests(machine, ports, signal), { attempts: 20 });
+export async function approveServing(
+  machine: string,
+  step: Step,
+  ports: Approving,
+  mayBeOff: MayBeOff = () => step.self.isPlan === true,
+): Promise<void> {
+  const read = (signal: AbortSignal): Promise<Judged[]> => judgedRequests(machine, ports, mayBeOff, signal);
+  const requests = await step.read("what its kubelet asks for", read, { attempts: 20 });
   const acts = ports.policy.serving === "approve";
   for (const { approve, name, uid } of requests)
     if (approve && acts) await step.act(`approve ${name}`, approval(machine, uid, ports), { attempts: 5 });
@@ -26,11 +36,16 @@ export async function approveServing(machine: string, step: Step, ports: Approvi
   await step.run("report what was left alone", (signal) => ports.cluster.report(machine, warning, signal));
 }
 
-async function judgedRequests(machine: string, ports: Approving, signal: AbortSignal): Promise<Judged[]> {
+async function judgedRequests(machine: string, ports: Approving, mayBeOff: MayBeOff, signal: AbortSignal): Promise<Judged[]> {
   const requests = await requestsOf(machine, ports, signal);
   if (requests.length === 0) return [];
-  const judge = await judgeOf(machine, ports, signal);
-  return requests.map((request) => ({ name: request.name, uid: request.uid, ...judge(request) }));
+  try {
+    const judge = await judgeOf(machine, ports, signal);
+    return requests.map((request) => ({ name: request.name, uid: request.uid, ...judge(request) }));
+  } catch (error) {
+    if (error instanceof DeviceError && (await mayBeOff())) return [];
+    throw error;
+  }
 }
 
 /** Undecided requests made in the name of the machine's Node. */

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { planEvent } from "#events";
 import install from "#functions/install.ts";
 import powerOff from "#functions/power-off.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
@@ -247,3 +248,12 @@ tellInstalled(
   "crash",
   losing,
 );
+
+test("an old certificate request does not stop the plan for a machine that is off", async () => {
+  const rig = await cluster();
+  const plan = () => planEvent(rig.runtime, { type: "install-requested", data: { machine: "gpu-02" }, source: "test", origin: "operator" });
+  const clean = await plan();
+  expect(JSON.stringify(clean)).toContain("what its kubelet asks for");
+  rig.world.askServing("gpu-02");
+  expect(await plan()).toEqual(clean);
+});

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { servingRequested } from "#events";
 import { controlPlanes } from "../clusters.ts";
 import { pi, startFed } from "../mains-site.ts";
 import { alike, minutes, type Site, startAsleep, startSite } from "../scaling/site.ts";
@@ -86,4 +87,15 @@ test("a dead machine that only seems off keeps its Node until an attestation, wh
   await site.clock.sleep(minutes);
   expect(await outcome(site, run)).toBe("ok");
   await expectRemoved(site, "box");
+});
+
+test("a certificate request that a removed machine left behind does not fail a run", async () => {
+  const site = await start();
+  await approve(site, await request(site));
+  const { name, uid } = site.world.askServing("gpu-02");
+  await site.runtime.bus.publish(servingRequested, { machine: "gpu-02", request: name, uid }, { id: uid, source: "test" });
+  await site.clock.sleep(minutes);
+  const runs = (await site.runsOf("gpu-02")).filter((run) => run.function === "csr-approver");
+  expect(runs.at(-1)).toMatchObject({ status: "finished", reason: "ok" });
+  expect(site.world.api.approved).not.toContain(name);
 });
