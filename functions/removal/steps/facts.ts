@@ -95,8 +95,9 @@ export async function readRemoval({ machine, wipe }: RemovalRequest, ports: Remo
     pods: namesOf(pods),
     localData: namesOf(pods.filter((pod) => pod.irreplaceable === "local-volume" || pod.hostPath)),
     noRoom: room && !room.fits ? room.why : null,
-    storage: await readStorage({ machine, node: declared.node, state }, ports, signal),
+    // Before storage, so that nobody purges OSDs for a removal that etcd forbids.
     ...(await readEtcd(machine, ports, signal)),
+    storage: await readStorage({ machine, node: declared.node, state }, ports, signal),
     disks: wipe ? await readDisks(machine, ports, signal) : null,
   };
 }

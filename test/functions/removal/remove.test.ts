@@ -122,8 +122,9 @@ test.each(refusals)("it stops before the question if %s", async (_, machine, mor
   expect((await rig.runtime.ledger.of(machine)).want).toBeUndefined();
 });
 
-test("the only control plane is not removed, even with --confirm", async () => {
+test("the only control plane is not removed, even with --confirm, and you are not told to move its data", async () => {
   const rig = await cluster({ functions: [remove], machines: controlPlanes.slice(0, 1) });
+  Object.assign(rig.world.storage, { removalEffects: async () => [lastReplica] });
   expect(await outcome(rig, await request(rig, "cp-01", { confirm: "cp-01" }))).toContain("would destroy the cluster");
 });
 
