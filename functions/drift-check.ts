@@ -1,7 +1,7 @@
 import { isIn, machinesNamed } from "#adapters/inventory/port.ts";
 import { canonical, driftCheckRequested, driftFound, driftGone, RefusedError, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
-import { compare, driftResult } from "./drift/steps/drift.ts";
+import { type Compared, compare, driftResult } from "./drift/steps/drift.ts";
 import type { Drift } from "./fleet/history.ts";
 import { sleepNow } from "./fragments/sleeper.ts";
 import { readAhead } from "./fragments/steps.ts";
@@ -33,7 +33,7 @@ export default defineFunction(
     // Another wrong value needs the same repair, so it is not reported again.
     const newsIn = (drift: readonly Drift[]) => canonical(drift.map((one) => (mayRepair(one) ? { ...one, running: "" } : one)));
     const unread: Record<string, string> = {};
-    const compared = new Map<string, readonly Drift[]>();
+    const compared = new Map<string, Compared>();
     const ifAwake = async (machine: string, signal: AbortSignal) =>
       (await sleepNow(machine, ports)) ? null : compare(machine, ports, signal);
     for (const [machine, read] of readAhead(machines, atOnce, ifAwake)) {
@@ -41,7 +41,7 @@ export default defineFunction(
       if (!found && only !== undefined) throw new RefusedError(`${machine} is asleep`, { hint: `To wake it: lightsout wake ${machine}` });
       if (!found) continue;
       const { before, drift } = found;
-      compared.set(machine, drift);
+      compared.set(machine, found);
       const repairable = drift.some(mayRepair);
       const isNew = newsIn(drift) !== newsIn(before);
       // While a repair waits for a person, or after a person has refused it, another repair would ask the same question.

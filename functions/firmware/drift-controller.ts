@@ -4,6 +4,7 @@ import {
   encodeToken,
   explain,
   ignoreDeviceFailure,
+  type LedgerEntry,
   type PowerSeen,
   type Problem,
   powerKey,
@@ -26,12 +27,13 @@ export function firmwareDriftController(runtime: RuntimeContext, ports: Pick<Por
   const watched = ports.inventory
     .machines()
     .filter(({ bmc, firmware }) => bmc && firmware)
-    .map((machine) => ({ machine, key: driftKey(machine.name), declaration: declarationOf(machine) }));
+    .map((machine) => ({ machine, key: driftKey(machine.name), token: encodeToken(machine.name), declaration: declarationOf(machine) }));
 
-  /** The machines, each with its comparison if that was of the present declaration. */
+  /** The machines that are not removed, each with its comparison if that was of the present declaration. */
   const lastCompared = async (): Promise<{ machine: Machine; last: FirmwareDrift | undefined }[]> => {
-    const seen = await picture.records<FirmwareDrift>("seen");
-    return watched.map(({ declaration, key, machine }) => {
+    const [seen, ledger] = await Promise.all([picture.records<FirmwareDrift>("seen"), picture.records<LedgerEntry>("ledger")]);
+    return watched.flatMap(({ declaration, key, machine, token }) => {
+      if (ledger.get(token)?.value.removed) return [];
       const last = seen.get(key)?.value;
       return { machine, last: last?.declaration === declaration ? last : undefined };
     });

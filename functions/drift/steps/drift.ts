@@ -2,7 +2,8 @@ import type { Declared } from "#adapters/machineconfig/port.ts";
 import { readBuild } from "#adapters/os/port.ts";
 import { DeviceError, explain, LightsoutError, listed as named, present, UnsupportedError } from "#events";
 import type { Ports } from "../../define.ts";
-import { compareFirmware } from "../../firmware/read.ts";
+import { compareFirmware, type FirmwareReading } from "../../firmware/read.ts";
+import { notReported } from "../../firmware/rules/declared.ts";
 import type { Drift } from "../../fleet/history.ts";
 import { keptTarget } from "../../probes/system.ts";
 import { onTrialText, unstoredTrial } from "../../probes/trial.ts";
@@ -19,6 +20,8 @@ export type Compared = {
   readonly drift: readonly Drift[];
   readonly before: readonly Drift[];
   readonly unread: { readonly [aspect: string]: string };
+  /** The model that its BMC reports, if firmware is declared only for other models. */
+  readonly unmatchedModel?: string;
 };
 
 /** Compares what is declared for a machine with what runs on it. For what cannot be read, the drift reported before is kept. */
@@ -39,9 +42,20 @@ export async function compare(machine: string, ports: Comparing, signal: AbortSi
     }
   };
   const hasOnlyFirmware = !ports.configs.has(machine) && ports.inventory.machine(machine).firmware !== undefined;
-  const all = { ...(!hasOnlyFirmware && looks(machine, ports, signal)), firmware: () => inFirmware(machine, ports, signal) };
+  let unmatchedModel: string | undefined;
+  const firmware = async (): Promise<Difference | undefined> => {
+    const reading = await readFirmware(machine, ports, signal);
+    if (reading && !reading.declared) unmatchedModel = reading.running.model ?? notReported;
+    return reading && inFirmware(reading);
+  };
+  const all = { ...(!hasOnlyFirmware && looks(machine, ports, signal)), firmware };
   await Promise.all(Object.entries(all).map(look));
-  return { drift: drift.toSorted((a, b) => (a.of < b.of ? -1 : 1)), before, unread };
+  return {
+    drift: drift.toSorted((a, b) => (a.of < b.of ? -1 : 1)),
+    before,
+    unread,
+    ...(unmatchedModel !== undefined && { unmatchedModel }),
+  };
 }
 
 const aspects: Readonly<Record<Aspect, string>> = {
@@ -61,16 +75,19 @@ export const driftText = ({ declared, of, running }: Drift): string =>
   of === "configuration" ? `${aspects[of]} (${running})` : `${aspects[of]} ${running} (declared: ${declared})`;
 
 /** What a comparison has found. Machines with the same differences are named together. */
-export function driftResult(compared: ReadonlyMap<string, readonly Drift[]>, unread: readonly string[], asleep: number): string {
-  const differing = [...compared].filter(([, drift]) => drift.length > 0);
-  const alike = Map.groupBy(differing, ([, drift]) => drift.map(driftText).join(", "));
+export function driftResult(compared: ReadonlyMap<string, Compared>, unread: readonly string[], asleep: number): string {
+  const differing = [...compared].filter(([, { drift }]) => drift.length > 0);
+  const alike = Map.groupBy(differing, ([, { drift }]) => drift.map(driftText).join(", "));
   const unsure = new Set([...differing.map(([machine]) => machine), ...unread]);
   const fine = [...compared.keys()].filter((machine) => !unsure.has(machine));
   const run = (names: readonly string[], what: string) => `${named(names)} ${names.length === 1 ? "runs" : "run"} ${what}`;
+  const byModel = Map.groupBy(compared.keys(), (machine) => compared.get(machine)?.unmatchedModel);
+  byModel.delete(undefined);
   const parts = [
     ...[...alike].map(([text, some]) => run([...new Map(some).keys()], text)),
     unread.length > 0 && `not all could be read of ${named(unread)}`,
     fine.length > 0 && run(fine, "what is declared"),
+    ...[...byModel].map(([model, some]) => `the firmware of ${named(some)} was not compared: no firmware.model matches "${model}"`),
     asleep > 0 && `${asleep} asleep and not compared`,
   ];
   return parts.filter(Boolean).join("; ") || "no machine has a declared configuration";
@@ -158,11 +175,15 @@ async function inBootOrder(machine: string, ports: Comparing, signal: AbortSigna
   return { declared: "its disk", running: `${target}${once ? " at the next start" : ", always"} (${raw})` };
 }
 
-async function inFirmware(machine: string, ports: Comparing, signal: AbortSignal): Promise<Difference | undefined> {
+async function readFirmware(machine: string, ports: Comparing, signal: AbortSignal): Promise<FirmwareReading | undefined> {
   const facts = ports.inventory.machine(machine);
   if (!facts.firmware || !facts.bmc) return undefined;
-  const { differences } = await compareFirmware(machine, ports, signal);
-  await ports.history.noteFirmware?.(facts, differences);
+  const reading = await compareFirmware(machine, ports, signal);
+  await ports.history.noteFirmware?.(facts, reading.differences);
+  return reading;
+}
+
+function inFirmware({ differences }: FirmwareReading): Difference | undefined {
   const text = (side: "from" | "to"): string => differences.map((one) => `${one.name} ${one[side]}`).join(", ");
   return differences.length > 0 ? { declared: text("to"), running: text("from") } : undefined;
 }

@@ -36,3 +36,16 @@ test("you are notified if the firmware cannot be read", async () => {
   await rig.clock.sleep(105 * minutes);
   expect(await entriesOf(rig)).toMatchObject([{ kind: "firmware-unread", why: expect.stringContaining("500") }]);
 });
+
+test("a drift check names the real model if the declared one is misspelt", async () => {
+  const { end, rig } = await startFirmwareSite({ model: "R740", bios });
+  expect(JSON.stringify(await end(await rig.say("drift-check-requested", {})))).toMatch(/w-01 was not compared: .*PowerEdge R740/);
+});
+
+test("a removed machine is not listed", async () => {
+  const { rig } = await startFirmwareSite({ bios }, { names: [machine, "w-02"], watch: true });
+  await rig.clock.sleep(63 * minutes);
+  await rig.answer(await rig.say("removal-requested", { machine }), true);
+  await rig.clock.sleep(10 * minutes);
+  expect(await entriesOf(rig)).toMatchObject([{ commands: ["lightsout firmware w-02"] }]);
+});
