@@ -37,7 +37,8 @@ export function findMachine(machines: readonly MachineConfig[], reported: Report
   const refuse = (why: string, hint: string) => new Failure("failed", `${reported.address} ${why}`, { hint });
   const described = matches.map(({ by, machine }) => `${machine.name} by its ${by}`).join(" and ");
   if (second) throw refuse(`is ${described}, but it can only be one`, "Look at the machines, and correct the one that is wrong");
-  if (name !== undefined && name !== match.machine.name) throw refuse(`is ${described}, not ${name}`, "Leave out the name");
+  if (name !== undefined && name !== match.machine.name)
+    throw refuse(`is ${described}, not ${name}`, `Check the address of the BMC. If you mean ${match.machine.name}, leave out the name`);
   const { differs } = compareIdentity(match.machine, reported);
   const { bmc, name: own } = match.machine;
   if (differs !== undefined) {

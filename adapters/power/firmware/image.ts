@@ -37,6 +37,8 @@ export async function checkImage({ file, sha256 }: Omit<CheckedImage, "bytes">):
   } catch (error) {
     if (error instanceof RefusedError) throw error;
     checks.delete(file);
+    if ((error as NodeJS.ErrnoException).code === "ENOENT")
+      throw imageError(file, "does not exist", "Correct the image's path in lightsout.yaml, or copy the file to every Lightsout instance");
     throw imageError(file, `cannot be read: ${messageOf(error)}`, "Make the file readable for every Lightsout instance");
   }
 }

@@ -355,6 +355,12 @@ machines:
     }
   });
 
+  test("and suggests checking the address if a new name is given for a known BMC", async () => {
+    const { add, host } = await dell();
+    const file = newFile(`machines: { a: { serial: ${host.identity.serial} } }\n`);
+    await expect(add(file, { name: "b" }).made).rejects.toMatchObject({ hint: expect.stringContaining("Check the address") });
+  });
+
   test("and does not overwrite what a person has saved meanwhile", async () => {
     const { add } = await dell();
     const file = newFile("machines: { a: {} }\n");

@@ -1,4 +1,5 @@
 import { runInNewContext } from "node:vm";
+import { nearest } from "../../../inventory/mod.ts";
 import { at, type Fields, list, numeric, text } from "../../fields.ts";
 import type { BiosSettings, BiosValue } from "../../firmware/port.ts";
 import type { Registry } from "./registry.ts";
@@ -37,7 +38,8 @@ const choicesOf = (entry: unknown, key: string): unknown[] => list(entry, "Value
 
 function suggestion(name: string, current: BiosSettings): string {
   const plain = (words: string): string => words.toLowerCase().replace(/[^a-z0-9]/g, "");
-  const similar = Object.keys(current).filter((known) => plain(known).includes(plain(name)));
+  const containing = Object.keys(current).filter((known) => plain(known).includes(plain(name)));
+  const similar = containing.length > 0 ? containing : nearest(name, Object.keys(current));
   return similar.length === 0 ? "" : ` (similar: ${similar.slice(0, 3).join(", ")})`;
 }
 

@@ -120,7 +120,8 @@ test("a wrong image is refused by the plan and by the update", async () => {
   for (const [wrong, message] of [
     [{ ...bios, sha256: "0".repeat(64) }, `has the sha256 ${bios.sha256}`],
     [{ ...bios, model: "Box10" }, 'is for the model "Box10", but m is a "Box1"'],
-    [{ ...bios, file: `${bios.file}.missing` }, "cannot be read"],
+    [{ ...bios, file: `${bios.file}.missing` }, "does not exist"],
+    [{ ...bios, file: `${bios.file}/inside` }, "cannot be read"],
     [{ ...bios, file: dirname(bios.file) }, "is not a regular file"],
     [await image("bios", { bytes: 0 }), "is empty"],
     [bios, "takes at most 1000"],

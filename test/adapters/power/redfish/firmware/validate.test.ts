@@ -40,6 +40,7 @@ test.each<[BiosSettings, string]>([
   [{ Tag: "A" }, 'must be text that matches ^[a-z]*$, not "A"'],
   [{ CStates: "On" }, 'is read-only while Profile is "Fast"'],
   [{ CStates: "On", Profile: "Custom" }, ""],
+  [{ CStatus: "On" }, "is not a BIOS setting of this machine (similar: CStates)"],
   [{ c_states: "On" }, "is not a BIOS setting of this machine (similar: CStates)"],
   [{ Order: "b" }, "is not in the BIOS's attribute registry"],
   [{ SetupPassword: "hidden" }, "is a password, which Lightsout does not set"],
