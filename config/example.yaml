@@ -18,6 +18,8 @@ http:
   # tokens:                      #   lightsout token
   #   - { name: me, role: admin, sha256: <the digest>, expires: 2027-06-30 }
   # tls: { cert: ./tls.pem, key: ./tls.key }      # by default Lightsout creates one, except on loopback
+  # url: https://lightsout.home.example           # single sign-on needs it: docs/how-to/single-sign-on.md
+  # signOn: { issuer: https://auth.home.example, clientId: lightsout, clientSecret: "${env:SIGN_ON_SECRET}", roles: { viewer: [staff] } }
 
 # people:                        # who is told on their phone, and whose yes counts: docs/people.md
 #   sam: { role: admin, ntfy: "${env:SAM_NTFY}" }

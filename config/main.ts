@@ -87,6 +87,10 @@ const cli = createCli({
     const { personLink } = await import("./person-link.ts");
     return personLink(asked, process.env);
   },
+  async addToken(file, entry) {
+    const { addToken } = await import("./add-token.ts");
+    return addToken(file, entry, process.env);
+  },
   store: {
     // Both pass far more than they keep.
     async backup(asked) {

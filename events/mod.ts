@@ -200,5 +200,6 @@ export { checkFormat, checkUsable, type StoreState, storeFormat } from "./store-
 export type { Cursor, ReadableStore, StoreFiller, StoreReader } from "./store-transfer.ts";
 export { createStorms, type Storm, type Storms } from "./storms.ts";
 export { type CommandOptions, defineCommand, defineMachineEvent, defineSchedule, type ScheduleOptions } from "./triggers.ts";
+export { isUnlisted, unlistedName } from "./unlisted.ts";
 export { fullVersion, isAtLeast, isOlder, minorOf, parseVersion, talosVersionIn, versionPattern } from "./versions.ts";
 export { withWriteHealth } from "./write-health.ts";

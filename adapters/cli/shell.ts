@@ -9,6 +9,7 @@ import type { LogLevel } from "./log-levels.ts";
 import type { Replacement, ReplaceOptions } from "./replace-hooks.ts";
 import type { StoreHooks } from "./store-hooks.ts";
 import type { SupportOptions, SupportResult } from "./support-hooks.ts";
+import type { AddedToken, TokenEntry } from "./token-hooks.ts";
 
 /** What the command line needs from the program that runs it. */
 export interface CliHooks {
@@ -39,6 +40,8 @@ export interface CliHooks {
   personLink?(asked: { readonly config: string; readonly person: string }): Promise<Link>;
   /** Writes a bundle for a bug report. */
   support?(options: SupportOptions): Promise<SupportResult>;
+  /** Adds a token to a configuration file. */
+  addToken?(file: string, entry: TokenEntry): Promise<AddedToken>;
   /** Writes a function and its test. */
   newFunction?(asked: { readonly folder: string; readonly name: string }): Promise<NewFunction>;
   /** Backs up and restores stores. */

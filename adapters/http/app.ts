@@ -85,7 +85,7 @@ export function createApp(operator: OperatorApi, options: AppOptions): App {
       const note: RouteRequest["note"] = (noted) => operator.note({ ...noted, from });
       const who = await access.admit(c.req.raw, spec, cookie, socketOf(c));
       if (tokens.length > 0 && spec.needs !== "nobody" && who.session === undefined) options.onUse?.(who.name, from);
-      const query = readQuery(spec, c.req.queries());
+      const query = spec.anyQuery ? {} : readQuery(spec, c.req.queries());
       const audit = (status: number) => {
         if (spec.method !== "GET" && spec.needs !== "nobody" && !spec.unlogged)
           log?.note("info", `${who.name}: ${spec.method} ${new URL(c.req.url).pathname}: ${status}`);
@@ -99,6 +99,7 @@ export function createApp(operator: OperatorApi, options: AppOptions): App {
           operator: views[who.role],
           who,
           method,
+          url: raw.url,
           headers: raw.headers,
           param: (name) => c.req.param(name) ?? "",
           query,

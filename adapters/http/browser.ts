@@ -3,27 +3,27 @@ import { type Clock, encodeToken, startPolling } from "#events";
 import { ProblemError } from "./problem.ts";
 import { lifetimeMs } from "./sessions.ts";
 
-/** The session cookie of one request. */
+/** A cookie of one request: its session, or a single sign-on in progress. */
 export interface Cookie {
   /** `undefined` if the request has no such cookie. */
   readonly secret: string | undefined;
   /** The `Set-Cookie` header that stores a secret, or without one removes the cookie. */
-  header(secret?: string): string;
+  header(secret?: string, maxAgeMs?: number): string;
 }
 
 /**
  * Reads the cookie. Its name includes the site, because browsers do not keep the ports of a host apart. Over TLS it has the prefix
  * `__Host-`, so that no other host of the domain can replace it.
  */
-export function cookieOf({ headers, url }: Request, site: string): Cookie {
-  const plain = `lightsout-${encodeToken(site).replaceAll("=", "")}`;
+export function cookieOf({ headers, url }: Pick<Request, "headers" | "url">, site: string, prefix = "lightsout"): Cookie {
+  const plain = `${prefix}-${encodeToken(site).replaceAll("=", "")}`;
   const sent = parse(headers.get("cookie") ?? "");
   return {
     secret: sent[`__Host-${plain}`] || sent[plain] || undefined,
-    header(secret) {
+    header(secret, maxAgeMs = lifetimeMs.session) {
       // Behind a proxy, only the browser's Origin shows that it uses TLS.
       const secure = (headers.get("origin") ?? url).startsWith("https:");
-      const maxAge = secret === undefined ? 0 : lifetimeMs.session / 1000;
+      const maxAge = secret === undefined ? 0 : maxAgeMs / 1000;
       return serialize(secure ? `__Host-${plain}` : plain, secret ?? "", { path: "/", httpOnly: true, sameSite: "Strict", secure, maxAge });
     },
   };

@@ -19,6 +19,7 @@ export interface RouteRequest<Query = unknown, Body = unknown> {
   /** Writes to the audit log an action that sends no event, such as a login. */
   note(note: Note): void;
   readonly method: string;
+  readonly url: string;
   readonly headers: Headers;
   /** A part of the path, decoded. */
   param(name: string): string;
@@ -52,6 +53,8 @@ export interface RouteSpec {
   readonly params?: z.ZodObject;
   /** The query parameters. Any other name is refused, because a request with a misspelt `plan` must not act. */
   readonly query?: z.ZodObject;
+  /** Another program chooses the query, so any is accepted. The handler reads it from `url`. */
+  readonly anyQuery?: true;
   /** The headers that the handler reads itself. */
   readonly headers?: z.ZodObject;
   /** The schema of the body. Without a schema, no body is read. */

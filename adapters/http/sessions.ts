@@ -2,6 +2,7 @@ import { randomBytes } from "node:crypto";
 import { type Clock, canonical, createRecords, type EventStore, forEachConcurrently, LightsoutError } from "#events";
 import type { Role } from "../operator/port.ts";
 import { type Caller, local, type Token } from "./auth.ts";
+import { createIdentityLookup, type Identity, type People, type RoleMapping, withMappedGroups } from "./sign-on/identity.ts";
 import { withDeadline } from "./time.ts";
 import { tokenDigest } from "./token.ts";
 
@@ -21,6 +22,8 @@ export interface SessionRow {
   readonly expires: string;
   /** The address and the `User-Agent` at the login. Empty for a link. */
   readonly client: string;
+  /** Set for a single sign-on. */
+  readonly subject?: string;
 }
 
 /** A new session. Only its cookie holds the secret. */
@@ -36,6 +39,8 @@ export interface Sessions {
   /** Exchanges a code for a session; `undefined` if it is unknown, used or too old. */
   redeem(code: string, client: string): Promise<NewSession | undefined>;
   open(holder: Holder, client: string): Promise<NewSession>;
+  /** Opens a session for somebody whom the provider has identified; `undefined` if none of their groups has a role. */
+  signOn(identity: Identity, client: string): Promise<NewSession | undefined>;
   /** Whose session this is, with the role that is configured now. Throws `LO_STORE_AWAY` if the store does not answer. */
   find(secret: string): Promise<Caller | undefined>;
   /** Oldest first. */
@@ -50,7 +55,8 @@ export interface SessionOptions {
   readonly store: Pick<EventStore, "kv" | "signer">;
   readonly clock: Clock;
   readonly tokens: readonly Token[];
-  readonly people: Readonly<Record<string, { readonly role: Role }>>;
+  readonly people: People;
+  readonly signOn?: RoleMapping | undefined;
 }
 
 /** A session or link in the store. Its key is the beginning of `digest`. */
@@ -58,11 +64,13 @@ type StoredSession = Pick<SessionRow, "is" | "name" | "since" | "expires" | "cli
   readonly digest: string;
   /** Changes when the holder's token is replaced. */
   readonly credential: string;
+  /** Set for a single sign-on. */
+  readonly identity?: Identity;
   readonly signature?: string;
 };
 
-/** How long each is valid. */
-export const lifetimeMs = { link: 10 * 60_000, session: 90 * 86_400_000 } as const;
+/** How long each is valid. A removal at the provider goes unnoticed until the sign-on ends. */
+export const lifetimeMs = { link: 10 * 60_000, session: 90 * 86_400_000, signOn: 12 * 3_600_000 } as const;
 /** If a holder has more sessions or links than this, the oldest are revoked, so that nobody can fill the store. */
 const maxPerHolder = 100;
 const timeoutMs = 5000;
@@ -70,7 +78,7 @@ const timeoutMs = 5000;
 const idOf = (digest: string) => digest.slice(0, 16);
 
 /** Creates the sessions of one configuration. The store gets no secret and no role. */
-export function createSessions({ clock, people, store: { kv, signer }, tokens }: SessionOptions): Sessions {
+export function createSessions({ clock, people, signOn, store: { kv, signer }, tokens }: SessionOptions): Sessions {
   const records = createRecords<StoredSession>(kv, "sessions");
   const personal = tokens.filter(({ program }) => !program);
   const holders = [
@@ -79,6 +87,7 @@ export function createSessions({ clock, people, store: { kv, signer }, tokens }:
     ...(tokens.length === 0 ? [{ kind: "local", credential: "local", who: local }] : []),
   ];
   const byCredential = new Map<string, Caller>(holders.map(({ credential, who }) => [credential, who]));
+  const byIdentity = createIdentityLookup(signOn, people);
   const revoke = async (id: string) => void (await records.change(id, () => null));
 
   function configured({ kind, name }: Holder) {
@@ -88,7 +97,7 @@ export function createSessions({ clock, people, store: { kv, signer }, tokens }:
   }
 
   function callerOf({ signature, ...kept }: StoredSession): (Caller & { readonly expires: number }) | undefined {
-    const who = byCredential.get(kept.credential);
+    const who = kept.identity ? byIdentity(kept.identity) : byCredential.get(kept.credential);
     // Other programs may be able to write into the store.
     if (!who || (signer && !signer.verify(canonical(kept), signature))) return undefined;
     const expires = Math.min(Date.parse(kept.expires), who.expires ?? Number.POSITIVE_INFINITY);
@@ -98,13 +107,13 @@ export function createSessions({ clock, people, store: { kv, signer }, tokens }:
   const all = async () => (await records.all()).sort((one, other) => one.revision - other.revision);
   const remove = (ended: readonly { key: string }[]) => forEachConcurrently(ended, 10, ({ key }) => revoke(key));
 
-  async function create(is: StoredSession["is"], credential: string, who: Caller, client: string) {
+  async function create(is: StoredSession["is"], credential: string, who: Caller, client: string, identity?: Identity) {
     const now = clock.now();
     const own = (await all()).filter(({ value }) => value?.credential === credential && value.is === is);
     await remove(own.filter(({ value }, index) => index <= own.length - maxPerHolder || Date.parse(value.expires) <= now));
     const secret = randomBytes(24).toString("base64url");
-    const [since, expires] = [new Date(now).toISOString(), new Date(now + lifetimeMs[is]).toISOString()];
-    const kept = { is, name: who.name, credential, digest: tokenDigest(secret), since, expires, client };
+    const [since, expires] = [new Date(now).toISOString(), new Date(now + lifetimeMs[identity ? "signOn" : is]).toISOString()];
+    const kept = { is, name: who.name, credential, digest: tokenDigest(secret), since, expires, client, ...(identity && { identity }) };
     await records.change(idOf(kept.digest), () => ({ ...kept, ...(signer && { signature: signer.sign(canonical(kept)) }) }));
     return { secret, expires, who: { ...who, session: idOf(kept.digest) } };
   }
@@ -134,13 +143,27 @@ export function createSessions({ clock, people, store: { kv, signer }, tokens }:
       const { credential, who } = configured(holder);
       return create("session", credential, who, client);
     },
+    async signOn(identity, client) {
+      const who = byIdentity(identity);
+      if (!who || !signOn) return undefined;
+      return create("session", `sign-on ${identity.issuer} ${identity.subject}`, who, client, withMappedGroups(identity, signOn));
+    },
     find: async (secret) => (await read("session", secret))?.who,
     list: async () =>
       (await all()).flatMap(({ key: id, value }) => {
         const who = value && callerOf(value);
         if (!who) return [];
-        const { client, is, name, since } = value;
-        return { id, is, name, role: who.role, since, expires: new Date(who.expires).toISOString(), client };
+        const { client, identity, is, since } = value;
+        return {
+          id,
+          is,
+          name: who.name,
+          role: who.role,
+          since,
+          expires: new Date(who.expires).toISOString(),
+          client,
+          ...(identity && { subject: identity.subject }),
+        };
       }),
     revoke,
     sweep: async () => remove((await all()).filter(({ value }) => !value || !callerOf(value))),

@@ -6,6 +6,7 @@ import {
   explain,
   type Incoming,
   inventoryAccepted,
+  isUnlisted,
   LightsoutError,
   offAttested,
   offersCommand,
@@ -96,6 +97,7 @@ const conditions: ReadonlyMap<string, Condition> = new Map([
   condition(approvalDecided, async (operator, decision, actor) => {
     const { except } = await findQuestion(operator, decision);
     if (decision.approve && except === actor) throw ownOrder(actor);
+    if (decision.approve && except !== undefined && isUnlisted(actor)) throw unlistedApprover(actor);
   }),
   condition(runResumeRequested, (operator, { run, step }) => findParked(operator, run, step)),
   condition(runCancelRequested, (operator, { run }) => findUnfinished(operator, run)),
@@ -127,6 +129,11 @@ const adminOnly: Readonly<Record<string, string>> = {
 const ownOrder = (name: string) =>
   new LightsoutError("LO_APPROVAL_OWN", `${name} ordered this, so another person must approve it`, {
     hint: "Ask another operator to check the plan and approve it; you may refuse it yourself",
+  });
+
+const unlistedApprover = (name: string): LightsoutError =>
+  new LightsoutError("LO_APPROVAL_OWN", `This needs a second person's approval, and ${name} is not listed in people`, {
+    hint: "Ask an admin to set people.<name>.subject to your subject, which `lightsout sessions` shows",
   });
 
 type Parked = Extract<Entry, { is: "parked" }>;

@@ -6,9 +6,10 @@ import { nearest } from "#adapters/inventory/mod.ts";
 import { findDuplicates } from "#adapters/machineconfig/duplicates.ts";
 import { createOfflineCheck, type OfflineVerdict } from "#adapters/machineconfig/offline.ts";
 import type { MachineProblems, NotChecked } from "#adapters/operator/port.ts";
-import { LightsoutError, listed } from "#events";
+import { LightsoutError, listed, systemClock } from "#events";
 import { checkSettings } from "../doctor/settings.ts";
 import { ConfigError, type LoadedConfig, loadConfig } from "../load.ts";
+import { lockoutWarnings } from "../lockout.ts";
 import { namedFiles } from "../schema/paths.ts";
 import { placed } from "../schema/problem.ts";
 import type { MachineConfig } from "../schema/schema.ts";
@@ -32,7 +33,7 @@ export async function checkFile(asked: { readonly config: string; readonly machi
   const ok = !machines.some(({ problems }) => problems.some(({ level }) => level === "error"));
   const ofInventory = loaded.warnings.map((one) => ({ message: placed(one), fix: one.fix }));
   const ofSettings = checkSettings(loaded.config).map(({ name, seen, todo = "" }) => ({ message: `${name}: ${seen}`, fix: todo }));
-  const warnings = [...ofInventory, ...ofSettings, ...standIns];
+  const warnings = [...ofInventory, ...ofSettings, ...lockoutWarnings(loaded.config, systemClock.now()), ...standIns];
   return { ok, file, problems: [], warnings, machines, notChecked: [...notChecked, ...beyondTheFile(loaded, [...references])] };
 }
 

@@ -29,6 +29,7 @@ import { checkOpenRuns } from "./open-runs.ts";
 import { checkNotifications } from "./people.ts";
 import { checkNightwatch, checkScale, findSleepers } from "./scale.ts";
 import { checkServer, findRunning, listenOf, type Running, readMayAct, readPins, readSleepers, servesSite } from "./server.ts";
+import { checkSignOn } from "./sign-on.ts";
 import { checkSnapshots } from "./snapshots.ts";
 import { checkStorage } from "./storage.ts";
 import { checkStore } from "./store.ts";
@@ -98,6 +99,7 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
       ...of("configuration", about),
       ...of("this host", host),
       ...of("server", server),
+      ...of("sign-on", await findings("provider", withinMs, (signal) => checkSignOn(config, signal))),
       ...of("store", store.findings),
       ...of("store", await findings("open runs", withinMs, () => checkOpenRuns(config, running, env.LIGHTSOUT_TOKEN))),
       ...of("cluster", cluster.findings),

@@ -4,6 +4,7 @@ import { fingerprintOf } from "#adapters/http/certificate.ts";
 import { createPinnedFetch } from "#adapters/http/pinned.ts";
 import type { CapacityRow, MachineRow } from "#adapters/operator/port.ts";
 import { hostInUrl, isLoopback } from "#adapters/url-host.ts";
+import { lockoutWarnings } from "../lockout.ts";
 import { type Listen, listen } from "../schema/address.ts";
 import type { ApiTls } from "../schema/http.ts";
 import { impossibleApprovals } from "../schema/policy.ts";
@@ -147,7 +148,8 @@ export async function checkServer(
       "Renew or add a second token",
     ),
   );
-  return [who, ...ending, ...alone, await checkTls(tls, at, now()), await checkListener(at, running, config)];
+  const [lockout] = lockoutWarnings(config, now()).map(({ fix, message }) => warning("access", `${who.seen}. ${message}`, fix));
+  return [lockout ?? who, ...ending, ...alone, await checkTls(tls, at, now()), await checkListener(at, running, config)];
 }
 
 async function checkTls(tls: ApiTls, { host, port }: Listen, now: number): Promise<Finding> {

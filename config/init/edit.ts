@@ -32,6 +32,30 @@ export function withEntry(text: string, entry: Entry): string {
   return withSpacingOf(text, document.toString({ lineWidth: 0, indent: indentIn(text) }));
 }
 
+/** Appends items to `http.tokens`. Keeps everything else in the text, including comments. */
+export function withTokens(text: string, tokens: readonly object[]): string {
+  const document = parseWritten(text);
+  const refuse = (): never => {
+    throw new LightsoutError("LO_TOKEN_FILE", "http.tokens cannot be edited: it is not a plain list, or comes from a YAML anchor", {
+      hint: "Run `lightsout token`, and add the line that it prints",
+    });
+  };
+  const child = (parent: unknown, key: string, empty: object): unknown => {
+    if (!isMap(parent) || (!parent.has(key) && parent.has("<<"))) return refuse();
+    const old: unknown = parent.get(key, true);
+    if (!parent.get(key)) parent.set(key, Object.assign(document.createNode(empty), { commentBefore: isNode(old) ? old.comment : null }));
+    return parent.get(key);
+  };
+  const list = child(child(document.contents, "http", {}), "tokens", []);
+  if (!isSeq(list)) return refuse();
+  if (list.items.length === 0) list.flow = false;
+  for (const token of tokens) {
+    const texts = Object.entries(token).map(([key, value]) => [key, String(value)]);
+    list.add(document.createNode(Object.fromEntries(texts), { flow: true }));
+  }
+  return withSpacingOf(text, document.toString({ lineWidth: 0, indent: indentIn(text) }));
+}
+
 function findWritten(document: Document, name: string): YAMLMap | undefined {
   const machines = document.get("machines", true);
   if (isSeq(machines)) return machines.items.filter((item) => isMap(item)).find((item) => item.get("name") === name);

@@ -139,7 +139,7 @@ const isSame = (one: Uint8Array | undefined, other: Uint8Array | undefined): boo
 const textOf = (bytes: Uint8Array): string => decodeText(bytes, "configuration").text;
 
 /** The result is UTF-8. It keeps a byte order mark, by which Windows knows that. */
-function edited<Change>(bytes: Uint8Array, edit: (text: string, change: Change) => string, change: Change): Uint8Array {
+export function edited<Change>(bytes: Uint8Array, edit: (text: string, change: Change) => string, change: Change): Uint8Array {
   const { marked, text } = decodeText(bytes, "configuration");
   const after = edit(text, change);
   return after === text ? bytes : Buffer.from(`${marked ? "\uFEFF" : ""}${after}`);

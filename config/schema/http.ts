@@ -2,6 +2,7 @@ import { z } from "zod";
 import { isLoopback } from "#adapters/url-host.ts";
 import { baseUrl, choice, flag, like, path, Refused, section, text, value } from "#adapters/values.ts";
 import { listen } from "./address.ts";
+import { signOn } from "./sign-on.ts";
 
 // SHA-256 of an empty text and of a lone line break. People get these if the command that makes a token fails.
 const ofNothing = [
@@ -106,6 +107,7 @@ export const http = section({
     .array(token)
     .default([])
     .describe("Who may use the API; without tokens, root and the user that runs Lightsout, and other users of this host may read."),
+  signOn: signOn.optional().describe("Single sign-on for the dashboard, with OpenID Connect; it needs url and a token."),
 })
   .superRefine((given, context) => {
     const add = (path: (string | number)[], message: string, fix: string) =>
@@ -117,6 +119,10 @@ export const http = section({
         `Create one with: ${makeToken} and write its digest as http.tokens: [{name: me, role: admin, sha256: <digest>}]; or listen on 127.0.0.1:${given.listen.port}`,
       );
     }
+    if (given.signOn && given.url === undefined)
+      add(["signOn"], "Single sign-on needs http.url for its redirect URI", "Set http.url to the address of the dashboard");
+    if (given.signOn && given.tokens.length === 0)
+      add(["signOn"], "You need a token for when the provider is down", "Create one: lightsout token create <name> --role admin");
     for (const key of ["name", "sha256"] as const) {
       for (const [index, one] of given.tokens.entries()) {
         const first = given.tokens.findIndex((other) => other[key] === one[key]);

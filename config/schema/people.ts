@@ -18,8 +18,15 @@ export const people = named(
   /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/,
   section({
     role: choice(["viewer", "operator", "admin"]).prefault("viewer").describe("What the person may do, as with a token."),
+    subject: text("the subject of a single sign-on")
+      .optional()
+      .describe("The person's sub claim at http.signOn.issuer. Their sign-on then has this name, and counts as a second person."),
     ...addresses,
-  }).transform(({ role, ...rest }) => ({ role, addresses: rest as Readonly<Record<string, unknown>> })),
+  }).transform(({ role, subject, ...rest }) => ({
+    role,
+    ...(subject !== undefined && { subject }),
+    addresses: rest as Readonly<Record<string, unknown>>,
+  })),
 );
 
 const names = z.array(text("a name from people")).optional();
@@ -58,6 +65,17 @@ type Report = (at: readonly (string | number)[], message: string, fix: string) =
 export function checkPeople(all: PeopleConfig, told: NotifyConfig, report: Report): void {
   checkLists(all, told, report);
   checkAddresses(all, told, report);
+  checkSubjects(all, report);
+}
+
+function checkSubjects(all: PeopleConfig, report: Report): void {
+  const owners = new Map<string, string>();
+  for (const [name, { subject }] of Object.entries(all)) {
+    if (subject === undefined) continue;
+    const other = owners.get(subject);
+    if (other) report(["people", name, "subject"], `${other} has the same subject`, "Copy each person's own from `lightsout sessions`");
+    owners.set(subject, name);
+  }
 }
 
 function checkLists(all: PeopleConfig, told: NotifyConfig, report: Report): void {

@@ -1,7 +1,17 @@
 import { randomUUID } from "node:crypto";
 import { userInfo } from "node:os";
-import { builtinEvents, createBus, type EventStore, explain, inventoryAccepted, LightsoutError, type RuntimeLog } from "#events";
+import {
+  builtinEvents,
+  createBus,
+  type EventStore,
+  explain,
+  inventoryAccepted,
+  LightsoutError,
+  type RuntimeLog,
+  systemClock,
+} from "#events";
 import { ConfigError, type LoadedConfig, loadConfig } from "../load.ts";
+import { lockoutWarnings } from "../lockout.ts";
 import { placed } from "../schema/problem.ts";
 import type { Config } from "../schema/schema.ts";
 import { judgeMissing, lastInventory, machinesMissing, namesIn } from "./last-inventory.ts";
@@ -58,7 +68,8 @@ export function loadAny(file: string, from: Parameters<typeof loadConfig>[1]): {
   }
 }
 
-export function logWarnings({ warnings }: LoadedConfig, log: Pick<RuntimeLog, "note">): void {
+export function logWarnings({ config, warnings }: LoadedConfig, log: Pick<RuntimeLog, "note">): void {
+  for (const { fix, message } of lockoutWarnings(config, systemClock.now())) log.note("warn", `${message}. ${fix}`);
   for (const warning of warnings) log.note("warn", `${placed(warning)}. ${warning.fix}`);
 }
 

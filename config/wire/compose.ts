@@ -178,7 +178,7 @@ async function openParts(config: Config, options: ComposeOptions, { opened }: St
 async function openInterfaces(config: Config, parts: Parts, { opened, started }: Stops) {
   const { clock, cluster, drills, guardsOver, inventory, log, ports, refused, store, tally, worker } = parts;
   const { arms, unknown } = parts.netboot;
-  const { tokens, url } = config.http;
+  const { signOn, tokens, url } = config.http;
   const triggers = openTriggers(config, { worker, inventory, readinessOf: cluster.readinessOf });
   const tokenUses = opened(createTokenUses(store, systemClock, log));
   const chats = await openChats(config);
@@ -194,7 +194,7 @@ async function openInterfaces(config: Config, parts: Parts, { opened, started }:
     tokens: () => tokenRows(tokens, tokenUses),
     attested: (machine) => checkAttestation(machine, { power: ports.power, settings: worker.runtime.settings, clock }),
   });
-  const sessions = createSessions({ store, clock: systemClock, tokens, people: config.people });
+  const sessions = createSessions({ store, clock: systemClock, tokens, signOn, people: config.people });
   const access = { tokens, url, sessions, isFromHost: (person: string, proof: string) => isFromHost(config, person, proof) };
   const pages = openDashboard(config, { worker, ports, operator, started, clusterHealth: cluster.health });
   const backup = () => dumpStore(store.reader, { site: config.site, isIdle: false });

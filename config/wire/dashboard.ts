@@ -1,6 +1,7 @@
 import { dashboardRoutes } from "#adapters/dashboard/routes.ts";
 import type { PageRoute } from "#adapters/http/route.ts";
-import { memoize, runController, type Stop, type Worker } from "#events";
+import { signOnRoutes } from "#adapters/http/sign-on/routes.ts";
+import { memoize, runController, type Stop, systemClock, type Worker } from "#events";
 import type { ScreenSources } from "#functions/operator/screen/board.ts";
 import { historyController } from "#functions/operator/screen/history.ts";
 import { createScreen } from "#functions/operator/screen/screen.ts";
@@ -32,5 +33,6 @@ export function openDashboard(
     return [...due, { at: ports.policy.quietUntil(now), what: "The quiet hours end" }].flatMap(({ at, what }) => (at ? { at, what } : []));
   }, 1);
   const scheduled = (now: number) => after(Math.floor(now / 60_000));
-  return dashboardRoutes(createScreen({ ...parts, runtime: worker.runtime, runs: worker.runs, scheduled, isBuiltin }));
+  const screen = createScreen({ ...parts, runtime: worker.runtime, runs: worker.runs, scheduled, isBuiltin });
+  return [...dashboardRoutes(screen), ...signOnRoutes(config.http, systemClock)];
 }

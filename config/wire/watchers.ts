@@ -2,6 +2,7 @@ import { hash } from "node:crypto";
 import { hostname } from "node:os";
 import { kubeletCertificatesController } from "#adapters/cluster/kubelet-certificate-watcher.ts";
 import type { Cluster, Picture } from "#adapters/cluster/port.ts";
+import { signOnController } from "#adapters/http/sign-on/controller.ts";
 import { finderOf } from "#adapters/inventory/mod.ts";
 import { armsController } from "#adapters/netboot/mod.ts";
 import type { Arms } from "#adapters/netboot/port.ts";
@@ -185,6 +186,7 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
     { controller: ups?.upsController(worker, ports, intervalsMs?.ups), outlivesWorker: true },
     { controller: ups?.upsStorageController(runtime, ports), outlivesWorker: true },
     { controller: schedules.length > 0 && schedulesController({ schedules, timezone: config.timezone, site, accept, clock }) },
+    { controller: config.http.signOn && signOnController(config.http.signOn), source: "sign-on" },
     { controller: options.nats?.triggers },
   ];
 }

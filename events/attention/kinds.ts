@@ -164,6 +164,7 @@ const kinds = {
   workers: {},
   controller: {},
   notify: {},
+  "sign-on": {},
   mqtt: {},
   alerts: {},
   alertmanager: {},

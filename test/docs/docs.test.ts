@@ -130,6 +130,7 @@ test("the configurations on the pages are valid", ({ onTestFinished }) => {
     BMC_EVENTS_KEY: "key",
     NIGHTWATCH_API_TOKEN: "token",
     TRUENAS_KEY: "key",
+    SIGN_ON_SECRET: "secret",
     GATE_TOKEN: "token",
     BMC_PASSWORD: "c0rrect-horse",
     BMC_ADMIN_PASSWORD: "c0rrect-horse",

@@ -16,7 +16,7 @@ type Answer = Accepted & { readonly frozen: Frozen | null; readonly before?: Fro
 
 /** Adds to a failed freeze's error that a STOP file works even if the API does not. */
 function suggestStopFile(error: unknown): never {
-  if (!(error instanceof Failure) || error.exit === "unauthorised") throw error;
+  if (!(error instanceof Failure)) throw error;
   const { code, exit, hint, message } = error;
   const file = "On its host a file stops Lightsout even if all else is down: touch STOP, in the folder of lightsout.yaml";
   throw new Failure(exit, message, { code, hint: hint === undefined ? file : `${hint}. ${file}` });

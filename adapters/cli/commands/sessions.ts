@@ -39,9 +39,14 @@ export function sessionsCommand(program: Command, shell: Shell): void {
     .action(
       shell.action(async () => {
         const answer = await shell.client.get<{ sessions: SessionRow[] }>("/v1/sessions");
+        const subjects = answer.sessions.flatMap(({ name, subject }) =>
+          subject === undefined ? [] : `${name} has the subject ${subject}`,
+        );
         const rows = answer.sessions.map((one) => [one.id, one.name, one.role, one.since, one.expires, one.client || "an unopened link"]);
         shell.show(answer, () =>
-          rows.length === 0 ? ["No browser is logged in"] : table(["ID", "NAME", "ROLE", "SINCE", "EXPIRES", "FROM"], rows),
+          rows.length === 0
+            ? ["No browser is logged in"]
+            : [...table(["ID", "NAME", "ROLE", "SINCE", "EXPIRES", "FROM"], rows), ...[...new Set(subjects)].flatMap((line) => asIs(line))],
         );
         return "ok";
       }),
@@ -49,7 +54,7 @@ export function sessionsCommand(program: Command, shell: Shell): void {
   sessions
     .command("revoke")
     .description("log out one browser, or all browsers of a person")
-    .argument("<which>", "the id of a session, or a name")
+    .argument("<which>", "the id of a session, a name, or the subject of a single sign-on")
     .action(
       shell.action(async (which: string) => {
         const answer = await shell.client.remove<{ sessions: SessionRow[] }>(`/v1/sessions/${segment(which)}`);

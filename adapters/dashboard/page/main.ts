@@ -51,7 +51,7 @@ addEventListener("hashchange", logInByLink);
 addEventListener("hashchange", closeDialog);
 
 // The initial state was requested before a login by link, so it is not that person's. A slow response must not leave the page empty.
-if (location.hash.startsWith("#login=")) await logInByLink();
+if (/^#(login|sign-on)=/.test(location.hash)) await logInByLink();
 else await Promise.race([loadInitialState(), new Promise((resolve) => setTimeout(resolve, 500))]);
 effect(() => {
   if (me.value === null) [board.value, dialog.value] = [undefined, undefined];

@@ -19,7 +19,14 @@ const link = caller.extend({
 const sessionRow = component<SessionRow>()(
   "Session",
   caller
-    .extend({ id: z.string(), is: z.enum(["session", "link"]), since: timestamp, expires: timestamp, client: z.string() })
+    .extend({
+      id: z.string(),
+      is: z.enum(["session", "link"]),
+      since: timestamp,
+      expires: timestamp,
+      client: z.string(),
+      subject: z.string().exactOptional().describe("the subject of a single sign-on"),
+    })
     .describe("a browser that is logged in, or a link that nobody has opened"),
 );
 const sessionList = z.strictObject({ sessions: z.array(sessionRow) });
@@ -40,10 +47,7 @@ export const sessionRoutes: readonly Route[] = [
     responses: { 200: caller },
     errors: ["login"],
     async handle(request) {
-      const { secret, who } = await logIn(request);
-      request.note({ by: who.name, what: "login", detail: `session ${who.session}, with a ${"code" in request.body ? "link" : "token"}` });
-      if (request.who.session !== undefined) await request.access.sessions.revoke(request.who.session);
-      return Response.json({ name: who.name, role: who.role }, { headers: { "set-cookie": request.cookie.header(secret) } });
+      return respondWithSession(request, await logIn(request), "code" in request.body ? "a link" : "a token");
     },
   }),
   route({
@@ -128,10 +132,10 @@ export const sessionRoutes: readonly Route[] = [
     method: "DELETE",
     path: "/v1/sessions/:which",
     needs: "viewer",
-    summary: "ends one session or link by its id, or all of one name, and returns those that were ended",
+    summary: "ends one session or link by its id, or all of one name or subject, and returns those that were ended",
     responses: { 200: sessionList },
     async handle(request) {
-      const ended = (await visible(request)).filter(({ id, name }) => [id, name].includes(request.param("which")));
+      const ended = (await visible(request)).filter(({ id, name, subject }) => [id, name, subject].includes(request.param("which")));
       await forEachConcurrently(ended, 10, async ({ id, is, name }) => {
         await request.access.sessions.revoke(id);
         request.note({ by: request.who.name, what: "session-revoked", detail: `${is} ${id} of ${name}` });
@@ -146,8 +150,24 @@ const holderOf = (who: Caller): Holder => ({ kind: who === local ? "local" : "to
 const visible = async ({ access, who }: RouteRequest) =>
   (await access.sessions.list()).filter(({ name }) => who.role === "admin" || name === who.name);
 
+/** Describes a browser for the list of sessions. */
+export const clientOf = ({ from, headers }: Pick<RouteRequest, "from" | "headers">): string =>
+  harmless(`${from} ${headers.get("user-agent") ?? ""}`.trim().slice(0, 200));
+
+/** Records a login, ends the browser's previous session, and sets its cookie. */
+export async function respondWithSession(
+  request: RouteRequest,
+  { secret, who }: NewSession,
+  method: string,
+  maxAgeMs?: number,
+): Promise<Response> {
+  request.note({ by: who.name, what: "login", detail: `session ${who.session}, with ${method}` });
+  if (request.who.session !== undefined) await request.access.sessions.revoke(request.who.session);
+  return Response.json({ name: who.name, role: who.role }, { headers: { "set-cookie": request.cookie.header(secret, maxAgeMs) } });
+}
+
 async function logIn({ access, body, from, headers }: RouteRequest<unknown, z.output<typeof credentials>>): Promise<NewSession> {
-  const client = harmless(`${from} ${headers.get("user-agent") ?? ""}`.trim().slice(0, 200));
+  const client = clientOf({ from, headers });
   if ("token" in body) return access.sessions.open(holderOf(await access.callerOfToken(body.token)), client);
   const opened = await access.sessions.redeem(body.code, client);
   if (opened) return opened;

@@ -8,6 +8,7 @@ import { DeniedError, RefusedError } from "../../errors.ts";
 import { replayable } from "../../interruptions.ts";
 import { type Entry, type Fact, proposalSource, sourceOfRun } from "../../journal.ts";
 import { canonical, type Json } from "../../json.ts";
+import { isUnlisted } from "../../unlisted.ts";
 import { jumpSince } from "../../uptime.ts";
 import type { RunContext, RuntimeContext } from "../context.ts";
 import type { Approval } from "../function.ts";
@@ -75,7 +76,7 @@ export async function approveStep(memory: StepMemory, step: string, approval: Ap
   const question = { ask, plan, ...asked, wipes, needless, outlastsEvent, withinMs: milliseconds(within) };
   const { approvals, site } = context.runtime;
   const isProposed = context.event.lsauto || context.event.source === proposalSource(site);
-  const lacksOrderer = isProposed && kinds.some((kind) => approvals[kind] === "somebody-else");
+  const lacksOrderer = (isProposed || isUnlisted(context.event.lsactor)) && kinds.some((kind) => approvals[kind] === "somebody-else");
   const decided = await (lacksOrderer ? decideByTwo : decide)(context, step, question);
   if (decided.who === overtaken && !approval.doneWhenOvertaken)
     throw new RefusedError(
@@ -125,13 +126,16 @@ export async function decide(context: RunContext, step: string, question: Questi
   return decided;
 }
 
-/** Nobody knows who has merged what Lightsout proposes, or who is behind a program. So whoever agrees first has ordered it, and somebody else must approve. */
+/**
+ * Nobody knows who has merged what Lightsout proposes, or who is behind a program or an unlisted sign-on. So whoever agrees first has
+ * ordered it, and somebody else must approve.
+ */
 async function decideByTwo(context: RunContext, step: string, question: Question): Promise<Decided> {
   const { ask, from } = question;
-  const first = await decide(context, `${step}: order it`, {
-    ...question,
-    ask: `${ask} Your yes orders it, and a second person is asked.`,
-  });
+  const order = { ...question, ask: `${ask} Your yes orders it, and a second person is asked.` };
+  let first = await decide(context, `${step}: order it`, order);
+  if (first.approved && isUnlisted(first.who))
+    first = await decide(context, `${step}: confirm it`, { ...order, from: `${from} other than ${first.who}`, except: first.who });
   if (!first.approved) return first;
   return await decide(context, step, { ...question, from: `${from} other than ${first.who}`, except: first.who });
 }
@@ -169,7 +173,9 @@ async function answer(context: RunContext, asked: Asked, { needless, outlastsEve
   const inTime = (received: number) => request !== undefined && received <= request.received + withinMs + Math.max(0, jumpMs());
   // The person who ordered the run may refuse but not approve. An approval without a name does not count, because it may be theirs.
   const mayDecide = (event: CloudEvent<Answer>) =>
-    !event.data.approve || except === undefined || (orderedBy(event) !== undefined && orderedBy(event) !== except);
+    !event.data.approve ||
+    except === undefined ||
+    (orderedBy(event) !== undefined && orderedBy(event) !== except && !isUnlisted(orderedBy(event)));
   for (;;) {
     const mine = (await answersTo(context, asked)).find(({ event, received }) => inTime(received) && mayDecide(event));
     if (mine) return decisionIn(mine.event, asked);

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { createCli } from "#adapters/cli/mod.ts";
 import { createSessions, type SessionOptions } from "#adapters/http/sessions.ts";
 import { tokenDigest } from "#adapters/http/token.ts";
 import { createMemoryStore, createSigner, type Kv } from "#events";
@@ -125,4 +126,34 @@ test("endless logins neither fill the store nor log others out", async () => {
   const browser = await asSam();
   for (let count = 0; count < 110; count += 1) await sessions.open({ kind: "token", name: "viewer-name" }, "");
   expect([(await kv.list("sessions")).length, await roleOf(browser)]).toEqual([101, "admin"]);
+});
+
+const signOn = { issuer: "https://auth.example", roles: { admin: [], operator: ["on-call"], viewer: ["staff"] } };
+const identity = { issuer: signOn.issuer, subject: tokenDigest("sub"), username: "sam", groups: ["staff", "on-call", "choir"] };
+
+test("a sign-on lasts 12 hours, and gets its name and role from the present configuration", async () => {
+  const { clock, kv, worker } = createSite();
+  const { secret } = await worker({ signOn }).sessions.signOn(identity, "");
+  const find = (change: Partial<SessionOptions> = {}) => worker({ signOn, ...change }).sessions.find(secret);
+  expect(JSON.stringify(await kv.list("sessions"))).not.toContain("choir");
+  clock.set(dayMs / 2 - 1000);
+  expect(await find()).toMatchObject({ name: expect.stringMatching(/^sso:sam:/), role: "operator" });
+  expect(await find({ people: { kim: { role: "admin", subject: identity.subject } } })).toMatchObject({ name: "kim", role: "operator" });
+  expect(await find({ signOn: { ...signOn, roles: { ...signOn.roles, operator: [] } } })).toMatchObject({ role: "viewer" });
+  for (const other of [undefined, { ...signOn, issuer: "https://other.example" }]) expect(await find({ signOn: other })).toBeUndefined();
+  clock.set(dayMs / 2);
+  expect(await find()).toBeUndefined();
+});
+
+test("sessions shows whole subjects, and revokes by subject whatever the user names are", async () => {
+  const { app, sessions } = createSite().worker({ signOn });
+  for (const change of [{}, { username: "renamed" }, { subject: "other" }]) await sessions.signOn({ ...identity, ...change }, "a browser");
+  expect(new Set((await sessions.list()).map(({ name }) => name)).size).toBe(3);
+  const lines: string[] = [];
+  const out = (line: string) => void lines.push(line);
+  const hooks = { out, err: out, env: { LIGHTSOUT_TOKEN: "admin-token" }, fetch: app.request, columns: 80 };
+  await createCli(hooks).run(["sessions"]);
+  expect(lines.join()).toContain(identity.subject);
+  await createCli(hooks).run(["sessions", "revoke", identity.subject]);
+  expect(await sessions.list()).toMatchObject([{ subject: "other" }]);
 });

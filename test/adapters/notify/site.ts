@@ -4,7 +4,15 @@ import { parseConfig } from "#config/load.ts";
 import type { Config } from "#config/schema/schema.ts";
 import { withBudgets } from "#config/wire/functions.ts";
 import { machinesOf } from "#config/wire/machines.ts";
-import { createAttention, createMemoryStore, createSettings, type EventStore, type FunctionSpec, type NewEntry } from "#events";
+import {
+  type Controller,
+  createAttention,
+  createMemoryStore,
+  createSettings,
+  type EventStore,
+  type FunctionSpec,
+  type NewEntry,
+} from "#events";
 import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
 import { createPhones } from "#test/simulate/phones.ts";
 import { configOf, type Process, paces, startProcess } from "#test/simulate/process.ts";
@@ -30,6 +38,7 @@ interface Options {
   readonly chat?: Chat;
   /** The site's own functions. */
   readonly functions?: readonly FunctionSpec[];
+  readonly controller?: (controller: Controller) => Controller;
 }
 
 /** The whole program over ten fake machines that have passed no drill, so that it asks. It is Thursday, 00:05 UTC. */
@@ -76,7 +85,11 @@ export async function startPeople(options: Options = {}) {
   const start = async () => {
     const started = await startProcess({
       ...{ name: `lightsout-${processes.length}`, config, store, time, pace: paces.close, ports: world.ports, wallOffsetMs: 0 },
-      ...{ log: { fact: () => undefined, note: () => undefined }, sabotage: { store: faulty, functions }, chats },
+      ...{
+        log: { fact: () => undefined, note: () => undefined },
+        sabotage: { store: faulty, functions, controller: options.controller },
+        chats,
+      },
     });
     processes.push(started);
     return started;

@@ -1,5 +1,13 @@
 import { expect, test } from "vitest";
-import { type ApprovalKind, type Approvals, approvalDecided, type EventDefinition, type Json, type RefusedError } from "#events";
+import {
+  type ApprovalKind,
+  type Approvals,
+  approvalDecided,
+  type EventDefinition,
+  type Json,
+  type RefusedError,
+  unlistedName,
+} from "#events";
 import { createRig, type Rig } from "./rig.ts";
 import { nudged, pressed, toyFunction } from "./toy.ts";
 
@@ -260,4 +268,19 @@ test("a second person must agree: a rule that is added while a question is open 
   expect(fresh).toMatchObject({ step: "wipe", from: "operators other than ana" });
   await decide(rig, fresh, {}, "ben");
   await rig.untilLine(spec, id, "finished ok");
+});
+
+test.for(["requested", "approved first"])("a wipe that an unlisted sign-on has %s still needs two named people", async (how) => {
+  const [unlisted, another] = ["a", "b"].map((digit) => unlistedName("ana: x", digit.repeat(64)));
+  const rig = createRig();
+  const spec = asking(undefined, { kinds: ["wipes"] });
+  await rig.spawn({ functions: [spec], approvals: twoPeople });
+  const id = await rig.send(pressed, { machine: "box" }, how === "requested" ? { actor: unlisted } : { isAuto: true });
+  const answers = [...(how === "requested" ? [] : [[unlisted]]), [another, "ana"], [unlisted, "ana", "ben"]];
+  for (const [index, people] of answers.entries()) {
+    const question = await asked(rig, index);
+    for (const person of people) await decide(rig, question, {}, person);
+  }
+  await rig.untilLine(spec, id, "finished ok");
+  expect(await rig.lines(spec, id)).toContain('done "approved" "ben"');
 });

@@ -27,7 +27,11 @@ export interface Rig {
   /** Starts a worker. Its functions are given the box as their only port. */
   spawn(options: Spawned): Promise<Life>;
   /** Stores an event and returns the id it was given. */
-  send<Data>(event: EventDefinition<string, Data>, data: Data, about?: { id?: string; actor?: string; time?: string }): Promise<string>;
+  send<Data>(
+    event: EventDefinition<string, Data>,
+    data: Data,
+    about?: { id?: string; actor?: string; time?: string; isAuto?: true },
+  ): Promise<string>;
   run(spec: FunctionSpec, eventId: string): string;
   entries(spec: FunctionSpec, eventId: string): Promise<Entry[]>;
   lines(spec: FunctionSpec, eventId: string): Promise<string[]>;
@@ -83,8 +87,8 @@ export function createRig(options: { faults?: BoxFaults; wrap?: (store: EventSto
       await worker.start();
       return { worker, clock: own, kill: life.kill, freeze: life.stop, thaw: life.resume };
     },
-    async send(event, data, { id = `event-${++sent}`, actor, time: dated } = {}) {
-      await witness.runtime.bus.publish(event, data, { id, source: "test", actor, time: dated });
+    async send(event, data, { id = `event-${++sent}`, actor, isAuto, time: dated } = {}) {
+      await witness.runtime.bus.publish(event, data, { id, source: "test", actor, time: dated, provenance: isAuto && { lsauto: true } });
       return id;
     },
     run,

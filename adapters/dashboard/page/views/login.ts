@@ -1,6 +1,6 @@
 import { signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
-import { call, findSession, me, messageOf } from "../api.ts";
+import { call, findSession, me, messageOf, useRead } from "../api.ts";
 import { html, problem, say, type View } from "../parts/marks.ts";
 import { replaceAddress, route } from "../route.ts";
 import { notice } from "../sending.ts";
@@ -10,9 +10,9 @@ const failure = signal<string>();
 const wantedKey = "lightsout-wanted";
 const codeIn = (text: string) => /#login=([\w-]+)/.exec(text)?.[1];
 
-async function logIn(proof: { code: string } | { token: string }): Promise<void> {
+async function logIn(proof: { code: string } | { token: string } | { query: string }): Promise<void> {
   try {
-    me.value = await call(["POST", "v1/session", proof]);
+    me.value = await call(["POST", "query" in proof ? "sign-on/finish" : "v1/session", proof]);
     failure.value = undefined;
     localStorage.removeItem(wantedKey);
   } catch (error) {
@@ -22,13 +22,30 @@ async function logIn(proof: { code: string } | { token: string }): Promise<void>
   }
 }
 
-/** Uses the code of a login link, if the address has one. It is removed from the browser's history first. */
+/** Uses the code of a login link or of a single sign-on, if the address has one. It is removed from the browser's history first. */
 export async function logInByLink(): Promise<void> {
   const code = codeIn(location.hash);
-  if (code === undefined) return;
+  const query = /^#sign-on=(.*)/.exec(location.hash)?.[1];
+  const proof = query ? { query } : code && { code };
+  if (!proof) return;
   replaceAddress(localStorage.getItem(wantedKey) ?? "#/");
-  await logIn({ code });
+  await logIn(proof);
 }
+
+async function startSignOn(): Promise<void> {
+  failure.value = undefined;
+  try {
+    location.assign((await call<{ url: string }>(["POST", "sign-on/start"])).url);
+  } catch (error) {
+    failure.value = messageOf(error);
+  }
+}
+
+/** The provider returns to `url`, so a login that starts at another origin would lose its cookie. */
+const signOnOffer = (url: string): View =>
+  new URL(url).origin === location.origin
+    ? html`<button class="btn-ink btn-big" onClick=${startSignOn}>Log in with single sign-on</button>`
+    : html`<a class="to" href=${`${url}/${location.hash}`}>For single sign-on, open ${url}</a>`;
 
 /** Ends this browser's session. */
 export async function logOut(): Promise<void> {
@@ -47,6 +64,7 @@ export function Login(): View {
     addEventListener("focus", findSession);
     return () => removeEventListener("focus", findSession);
   }, [route.value]);
+  const signOnUrl = useRead<{ url?: string }>("sign-on").data?.url;
   const submit = (event: Event & { currentTarget: HTMLFormElement }) => {
     event.preventDefault();
     const token = String(new FormData(event.currentTarget).get("token")).trim();
@@ -55,12 +73,13 @@ export function Login(): View {
   };
   return html`<main class="login">
     ${say("now", "Log in to Lightsout")}
-    <p class="quiet">Run this where the command is logged in. Then open its link, or scan its code with your phone.</p>
+    ${signOnUrl && html`<p class="sign-on">${signOnOffer(signOnUrl)}</p>`}
+    <p class="quiet">${signOnUrl ? "Or run" : "Run"} this where the command is logged in. Then open its link, or scan its code with your phone.</p>
     <pre>lightsout login --browser</pre>
     <form onSubmit=${submit}>
       <label>Or paste that link, or a token<input name="token" type="password" autocomplete="current-password" required /></label>
       ${problem(failure.value)}
-      <button class="btn-ink btn-big">Log in</button>
+      <button class=${signOnUrl ? "btn-big" : "btn-ink btn-big"}>Log in</button>
     </form>
   </main>`;
 }

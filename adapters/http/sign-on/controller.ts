@@ -1,0 +1,37 @@
+import { type Controller, lightsout, type Problem } from "#events";
+import { ProblemError } from "../problem.ts";
+import type { SignOnSettings } from "./settings.ts";
+
+/** Checks that the provider answers, so that you learn of an outage before somebody needs to log in. */
+export function signOnController(settings: SignOnSettings): Controller {
+  let problems: readonly Problem[] | undefined;
+  return {
+    name: "sign-on",
+    task: "check the single sign-on provider",
+    runsOn: "leader",
+    firstAfterMs: 60_000,
+    everyMs: 5 * 60_000,
+    async reconcile({ signal }): Promise<void> {
+      const { discover } = await import("./provider.ts");
+      try {
+        await discover(settings, signal);
+        problems = [];
+      } catch (error) {
+        // An outage of the provider must not make Lightsout itself unhealthy.
+        if (!(error instanceof ProblemError)) throw error;
+        if (!signal.aborted) problems = [unavailable(error)];
+      }
+    },
+    problems: async () => problems,
+  };
+}
+
+const unavailable = ({ message }: ProblemError): Problem => ({
+  kind: "sign-on",
+  severity: "normal",
+  machines: [],
+  what: "Single sign-on is unavailable; tokens, login links and open sessions still work",
+  why: message,
+  commands: [lightsout("doctor")],
+  afterMs: 15 * 60_000,
+});

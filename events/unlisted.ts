@@ -1,0 +1,8 @@
+// Somebody who uses single sign-on and is not in `people` may also hold a token under another name, so they cannot count as a second person.
+// Events and journals store only a name. So such a name has a form that no key of `people` can have, and that form is a stored format.
+
+/** The name of an unlisted person. `digest` is hexadecimal, and tells equal user names apart. */
+export const unlistedName = (username: string, digest: string): string =>
+  `sso:${username.replace(/[^\p{L}\p{N}._@-]+/gu, "_")}:${digest.slice(0, 12)}`;
+
+export const isUnlisted = (name: string | undefined): boolean => /^sso:[^:]*:[0-9a-f]{12}$/.test(name ?? "");
