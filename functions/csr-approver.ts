@@ -8,7 +8,7 @@ import { noteSleep } from "./fragments/sleeper.ts";
 export default defineFunction(
   {
     id: "csr-approver",
-    revision: 1,
+    revision: 2,
     ifInterrupted: beginningAnew,
     on: servingRequested,
     uses: ["inventory", "cluster", "talos", "policy", "capacity"],

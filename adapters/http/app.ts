@@ -1,6 +1,7 @@
 import type { IncomingMessage } from "node:http";
 import { type Context, Hono } from "hono";
-import { type Clock, LightsoutError, type RuntimeLog, systemClock } from "#events";
+import { routePath } from "hono/route";
+import { type Clock, LightsoutError, type RuntimeLog, systemClock, traced } from "#events";
 import { type OperatorApi, redactedFor } from "../operator/port.ts";
 import type { Triggers } from "../triggers/port.ts";
 import { type AccessOptions, addressOf, createAccess } from "./access.ts";
@@ -71,7 +72,8 @@ export function createApp(operator: OperatorApi, options: AppOptions): App {
 
   app.use(async (c, next) => {
     if (tokens.length === 0) requireLoopback(c.req.raw);
-    await next();
+    // The pattern of the route is logged, because a path is the caller's text.
+    await traced(`api ${c.req.method}`, next(), () => `${routePath(c)} ${c.res.status}`);
     c.res.headers.set("x-content-type-options", "nosniff");
     if (!c.res.headers.has("cache-control")) c.res.headers.set("cache-control", "no-store");
   });

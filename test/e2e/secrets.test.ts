@@ -115,6 +115,7 @@ const debugLines = [
   /^debug wrong power\.\w+: failed \(LO_BMC_/,
   /^debug redfish \w+ https:\S+: 401/,
   /^debug kubernetes PATCH \/api\/v1\/nodes\/gpu\S*: 200/,
+  /^debug api GET: \/v1\/runs\/:id 401/,
   /^\{"level":20.*guard trust says allow/,
 ];
 
