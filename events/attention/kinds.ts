@@ -128,6 +128,7 @@ const kinds = {
   drift: {},
   "firmware-drift": {},
   "firmware-unread": {},
+  "firmware-unmatched": {},
   rollout: {},
   "kubernetes-upgrade": {},
   snapshots: {},

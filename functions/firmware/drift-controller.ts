@@ -14,7 +14,7 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 import { declarationOf, driftKey, type FirmwareDrift, storeDrift } from "./drift-records.ts";
-import { driftProblems } from "./problems.ts";
+import { driftProblems, unmatchedProblems } from "./problems.ts";
 import { compareFirmware } from "./read.ts";
 
 const readEveryMs = 60 * 60_000;
@@ -56,8 +56,7 @@ export function firmwareDriftController(runtime: RuntimeContext, ports: Pick<Por
           const [powers, claims] = await Promise.all([picture.records<PowerSeen>("seen"), picture.records("claims")]);
           // The power controller reports a silent BMC.
           if (powers.get(powerKey(machine.name))?.value.silent || claims.has(encodeToken(machine.name))) return;
-          const found = await compareFirmware(machine.name, ports, signal).then(
-            ({ differences }) => differences,
+          const found = await compareFirmware(machine.name, ports, signal).catch(
             (error: unknown) => ignoreDeviceFailure(error) ?? explain(error),
           );
           if (!signal.aborted) await storeDrift(store, machine, found, clock.now());
@@ -65,13 +64,14 @@ export function firmwareDriftController(runtime: RuntimeContext, ports: Pick<Por
       );
     },
     async problems(): Promise<Problem[]> {
-      const found = (await lastCompared()).flatMap(({ last, machine }) =>
-        last?.failure || last?.differences.length ? { ...last, machine } : [],
-      );
-      if (found.length === 0) return [];
+      const all = await lastCompared();
+      const unmatched = unmatchedProblems(all);
+      const found = all.flatMap(({ last, machine }) => (last?.failure || last?.differences.length ? { ...last, machine } : []));
+      if (found.length === 0) return unmatched;
       const runs = (await picture.records<RunSummary>("runs")).values().map(({ value }) => value);
       const rolling = new Set(runs.filter((run) => run.function === "firmware-rollout" && run.status !== "finished").map(({ key }) => key));
-      return rolling.has("cluster") ? [] : driftProblems(found.filter(({ machine }) => !rolling.has(machine.pool)));
+      const idle = rolling.has("cluster") ? [] : found.filter(({ machine }) => !rolling.has(machine.pool));
+      return [...unmatched, ...driftProblems(idle)];
     },
   };
 }

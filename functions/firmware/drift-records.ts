@@ -1,5 +1,5 @@
 import type { Machine } from "#adapters/inventory/port.ts";
-import { createRecords, type EventStore, encodeToken } from "#events";
+import { createRecords, type EventStore, encodeToken, present } from "#events";
 import { tokenOf } from "../drift/tokens.ts";
 import type { FirmwareDifference } from "./rules/declared.ts";
 
@@ -9,9 +9,13 @@ export interface FirmwareDrift {
   /** Stands for the declaration that was compared. */
   readonly declaration: string;
   readonly differences: readonly FirmwareDifference[];
+  /** The model that the BMC reports, if firmware is declared only for other models. */
+  readonly unmatchedModel?: string;
   /** Why the last reading failed. `differences` is then that of an earlier one. */
   readonly failure?: string;
 }
+
+export type Comparison = Pick<FirmwareDrift, "differences" | "unmatchedModel">;
 
 export const driftKey = (machine: string): string => `firmware-drift.${encodeToken(machine)}`;
 
@@ -23,16 +27,11 @@ export const declarationOf = ({ bmc, firmware }: Machine): string =>
   );
 
 /** Stores the differences of a machine, or why they could not be read. */
-export async function storeDrift(
-  { kv }: Pick<EventStore, "kv">,
-  machine: Machine,
-  found: readonly FirmwareDifference[] | string,
-  at: number,
-): Promise<void> {
+export async function storeDrift({ kv }: Pick<EventStore, "kv">, machine: Machine, found: Comparison | string, at: number): Promise<void> {
   const declaration = declarationOf(machine);
   await createRecords<FirmwareDrift>(kv, "seen").change(driftKey(machine.name), (last) =>
     typeof found === "string"
       ? { at, declaration, differences: last?.declaration === declaration ? last.differences : [], failure: found }
-      : { at, declaration, differences: found },
+      : { at, declaration, differences: found.differences, ...present({ unmatchedModel: found.unmatchedModel }) },
   );
 }

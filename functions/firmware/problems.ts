@@ -56,3 +56,26 @@ function unread(pool: string, all: readonly Compared[]): Problem[] {
     },
   ];
 }
+
+/** Reports declarations that match none of their machines, as after a typo. Other models in a mixed pool are no problem. */
+export function unmatchedProblems(all: readonly { readonly machine: Machine; readonly last: FirmwareDrift | undefined }[]): Problem[] {
+  if (!all.some(({ last }) => last?.unmatchedModel !== undefined)) return [];
+  const byModels = Map.groupBy(all, ({ machine }) => machine.firmware?.map(({ model }) => model).join(", ") ?? "");
+  return [...byModels].flatMap(([models, some]): Problem[] => {
+    const reported = some.flatMap(({ last }) => last?.unmatchedModel ?? []);
+    if (reported.length < some.length) return [];
+    const machines = some.map(({ machine }) => machine.name);
+    return [
+      {
+        kind: "firmware-unmatched",
+        subject: models,
+        severity: "normal",
+        machines,
+        what: `The firmware of ${listed(machines)} is not compared, because no declared model matches`,
+        why: `Declared: ${models}. Reported: ${listed([...new Set(reported)])}`,
+        hands: "Correct firmware.model in lightsout.yaml",
+        commands: [lightsout("drift", ...machines.slice(0, maxNamed), "--wait")],
+      },
+    ];
+  });
+}

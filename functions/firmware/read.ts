@@ -2,7 +2,14 @@ import type { DeclaredFirmware } from "#adapters/inventory/port.ts";
 import type { BiosSettings, Firmware, RunningFirmware } from "#adapters/power/firmware/port.ts";
 import { present, RefusedError, UnsupportedError } from "#events";
 import type { Ports } from "../define.ts";
-import { declaredFor, type FirmwareDifference, settingDifferences, typedSettings, versionDifferences } from "./rules/declared.ts";
+import {
+  declaredFor,
+  type FirmwareDifference,
+  notReported,
+  settingDifferences,
+  typedSettings,
+  versionDifferences,
+} from "./rules/declared.ts";
 
 type ReadPorts = Pick<Ports, "inventory" | "power">;
 
@@ -21,6 +28,8 @@ export interface FirmwareReading {
   readonly running: RunningFirmware;
   /** `undefined` if nothing is declared for its model. */
   readonly declared: DeclaredFirmware | undefined;
+  /** Its model, in that case. */
+  readonly unmatchedModel?: string;
   readonly settings: BiosSettings;
   readonly differences: readonly FirmwareDifference[];
 }
@@ -31,7 +40,7 @@ export async function compareFirmware(machine: string, { inventory, power }: Rea
   const running: RunningFirmware = await (bmc.firmware?.running(signal) ??
     bmc.identity(signal).then(({ firmware, model }) => present({ model, bmc: firmware })));
   const declared = declaredFor(inventory.machine(machine).firmware ?? [], running.model);
-  if (!declared) return { running, declared, settings: {}, differences: [] };
+  if (!declared) return { running, declared, unmatchedModel: running.model ?? notReported, settings: {}, differences: [] };
   const attributes = Object.keys(declared.settings ?? {}).length > 0 ? (await readBios(bmc.firmware, signal)).attributes : {};
   const settings = typedSettings(declared, attributes);
   const differences = [...versionDifferences(declared, running), ...settingDifferences(settings, attributes)];

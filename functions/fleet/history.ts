@@ -16,8 +16,7 @@ import {
   upgradeRolledBack,
 } from "#events";
 import type { ConfigChange } from "../diagnosis/rules/diagnosis-facts.ts";
-import { storeDrift } from "../firmware/drift-records.ts";
-import type { FirmwareDifference } from "../firmware/rules/declared.ts";
+import { type Comparison, storeDrift } from "../firmware/drift-records.ts";
 import { readPatterns } from "../outages/records.ts";
 import { createEvidence, type Evidence } from "../recovery/evidence.ts";
 import { longestBoot } from "../recovery/rules/patience.ts";
@@ -69,7 +68,7 @@ export interface History {
    */
   repairs(machine: string): Promise<{ readonly done: number; readonly isSettled: boolean }>;
   /** Stores a new comparison of its firmware, from which the attention list is made. */
-  noteFirmware?(machine: Machine, differences: readonly FirmwareDifference[]): Promise<void>;
+  noteFirmware?(machine: Machine, comparison: Comparison): Promise<void>;
   /** The machine's drift as last reported: empty if it is gone or was never reported. */
   drift(machine: string): Promise<readonly Drift[]>;
 }
@@ -101,7 +100,7 @@ export function createHistory(store: EventStore, now: () => number): History {
       return seen?.build ?? (seen?.boot && { schematic: seen.boot.schematic ?? null });
     },
     lastVersion: async (machine) => (await lastSeen(machine))?.boot?.version,
-    noteFirmware: (machine, differences) => storeDrift(store, machine, differences, now()),
+    noteFirmware: (machine, comparison) => storeDrift(store, machine, comparison, now()),
     repeatOffenders: async () => (await readPatterns(store)).offenders,
     lastConfigChange: (machine) => readLastConfigChange(store, machine),
     async cutAgo(machine) {

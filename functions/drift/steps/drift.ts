@@ -3,7 +3,6 @@ import { readBuild } from "#adapters/os/port.ts";
 import { DeviceError, explain, LightsoutError, listed as named, present, UnsupportedError } from "#events";
 import type { Ports } from "../../define.ts";
 import { compareFirmware, type FirmwareReading } from "../../firmware/read.ts";
-import { notReported } from "../../firmware/rules/declared.ts";
 import type { Drift } from "../../fleet/history.ts";
 import { keptTarget } from "../../probes/system.ts";
 import { onTrialText, unstoredTrial } from "../../probes/trial.ts";
@@ -45,7 +44,7 @@ export async function compare(machine: string, ports: Comparing, signal: AbortSi
   let unmatchedModel: string | undefined;
   const firmware = async (): Promise<Difference | undefined> => {
     const reading = await readFirmware(machine, ports, signal);
-    if (reading && !reading.declared) unmatchedModel = reading.running.model ?? notReported;
+    unmatchedModel = reading?.unmatchedModel;
     return reading && inFirmware(reading);
   };
   const all = { ...(!hasOnlyFirmware && looks(machine, ports, signal)), firmware };
@@ -179,7 +178,7 @@ async function readFirmware(machine: string, ports: Comparing, signal: AbortSign
   const facts = ports.inventory.machine(machine);
   if (!facts.firmware || !facts.bmc) return undefined;
   const reading = await compareFirmware(machine, ports, signal);
-  await ports.history.noteFirmware?.(facts, reading.differences);
+  await ports.history.noteFirmware?.(facts, reading);
   return reading;
 }
 

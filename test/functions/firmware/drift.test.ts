@@ -49,3 +49,14 @@ test("a removed machine is not listed", async () => {
   await rig.clock.sleep(10 * minutes);
   expect(await entriesOf(rig)).toMatchObject([{ commands: ["lightsout firmware w-02"] }]);
 });
+
+test("you are notified if the declared model matches no machine, but not if it matches some", async () => {
+  const { rig } = await startFirmwareSite({ model: "R740", bios }, { names: [machine, "w-02"], watch: true });
+  await rig.clock.sleep(63 * minutes);
+  expect(await entriesOf(rig)).toMatchObject([{ kind: "firmware-unmatched", why: "Declared: R740. Reported: PowerEdge R740" }]);
+  const { bmc } = rig.world.machine(machine);
+  bmc.identity = { ...bmc.identity, model: "R740" };
+  await rig.say("drift-check-requested", {});
+  await rig.clock.sleep(2 * minutes);
+  expect(await entriesOf(rig)).toMatchObject([{ kind: "firmware-drift" }]);
+});
