@@ -43,7 +43,7 @@ describe("a fingerprint", { timeout: 60_000 }, () => {
       "functions/fragments/snapshot.ts",
       "return { name, from,",
       "return { name, by: from,",
-      ["config-apply", "etcd-snapshot", "rebuild", "upgrade"],
+      ["config-apply", "etcd-snapshot", "firmware-update", "rebuild", "remove", "upgrade"],
     ],
     ["a function that another calls", "functions/node-lost.ts", '"collect evidence"', '"collect"', ["node-lost", "recover"]],
     ["a constant", "functions/install/steps/cluster-plan.ts", '"make the cluster"', '"create it"', ["bootstrap", "install"]],
