@@ -24,7 +24,8 @@ const isInside = (folder: string, path: string): boolean => path.startsWith(fold
 export async function copyConfig(asked: { config: string; folder: string }, env: Environment): Promise<ConfigCopy> {
   const target = resolve(asked.folder);
   const copy = join(target, "lightsout.yaml");
-  if (!existsSync(target)) throw new Failure("failed", `${target} does not exist`, { hint: "Create it as docs/service.md shows" });
+  if (!existsSync(target))
+    throw new Failure("failed", `${target} does not exist`, { hint: "Create it as docs/getting-started/install.md shows" });
   if (existsSync(copy))
     throw new Failure("failed", `${copy} exists already and is not overwritten`, { hint: "Edit it, or remove it first" });
   const references = new Set<string>();

@@ -5,12 +5,12 @@
 # With it Lightsout only observes, and shows what it would have done.
 #
 # Never write secrets into this file. Refer to them:  ${env:NAME}  or  ${file:path}
-# Paths are relative to the folder of this file. Other users must not be able to write to it, or to the files that it names (docs/configuration.md).
+# Paths are relative to the folder of this file. Other users must not be able to write to it, or to the files that it names (docs/concepts/configuration.md).
 
 site: home                       # part of every subject and id; never change it later
 
 store: { embedded: { path: ./lightsout.db } }     # a file next to this one; or, for any number of workers:
-# store: nats://10.0.10.5:4222                      # docs/nats.md: with a login that only Lightsout has
+# store: nats://10.0.10.5:4222                      # docs/how-to/nats.md: with a login that only Lightsout has
 # keep: { audit: 365d, deadLetters: forever }       # default 30d and 90d
 
 http:
@@ -21,7 +21,7 @@ http:
   # url: https://lightsout.home.example           # single sign-on needs it: docs/how-to/single-sign-on.md
   # signOn: { issuer: https://auth.home.example, clientId: lightsout, clientSecret: "${env:SIGN_ON_SECRET}", roles: { viewer: [staff] } }
 
-# people:                        # who is told on their phone, and whose yes counts: docs/people.md
+# people:                        # who is told on their phone, and whose yes counts: docs/how-to/notifications.md
 #   sam: { role: admin, ntfy: "${env:SAM_NTFY}" }
 # notify: { urgent: [sam], normal: [sam], news: [sam], heartbeat: "${env:HEARTBEAT_URL}" }
 
@@ -74,26 +74,26 @@ snapshots:                       # of etcd
 
 storage:
   replicated: auto               # checked before a machine is taken out of service: auto, ceph, longhorn or none
-  # No machine is shut down while it holds an iSCSI session (docs/draining.md):
+  # No machine is shut down while it holds an iSCSI session (docs/concepts/draining.md):
   # truenas: { address: 10.0.10.2, user: lightsout, key: "${env:TRUENAS_KEY}" }
 upgrade:
   soak: 10m                      # how long a canary must stay healthy
   within: 30m                    # how long a machine may take
   maxUnavailable: 1              # workers away at a time, or a share such as 10%; a pool may have its own
-  # With propose: true, a changed version asks for its rollout (docs/upgrades.md).
+  # With propose: true, a changed version asks for its rollout (docs/how-to/upgrade-talos.md).
 coldStart: { pools: [], stagger: 15s }            # the order of pools after a power failure; the time between machines limits inrush current
-# ups:                           # shuts pools down on battery, and brings them back: docs/ups.md
+# ups:                           # shuts pools down on battery, and brings them back: docs/how-to/ups.md
 #   eaton: { server: 10.0.10.2, off: [{ pools: [general], after: 2m }], back: { after: 5m, charge: 50% } }
-# alertmanager:                  # docs/alerts.md
+# alertmanager:                  # docs/how-to/alerts.md
 #   url: http://10.0.10.6:9093   # silences a machine during planned acts and sleep
 #   alerts: { KubeNodeUnreachable: node-lost }    # hints: each is checked, none is proof
 # webhooks: { ci: { secret: "${env:CI_WEBHOOK_SECRET}", events: [scale-up-requested] } }
 drift: { schedule: "@daily", repair: [] }         # repair: [labels, taints] corrects these without asking
 serving: report                  # kubelet serving certificates: report, or approve what Talos confirms (rbac-approve.yaml)
-# autoscaler: { listen: 127.0.0.1:8086 }          # cluster-autoscaler decides about the pools with scale (docs/autoscaler.md)
-# nats: { servers: ["tls://nats.home.example:4222"], operatorEvents: true, feed: true }   # docs/nats.md
-# mqtt: { url: "mqtts://broker.home.example", user: lightsout, password: "${env:MQTT_PASSWORD}" }   # docs/home-assistant.md
-# bmcEvents: { listen: 10.0.10.2:7482, key: "${env:BMC_EVENTS_KEY}" }   # writes a subscription to each BMC (docs/bmc-events.md)
+# autoscaler: { listen: 127.0.0.1:8086 }          # cluster-autoscaler decides about the pools with scale (docs/how-to/cluster-autoscaler.md)
+# nats: { servers: ["tls://nats.home.example:4222"], operatorEvents: true, feed: true }   # docs/how-to/nats.md
+# mqtt: { url: "mqtts://broker.home.example", user: lightsout, password: "${env:MQTT_PASSWORD}" }   # docs/how-to/home-assistant.md
+# bmcEvents: { listen: 10.0.10.2:7482, key: "${env:BMC_EVENTS_KEY}" }   # writes a subscription to each BMC (docs/how-to/bmc-events.md)
 # cni: { manifests: [./cilium.yaml] }             # for a new cluster; or { command: [./install-cni.sh] }
 
 defaults:                        # keys for every machine that does not set them itself
@@ -117,7 +117,7 @@ pools:
     bootTime: 12m                # time from power on to Ready; large machines take long to check their memory
     # offFor: 30s                # how long a machine stays off, at least, in a power cycle; default 10s
     patience: 15m
-    # scale: { min: 1 }          # one stays awake; the others sleep until a pod needs them (docs/scaling.md)
+    # scale: { min: 1 }          # one stays awake; the others sleep until a pod needs them (docs/how-to/scale-on-demand.md)
     talos:
       schematic:
         customization:
@@ -150,7 +150,7 @@ machines:                        # or, for many, a CSV file with these keys as c
       password: ${env:CP_01_BMC_PASSWORD}
 
   # HP EliteDesk: a machine without out-of-band control. Lightsout cordons, drains and asks, and says what it cannot prove.
-  # With Intel AMT set up, which answers at the machine's own address (docs/power.md):
+  # With Intel AMT set up, which answers at the machine's own address (docs/concepts/power.md):
   #   bmc: { kind: amt, user: admin, password: "${env:AMT_PASSWORD}" }
   desk-01:
     serial: CZC8257XNL
@@ -179,7 +179,7 @@ machines:                        # or, for many, a CSV file with these keys as c
       address: 10.0.10.31
       password: ${env:R740_01_BMC_PASSWORD}
       tls: { trustOnFirstUse: true }     # or: { ca: ./bmc-ca.pem }, { pin: <sha-256> }; old iDRACs: legacy: true
-    # mains:                     # the outlets that feed it: shelly, tasmota, homeassistant, apc, apc-rpdu, raritan (docs/mains.md)
+    # mains:                     # the outlets that feed it: shelly, tasmota, homeassistant, apc, apc-rpdu, raritan (docs/how-to/plugs-and-pdus.md)
     #   - { kind: apc, address: 10.0.30.2, outlet: 5, community: "${env:PDU_COMMUNITY}" }
     #   - { kind: apc, address: 10.0.30.3, outlet: 5, community: "${env:PDU_COMMUNITY}" }
 
@@ -206,6 +206,6 @@ machines:                        # or, for many, a CSV file with these keys as c
     address: 10.0.20.51
     bootTime: 2m
     # bmc: { kind: proxmox, address: 10.0.10.50, vmid: 101, user: "lightsout@pve!power", password: "${env:PROXMOX_TOKEN}" }
-    # bmc: { kind: wol, address: 10.0.20.255 }     # for a box that has only Wake-on-LAN (docs/power.md)
+    # bmc: { kind: wol, address: 10.0.20.255 }     # for a box that has only Wake-on-LAN (docs/concepts/power.md)
     # alive: tcp:22              # without a cluster, this proves that it is back; or ping, or a URL
     disposable: true             # may be wiped without asking

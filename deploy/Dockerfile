@@ -1,5 +1,5 @@
 # An image of Lightsout, made in the checkout with: docker build --file deploy/Dockerfile --tag lightsout .
-# docs/service.md says how to run it. BASE is any image with Node 22.19 or newer, npm and tar.
+# docs/getting-started/install.md says how to run it. BASE is any image with Node 22.19 or newer, npm and tar.
 ARG BASE=docker.io/library/node:24-slim
 
 FROM ${BASE} AS build

@@ -1,4 +1,4 @@
-# Lightsout on one box, from the image that deploy/Dockerfile makes. Put this file next to lightsout.yaml: see docs/service.md.
+# Lightsout on one box, from the image that deploy/Dockerfile makes. Put this file next to lightsout.yaml: see docs/getting-started/install.md.
 services:
   lightsout:
     image: lightsout

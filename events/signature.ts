@@ -28,7 +28,7 @@ export function checkEventKey(signer: Signer | undefined, noted: Json | undefine
   if (noted === undefined || signer?.fingerprints.includes(String(noted))) return;
   const seen = signer ? "with another key than this worker" : "but this worker has no key";
   throw new LightsoutError("LO_EVENT_KEY", `the workers of this site sign events ${seen}: they would reject each other's events`, {
-    hint: "Give all workers the same store.nats.eventKeys. After a change, list the old key second (docs/nats.md)",
+    hint: "Give all workers the same store.nats.eventKeys. After a change, list the old key second (docs/how-to/nats.md)",
   });
 }
 

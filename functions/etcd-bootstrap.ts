@@ -37,7 +37,7 @@ export default defineFunction(
     if (snapshot !== undefined && seen.endsWith(notOurs))
       throw new RefusedError(`${snapshot} was not restored: ${seen}`, { hint: "Somebody else has started etcd" });
     if (seen.startsWith(failedToStart)) {
-      const other = snapshot === undefined ? "" : `. If ${snapshot} is broken, restore another snapshot: docs/restore.md`;
+      const other = snapshot === undefined ? "" : `. If ${snapshot} is broken, restore another snapshot: docs/how-to/restore-etcd.md`;
       throw new TerminalError(seen, { hint: `talosctl -n ${machine} service etcd${other}` });
     }
     await memberHealthy(machine, step, ports);

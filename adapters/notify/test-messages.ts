@@ -18,7 +18,9 @@ export const createTestMessages =
     if (recipients.length === 0) {
       throw new LightsoutError("LO_UNKNOWN_PERSON", only === undefined ? "Nobody has an address" : `Nobody called ${only} has an address`, {
         hint:
-          all.length === 0 ? "Write people in lightsout.yaml, as docs/people.md shows" : `Known: ${all.map(({ name }) => name).join(", ")}`,
+          all.length === 0
+            ? "Write people in lightsout.yaml, as docs/how-to/notifications.md shows"
+            : `Known: ${all.map(({ name }) => name).join(", ")}`,
       });
     }
     const sending = recipients.map(async ({ chat, person }) => {

@@ -36,7 +36,7 @@ export function checkBootNetwork(config: Config, interfaces: ReturnType<typeof n
   const { http, machines, netboot } = config;
   const host = netboot?.listen.host ?? "127.0.0.1";
   if (isLoopback(host)) return [];
-  const apart = "docs/security.md explains how to separate it";
+  const apart = "docs/concepts/security.md explains how to separate it";
   if (everywhere.includes(host)) {
     const todo = `Write this host's address in the boot network as netboot.listen; ${apart}`;
     return [warning("boot network", `the boot server listens on every network of this host (${host})`, todo)];

@@ -29,7 +29,11 @@ function* judgeLists(config: Config, chats: readonly Chat[], mayAct: boolean): I
   const told = [...new Set([...urgent, ...normal])];
   if (told.length === 0) {
     if (mayAct)
-      yield warning("told", "Lightsout may act, but nobody is told when it asks or fails", "Write people, as docs/people.md shows");
+      yield warning(
+        "told",
+        "Lightsout may act, but nobody is told when it asks or fails",
+        "Write people, as docs/how-to/notifications.md shows",
+      );
     return;
   }
   for (const [list, people] of Object.entries({ urgent, normal })) {

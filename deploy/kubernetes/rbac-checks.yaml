@@ -1,4 +1,4 @@
-# For `checks:` with a `job`: lets the account of rbac.yaml run Jobs in one namespace of their own. See docs/checks.md.
+# For `checks:` with a `job`: lets the account of rbac.yaml run Jobs in one namespace of their own. See docs/how-to/checks.md.
 # Whoever may create a Job may use the Secrets and service accounts of its namespace, so keep nothing else in it.
 apiVersion: v1
 kind: Namespace

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The users of nats-server.conf, for servers that trust an operator's signatures: made with nsc, in this folder. docs/nats.md goes through it.
+# The users of nats-server.conf, for servers that trust an operator's signatures: made with nsc, in this folder. docs/how-to/nats.md goes through it.
 #
 #   sh nsc.sh          then start the servers with the file it wrote:   include "lightsout.conf"
 #

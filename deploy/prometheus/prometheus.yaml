@@ -1,4 +1,4 @@
-# What Prometheus needs for Lightsout; see docs/metrics.md.
+# What Prometheus needs for Lightsout; see docs/reference/metrics.md.
 rule_files: [rules.yaml]
 scrape_configs:
   - job_name: lightsout

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus; see docs/metrics.md. All workers of a site belong to one job, whose name contains "lightsout".
+# Alert rules for Prometheus; see docs/reference/metrics.md. All workers of a site belong to one job, whose name contains "lightsout".
 groups:
   - name: lightsout
     rules:

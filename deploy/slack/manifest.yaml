@@ -1,4 +1,4 @@
-# The Slack app of one site. docs/people.md says how to install it.
+# The Slack app of one site. docs/how-to/notifications.md says how to install it.
 display_information:
   name: Lightsout
   description: Tells you what your machines need, and takes your answer

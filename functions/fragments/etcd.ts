@@ -54,7 +54,7 @@ export async function requireNoMember(machine: string, ports: Asking, signal: Ab
 
 const lastMember = (machine: string) =>
   new RefusedError(`${machine} holds the only copy of etcd: wiping it would destroy the cluster`, {
-    hint: "Nothing was done. Take a snapshot, wipe it by hand, install it and restore it: docs/restore.md",
+    hint: "Nothing was done. Take a snapshot, wipe it by hand, install it and restore it: docs/how-to/restore-etcd.md",
   });
 
 /** Whether the machine's member is healthy enough to leave etcd by itself. */

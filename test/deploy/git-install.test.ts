@@ -44,7 +44,7 @@ test.runIf(process.env.GIT_INSTALL)(
 
 // It takes minutes, and npm prepares the package as in the test above.
 test.runIf(process.env.GLOBAL_GIT_INSTALL)("the manual's command installs it globally from a git URL", { timeout }, async () => {
-  const [command] = /^npm install --global .*git\+.*$/m.exec(read("docs/service.md"));
+  const [command] = /^npm install --global .*git\+.*$/m.exec(read("docs/getting-started/install.md"));
   const prefix = join(home, "global");
   await runIn(project("elsewhere"), "sh", ["-c", command.replace(/git\+[^\s)]+/, url)], { ...quietly, npm_config_prefix: prefix });
   expect(JSON.parse((await runIn(home, join(prefix, "bin/lightsout"), ["demo", "--once", "--json"])).stdout).ok).toBe(true);

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { loadAssets } from "#adapters/dashboard/assets.ts";
 import { node, read, root, runIn } from "./install.ts";
 
-const page = read("docs/writing-a-function.md");
+const page = read("docs/how-to/write-a-function.md");
 const files = [...page.matchAll(/^```ts\n\/\/ (own\/\S+)\n([\s\S]*?)^```$/gm)].map(([, name = "", text = ""]) => ({ name, text }));
 
 /** The package is installed here: outside of the checkout, with a space in the path, and next to the function of the page on functions. */

@@ -23,14 +23,14 @@ const { scripts } = JSON.parse(read("package.json")) as { scripts: Record<string
 test("the README and the guide show the recipe, in at most 12 lines of 100 columns", () => {
   const recipe = read("deploy/functions/nic-stuck.ts");
   expect(recipe).toMatch(/^(.{0,100}\n){1,12}$/);
-  for (const page of ["README.md", "docs/writing-a-function.md"]) expect(read(page)).toContain(recipe);
-  expect(read("docs/writing-a-function.md")).toContain(read("deploy/functions/nic-stuck.test.ts"));
+  for (const page of ["README.md", "docs/how-to/write-a-function.md"]) expect(read(page)).toContain(recipe);
+  expect(read("docs/how-to/write-a-function.md")).toContain(read("deploy/functions/nic-stuck.test.ts"));
 });
 
 test("the guide's function with its own acts cycles a machine once, and returns it to service", async ({ onTestFinished }) => {
   const folder = mkdtempSync(join(tmpdir(), "lightsout-docs-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  writeFileSync(join(folder, "own.mjs"), /^\/\/ own\/cold-boot.ts\n(.*?)^```$/ms.exec(read("docs/writing-a-function.md"))?.[1] ?? "");
+  writeFileSync(join(folder, "own.mjs"), /^\/\/ own\/cold-boot.ts\n(.*?)^```$/ms.exec(read("docs/how-to/write-a-function.md"))?.[1] ?? "");
   const own = (await loadFunctions(folder)).find((one) => !isBuiltin(one));
   const time = createFakeTime();
   const world = createFakeWorld(time.clock(), { machines: ["worker-01", "worker-02"] });

@@ -17,7 +17,7 @@ const calls = {
 const options = ["FunctionOptions", "ScheduleOptions", "CommandOptions", "RestartOptions", "NotifyOptions", "RunOptions"];
 const commonPorts = ["inventory", "cluster", "power", "talos"];
 
-/** The generated parts of docs/function-api.md, from the exports and their TSDoc. */
+/** The generated parts of docs/reference/function-api.md, from the exports and their TSDoc. */
 export function functionApi(): Record<string, string> {
   return withExports(fileURLToPath(root), (checker, exports) => {
     const find = (wanted: string): TypeSymbol => {

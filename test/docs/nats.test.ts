@@ -10,7 +10,7 @@ import { startConfiguredNats } from "#test/peers/nats-server.ts";
 import { peer } from "#test/peers/peer.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
-const page = readFileSync(join(root, "docs/nats.md"), "utf8");
+const page = readFileSync(join(root, "docs/how-to/nats.md"), "utf8");
 const first = (language: string) => new RegExp(`^\`\`\`${language}\\n([\\s\\S]*?)^\`\`\`$`, "m").exec(page)?.[1] ?? "";
 
 test("the commands on the page on NATS start three workers on one server", { timeout: 60_000 }, async (context) => {
@@ -26,7 +26,7 @@ test("the commands on the page on NATS start three workers on one server", { tim
   const server = await startConfiguredNats(program, (data) => written.replace("/var/lib/nats", data));
   context.onTestFinished(() => server.close());
   const yaml = first("yaml").replace("10.0.10.5:4222", server.url);
-  const config = parseConfig(`${yaml}\nhttp: { listen: "127.0.0.1:0" }\n`, { file: "docs/nats.md", folder, env: {} });
+  const config = parseConfig(`${yaml}\nhttp: { listen: "127.0.0.1:0" }\n`, { file: "docs/how-to/nats.md", folder, env: {} });
   const notes: string[] = [];
   const log = { fact: () => undefined, note: (_: string, message: string) => void notes.push(message) };
   for (let started = 0; started < 3; started += 1) {

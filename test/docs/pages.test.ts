@@ -5,14 +5,14 @@ import { typePage } from "./typed.ts";
 
 // Both spend most of their time waiting for a lab.
 test.concurrent("the tutorial's commands print what it shows", { timeout: 600_000 }, async (context) => {
-  await typePage("docs/tutorial.md", context);
+  await typePage("docs/getting-started/tutorial.md", context);
 });
 
 test.concurrent("a run with an unknown outcome prints what the page on crashes shows", { timeout: 600_000 }, async (context) => {
   const { lightsout, rack, close } = await startLab({ log: { fact: () => undefined, note: () => undefined } });
   context.onTestFinished(close);
   const { count, faults, onChange, power } = rack.host("gpu-01");
-  await typePage("docs/crash.md", context, {
+  await typePage("docs/troubleshooting/unknown-outcomes.md", context, {
     url: lightsout.url,
     scenes: {
       "the BMC of gpu-01 falls silent when it has cut the power"() {
@@ -28,5 +28,8 @@ test.concurrent("a run with an unknown outcome prints what the page on crashes s
 });
 
 test("every page that shows commands with their output is tested here", () => {
-  expect(pages.filter((page) => read(page).includes("```console"))).toEqual(["docs/crash.md", "docs/tutorial.md"]);
+  expect(pages.filter((page) => read(page).includes("```console"))).toEqual([
+    "docs/troubleshooting/unknown-outcomes.md",
+    "docs/getting-started/tutorial.md",
+  ]);
 });

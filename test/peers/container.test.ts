@@ -75,7 +75,7 @@ const runs =
     () => false,
   ));
 
-const [build = "", start = "", use = ""] = shellBlocks("docs/service.md", "In a container");
+const [build = "", start = "", use = ""] = shellBlocks("docs/getting-started/install.md", "In a container");
 
 test.skipIf(!runs)(
   "the commands in the docs on containers start a healthy Lightsout that can write only to its volume",

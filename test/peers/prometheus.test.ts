@@ -65,7 +65,7 @@ test.skipIf(!promtool)("promtool accepts every metric of a large fleet, and the 
   expect(all.match(/^lightsout_machine_watts/gm)).toHaveLength(1001);
   expect(all).toContain('lightsout_attention_causes{cause="parked"} 1');
   const names = (where: string) => new Set(where.replace(/_seconds_(bucket|sum|count)\b/g, "_seconds").match(/\blightsout_\w+/g));
-  expect(names(read("docs/metrics.md"))).toEqual(names(all));
+  expect(names(read("docs/reference/metrics.md"))).toEqual(names(all));
   expect(names(all + read(rules))).toEqual(names(all));
 });
 

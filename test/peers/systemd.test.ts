@@ -48,7 +48,7 @@ END
 `;
 
 /** The page's commands, each with what it says and how it ends, but for those that copy and install the program, which is there. */
-const typed = shellBlocks("docs/service.md", "As a service")
+const typed = shellBlocks("docs/getting-started/install.md", "As a service")
   .flatMap((block) => block.replaceAll("\\\n", "").trim().split("\n"))
   .filter((command) => !/^(cp -r \.|npm|chmod -R) /.test(command));
 const recorded = (command: string) =>

@@ -40,7 +40,7 @@ export interface Lightsout {
   crash(): Promise<void>;
 }
 
-/** Sets Lightsout up as docs/first-rack.md says, and starts it. */
+/** Sets Lightsout up as docs/getting-started/first-rack.md says, and starts it. */
 export async function startLightsout(cluster: ControlPlane, workers: readonly Worker[]): Promise<Lightsout> {
   // The owner's own settings and logins must not reach the rack.
   for (const name of Object.keys(process.env)) if (name.startsWith("LIGHTSOUT_")) delete process.env[name];

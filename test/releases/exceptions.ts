@@ -3,7 +3,7 @@ import type { PartName } from "./surface.ts";
 
 /** Something that a release offered, and that cannot be kept beside what a later one offers. */
 interface Exception {
-  /** Words of the row in docs/upgrading.md that says what to do. */
+  /** Words of the row in docs/how-to/upgrade-lightsout.md that says what to do. */
   readonly step: string;
   /** Where the comparison sees it. Absent if only behaviour differs. */
   readonly seen?: readonly [PartName, RegExp];

@@ -6,7 +6,7 @@ const folderOf = (version: string): string => join(import.meta.dirname, version,
 
 /** Stores the function and the tests that the manual of the checkout in `root` teaches. */
 export function writeOwnFunction(version: string, root: string): void {
-  const page = readFileSync(join(root, "docs/writing-a-function.md"), "utf8");
+  const page = readFileSync(join(root, "docs/how-to/write-a-function.md"), "utf8");
   rmSync(folderOf(version), { recursive: true, force: true });
   mkdirSync(folderOf(version), { recursive: true });
   for (const [, name, code = ""] of page.matchAll(/^```ts\n\/\/ own\/(\S+)\n(.*?)^```/gms))

@@ -31,14 +31,14 @@ test.each(storedVersions())("the function in the manual of %s passes its own tes
 });
 
 test("the page on upgrading has a step for every exception", () => {
-  const page = read("docs/upgrading.md");
+  const page = read("docs/how-to/upgrade-lightsout.md");
   expect(Object.values(exceptions).flatMap((all) => all.filter(({ step }) => !page.includes(step)))).toEqual([]);
 });
 
 test("the version is the same everywhere, and not below that of a release", () => {
   const { version } = JSON.parse(read("package.json"));
   expect(JSON.parse(read("package-lock.json"))).toMatchObject({ version, packages: { "": { version } } });
-  const packed = ["README.md", "docs/service.md", "docs/writing-a-function.md"].flatMap(
+  const packed = ["README.md", "docs/getting-started/install.md", "docs/how-to/write-a-function.md"].flatMap(
     (page) => read(page).match(/(?<=lightsout-)[\d.]+(?=\.tgz)/g) ?? [],
   );
   expect(packed.filter((named) => named !== version)).toEqual([]);
@@ -50,7 +50,7 @@ test("the entry points list their names, so that a new internal stays internal",
 });
 
 test("every name that the manual on functions teaches has an example", () => {
-  const page = read("docs/writing-a-function.md");
+  const page = read("docs/how-to/write-a-function.md");
   const imported = [...page.matchAll(/^import \{(.*)\} from "lightsout[/\w]*";/gm)].flatMap(
     ([, names = ""]) => names.match(/\w+(?=,| $)/g) ?? [],
   );

@@ -20,7 +20,7 @@ const handled = z.strictObject({
 });
 
 const notConfigured = (key: string) =>
-  new LightsoutError("LO_NOT_CONFIGURED", `lightsout.yaml has no ${key}`, { hint: "docs/alerts.md shows what to write" });
+  new LightsoutError("LO_NOT_CONFIGURED", `lightsout.yaml has no ${key}`, { hint: "docs/how-to/alerts.md shows what to write" });
 
 /** Accepts hints from other programs. */
 export const triggerRoutes: readonly Route[] = [

@@ -6,5 +6,7 @@ import { TerminalError } from "../../errors.ts";
 export function parseArguments<Parsed>(call: string, schema: z.ZodType<Parsed>, given: unknown): Parsed {
   const parsed = schema.safeParse(given);
   if (parsed.success) return parsed.data;
-  throw new TerminalError(invalidEvent(call, parsed.error.issues).message, { hint: "Correct the call: see docs/function-api.md" });
+  throw new TerminalError(invalidEvent(call, parsed.error.issues).message, {
+    hint: "Correct the call: see docs/reference/function-api.md",
+  });
 }

@@ -30,7 +30,7 @@ export async function planRestore(machine: string, snapshot: string, ports: Rest
   }
   const off = await requireDeadCluster(ports, signal);
   if (off.includes(machine))
-    throw new RefusedError(`${machine} is off`, { hint: "Restore etcd on a control plane that runs: docs/restore.md" });
+    throw new RefusedError(`${machine} is off`, { hint: "Restore etcd on a control plane that runs: docs/how-to/restore-etcd.md" });
   const { bytes, sha256, where, at } = found;
   const identity = identityOf(ports.inventory.machine(machine));
   return { machine, identity, snapshot, taken: new Date(at).toISOString(), bytes, sha256, where, off };
@@ -51,7 +51,7 @@ export async function requireDeadCluster(ports: Restoring, signal: AbortSignal):
   ]);
   if (is === "somewhere")
     throw new RefusedError(`etcd must be stopped everywhere first: ${why}`, {
-      hint: "Nothing was done. To clear the control planes first: docs/restore.md",
+      hint: "Nothing was done. To clear the control planes first: docs/how-to/restore-etcd.md",
     });
   if (is === "cannot-tell")
     throw new RefusedError(`It is unknown whether etcd still runs: ${why}`, { hint: "Switch that machine off first" });

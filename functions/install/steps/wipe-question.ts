@@ -129,7 +129,8 @@ async function askToWipe(machine: string, found: WipeFacts, name: string, step: 
     ...(system ? systemSentences(system) : []),
     unchecked !== undefined && `No machine with Talos ${unchecked} could check its new configuration.`,
     objection !== undefined && `${objection}.`,
-    oldEtcd && "It runs with its old etcd data while its disks are read. Say no if it was the only member of that etcd: docs/restore.md.",
+    oldEtcd &&
+      "It runs with its old etcd data while its disks are read. Say no if it was the only member of that etcd: docs/how-to/restore-etcd.md.",
     member && `Its etcd member ${member.id} will be removed.`,
     pods.length > 0 && `Pods on it: ${pods.slice(0, podsNamed).join(", ")}${more}.`,
   ];

@@ -28,7 +28,7 @@ export type KubernetesPlan = {
 const notCovered = [
   "whether anything still uses an API that the new version no longer serves",
   "whether the new version still accepts your feature gates, flags and admission plugins",
-  "bootstrap manifests: kube-proxy and CoreDNS keep the images of their DaemonSet and Deployment (docs/kubernetes-upgrade.md)",
+  "bootstrap manifests: kube-proxy and CoreDNS keep the images of their DaemonSet and Deployment (docs/how-to/upgrade-kubernetes.md)",
 ];
 
 /** A machine of the cluster in its current state. */
