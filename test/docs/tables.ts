@@ -14,7 +14,7 @@ import { code, table } from "./markdown.ts";
 import { files, read } from "./pages.ts";
 
 /** The pages in docs/ that have generated parts. */
-export const generatedPages = ["reference.md", "function-api.md", "contributing/promises.md"];
+export const generatedPages = ["reference/all.md", "reference/function-api.md", "contributing/promises.md"];
 
 /** Read once, because it starts the compiler. */
 let api: Record<string, string> | undefined;
