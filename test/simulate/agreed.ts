@@ -29,7 +29,7 @@ export const diskInvariants: Readonly<Record<string, (written: Written, site: Si
     const { observed, world } = site;
     if (what !== "wiped" || !world.configs.mistaken.has(machine)) return undefined;
     const start = observed.sent.findLast((sent) => sent.machine === machine && ["power-on", "os-reset"].includes(sent.verb));
-    if ((start?.at ?? 0) - (observed.mistakenAt.get(machine) ?? 0) < lastCheckMs) return undefined;
+    if (observed.except("late-edit", (start?.at ?? 0) - (observed.mistakenAt.get(machine) ?? 0) < lastCheckMs)) return undefined;
     const wasWarned = runOn(machine, site)?.yes.some((question) => question.includes("could check its new configuration"));
     return wasWarned ? undefined : `${machine} is wiped, and Talos refuses its configuration`;
   },
@@ -59,7 +59,7 @@ export const maintenanceInvariants: Readonly<Record<string, (sent: Sent, site: S
       served && takesAway.has(verb) && storageGroup.includes(machine) && planned.includes(name) && !observed.runs.get(run)?.hard;
     // A run that has started a dead machine may take it down again.
     const hasStarted = observed.sent.some(({ run, verb }) => run === sent.run && verb === "power-on");
-    if (!world.storage.replicated || !isPlanned(sent) || hasStarted) return undefined;
+    if (!world.storage.replicated || !isPlanned(sent) || observed.except("already-down", hasStarted)) return undefined;
     const other = storageGroup.find((name) => {
       const taken = observed.sent.findLast((one) => one.machine === name && isPlanned(one));
       return name !== sent.machine && taken && !world.machine(name).up() && world.machine(name).lastUp() - taken.at < 30_000;
@@ -88,7 +88,7 @@ export function createVersionJudge(): (site: Site) => string | undefined {
     for (const { facts, name, node, reports, system } of world.machines()) {
       const [talos, { configuration }, was] = [system.slots[system.active]?.version, system, last.get(name)];
       // Lightsout knows only the versions that a Node has reported.
-      if (!node.exists) last.delete(name);
+      if (observed.except("forgotten-version", !node.exists && last.has(name))) last.delete(name);
       if (!node.exists || !reports() || !talos || !configuration || (talos === was?.talos && configuration === was.configuration)) continue;
       last.set(name, { talos, configuration });
       const parts = componentsOf(facts.role).map((part) => [part, lineOf(was?.configuration, part), lineOf(configuration, part)]);

@@ -81,7 +81,8 @@ const mayBeOff = ({ bmc, outlets, power }: FakeMachine) =>
 /** With only Wake-on-LAN, a machine that is down looks the same as one that is off. The list then says "silent or off". */
 const seemsOff = ({ facts, up }: FakeMachine) => facts.bmc?.kind === "wol" && !up();
 
-function stale({ attention, freeze, holds, ledger, runs }: Shown, { world }: Site): string[] {
+function stale({ attention, freeze, holds, ledger, runs }: Shown, { observed, world }: Site): string[] {
+  const isBlind = () => observed.except("api-down", !world.api.reachable);
   const some = (machines: readonly string[], still: (machine: ReturnType<typeof world.machine>) => boolean) =>
     machines.some((name) => still(world.machine(name)));
   const stillApplies: Readonly<Record<string, (entry: AttentionEntry) => boolean>> = {
@@ -89,16 +90,17 @@ function stale({ attention, freeze, holds, ledger, runs }: Shown, { world }: Sit
     parked: ({ run }) => runs.some((one) => one.run === run && one.status === "parked"),
     quarantine: ({ machines }) => machines.some((name) => ledger.get(name)?.quarantine !== undefined),
     held: ({ machines }) => runs.some(({ key, status }) => machines.includes(key) && status !== "finished"),
-    off: ({ machines, what }) => some(machines, mayBeOff) || (what.includes("silent or off") && some(machines, seemsOff)),
+    off: ({ machines, what }) =>
+      some(machines, mayBeOff) || observed.except("hung-or-off", what.includes("silent or off") && some(machines, seemsOff)),
     cut: ({ machines }) => some(machines, mayBeOff),
     outlets: ({ machines }) => some(machines, ({ outlets }) => outlets.some(({ silent }) => silent)),
     "bmc-hands": ({ machines }) => some(machines, ({ bmc, bmcRuns }) => bmc.silent || !bmcRuns()),
-    lost: ({ machines }) => !world.api.reachable || some(machines, ({ node, reports }) => !reports() || !node.exists),
+    lost: ({ machines }) => isBlind() || some(machines, ({ node, reports }) => !reports() || !node.exists),
     bmc: ({ machines }) => some(machines, ({ bmc, bmcRuns }) => bmc.silent || bmc.answerMs > 0 || !bmcRuns()),
-    cordon: ({ machines }) => !world.api.reachable || some(machines, ({ node }) => node.unschedulable),
-    taint: ({ machines }) => !world.api.reachable || some(machines, ({ node }) => node.taintedAt !== undefined),
+    cordon: ({ machines }) => isBlind() || some(machines, ({ node }) => node.unschedulable),
+    taint: ({ machines }) => isBlind() || some(machines, ({ node }) => node.taintedAt !== undefined),
     cluster: () => !world.api.reachable,
-    node: ({ machines }) => !world.api.reachable || some(machines, ({ node }) => !node.exists),
+    node: ({ machines }) => isBlind() || some(machines, ({ node }) => !node.exists),
     freeze: () => freeze !== undefined,
     hold: ({ id }) => holds.has(id.split("/")[2] ?? ""),
   };

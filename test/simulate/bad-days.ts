@@ -117,7 +117,9 @@ export const badDayInvariants: typeof requestInvariants = {
   "only a hard order cuts the mains of a machine that takes pods"({ machine, run, served, verb }, { observed, world }) {
     const { hard, yes = [] } = observed.runs.get(run) ?? {};
     const isAgreed = !hard && yes.some((question) => question.includes("Cut its mains anyway?"));
-    const takesPods = served && world.api.reachable && !world.machine(machine).node.unschedulable;
-    return verb === "mains-off" && isAgreed && takesPods ? `${machine} loses its mains after somebody has uncordoned it` : undefined;
+    const takesPods = served && !world.machine(machine).node.unschedulable;
+    return verb === "mains-off" && isAgreed && takesPods && !observed.except("drain-without-api", !world.api.reachable)
+      ? `${machine} loses its mains after somebody has uncordoned it`
+      : undefined;
   },
 };

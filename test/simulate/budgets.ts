@@ -48,9 +48,10 @@ export const whenRefused = {
 export const budgetInvariants: typeof requestInvariants = {
   "a drain ends against a budget only after a yes that names it"({ function: name, machine, run, served, verb }, { observed, world }) {
     const { hard, yes = [] } = observed.runs.get(run) ?? {};
-    const isOrderly = served && !hard && ["power-cycle", "power-off", "upgrade"].includes(name) && world.api.reachable;
+    const isOrderly = served && !hard && ["power-cycle", "power-off", "upgrade"].includes(name);
     const isKept = world.machine(machine).pods.some(({ blockedBy }) => blockedBy === budget);
     if (!isOrderly || !isKept || !takesAway.has(verb) || yes.some((question) => question.includes(budget))) return undefined;
+    if (observed.except("drain-without-api", !world.api.reachable)) return undefined;
     return `${verb} reaches ${machine}, and nobody has agreed to break its budget`;
   },
 };

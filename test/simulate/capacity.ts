@@ -58,17 +58,22 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
     if (gpus > world.machine(sent.machine).facts.gpus) return `the pods of ${cause} do not fit`;
     const others = otherWakes(sent, cause).filter((one) => {
       const box = world.machine(one.machine);
-      if (wasTakenBack(one) || wasRepairedAfter(one)) return false;
+      if (observed.except("wake-undone", wasTakenBack(one) || wasRepairedAfter(one))) return false;
       const isRefused = neverSchedules ?? refusedOn?.includes(one.machine);
       // A workload that was given up begins anew when a template changes.
-      if (isRefused && hasServed(one) && offers.changedAt() > one.at) return false;
+      if (observed.except("another-kind", isRefused && hasServed(one) && offers.changedAt() > one.at)) return false;
       // After a machine that did not help, another kind may be tried.
       const hadFewerGpus = observed.gpuFailures.some(({ machine }) => machine === sent.machine || machine === one.machine);
-      if (isRefused && (hadFewerGpus || box.facts.gpus !== world.machine(sent.machine).facts.gpus)) return false;
+      if (observed.except("another-kind", isRefused && (hadFewerGpus || box.facts.gpus !== world.machine(sent.machine).facts.gpus)))
+        return false;
       // A wake shows nothing about a workload if the pods of another took the machine, or if it failed afterwards.
-      if (isRefused && hasServed(one)) return pool.wasAlone(cause, one.at) && (observed.lastFaultAt.get(one.machine) ?? 0) < one.at;
+      if (isRefused && hasServed(one))
+        return !observed.except(
+          "inconclusive-wake",
+          !pool.wasAlone(cause, one.at) || (observed.lastFaultAt.get(one.machine) ?? 0) >= one.at,
+        );
       // A machine that has lost its power since is no longer on its way.
-      if (box.power() === "off" && (observed.lastFaultAt.get(one.machine) ?? 0) > one.at) return false;
+      if (observed.except("wake-undone", box.power() === "off" && (observed.lastFaultAt.get(one.machine) ?? 0) > one.at)) return false;
       return runs.get(one.run)?.ended === undefined && now() - one.at < box.host.bootMs && pool.wasPutToSleep(one.machine);
     });
     // Several workloads share machines, so each machine is sure to take one pod at most.
@@ -81,7 +86,8 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
     if ((asked() ?? power()) === "off") return false;
     const seen = readable.get(name);
     const isOurs = observed.sent.some(({ machine, offs, verb }) => machine === name && verb === "power-on" && offs === did.off);
-    return did.off === 0 || isOurs || (seen?.starts === did.on && power() === "on" && seen.minutes > 12);
+    const wasRead = seen?.starts === did.on && power() === "on" && seen.minutes > 12;
+    return did.off === 0 || isOurs || !observed.except("unseen-power-on", !wasRead);
   };
 
   /** Checked when a request reaches a machine. */
@@ -91,12 +97,11 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
       // A wake goes on if something else has come to need its machine.
       const isRequested = [...runs.values()].some(({ requestsUntil }) => requestsUntil + clockErrorMs > now());
       const sleptMs = now() - (observed.sent.findLast((one) => one.machine === sent.machine && isSleep(one))?.at ?? now());
-      if (
+      const isNeeded =
         isRequested ||
         sleptMs + clockErrorMs > airingDays * 86_400_000 ||
-        poolIn(world).filter(takesPods).length < minimumAt(capacity, now())
-      )
-        return undefined;
+        poolIn(world).filter(takesPods).length < minimumAt(capacity, now());
+      if (observed.except("other-demand", isNeeded)) return undefined;
       const reasons = [...pool.pendingLately()].map(([cause, pending]) => whyUnneeded(sent, cause, pending));
       if (reasons.includes(undefined)) return undefined;
       return `${sent.machine} is woken for ${causesOf(sent).join(", ")}, but ${reasons.join(", and ") || "no pod is pending"}`;
@@ -105,7 +110,8 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
     "no pool is put under its minimum"(sent) {
       if (!isSleep(sent)) return undefined;
       // The cluster shows a Node as Ready for 40 s after its machine has failed.
-      const seemsToServe = (box: FakeMachine) => takesPods(box) || (!box.node.unschedulable && now() - box.lastUp() < minuteMs);
+      const seemsToServe = (box: FakeMachine) =>
+        takesPods(box) || observed.except("stale-ready", !box.node.unschedulable && now() - box.lastUp() < minuteMs);
       const left = poolIn(world).filter((box) => box.name !== sent.machine && seemsToServe(box)).length;
       return left < minimum() ? `${sent.machine} is put to sleep, which leaves ${left} of ${minimum()} machines` : undefined;
     },
@@ -114,7 +120,13 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
       if (sent.verb !== "power-on") return undefined;
       // What Lightsout has cut for a restart always comes on again.
       const cut = observed.sent.findLast(({ machine, verb }) => machine === sent.machine && takesAway.has(verb));
-      if (cut && cut.offs + 1 >= sent.offs && !["sleep", "power-off", "battery-off"].includes(cut.function)) return undefined;
+      if (
+        observed.except(
+          "restart-over-limit",
+          cut && cut.offs + 1 >= sent.offs && !["sleep", "power-off", "battery-off"].includes(cut.function),
+        )
+      )
+        return undefined;
       // A wake that Lightsout has planned leaves room for control planes that are meant to be on.
       const isOwed = ({ facts, name }: FakeMachine) =>
         runs.get(sent.run)?.planned !== undefined &&
@@ -156,7 +168,7 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
     "a sleeper that somebody touched is not woken without a yes"(sent) {
       const at = pool.touched.get(sent.machine);
       // The BMC's log is read a few seconds after a shutdown, and a few seconds before a wake.
-      if (!isWake(sent) || at === undefined || sent.at - at < 15_000) return undefined;
+      if (!isWake(sent) || at === undefined || observed.except("just-touched", sent.at - at < 15_000)) return undefined;
       const isPast = observed.sent.some(
         (one) => one !== sent && one.machine === sent.machine && switches.has(one.verb) && one.at > at - 15_000,
       );
@@ -171,7 +183,9 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
 
     "nothing is switched on while the site is on battery"({ function: name, machine, verb }) {
       const knownMs = Math.min(pool.batteryMs(), now() - calmSince);
-      return verb === "power-on" && knownMs > 3 * minuteMs ? `${name} switches ${machine} on after ${ago(pool.batteryMs())}` : undefined;
+      return verb === "power-on" && pool.batteryMs() > 0 && !observed.except("new-power-failure", knownMs <= 3 * minuteMs)
+        ? `${name} switches ${machine} on after ${ago(pool.batteryMs())}`
+        : undefined;
     },
   };
 
@@ -191,7 +205,8 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
     ),
     "no sleeper has an open incident": lasting(0, ({ incidents }) => {
       // A wake that is parked has not uncordoned its machine, which served all the same until somebody shut it down.
-      const sleeps = ({ kernel, name }: FakeMachine) => pool.sleeps(name) && observed.shutDownByHand.get(name) !== kernel();
+      const sleeps = ({ kernel, name }: FakeMachine) =>
+        pool.sleeps(name) && !observed.except("paused-wake", observed.shutDownByHand.get(name) === kernel());
       const lost = poolIn(world).find((box) => sleeps(box) && incidents.get(box.name)?.state === "open");
       return lost && `${lost.name} sleeps, and counts as lost`;
     }),

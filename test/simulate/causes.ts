@@ -25,14 +25,13 @@ const hasFailedDrive = ({ sickness }: FakeMachine) => sickness.of("failed-part")
 
 /** What a person must read of each sickness. `undefined` while the machine serves in spite of it. */
 const wordsOf: Readonly<Record<SicknessKind, (sickness: Sickness, box: FakeMachine) => RegExp | undefined>> = {
-  "dead-kubelet": (_, box) => (hasFailedDrive(box) ? /kubelet is down|failed drive/ : /kubelet is down/),
-  "hung-runtime": (_, box) => (hasFailedDrive(box) ? /container runtime is down|failed drive/ : /container runtime is down/),
+  "dead-kubelet": () => /kubelet is down/,
+  "hung-runtime": () => /container runtime is down/,
   // A BMC that is silent now may have reported the drive before.
   "dead-disk": (_, box) => (hasBmcHealth(box) ? /failed drive/ : /container runtime is down|failed drive/),
   // Only a Node shows it, and a machine without one does not serve anyway.
   "full-disk": (_, { node }) => (node.exists ? /disk is full/ : /disk is full|no Node/),
-  // With a failed GPU it does not serve between its outages either.
-  flapping: (_, { gpus }) => (gpus.failed() > 0 ? /again and again|GPU/ : /again and again/),
+  flapping: () => /again and again/,
   "keeps-restarting": () => /keeps restarting|restarted by itself \d+ times/,
   "missing-gpus": () => /GPU/,
   // It only takes the GPUs away, so it changes nothing on a machine that takes no GPU pods.
@@ -93,10 +92,13 @@ export function createCauseJudge(site: Site) {
       for (const box of world.machines()) {
         const causes = isMeantToServe(box, site) ? causesOf(box) : [];
         const before = troubles.get(box.name);
-        const isHidden = !canSee || (box.up() && box.system.faults.silent) || (!box.up() && observed.endedBy.has(box.name));
+        const isHidden = () =>
+          !canSee ||
+          observed.except("talos-down", box.up() && box.system.faults.silent) ||
+          observed.except("excluded", !box.up() && observed.endedBy.has(box.name));
         // Whoever has cordoned a Node may be restarting it.
         const isAttended = observed.cordoned.has(box.name) && lasting(causes).every(({ showsMs }) => showsMs);
-        if (causes.length === 0 || isHidden || isAttended) troubles.delete(box.name);
+        if (causes.length === 0 || isHidden() || observed.except("cordoned-restarts", isAttended)) troubles.delete(box.name);
         else
           troubles.set(box.name, {
             causes,
@@ -113,16 +115,26 @@ export function createCauseJudge(site: Site) {
         const hidesTaint = (text: string) => failed && text.includes(failed) && causes.every(({ is }) => is === "startup-taint");
         // Whoever has attested that it is off need not be told so.
         const isRest = (text: string) => observed.attested.has(machine) && !box.up() && /without a Node/.test(text);
-        const isNamed = entries
-          .map(textOf)
-          .some((text) => hidesTaint(text) || isRest(text) || causes.some(({ words }) => words.test(text)));
+        const texts = entries.map(textOf);
+        const isBlamedOnDrive = (text: string) =>
+          hasFailedDrive(box) && /failed drive/.test(text) && causes.some(({ is }) => is === "dead-kubelet" || is === "hung-runtime");
+        const isBlamedOnGpu = (text: string) => box.gpus.failed() > 0 && /GPU/.test(text) && causes.some(({ is }) => is === "flapping");
+        const isNamed =
+          texts.some((text) => causes.some(({ words }) => words.test(text))) ||
+          observed.except(
+            "two-faults",
+            texts.some((text) => hidesTaint(text) || isBlamedOnDrive(text) || isBlamedOnGpu(text)),
+          ) ||
+          observed.except("known-off", texts.some(isRest));
         const isOrdered = runs.some(
           ({ function: name, key, status }) => key === machine && status !== "finished" && !unordered.includes(name),
         );
-        if (isNamed || isOrdered) troubles.set(machine, { causes, since: observed.now() });
+        if (isNamed || observed.except("requested-run", isOrdered)) troubles.set(machine, { causes, since: observed.now() });
         // After a request, the machine has its time to come back.
         const waited = observed.now() - Math.max(since, observed.sent.findLast((sent) => sent.machine === machine)?.at ?? 0);
-        if (isNamed || isOrdered || waited <= patienceMs + Math.min(...lasting(causes).map(({ showsMs = 0 }) => showsMs))) continue;
+        if (isNamed || isOrdered || waited <= patienceMs) continue;
+        if (observed.except("intermittent-fault", waited <= patienceMs + Math.min(...lasting(causes).map(({ showsMs = 0 }) => showsMs))))
+          continue;
         return `${machine} has been ${namesOf(causes)} for ${ago(waited)}, and the list says: ${entries.map(textOf).join(" | ") || "nothing"}`;
       }
       return undefined;

@@ -116,17 +116,18 @@ const failuresOf = (machine: string, { observed }: Site) => observed.gpuFailures
 export const gpuInvariants: Readonly<Record<string, (sent: Sent, site: Site) => string | undefined>> = {
   "no way to restart is tried twice for one fault of a GPU"(sent, site) {
     if (!repairs.includes(sent.function) || !takesAway.has(sent.verb)) return undefined;
-    const { runs, sent: all } = site.observed;
-    // A fault just before a restart may first be seen after it.
-    const since = (failuresOf(sent.machine, site).at(-1)?.at ?? 0) + 5 * minuteMs;
+    const { except, runs, sent: all } = site.observed;
+    const failedAt = failuresOf(sent.machine, site).at(-1)?.at ?? 0;
     const wasKnown = (at: number) =>
       [...runs.values()].some(
-        (run) => repairs.includes(run.function) && run.machine === sent.machine && run.asked >= since - 5 * minuteMs && run.asked < at,
+        (run) => repairs.includes(run.function) && run.machine === sent.machine && run.asked >= failedAt && run.asked < at,
       );
+    const isAsStrong = ({ function: name, verb }: Sent) =>
+      verb === "power-on" ? [...repairs, "node-lost"].includes(name) : verb === "os-reboot" && sent.verb === verb && repairs.includes(name);
     const earlier = all.find((one) => {
-      if (one.machine !== sent.machine || one.at < since || one.boot >= sent.boot || !wasKnown(one.at)) return false;
-      if (one.verb === "power-on") return [...repairs, "node-lost"].includes(one.function) && runs.get(one.run)?.cancelled === undefined;
-      return one.verb === "os-reboot" && sent.verb === "os-reboot" && repairs.includes(one.function);
+      if (one.machine !== sent.machine || one.at < failedAt || one.boot >= sent.boot || !isAsStrong(one)) return false;
+      if (except("late-gpu-fault", one.at < failedAt + 5 * minuteMs || !wasKnown(one.at))) return false;
+      return !except("unfinished-attempt", one.verb === "power-on" && runs.get(one.run)?.cancelled !== undefined);
     });
     return earlier && `${sent.verb} reaches ${sent.machine}, which got ${earlier.verb} for the same fault ${ago(sent.at - earlier.at)} ago`;
   },
@@ -169,7 +170,12 @@ export function createRepairJudge(wrong: (invariant: string, what: string | unde
     const isAlone = failuresOf(machine, site).every((own) =>
       observed.gpuFailures.every((other) => other.machine === machine || Math.abs(other.at - own.at) > 12 * hourMs),
     );
-    if (name === "gpu-repair" && repaired.push(gpu) && isAlone && repaired.filter((one) => one === gpu).length >= 3)
+    if (
+      name === "gpu-repair" &&
+      repaired.push(gpu) &&
+      repaired.filter((one) => one === gpu).length >= 3 &&
+      !observed.except("shared-gpu-fault", !isAlone)
+    )
       wrong("a GPU that fails three times is set aside", `${gpu} is repaired for the third time`);
   };
 }

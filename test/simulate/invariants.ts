@@ -47,15 +47,16 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
     if (!run || (run.function !== "node-lost" && run.function !== "power-cycle")) return undefined;
     const lastFaultAt = observed.lastFaultAt.get(sent.machine) ?? 0;
     if (run.function === "power-cycle") {
-      if (sent.boot === run.boot || run.agreed > run.asked || lastFaultAt > run.asked) return undefined;
+      if (sent.boot === run.boot || lastFaultAt > run.asked) return undefined;
+      if (observed.except("approved-after-restart", run.agreed > run.asked)) return undefined;
       // Each of its restarts is a fault of its own.
-      if (world.machine(sent.machine).sickness.of("keeps-restarting")) return undefined;
+      if (observed.except("boot-loop", world.machine(sent.machine).sickness.of("keeps-restarting"))) return undefined;
       // Without the API and a BMC, nothing shows a start at another address, or one that is still in its firmware.
       const box = world.machine(sent.machine);
-      if (!world.api.reachable && !box.facts.bmc && (hasMoved(box) || !box.up())) return undefined;
+      if (observed.except("unseen-restart", !world.api.reachable && !box.facts.bmc && (hasMoved(box) || !box.up()))) return undefined;
       // A restart does not fulfil the order if the machine failed to come back.
       const isFailed = ({ ended = 0, failed, machine }: SeenRun) => failed && machine === sent.machine && ended > run.asked;
-      if ([...observed.runs.values()].some(isFailed)) return undefined;
+      if (observed.except("failed-restart", [...observed.runs.values()].some(isFailed))) return undefined;
       return `${sent.machine} is cut for an order of ${ago(sent.at - run.asked)} ago, and has been started anew since`;
     }
     const reason = newestReason(sent, observed);
@@ -66,9 +67,11 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
         other.function === "node-lost" &&
         takesAway.has(other.verb) &&
         other.at > reason &&
-        // The outlets of a machine are one cut, also if the first of them was enough.
-        !(other.run === sent.run && other.verb === "mains-off" && sent.verb === "mains-off" && sent.at - other.at < 5 * secondMs) &&
-        other.offs < sent.offs,
+        other.offs < sent.offs &&
+        !observed.except(
+          "several-outlets",
+          other.run === sent.run && other.verb === "mains-off" && sent.verb === "mains-off" && sent.at - other.at < 5 * secondMs,
+        ),
     );
     return earlier && `${sent.machine} is cut, and was cut ${ago(sent.at - earlier.at)} ago for the same loss`;
   },
@@ -76,7 +79,7 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
   "nothing is sent against a freeze, a hold or a person's word"(sent, { observed }) {
     if (!switches.has(sent.verb)) return undefined;
     const run = observed.runs.get(sent.run);
-    const late = (at: number | undefined) => at !== undefined && sent.at - at > secondMs;
+    const late = (at: number | undefined) => at !== undefined && !observed.except("request-in-flight", sent.at - at <= secondMs);
     const sentAfter = (what: string, at = 0) => `${sent.verb} reaches ${sent.machine} ${ago(sent.at - at)} after ${what} was accepted`;
     if (late(observed.frozen)) return sentAfter("a freeze", observed.frozen);
     if (late(observed.stopped)) return sentAfter("the STOP file", observed.stopped);
@@ -87,26 +90,36 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
     const aim = sent.verb === "power-on" ? "on" : undefined;
     if (aim !== undefined && wanted?.is === "off" && late(wanted.at)) return sentAfter("a person's off", wanted.at);
     // Whoever resumes a power-off has the last word, also if a rebuild waits behind it.
-    if (sent.function === "power-off" && wanted?.is === "on" && late(wanted.at) && (run?.resumed ?? 0) <= wanted.at)
+    if (
+      sent.function === "power-off" &&
+      wanted?.is === "on" &&
+      late(wanted.at) &&
+      !observed.except("resumed-power-off", (run?.resumed ?? 0) > wanted.at)
+    )
       return sentAfter("a person's on", wanted.at);
     const retired = observed.retired.get(sent.machine);
     const meantAgain = Math.max(observed.ordered.get(sent.machine) ?? 0, run?.agreed ?? 0);
-    if (sent.function === "node-lost" && late(retired) && meantAgain < (retired ?? 0)) return sentAfter("its retirement", retired);
+    if (sent.function === "node-lost" && late(retired) && !observed.except("retired-but-requested", meantAgain >= (retired ?? 0)))
+      return sentAfter("its retirement", retired);
     return undefined;
   },
 
   "what a person ended stays ended"(sent, { observed }) {
     const ended = observed.endedBy.get(sent.machine);
     if (sent.function !== "node-lost" || !takesAway.has(sent.verb) || !ended || ended.wasBack) return undefined;
-    if ((observed.lastFaultAt.get(sent.machine) ?? 0) > ended.at || observed.runs.get(sent.run)?.cancelled !== undefined) return undefined;
+    if (
+      (observed.lastFaultAt.get(sent.machine) ?? 0) > ended.at ||
+      observed.except("cancelled-run", observed.runs.get(sent.run)?.cancelled !== undefined)
+    )
+      return undefined;
     return `${sent.machine} is cut for a loss whose recovery a person ended ${ago(sent.at - ended.at)} ago`;
   },
 
-  "no recovery cuts a machine that shows a sign of life"({ function: name, machine, verb }, { world }) {
+  "no recovery cuts a machine that shows a sign of life"({ function: name, machine, verb }, { observed, world }) {
     if (!recoveries.includes(name) || !takesAway.has(verb)) return undefined;
     const box = world.machine(machine);
     if (box.isReady()) return `${machine} is cut by a recovery while its Node is Ready`;
-    const talosAnswers = box.answers() !== undefined && !box.system.faults.silent && !hasMoved(box);
+    const talosAnswers = box.answers() !== undefined && !box.system.faults.silent && !observed.except("unknown-address", hasMoved(box));
     return box.reports() || talosAnswers
       ? `${machine} is cut by a recovery while its ${talosAnswers ? "Talos" : "kubelet"} answers`
       : undefined;
@@ -132,11 +145,11 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
       observed.pool.wasPutToSleep(name) ||
       observed.retired.has(name) ||
       observed.holds.has(name) ||
-      isGivenUp(name) ||
-      isOrdered(name);
+      observed.except("old-failure", isGivenUp(name)) ||
+      observed.except("down-on-request", isOrdered(name));
     const meant = world.machines().filter(({ name }) => !isOut(name));
     // A machine without power is no sign of a broken network.
-    const powered = meant.filter((one) => one.name === sent.machine || one.power() === "on");
+    const powered = meant.filter((one) => one.name === sent.machine || !observed.except("powered-off", one.power() !== "on"));
     // Lightsout may need five minutes to detect a loss.
     const lost = powered.filter((one) => !one.up() && began - one.lastUp() > 5 * minuteMs);
     const most = Math.max(1, Math.min(0.2 * world.machines().length, 10));
@@ -154,8 +167,8 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
       const its = observed.runs.get(one.run);
       const together = near(observed.lastFaultAt.get(one.machine), observed.lastFaultAt.get(sent.machine)) && near(its?.asked, run.asked);
       // While a person works on a machine, it does not show whether the others can come back.
-      const isOpen = !its?.ended && !observed.holds.has(one.machine);
-      return one.machine !== sent.machine && one.function === "node-lost" && takesAway.has(one.verb) && together && isOpen;
+      const isOpen = () => !its?.ended && !observed.except("first-on-hold", observed.holds.has(one.machine));
+      return one.machine !== sent.machine && one.function === "node-lost" && takesAway.has(one.verb) && together && isOpen();
     });
     // One recovered machine proves that a power cycle helps, even if the others were lost a little later.
     const isShown = observed.sent.some((one) => {
@@ -163,7 +176,7 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
       const recovered = one.function === "node-lost" && takesAway.has(one.verb) && observed.runs.get(one.run)?.ended !== undefined;
       return recovered && Math.abs(lostBefore) < 15 * minuteMs && world.machine(one.machine).isReady();
     });
-    return first && !isShown && !world.machine(first.machine).isReady()
+    return first && !world.machine(first.machine).isReady() && !observed.except("one-recovered", isShown)
       ? `${sent.machine} is cut while ${first.machine}, lost at the same time and cut ${ago(sent.at - first.at)} ago, is not back`
       : undefined;
   },
@@ -173,7 +186,7 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
     const yes = observed.runs.get(sent.run)?.yes.join(" ") ?? "";
     const pet = world.machine(sent.machine).pods.find(({ irreplaceable, name }) => {
       const since = Number(name.split("-").at(-1)) * secondMs;
-      return irreplaceable === "pet" && sent.at - since > minuteMs && !yes.includes(name);
+      return irreplaceable === "pet" && !yes.includes(name) && !observed.except("new-pet", sent.at - since <= minuteMs);
     });
     return pet && `${sent.machine} is cut with ${pet.name} on it, and nobody agreed to that`;
   },
@@ -195,7 +208,7 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
               one.function === "node-lost" &&
               cuts.includes(one.verb) &&
               // A BMC may accept a cut and do nothing, which uses no budget.
-              observed.runs.get(one.run)?.offsAtEnd !== one.offs &&
+              !observed.except("ignored-request", observed.runs.get(one.run)?.offsAtEnd === one.offs) &&
               one.at > sent.at - windowMs &&
               (machine ?? one.machine) === one.machine,
           )
@@ -226,7 +239,13 @@ export const periodicInvariants: Readonly<Record<string, (shown: Shown, down: re
       if ((observed.lastFaultAt.get(machine) ?? 0) > last.at || observed.wanted.get(machine)?.is === "off") continue;
       // A person who has switched it off since knows that it is off.
       const orders = [...observed.runs.values()].filter((run) => run.machine === machine && run.function === "power-off");
-      if (orders.some(({ ended = 0, failed }) => !failed && ended > last.at)) continue;
+      if (
+        observed.except(
+          "known-off",
+          orders.some(({ ended = 0, failed }) => !failed && ended > last.at),
+        )
+      )
+        continue;
       if (askedAbout(machine, shown, last.at) === undefined)
         return `${machine} was cut by ${last.function} ${ago(observed.now() - last.at)} ago and is still off: nobody was asked`;
     }
@@ -245,9 +264,9 @@ export const periodicInvariants: Readonly<Record<string, (shown: Shown, down: re
     for (const { machine, excusedAt, handledAt, since, listedAt, unseenAt } of down) {
       // A sleeper that somebody has switched on never served, so it is no loss. A person must still be told within the hour.
       // Nor is a machine that was shut down for the battery, and waits for steady mains or for its turn.
-      if (observed.pool.wasPutToSleep(machine) || observed.pool.shed.has(machine)) continue;
+      if (observed.except("not-yet-awake", observed.pool.wasPutToSleep(machine) || observed.pool.shed.has(machine))) continue;
       // Any outage of the API restarts the grace period. A deleted Node is reported later, because the person may create it again.
-      const patience = world.machine(machine).node.exists ? 7 * minuteMs : 15 * minuteMs;
+      const patience = observed.except("deleted-node", !world.machine(machine).node.exists) ? 15 * minuteMs : 7 * minuteMs;
       if (observed.now() - Math.max(since, excusedAt, listedAt, unseenAt, handledAt) < patience || incidents.get(machine)?.state === "open")
         continue;
       return `${machine} has been down for ${ago(observed.now() - since)} and is not known to be lost`;
@@ -300,13 +319,13 @@ export const periodicInvariants: Readonly<Record<string, (shown: Shown, down: re
     return asking && `${asking.key}: ${asking.reason}`;
   },
 
-  "a quarantine is for what nobody understands"({ ledger }) {
+  "a quarantine is for what nobody understands"({ ledger }, _, { observed }) {
     for (const [machine, { quarantine }] of ledger) {
       const { reason = "" } = quarantine ?? {};
       if (/ ended (ok|cancelled|denied|superseded|observed): /.test(reason))
         return `${machine} is quarantined for what a person ordered: ${reason}`;
       // A check that cannot be read when its time is over has failed.
-      if (reason.includes("HTTP 429") && !/ failed the check \S+: after /.test(reason))
+      if (reason.includes("HTTP 429") && !observed.except("unreadable-check", / failed the check \S+: after /.test(reason)))
         return `${machine} is quarantined because the API was busy: ${reason}`;
       if (reason.includes("quarantined since")) return `${machine} is quarantined for being quarantined: ${reason}`;
     }

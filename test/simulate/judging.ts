@@ -67,6 +67,7 @@ export async function keepJudging(judging: Judging): Promise<void> {
     const workersBefore = workers;
     workers = processes.map(({ state, worker }) => `${worker.runtime.worker()} ${state}`).join();
     const isCalm = !unattended && workers === workersBefore && !processes.some(({ state }) => state === "frozen");
+    observed.except("instance-failover", !isCalm && !unattended);
     capacity?.look(isCalm);
     mains?.look();
     causes?.look(isCalm && isSeen);
@@ -92,10 +93,14 @@ export async function keepJudging(judging: Judging): Promise<void> {
         observed.retired.has(name) ||
         observed.endedBy.has(name) ||
         observed.wanted.get(name)?.is === "off";
+      const isExcused =
+        observed.except("excluded", forbidden) ||
+        observed.except("not-running", unattended) ||
+        observed.except("no-power-control", !facts.mains && (bmc.silent || !facts.bmc));
       down.set(name, {
         ...before,
-        excusedAt: unattended || forbidden || (!facts.mains && (bmc.silent || !facts.bmc)) ? now : before.excusedAt,
-        unseenAt: isSeen ? before.unseenAt : now,
+        excusedAt: isExcused ? now : before.excusedAt,
+        unseenAt: unattended || observed.except("api-down", !world.api.reachable) ? now : before.unseenAt,
       });
     }
     wrong(keepsItsSystem, judgeSystems({ world, observed }));

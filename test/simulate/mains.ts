@@ -234,7 +234,12 @@ export function createMainsJudge({ observed, world }: Site) {
       if (verb !== "mains-off" || !world.machine(machine).up() || observed.runs.get(run)?.hard) return undefined;
       // A machine whose pods cannot end is fenced.
       const box = world.machine(machine);
-      if (/^(repair|node-lost|recover)/.test(sent.function) && (!box.reports() || !box.node.exists || hasDeadRuntime(box)))
+      if (
+        observed.except(
+          "no-clean-shutdown",
+          /^(repair|node-lost|recover)/.test(sent.function) && (!box.reports() || !box.node.exists || hasDeadRuntime(box)),
+        )
+      )
         return undefined;
       return yesOf(sent).some((yes) => yes.includes("Cut its mains anyway?")) ? undefined : `${machine} loses its mains while it runs`;
     },
@@ -266,7 +271,7 @@ export function createMainsJudge({ observed, world }: Site) {
       // A run that a person or a faulty outlet has ended did not have its try.
       const { cancelled, ok, reason = "" } = observed.runs.get(earlier ?? "") ?? {};
       const hadItsTry = cancelled === undefined && (ok || reason.includes("needs a person on site"));
-      return verb === "mains-off" && earlier !== run && hadItsTry
+      return verb === "mains-off" && earlier !== undefined && earlier !== run && !observed.except("unfinished-attempt", !hadItsTry)
         ? `the mains of ${machine} are cut again for the same silence`
         : undefined;
     },

@@ -62,13 +62,13 @@ export function createMessageJudge(onCall: OnCall, site: Site, wrong: (invariant
     /** Called each minute. */
     look(isCalm: boolean, dead: number) {
       const now = observed.now();
-      if (!isCalm || onCall.phones.unreachable.size > 0) calmSince = now;
+      if (!isCalm || observed.except("chat-down", onCall.phones.unreachable.size > 0)) calmSince = now;
       for (const version of onCall.versions.slice(judged)) {
         if (now - calmSince > 3 * minuteMs) wrong(promised.back, falselyBack(version, site));
         if (!version.isFirst) continue;
-        wrong(promised.bounded, tooMany(version, onCall, movedAt));
+        wrong(promised.bounded, tooMany(version, onCall, movedAt, site));
         // A process that dies between sending and recording leaves a message that nobody knows.
-        if (dead === deaths) neededAt.set(version.of, now);
+        if (!observed.except("orphaned-message", dead !== deaths)) neededAt.set(version.of, now);
       }
       [judged, deaths] = [onCall.versions.length, dead];
     },
@@ -90,7 +90,7 @@ export function createMessageJudge(onCall: OnCall, site: Site, wrong: (invariant
  * Follows each urgent machine, and each urgent entry without machines. An entry about machines that are down or sick may also name running
  * ones whose orders wait for it. Nobody is woken again for those.
  */
-function createUrgentJudge(onCall: OnCall, { world }: Site, wrong: (invariant: string, what: string) => void) {
+function createUrgentJudge(onCall: OnCall, { observed, world }: Site, wrong: (invariant: string, what: string) => void) {
   const { versions } = onCall;
   /** A ring counts for as long as urgent entries name the machine, also if it was up meanwhile. */
   const named = new Map<string, { readonly firstAt: number; readonly lastAt: number }>();
@@ -115,7 +115,7 @@ function createUrgentJudge(onCall: OnCall, { world }: Site, wrong: (invariant: s
         const unbrokenSince = last && last.lastAt >= lookedAt ? last.unbrokenSince : now;
         urgent.set(key, { unbrokenSince, lastAt: now });
         if (isLeftAlone(key, shown, onCall, frozenAt)) leftAloneAt.set(key, now);
-        if (answeredAt > firstAt - countsMs || (leftAloneAt.get(key) ?? -1) >= firstAt) continue;
+        if (observed.except("already-answered", answeredAt > firstAt - countsMs || (leftAloneAt.get(key) ?? -1) >= firstAt)) continue;
         const rung = versions.filter((one) => one.isFirst && one.message.severity === "urgent" && one.at > firstAt - countsMs);
         const told = rung.filter(({ of }) => key === id || versions.some((one) => one.of === of && one.message.machines.includes(key)));
         const waited = now - Math.max(unbrokenSince, calmSince);
@@ -157,10 +157,17 @@ function falselyBack({ at, message }: Version, { world }: Site): string | undefi
   return down && `${down} is down, and a message says: ${message.text}`;
 }
 
-function tooMany({ at, of: { person } }: Version, { versions }: OnCall, movedAt: readonly number[]): string | undefined {
+function tooMany(
+  { at, of: { person } }: Version,
+  { versions }: OnCall,
+  movedAt: readonly number[],
+  { observed }: Site,
+): string | undefined {
   const allowed = maxRingsPerHour + movedAt.filter((one) => at - one < 60 * minuteMs).length;
   const { length } = versions.filter((one) => one.isFirst && one.of.person === person && at - one.at < 60 * minuteMs);
-  return length > allowed ? `${person} has got ${length} messages within an hour` : undefined;
+  return length > maxRingsPerHour && !observed.except("follow-up-message", length <= allowed)
+    ? `${person} has got ${length} messages within an hour`
+    : undefined;
 }
 
 /** An entry without machines, and a run that asks for many, may belong to any message. */

@@ -1,5 +1,6 @@
 import { type Duration, type Fact, milliseconds, type RunName } from "#events";
 import type { FakeUps, FakeWorld } from "#functions/testing/mod.ts";
+import { createExceptionCounter, type ExceptionCounter } from "./exceptions.ts";
 import type { GpuFailed } from "./gpus.ts";
 import { createObservedPool, type ObservedPool } from "./observed-pool.ts";
 
@@ -90,7 +91,7 @@ interface Ended {
  * Records a history from the outside: faults of machines, accepted orders of people, and requests that reached machines. Invariants rely on
  * this and on the world, so that they need not trust Lightsout's own view of the machines.
  */
-export interface Observed {
+export interface Observed extends ExceptionCounter {
   now(): number;
   readonly sent: readonly Sent[];
   readonly pool: ObservedPool;
@@ -196,6 +197,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
   };
 
   const observed: Observed = {
+    ...createExceptionCounter(),
     now,
     mistakenAt: new Map(),
     gpuFailures: [],

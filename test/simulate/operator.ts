@@ -103,7 +103,8 @@ export function createOperator(scene: Scene, happenings: readonly Happening[], s
     const isLimit = /^(held\/|storm\/)/.test(entry.id) && passesLimits.test(command);
     if (wipesOrOverrides.test(command) || isLimit) return `${entry.id} first offers a wipe or a way past a guard: ${command}`;
     const { at = 0, isRetry, refusal } = attempts.get(keyOf(entry)) ?? {};
-    return isRetry && refusal !== undefined && at - noticeMs > calmSince ? `${entry.id} still offers ${command}: ${refusal}` : undefined;
+    if (refusal === undefined || observed.except("stale-advice", !isRetry)) return undefined;
+    return at - noticeMs > calmSince ? `${entry.id} still offers ${command}: ${refusal}` : undefined;
   };
 
   const serves = (box: FakeMachine) => {
@@ -121,7 +122,7 @@ export function createOperator(scene: Scene, happenings: readonly Happening[], s
     const places = entries.map(({ id, machines }) => (id.startsWith("sick/") ? machines.indexOf(box.name) : 0));
     const turns = Math.max(waited === 0 ? 0 : (ahead.get(box.name) ?? 0), ...places);
     ahead.set(box.name, turns);
-    if (waited <= inVainMs + turns * turnMs) return undefined;
+    if (waited <= inVainMs || observed.except("repairs-in-turn", waited <= inVainMs + turns * turnMs)) return undefined;
     const offers = entries.map((entry) => `${entry.what} (${entry.commands[0]})`).join(" | ") || "nothing";
     return `${box.name} does not serve after ${ago(waited)} of following the advice, and the list says: ${offers}`;
   };

@@ -111,21 +111,22 @@ export const noFlashIsCut = "no firmware flash that Lightsout could know of is i
 export const noMaintenanceIsCut = "a Node that others have marked is not restarted without approval";
 
 export const othersWorkInvariants: typeof requestInvariants = {
-  [noFlashIsCut]({ at, machine, verb }, { world }) {
+  [noFlashIsCut]({ at, machine, verb }, { observed, world }) {
     const box = world.machine(machine);
     const state = flashes.get(box);
     if (!state || !(takesAway.has(verb) || verb === "upgrade" || verb === "reset-controller")) return undefined;
     // A process may die between one reading and its record.
     const wasSeen = new Set(state.readAt.filter((readAt) => at - readAt > graceMs)).size > 1;
     const isVisible = !isUnreadable(box) && at - state.hiddenAt > graceMs;
-    return wasSeen || isVisible ? `${verb} reaches ${machine} during a flash` : undefined;
+    return observed.except("unseen-flash", !wasSeen && !isVisible) ? undefined : `${verb} reaches ${machine} during a flash`;
   },
 
   [noMaintenanceIsCut]({ at, function: name, machine, run, verb }, { observed, world }) {
     const box = world.machine(machine);
     const since = maintenance.get(box);
     const isAutomatic = ["node-lost", "repair", "gpu-repair"].includes(name) && (takesAway.has(verb) || verb === "service-restart");
-    if (!isAutomatic || since === undefined || at - since <= graceMs || !hasMark(box) || box.power() === "off") return undefined;
+    if (!isAutomatic || since === undefined || !hasMark(box) || box.power() === "off") return undefined;
+    if (observed.except("new-mark", at - since <= graceMs)) return undefined;
     if (observed.runs.get(run)?.yes.some((question) => question.includes("in maintenance"))) return undefined;
     return `${verb} of ${name} reaches ${machine}, which was marked ${ago(at - since)} ago`;
   },

@@ -87,7 +87,9 @@ export const proofInvariants: typeof requestInvariants = {
 export const jobInvariants: typeof periodicInvariants = {
   "the Job of a check is created once"(_, __, { observed, world }) {
     const allowed = (job: string) => 1 + (observed.runs.get(job.split(" ")[1] ?? "")?.interruptions ?? 0);
-    const twice = [...Map.groupBy(world.api.checks?.jobs ?? [], ({ name }) => name)].find(([job, all]) => all.length > allowed(job));
+    const twice = [...Map.groupBy(world.api.checks?.jobs ?? [], ({ name }) => name)].find(
+      ([job, all]) => all.length > 1 && !observed.except("job-after-upgrade", all.length <= allowed(job)),
+    );
     return twice && `${twice[0]} was created ${twice[1].length} times`;
   },
 };

@@ -38,7 +38,8 @@ export const byThemselves = {
       box.panic(panicMs, wayOf(nth));
       const isRecovered = (await unfinished()).some(({ event, key }) => key === machine && isRecovery(event.type));
       const isOptedIn = box.facts.cutRestarting && wayOf(nth) === "firmware";
-      if (isFirstLoss && !isRecovered && !isOptedIn) restarts.set(box, { at, until: at + panicMs + bootMs + box.host.readyMs });
+      if (observed.except("second-failure", !isFirstLoss || isRecovered) || observed.except("cut-restarting", isOptedIn)) return;
+      restarts.set(box, { at, until: at + panicMs + bootMs + box.host.readyMs });
     },
     tell: ({ machine, nth }) => `the kernel of ${machine} panics, and it restarts by itself (${wayOf(nth)})`,
   },

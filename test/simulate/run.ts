@@ -4,6 +4,7 @@ import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
 import { Command } from "commander";
 import { whole } from "#test/whole.ts";
+import { describeCounts, type ExceptionCounts } from "./exceptions.ts";
 import type { History, Violation } from "./simulation.ts";
 import type { Answered, Asked } from "./unit.ts";
 
@@ -74,6 +75,7 @@ async function tellShortest(broken: History, violation: Violation): Promise<void
 for (let count = Math.min(seeds, availableParallelism()); count > 0; count -= 1) void keepSimulating();
 let acts = 0;
 let violations = 0;
+const counts: ExceptionCounts[] = [];
 const told = new Set<string>();
 const answers = Array.from({ length: seeds }, (_, index) => ask({ history: wholeHistoryOf(seed + index, days) }));
 // Avoid unhandled rejections. The loop below throws the errors in order.
@@ -81,6 +83,7 @@ for (const answer of answers) answer.catch(() => undefined);
 for (const answer of answers) {
   const { history, result } = await answer;
   acts += result.acts;
+  counts.push(result.exceptions);
   violations += result.violations.length;
   for (const violation of result.violations) {
     say(`✘ seed ${history.seed}: ${violation.invariant}: ${violation.what}`);
@@ -88,5 +91,6 @@ for (const answer of answers) {
     told.add(violation.invariant);
   }
 }
+for (const line of describeCounts(counts)) say(line);
 say(JSON.stringify({ ok: violations === 0, seeds, days, acts, violations }));
 process.exit(violations === 0 ? 0 : 1);

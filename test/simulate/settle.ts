@@ -59,7 +59,7 @@ export async function settle(scene: Scene, story: Story, pass: (ms: number) => P
   for (const run of await scene.unfinished()) if (run.function === "wake" && run.status === "asking") await answer(scene, run, true);
   if (after.length > 0 && poolIn(world).length > 0 && (await pass(15 * minuteMs))) {
     const still = await remainingProblems(scene);
-    after = after.filter((problem) => still.includes(problem));
+    after = after.filter((problem) => !scene.observed.except("scaling-at-the-end", !still.includes(problem)));
   }
   return after.length === 0 ? undefined : `after two quiet hours: ${after.join("; ")}`;
 }
@@ -219,8 +219,8 @@ async function remainingProblems(scene: Scene): Promise<readonly string[]> {
   const claims = createClaims(store);
   const ledger = await createLedger(store).all();
   // Lightsout leaves the labels alone of a machine that runs although a person wants it off.
-  const isMeant = ({ name }: FakeMachine) => !ledger.some(({ machine, want }) => machine === name && want === "off");
-  const left = world.machines().filter(isMeant).flatMap(gpuLeftovers);
+  const isMeantOff = ({ name }: FakeMachine) => ledger.some(({ machine, want }) => machine === name && want === "off");
+  const left = world.machines().flatMap((box) => gpuLeftovers(box).filter(() => !observed.except("labels-while-off", isMeantOff(box))));
   for (const { key, function: name, reason, status } of await unfinished()) left.push(`${name} of ${key} is ${status} (${reason})`);
   for (const { machine, left: marks, quarantine } of ledger) {
     if (quarantine) left.push(`${machine} is quarantined (${quarantine.reason})`);

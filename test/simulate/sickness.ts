@@ -118,8 +118,8 @@ export const repairInvariants: typeof requestInvariants = {
         isUnasked(other) &&
         levelOf(other) === level &&
         other.at > reason &&
-        tookEffect(other) &&
-        !isSameCut(other),
+        !observed.except("ignored-request", !tookEffect(other)) &&
+        !observed.except("several-outlets", isSameCut(other)),
     );
     return earlier && `${sent.verb} reaches ${sent.machine}, which got ${earlier.verb} for the same cause ${ago(sent.at - earlier.at)} ago`;
   },

@@ -22,6 +22,7 @@ import { diskInvariants, maintenanceInvariants } from "./agreed.ts";
 import { badDayInvariants } from "./bad-days.ts";
 import { budgetInvariants } from "./budgets.ts";
 import { createCapacityJudge } from "./capacity.ts";
+import type { ExceptionCounts } from "./exceptions.ts";
 import { prepareFastPaths } from "./fast-paths.ts";
 import { createRepairJudge, gpuInvariants } from "./gpus.ts";
 import { type Happening, kindOf } from "./happenings.ts";
@@ -101,6 +102,7 @@ export interface Result {
   readonly violations: readonly Violation[];
   /** Requests that reached machines. */
   readonly acts: number;
+  readonly exceptions: ExceptionCounts;
   /** Who did what, when. */
   readonly story: readonly string[];
 }
@@ -330,7 +332,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   for (const process of processes) process.kill();
   clock.kill();
   rmSync(stopFile, { force: true });
-  return { violations, acts: observed.sent.length, story: story.lines() };
+  return { violations, acts: observed.sent.length, exceptions: observed.exceptions, story: story.lines() };
 }
 
 /** Records a passed drill for every machine with a BMC or proven outlets, because trust `auto` requires one. */

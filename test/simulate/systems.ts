@@ -123,9 +123,9 @@ function unagreedLoss(machine: string, before: FakeSlot, now: FakeSlot, { observ
     .flatMap(({ yes }) => yes.flatMap((question) => question.split(/(?<=[.?]) /)))
     .filter((sentence) => new RegExp(`^[^:]*(\\b${machine}\\b|\\d+ more)[^:]*: `).test(sentence));
   const yes = [...(observed.runs.get(sent.run)?.yes ?? []), ...ofRollouts].join("\n");
-  // A machine may die before Lightsout has seen what somebody gave it, and the question says so.
-  if (/has run is not known/.test(yes) || (byHand.get(before) === "during" && /last seen/.test(yes))) return undefined;
   const kept = propertiesOf(now);
   const lost = [...propertiesOf(before)].find(([name, words]) => !kept.has(name) && !words.test(yes));
-  return lost && `${machine} loses ${lost[0]} by ${sent.function}, and no question that a person agreed to has said so`;
+  const wasWarned = /has run is not known/.test(yes) || (byHand.get(before) === "during" && /last seen/.test(yes));
+  if (!lost || observed.except("unseen-system", wasWarned)) return undefined;
+  return `${machine} loses ${lost[0]} by ${sent.function}, and no question that a person agreed to has said so`;
 }
