@@ -48,7 +48,7 @@ export default defineConfig({
     // Node loads the files itself, as it does outside of tests. Files share their process, so Lightsout is loaded and optimised only once.
     experimental: { viteModuleRunner: false, nodeLoader: false },
     isolate: false,
-    // With sockets and processes of others everywhere, what fails in a run of everything is tried once more, and named in the report.
-    retry: process.env.PEERS_REQUIRED ? 1 : 0,
+    // We cannot fix the races of other programs. Any other flaky test is our bug, so it gets no retry.
+    tags: [{ name: "peer", description: "Runs a third-party program", retry: process.env.PEERS_REQUIRED ? 1 : 0 }],
   },
 });

@@ -50,7 +50,7 @@ if (positionals.length === 0) execFile(process.execPath, ["--eval", loaded.map((
 const statics = await Promise.all(chosen.map(([name, command, args]) => check(name, command, args)));
 
 const report = join(folder, "report.json");
-const reporters = ["--reporter=default", "--reporter=json", `--outputFile.json=${report}`];
+const reporters = ["--reporter=default", "--reporter=json", `--outputFile.json=${report}`, "--reporter=./test/retries.ts"];
 process.stdout.write("\n▶ tests\n");
 const passedAll = spawnSync("vitest", ["run", ...reporters, ...positionals], { stdio: "inherit", env }).status === 0;
 

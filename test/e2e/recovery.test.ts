@@ -12,7 +12,7 @@ describe.concurrent("a GPU worker whose kernel hangs is fenced, recovered and pr
     });
   }
 
-  test.skipIf(!peer("nats-server"))("with a real nats-server as the store", async (context) => {
+  test.skipIf(!peer("nats-server"))("with a real nats-server as the store", { tags: "peer" }, async (context) => {
     const nats = await startNatsServer(peer("nats-server") ?? "");
     context.onTestFinished(() => nats.close());
     const scene = await startScene(context, { store: `nats://${nats.url}` });

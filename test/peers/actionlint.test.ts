@@ -1,3 +1,5 @@
+// @module-tag peer
+
 import { spawnSync } from "node:child_process";
 import { expect, test } from "vitest";
 import { parse } from "yaml";

@@ -1,3 +1,5 @@
+// @module-tag peer
+
 import { describe, expect, test } from "vitest";
 import type { Clock } from "#events";
 import { ended, forTest, handClock, openChat, question, signal } from "#test/contracts/chat/rig.ts";

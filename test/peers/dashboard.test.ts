@@ -1,3 +1,5 @@
+// @module-tag peer
+
 import type { Browser, BrowserContextOptions } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Question, Role } from "#adapters/operator/port.ts";

@@ -1,3 +1,5 @@
+// @module-tag peer
+
 import { randomUUID } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

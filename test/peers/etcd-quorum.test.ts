@@ -1,3 +1,5 @@
+// @module-tag peer
+
 import { spawn } from "node:child_process";
 import { generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";

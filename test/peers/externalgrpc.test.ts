@@ -1,3 +1,5 @@
+// @module-tag peer
+
 import { spawn } from "node:child_process";
 import { join } from "node:path";
 import { createInterface } from "node:readline";

@@ -1,3 +1,5 @@
+// @module-tag peer
+
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { describe, expect, onTestFinished, test } from "vitest";

@@ -1,3 +1,5 @@
+// @module-tag peer
+
 import { execFileSync } from "node:child_process";
 import { expect, onTestFinished, test } from "vitest";
 import { ipmiRig } from "./ipmi-rig.ts";

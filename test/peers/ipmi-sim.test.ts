@@ -1,3 +1,5 @@
+// @module-tag peer
+
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";

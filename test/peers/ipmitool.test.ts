@@ -1,3 +1,5 @@
+// @module-tag peer
+
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";

@@ -1,3 +1,5 @@
+// @module-tag peer
+
 import { APIConnectionTimeoutError } from "openai";
 import { expect, onTestFailed, onTestFinished, test } from "vitest";
 import { labSpeed, startLab } from "#config/demo/lab.ts";

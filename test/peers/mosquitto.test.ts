@@ -1,3 +1,5 @@
+// @module-tag peer
+
 import { describe, expect, onTestFinished, test } from "vitest";
 import { startLab } from "#config/demo/lab.ts";
 import { createLedger, sleepRequested, wakeRequested, wattsKey } from "#events";

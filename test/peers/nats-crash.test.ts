@@ -1,3 +1,5 @@
+// @module-tag peer
+
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createNatsStore } from "#adapters/nats/mod.ts";
 import { crashEverywhere, createScaledTime, type Point } from "#events/testing/mod.ts";

@@ -1,3 +1,5 @@
+// @module-tag peer
+
 import { hostname } from "node:os";
 import { connect, headers, nkeyAuthenticator } from "@nats-io/transport-node";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";

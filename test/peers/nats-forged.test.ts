@@ -1,3 +1,5 @@
+// @module-tag peer
+
 import { hostname } from "node:os";
 import { connect } from "@nats-io/transport-node";
 import { describe, test } from "vitest";

@@ -1,3 +1,5 @@
+// @module-tag peer
+
 import { JetStreamApiError, jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
 import { type TestContext, test } from "vitest";

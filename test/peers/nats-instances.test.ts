@@ -1,3 +1,5 @@
+// @module-tag peer
+
 import { connect } from "@nats-io/transport-node";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { createNatsStore, feedController } from "#adapters/nats/mod.ts";

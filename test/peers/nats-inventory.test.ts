@@ -1,3 +1,5 @@
+// @module-tag peer
+
 import { randomUUID } from "node:crypto";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { Secret } from "#config/schema/secret.ts";

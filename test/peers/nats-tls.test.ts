@@ -1,3 +1,5 @@
+// @module-tag peer
+
 import { generateKeyPairSync } from "node:crypto";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

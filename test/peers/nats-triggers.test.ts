@@ -1,3 +1,5 @@
+// @module-tag peer
+
 import { once } from "node:events";
 import { createConnection } from "node:net";
 import { connect, headers } from "@nats-io/transport-node";

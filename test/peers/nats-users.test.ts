@@ -1,3 +1,5 @@
+// @module-tag peer
+
 import { spawnSync } from "node:child_process";
 import { hostname } from "node:os";
 import { join } from "node:path";

@@ -1,3 +1,5 @@
+// @module-tag peer
+
 import { afterAll, beforeAll, describe } from "vitest";
 import { storeContract } from "#test/contracts/store.ts";
 import type { NatsServer } from "./nats-server.ts";

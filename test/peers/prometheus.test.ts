@@ -1,3 +1,5 @@
+// @module-tag peer
+
 import { spawn, spawnSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";

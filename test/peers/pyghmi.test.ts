@@ -1,3 +1,5 @@
+// @module-tag peer
+
 import { describe, expect, it, onTestFinished } from "vitest";
 import { powerContract } from "#test/contracts/power.ts";
 import { ipmiRig } from "./ipmi-rig.ts";

@@ -1,3 +1,5 @@
+// @module-tag peer
+
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { createIpmiPower } from "#adapters/power/ipmi/power.ts";
 import { createIpmiTransport } from "#adapters/power/ipmi/transport.ts";

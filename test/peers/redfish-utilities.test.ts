@@ -1,3 +1,5 @@
+// @module-tag peer
+
 import { execFile } from "node:child_process";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";

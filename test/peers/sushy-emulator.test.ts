@@ -1,3 +1,5 @@
+// @module-tag peer
+
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:http";

@@ -1,3 +1,5 @@
+// @module-tag peer
+
 import { spawnSync } from "node:child_process";
 import { expect, onTestFinished, test } from "vitest";
 import { createRedfishPower } from "#adapters/power/redfish/power.ts";

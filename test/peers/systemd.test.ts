@@ -1,3 +1,5 @@
+// @module-tag peer
+
 import { execFile } from "node:child_process";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";

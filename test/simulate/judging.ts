@@ -66,8 +66,8 @@ export async function keepJudging(judging: Judging): Promise<void> {
     const isSeen = world.api.reachable && !unattended;
     const workersBefore = workers;
     workers = processes.map(({ state, worker }) => `${worker.runtime.worker()} ${state}`).join();
-    const isCalm = !unattended && workers === workersBefore && !processes.some(({ state }) => state === "frozen");
-    observed.except("instance-failover", !isCalm && !unattended);
+    const isDisturbed = workers !== workersBefore || processes.some(({ state }) => state === "frozen");
+    const isCalm = !unattended && !observed.except("instance-failover", isDisturbed);
     capacity?.look(isCalm);
     mains?.look();
     causes?.look(isCalm && isSeen);
