@@ -7,13 +7,14 @@ const programs = { nats: peer("nats-server") ?? "", newNats: process.env.NATS_SE
 const nats = programs.newNats === "" ? "nats" : "cluster";
 
 /** A short round of what `npm run chaos` does a thousand times. */
-test.concurrent.for(["embedded", nats] as const)(
-  "workers are killed, stopped and given other clocks at random, and nothing is lost, doubled or stuck; store: %s",
-  { timeout: 600_000 },
-  async (store, { expect, skip }) => {
+for (const store of ["embedded", nats] as const) {
+  test.concurrent(`workers are killed, stopped and given other clocks at random, and nothing is lost, doubled or stuck; store: ${store}`, {
+    timeout: 600_000,
+    tags: store === "embedded" ? [] : ["peer"],
+  }, async ({ expect, skip }) => {
     skip(store === "nats" && programs.nats === "");
     const said: string[] = [];
     const figures = await stormOn(store, programs, { rounds: 5, seed: 11, mix: "quick", say: (line) => said.push(line) });
     expect(figures, said.join("\n")).toMatchObject({ rounds: 5, lost: 0, doubled: 0, stuck: 0 });
-  },
-);
+  });
+}

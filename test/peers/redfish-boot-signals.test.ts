@@ -1,5 +1,3 @@
-// @module-tag peer
-
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
