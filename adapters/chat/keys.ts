@@ -18,7 +18,7 @@ export const serviceUrl = (example: string) => baseUrl(example, /^https?:\/\/[^\
 /** The URL of an API that gets a token. */
 export const apiUrl = (usual: string) =>
   serviceUrl(usual)
-    .refine((url) => isConfidential(new URL(url)), { message: "A token needs https", params: { fix: `Write it like ${usual}` } })
+    .refine((url) => isConfidential(new URL(url)), { message: "A token needs https", params: { fix: `Use a URL such as ${usual}` } })
     .prefault(usual)
     .describe("URL of the service's API.");
 
@@ -30,4 +30,4 @@ export const idLike = (grammar: RegExp, form: string) =>
   });
 
 /** The certificate authority of a self-hosted server. */
-export const ca = secret.optional().describe("Reference to the certificate authority of the server, as PEM; default those of the system.");
+export const ca = secret.optional().describe("Reference to the server's certificate authority, as PEM; default: the system's authorities.");

@@ -37,7 +37,7 @@ export function keepListening(
   const listen = async (stopped: AbortSignal) => {
     const over = new AbortController();
     const signal = AbortSignal.any([stopped, over.signal]);
-    const silence = createDeadline(clock, () => over.abort(chatError(`${name} has stopped answering`, "Check this host's network")));
+    const silence = createDeadline(clock, () => over.abort(chatError(`${name} stopped responding`, "Check this host's network")));
     const answer: Connection["answer"] = (work) => {
       const forget = () => void answering.delete(done);
       const done: Promise<void> = work(stopped).then(forget, forget);

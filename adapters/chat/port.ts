@@ -75,15 +75,15 @@ export interface Inbox {
 
 /** The commands that people can write, for help and for the menus of services. */
 export const commands = {
-  status: { takes: "", does: "How things stand" },
-  machines: { takes: "[pool]", does: "The machines, by their state" },
-  why: { takes: "<machine>", does: "Why Lightsout did or did not act" },
-  runs: { takes: "[machine]", does: "The newest runs" },
+  status: { takes: "", does: "Show the site's status and open problems" },
+  machines: { takes: "[pool]", does: "List machines by state" },
+  why: { takes: "<machine>", does: "Explain what happened to a machine" },
+  runs: { takes: "[machine]", does: "List recent runs" },
   wake: { takes: "<machine> [2h]", does: "Wake a sleeping machine" },
   sleep: { takes: "<machine>", does: "Put an empty machine to sleep" },
-  hold: { takes: "<machine> [2h] [reason]", does: "Leave a machine alone" },
+  hold: { takes: "<machine> [2h] [reason]", does: "Keep Lightsout from acting on a machine" },
   release: { takes: "<machine>", does: "End a hold or a quarantine" },
-  freeze: { takes: "[reason]", does: "Stop all acts on all machines" },
+  freeze: { takes: "[reason]", does: "Stop all actions on all machines" },
 } as const;
 
 /** A command in the menu of a service. */

@@ -59,7 +59,7 @@ export function unreachable(name: string, error: unknown): LightsoutError {
   if (error instanceof LightsoutError) return error;
   const code = error instanceof Error && "code" in error && typeof error.code === "string" ? error.code : "no answer";
   const hint = /CERT|SIGNATURE/.test(code)
-    ? "Check its certificate; a server of your own may need the key ca"
+    ? "Check its certificate. For a private certificate authority, set ca"
     : "Check its address, and this host's DNS and firewall";
   return chatError(`${name} cannot be reached (${code})`, hint);
 }
@@ -85,7 +85,8 @@ export function createClient(options: ClientOptions): Client {
   };
   const refused: Client["refused"] = ({ status, text }, hint) => {
     const redacted = options.secrets.reduce<string>((left, secret) => (secret ? left.replaceAll(secret, "‹secret›") : left), text);
-    const usual = status === 429 ? "It takes no more requests for now" : status >= 500 ? "The service has a fault" : `Check ${key}`;
+    const usual =
+      status === 429 ? "The service is rate-limiting requests" : status >= 500 ? "The service has an internal error" : `Check ${key}`;
     // The error page of a proxy may repeat the URL in any encoding.
     const quoted = jsonOf(text) === undefined ? "" : `: ${harmless(redacted.trim().slice(0, 200))}`;
     return chatError(`${name} answered HTTP ${status}${quoted}`, hint ?? usual);
@@ -99,7 +100,7 @@ export function createClient(options: ClientOptions): Client {
       if (answer.status >= 300) throw refused(answer, hint);
       const read = body.safeParse(answer.json);
       if (read.success) return read.data;
-      throw chatError(`The answer is not from ${name}`, `Check the URL in ${key}, and whether a proxy asks for a login`);
+      throw chatError(`The response is not from ${name}`, `Check the URL in ${key}, and whether a proxy asks for a login`);
     },
   };
 }

@@ -49,7 +49,7 @@ async function perform({ action, nonce }: Offer, matter: Notification, caller: C
     case "freeze":
       return [await freeze(reason, once("freeze"))];
     case "acknowledge":
-      return ["Noted. Nobody else is woken for this."];
+      return ["Acknowledged. This will not be escalated to anyone else."];
   }
 }
 
@@ -60,8 +60,8 @@ async function decide(asked: readonly AskedQuestion[], approve: boolean, caller:
   // A member of a channel may be the same person under another name.
   const own = open.find(({ except }) => except !== undefined && (caller.isMember || except === caller.name));
   if (approve && own) {
-    caller.noteRefusal(`${approvalDecided.type}: ${own.except} ordered run ${own.run}`);
-    throw new LightsoutError("LO_APPROVAL_OWN", `${own.except} ordered this, so another person must approve it`, {
+    caller.noteRefusal(`${approvalDecided.type}: ${own.except} requested run ${own.run}`);
+    throw new LightsoutError("LO_APPROVAL_OWN", `${own.except} requested this, so another person must approve it`, {
       hint: "That person needs an entry of their own in people, or a token",
     });
   }

@@ -22,7 +22,7 @@ type Name = keyof typeof commands;
 type Handler = (words: readonly string[], send: Send, context: NotifierContext) => Promise<readonly string[] | undefined>;
 
 const names = Object.keys(commands) as readonly Name[];
-const repeatedText = "This was done before, and is not done again.";
+const repeatedText = "This command was already handled, so it was not repeated.";
 const maxListed = 6;
 /** How long the reply to an order waits for the end of its run, to tell of a refusal. */
 const refusalMs = 2000;
@@ -47,10 +47,10 @@ export async function runCommand(text: string, caller: Caller, send: Send, conte
   ];
   // Telegram's menu has underscores for hyphens.
   const command = all.find(({ name }) => name === first.toLowerCase().replaceAll("_", "-"));
-  if (!command) return ["Lightsout knows these commands:", ...all.map((one) => `${usageOf(one)}: ${one.does}`)];
+  if (!command) return ["Available commands:", ...all.map((one) => `${usageOf(one)}: ${one.does}`)];
   // An option of the CLI, such as --plan, must not pass as a reason. Phones turn two hyphens into a dash.
   const reply = words.some((word) => /^(--|—|–)\w/.test(word)) ? undefined : await command.run();
-  return reply ?? [`Nothing was done. Write: ${usageOf(command)}`];
+  return reply ?? [`Nothing was done. Usage: ${usageOf(command)}`];
 }
 
 const handlers: Readonly<Record<Name, Handler>> = {
@@ -67,7 +67,7 @@ const handlers: Readonly<Record<Name, Handler>> = {
       `${operator.site}: ${counts.join(", ") || "no machines"}.`,
       ...(frozen ? [`Frozen by ${personText(frozen.by)}: ${frozen.reason}`] : []),
       ...(cluster.ok ? [] : [`The cluster: ${cluster.detail}`]),
-      open.length === 0 ? "Nothing needs you." : `${open.length} ${open.length === 1 ? "thing needs" : "things need"} you:`,
+      open.length === 0 ? "Nothing needs attention." : `${open.length} ${open.length === 1 ? "problem needs" : "problems need"} attention:`,
       ...open.slice(0, maxListed).map(({ what }) => cut(what, 160)),
     ];
   },
@@ -140,7 +140,7 @@ export async function hold(
 ): Promise<string> {
   if (length && milliseconds(length) > milliseconds("365d"))
     throw new LightsoutError("LO_DURATION", `${length} is more than a year`, {
-      hint: "Without a duration, a hold lasts until its release",
+      hint: "Omit the duration to hold the machine until you release it",
     });
   const end = length ? runtime.clock.now() + milliseconds(length) : Number.POSITIVE_INFINITY;
   // Throws for an unknown machine.
@@ -152,11 +152,11 @@ export async function hold(
   if ((await send(holdRequested, { scope: "machine", name: machine, reason: cut(reason, 200), ...until })).repeated) return repeatedText;
   return length
     ? `${machine} is held for ${length}, until ${policy.localTime(end)}.`
-    : `${machine} is held. To end that: release ${machine}`;
+    : `${machine} is held. To undo, send: release ${machine}`;
 }
 
 /** Freezes everything. Chat cannot end a freeze. */
 export async function freeze(reason: string, send: Send): Promise<string> {
   if ((await send(freezeRequested, { reason: cut(reason, 200) })).repeated) return repeatedText;
-  return "Everything is frozen. End that on the dashboard, or with: lightsout unfreeze";
+  return "Everything is frozen. To undo, use the dashboard or run: lightsout unfreeze";
 }

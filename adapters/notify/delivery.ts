@@ -62,7 +62,7 @@ export function createDelivery(to: Recipient, context: NotifierContext, audience
         failures.delete(id);
       } catch (error) {
         const [now, why] = [clock.mono(), explain(error)];
-        if (failures.size === 0 && !stop.aborted) log.note("warn", `cannot tell ${to.name}: ${why}`);
+        if (failures.size === 0 && !stop.aborted) log.note("warn", `cannot notify ${to.name}: ${why}`);
         const since = failures.get(id)?.since ?? now;
         failures.set(id, { why, since, retryAt: now + Math.min(5000 + (now - since) / 2, 120_000) });
       }

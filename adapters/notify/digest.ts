@@ -29,8 +29,8 @@ export async function writeDigest(context: NotifierContext, last: Notification |
     ...(await linesOfRuns(context, last.alarm.at)),
     ...news.map(({ what }) => cut(what, 200)),
   ];
-  const needs = open === 0 ? "nothing needs" : open === 1 ? "1 thing needs" : `${open} things need`;
-  const text = `${operator.site} since ${policy.localTime(last.alarm.at)}: ${needs} you.`;
+  const needs = open === 0 ? "nothing needs" : open === 1 ? "1 problem needs" : `${open} problems need`;
+  const text = `${operator.site} since ${policy.localTime(last.alarm.at)}: ${needs} attention.`;
   const alarm = { ...last.alarm, count: last.alarm.count + 1, at: now };
   await change(digestId, (stored) =>
     stored.alarm.count === last.alarm.count ? { ...stored, text, lines, alarm, savedKWh: saved?.kWh ?? 0, sent: {} } : stored,

@@ -30,7 +30,7 @@ export async function runFunctionCommand(
   const valueAt = (index: number): string | undefined => (index === args.length - 1 ? words.slice(index).join(" ") : words[index]);
   const data = Object.fromEntries(args.slice(0, words.length).map((arg, index) => [arg, valueAt(index)]));
   const { error } = event.schema.safeParse(data);
-  if (error) return [invalidEvent(name, error.issues).message, `Nothing was done. Write: ${usageOf(event.command)}`];
+  if (error) return [invalidEvent(name, error.issues).message, `Nothing was done. Usage: ${usageOf(event.command)}`];
 
   const [run = ""] = (await send(event, data)).runs;
   for (const end = clock.mono() + replyWithinMs; clock.mono() < end; ) {

@@ -24,7 +24,7 @@ export function createInboxes(context: NotifierContext, matters: Matters, onPres
       press: (from, nonce) =>
         reply(async () => {
           const caller = callerOf(kind, from, context);
-          if (nonce === testNonce) return [`Your answer has arrived. You are ${caller.name}, with the role ${caller.role}.`];
+          if (nonce === testNonce) return [`The button works. You are ${caller.name}, with the role ${caller.role}.`];
           const pressed = pressing.then(() => press(nonce, caller, context, matters));
           pressing = pressed.then(onPress, () => undefined);
           return pressed;
@@ -32,7 +32,7 @@ export function createInboxes(context: NotifierContext, matters: Matters, onPres
       command: (from, { ageMs = 0, id, text }) =>
         reply(async () => {
           const caller = callerOf(kind, from, context);
-          if (ageMs > freshMs) return [`"${text}" has arrived late, so nothing was done. Send it again if you still want it.`];
+          if (ageMs > freshMs) return [`"${text}" arrived too late, so nothing was done. Send it again if you still want it.`];
           return runCommand(text, caller, (event, data) => caller.send(event, data, stableId(kind, caller.name, id)), context);
         }),
     };

@@ -19,13 +19,13 @@ export const createTestMessages =
       throw new LightsoutError("LO_UNKNOWN_PERSON", only === undefined ? "Nobody has an address" : `Nobody called ${only} has an address`, {
         hint:
           all.length === 0
-            ? "Write people in lightsout.yaml, as docs/how-to/notifications.md shows"
+            ? "Add an address under people in lightsout.yaml; see docs/how-to/notifications.md"
             : `Known: ${all.map(({ name }) => name).join(", ")}`,
       });
     }
     const sending = recipients.map(async ({ chat, person }) => {
-      const text = `${by} tests the messages of ${site} to ${person}. This is only a test.`;
-      const buttons = chat.listen ? [{ label: "Test the answer", does: "acknowledge", nonce: testNonce } as const] : [];
+      const text = `${by} is testing notifications from ${site} to ${person}. This is only a test.`;
+      const buttons = chat.listen ? [{ label: "Test this button", does: "acknowledge", nonce: testNonce } as const] : [];
       const message = { ...plainMessage(stableId(randomUUID()), urgent ? "urgent" : "normal", text), buttons };
       return chat.send(person, message, AbortSignal.timeout(requestMs)).then(
         () => ({ person, service: chat.kind }),

@@ -34,7 +34,7 @@ export function createUpdate(context: NotifierContext, matters: Matters): () => 
       return (stored) => withoutItems({ ...stored, runs: followed }, { state: "working", text: workingText(runs), lines: [] }, now);
     }
     if (idleMs(matter) < (matter.recurs ? groupingMs : settleMs)) {
-      const lines = matter.recurs ? ["This has stopped for now, but it has returned before."] : [];
+      const lines = matter.recurs ? ["This problem has cleared for now, but it has recurred before."] : [];
       return (stored) => withoutItems(stored, { state: "working", text: stored.text, lines }, now);
     }
     const { isUnconfirmed, ...ending } = await readEnding(matter, context);

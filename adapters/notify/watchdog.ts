@@ -83,7 +83,7 @@ function createStallCheck({ operator, runtime: { clock } }: NotifierContext, sta
     last = { updatedAt: status.updatedAt, rounds: last.updatedAt === status.updatedAt ? last.rounds + 1 : 0 };
     if (clock.mono() - status.updatedAt < patienceMs || last.rounds < stalledRounds) return undefined;
     return {
-      text: `Lightsout of ${operator.site} cannot see what needs a person: ${status.why ?? "its store does not answer"}`,
+      text: `Lightsout at ${operator.site} cannot check for problems: ${status.why ?? "its store does not answer"}`,
       lines: [],
     };
   };
@@ -105,5 +105,5 @@ export const createHeartbeat = (url: Secret) => async (signal: AbortSignal) => {
     throw fail(`does not answer (${(cause as NodeJS.ErrnoException | undefined)?.code ?? name})`);
   });
   await response.body?.cancel();
-  if (!response.ok) throw fail(`answers with the status ${response.status}`);
+  if (!response.ok) throw fail(`responds with status ${response.status}`);
 };

@@ -33,20 +33,20 @@ export function describe(
   const [first] = sorted;
   if (wipes) lines.splice(lead ? 1 : 0, 0, "This wipes disks, so it cannot be approved from a message.");
   if (isOne && first?.why) lines.push(cut(first.why, 250));
-  if (isOne && first?.hands) lines.push(`By hand: ${cut(first.hands, 250)}`);
+  if (isOne && first?.hands) lines.push(`What to do: ${cut(first.hands, 250)}`);
   const [until] = questions.map((question) => question.until).toSorted();
-  if (until) lines.push(`No answer by ${policy.localTime(Date.parse(until))} means no.`);
+  if (until) lines.push(`Expires at ${policy.localTime(Date.parse(until))} unless approved.`);
   if (!canApprove) lines.push(...(isOne ? (first?.commands.slice(0, 2) ?? []) : ["lightsout attention"]));
   return { text, lines, canApprove };
 }
 
 function headingOf(items: readonly Item[]): string {
   const { size } = new Set(items.flatMap(({ machines }) => machines));
-  if (items.some(({ machines }) => machines.length === 0)) return `${items.length} things need you`;
+  if (items.some(({ machines }) => machines.length === 0)) return `${items.length} problems need attention`;
   // An item that spans many places names no single one.
   const [narrowest] = items.toSorted((one, other) => one.places.length - other.places.length);
   const shared = narrowest?.places.find((place) => items.every(({ machines, places }) => machines.length === 1 && places.includes(place)));
-  return `${size} machines${shared === undefined ? "" : ` (${cut(shared, 80)})`} need you`;
+  return `${size} machines${shared === undefined ? "" : ` (${cut(shared, 80)})`} need attention`;
 }
 
 /** The message of a matter. Only those who may answer get its buttons. */

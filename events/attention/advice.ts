@@ -31,8 +31,7 @@ export const byHand = (hands: string, machine: string, ...afterwards: readonly C
 const canBeCut = ({ bmc, mains }: Partial<Place> = {}): boolean =>
   mains !== undefined || (bmc !== undefined && bmc.can?.includes("off") !== false);
 
-const lookAt = (machine: string): string =>
-  `Look at the console of ${machine}, and mend what keeps it from starting and joining the cluster`;
+const lookAt = (machine: string): string => `Check the console of ${machine} to see why it does not boot or join the cluster`;
 
 /** A release is enough for a machine that has come back. After a restart through its operating system, a power cycle is still untried. */
 export function adviceForQuarantine({ machine, quarantine, want }: LedgerEntry, site: SiteRecords): Advice {
@@ -40,7 +39,7 @@ export function adviceForQuarantine({ machine, quarantine, want }: LedgerEntry, 
   if (quarantine?.after === "guard")
     return byHand(`Compare ${machine}, its BMC and its Node with lightsout.yaml, and correct what differs`, machine, release);
   if (quarantine?.failedCheck && want !== "off" && site.isReady(machine))
-    return byHand(`Mend what ${machine} has failed`, machine, lightsout("check", machine), release);
+    return byHand(`Fix the cause of the failed check on ${machine}`, machine, lightsout("check", machine), release);
   if (quarantine?.after === "os-restart" && (want === "off" || !site.isReady(machine)) && canBeCut(site.placeOf(machine)))
     return { commands: [release, lightsout(want === "off" ? "power off" : "power cycle", machine, "--hard"), why] };
   return site.isReady(machine) ? { commands: [release, why] } : byHand(lookAt(machine), machine, release);
@@ -65,7 +64,7 @@ export function adviceForMarks(machine: string, obligations: readonly Obligation
     // Only a restart shows which version the machine starts. One that is not Ready can be neither drained nor asked to shut down.
     if (isReady) return first(place?.bmc ? lightsout("power cycle", machine) : program("talosctl", "-n", machine, "reboot"));
     if (canBeCut(place)) return first(lightsout("power cycle", machine, "--hard"));
-    return byHand(`Switch ${machine} off and on`, machine, powerOn);
+    return byHand(`Power-cycle ${machine} manually`, machine, powerOn);
   }
   const remedy = find("no-gpu-pods") ? lightsout("gpus repair", machine) : powerOn;
   // Both wait for a Ready Node. Why it is not Ready has an entry of its own.
@@ -80,14 +79,22 @@ export function adviceForLoss({ last, machine }: Incident, site: SiteRecords): A
   if (held) return held;
   if (!bmc && !mains)
     return byHand(
-      `Pull the cord of ${machine}: nothing else can switch it off`,
+      `Unplug ${machine}: it has no BMC or outlet that Lightsout can control`,
       machine,
-      lightsout("attest", machine, "off", "--reason", "its cord is pulled"),
+      lightsout("attest", machine, "off", "--reason", "it is unplugged"),
     );
   if (site.isObserved?.(machine) || last?.status === "observed")
-    return byHand(`Switch ${machine} off and on: its trust is observe`, machine, lightsout("trust", machine, "ask"));
+    return byHand(
+      `Power-cycle ${machine} manually: Lightsout is in observe mode for this machine`,
+      machine,
+      lightsout("trust", machine, "ask"),
+    );
   if (!last || last.status === "denied") return { commands: [recover, why] };
-  return byHand(last.status === "refused" ? `Settle what the guard has found on ${machine}` : lookAt(machine), machine, recover);
+  return byHand(
+    last.status === "refused" ? `Fix the condition that blocked the recovery of ${machine}` : lookAt(machine),
+    machine,
+    recover,
+  );
 }
 
 /** Only whoever has set a hold knows whether it may end. */
@@ -96,7 +103,7 @@ function adviceForHold(machine: string, { holds, placeOf }: SiteRecords): Advice
   const [hold] = place ? holdsCovering(holds, { name: machine, ...place }) : [];
   if (!hold) return undefined;
   const whom = hold.scope === "machine" ? hold.name : `${hold.scope} ${hold.name}`;
-  return byHand(`Ask ${personText(hold.by)}, who holds ${whom}, whether the work on it is done`, machine, releaseHold(hold));
+  return byHand(`Ask ${personText(hold.by)}, who put ${whom} on hold, whether the work is done`, machine, releaseHold(hold));
 }
 
 /** The advice that comes before an order that would be refused now, or could not reach the machine. */
@@ -116,7 +123,7 @@ function adviceBefore(verb: Verb, machine: string, site: SiteRecords): Advice | 
     const hasEtcd = (name: string) => !site.incidents.has(name) || site.isAlive?.(name) === true;
     const isAway = (name: string) => !hasEtcd(name) || site.power.get(name)?.state === "off";
     const other = away.find((name) => name !== machine && isControlPlane(name) && isAway(name));
-    if (other !== undefined && hasEtcd(machine)) return byHand(`Bring ${other} back first: etcd could lose its majority`, machine);
+    if (other !== undefined && hasEtcd(machine)) return byHand(`Bring ${other} back first: etcd could lose its quorum`, machine);
   }
   const lacksBmc = site.power.get(machine)?.silent !== undefined && !site.placeOf(machine)?.mains;
   return lacksBmc && !repairs ? byHand(`Check the network and the power of the BMC of ${machine}`, machine) : undefined;
@@ -151,13 +158,13 @@ export function withObstacles(problem: Problem, site: SiteRecords, refused?: Rea
 
 /** What a person must do before these guards let a run go on. The others end by themselves, or wait for something with its own entry. */
 export const handsForGuard: Readonly<Record<string, string>> = {
-  burst: "Find out why the machine that was lost at the same time did not come back",
+  burst: "Find out why the machine that failed at the same time did not come back",
   firmware: "Check the update on the BMC or the console, and leave the power on while it makes progress",
   freeze: "Remove the STOP file when it is safe",
   hold: "Remove the annotation lightsout.dev/hold from its Node when the work on it is done",
-  lost: "Look at its console: it is not certain that it is dead",
+  lost: "Check the machine's console: it may still be running",
   quorum: "Bring the other control planes back, and check that etcd is healthy",
-  storage: "Bring the storage back to health",
-  storm: "Check the switches and the power that the lost machines share",
-  watts: "Switch another machine off, or raise watts.limit",
+  storage: "Repair the storage system until it reports healthy",
+  storm: "Check the network switches and power that the unresponsive machines share",
+  watts: "Power off another machine, or raise watts.limit",
 };

@@ -133,7 +133,7 @@ function withPowerOnLater(problem: Problem, diagnoses: Diagnoses): Problem {
   // A machine without a Node can be cleaned up at once.
   const isTooEarly = unfinished === "cleanup" ? !isOnlyDown(one) && one.node !== "absent" : !isOnlyDown(one) || isForRepair(one);
   if (!isTooEarly) return problem;
-  const why = [problem.why, `power on helps only when this is fixed: ${one.summary}`].filter(Boolean).join(" · ");
+  const why = [problem.why, `Fix this before you run power on: ${one.summary}`].filter(Boolean).join(" · ");
   return { ...problem, why, commands: [lightsout("why", one.machine), ...problem.commands] };
 }
 
@@ -177,6 +177,7 @@ function problemOf(subject: string, unsorted: Group): MergedProblem | undefined 
   const [first] = group;
   if (!first) return undefined;
   const isAlone = group.length === 1;
+  const state = first.kind === "sick" ? "unhealthy" : "down";
   const why = first.evidence
     .slice(0, 5)
     .map(({ text }) => text)
@@ -186,7 +187,7 @@ function problemOf(subject: string, unsorted: Group): MergedProblem | undefined 
     subject,
     severity: group.some(({ isUrgent }) => isUrgent) ? "urgent" : "normal",
     urgentFor: namesOf(group.filter(strandsPods)),
-    what: `${isAlone ? `${first.machine} is` : `${group.length} machines are`} ${first.kind}: ${first.summary}`,
+    what: `${isAlone ? `${first.machine} is` : `${group.length} machines are`} ${state}: ${first.summary}`,
     ...(why && { why: isAlone ? why : `${first.machine}: ${why}` }),
     machines: namesOf(group),
     ...first.advice,

@@ -59,7 +59,7 @@ const quarantined = (site: SiteRecords): Problem[] =>
       kind: "quarantine",
       subject: machine,
       severity: isMissed(machine, site) ? "urgent" : "normal",
-      what: `${machine} is quarantined until somebody releases it: ${quarantine.reason}`,
+      what: `${machine} is quarantined until you release it: ${quarantine.reason}`,
       machines: [machine],
       ...adviceForQuarantine(entry, site),
       since: quarantine.since,
@@ -75,7 +75,7 @@ const withOldEtcd = (site: SiteRecords): Problem[] =>
       subject: machine,
       severity: isOn ? "urgent" : "normal",
       what: `${machine} ${isOn ? "is on, but should be off" : "is kept off"}: ${oldEtcdText(oldEtcd)}`,
-      why: "If the restore has succeeded, rebuild it. If not, it may have the only good data: confirm that it may start",
+      why: "If the etcd restore succeeded, rebuild this machine. If not, it may have the only good data: power it on with --confirm",
       machines: [machine],
       ...byHand(
         "Check whether the restored cluster has its data",
@@ -108,7 +108,7 @@ function removedDuringRun(
       what: `${machine} was removed from lightsout.yaml while a run was working on it: check whether it is off`,
       why: reason,
       machines: [machine],
-      hands: `Switch ${machine} on if it is off and should serve, or write it in lightsout.yaml again`,
+      hands: `Power on ${machine} if it should be in service, or add it back to lightsout.yaml`,
       commands: [lightsout("show", run), ...marks.map(({ undo }) => ({ text: undo }))],
       since,
     },
@@ -124,8 +124,8 @@ function removedAsleep({ ledger, now, placeOf }: SiteRecords): Problem[] {
     .filter((entry) => isAsleep(entry) && !placeOf(entry.machine) && now - Date.parse(entry.since ?? "") < removedAsleepMs)
     .map(({ machine }) => machine);
   if (machines.length === 0) return [];
-  const what = `Nothing wakes sleepers that were removed from lightsout.yaml: ${listed(machines)}`;
-  const hands = "Write each in the file again, and wake or retire it before you remove it";
+  const what = `These machines were removed from lightsout.yaml while asleep, and will not be woken: ${listed(machines)}`;
+  const hands = "Add each machine back to the file, and wake or retire it before you remove it";
   const commands = [lightsout("config check"), lightsout("wake", machines[0]), lightsout("retire", machines[0])];
   return [{ kind: "removed-asleep", severity: "news", what, hands, machines, commands }];
 }
@@ -142,7 +142,7 @@ const partlyCarriedOut = (site: SiteRecords): Problem[] =>
       kind: "order",
       subject: machine,
       severity: "normal",
-      what: `${machine} is meant to be ${want}, but the request was carried out only in part`,
+      what: `${machine} should be ${want}, but the request was only partly completed`,
       why: partly,
       machines: [machine],
       commands: [lightsout("power on", machine), lightsout("power off", machine, "--hard")],
@@ -153,10 +153,10 @@ const markTexts: Readonly<Record<Obligation["kind"], string>> = {
   cordon: "cordoned",
   "out-of-service-taint": "tainted out of service",
   "boot-override": "set to boot from another device next time",
-  arm: "armed for an installation",
+  arm: "enabled for a network install",
   "half-installed": "half installed",
   "pending-upgrade": "set to start another version of Talos at its next boot",
-  "no-mains": "switched off at its outlets",
+  "no-mains": "turned off at its outlets",
   "no-gpu-pods": "closed to new GPU pods",
 };
 
@@ -178,7 +178,7 @@ const marked = (site: SiteRecords): Problem[] =>
       subject: machine,
       severity: half || (bmcLacksMains && want !== "off") ? "urgent" : "normal",
       what: `${machine} is still ${obligations.map(({ kind }) => markTexts[kind]).join(", ")}`,
-      why: `Run ${run} left it like this`,
+      why: `Run ${run} ended before it could clean up`,
       machines: [machine],
       ...advice,
       commands: [...advice.commands, lightsout("show", run)],
@@ -216,17 +216,22 @@ function foundOff(site: SiteRecords, unattended: (machine: string) => boolean): 
   const ours = groupByPlace("cut", "pdu:", byOurs, site.placeOf).map(({ first: { machine, run }, who, ...found }) => ({
     ...found,
     severity: severityOfDown(found.machines, site),
-    what: `${who} off: a Lightsout run switched ${found.machines.length === 1 ? "it" : "them"} off and has ended`,
+    what: `${who} off: a Lightsout run powered ${found.machines.length === 1 ? "it" : "them"} off and then ended`,
     why: `${machine}: ${run.function} (run ${run.run})`,
     // With trust `observe`, Lightsout does not even carry out what a person requests.
     ...(run.ended === "observed"
-      ? byHand(`Switch ${machine} on: its trust is observe`, machine, lightsout("trust", machine, "ask"), lightsout("power on", machine))
+      ? byHand(
+          `Power on ${machine} manually: Lightsout is in observe mode for this machine`,
+          machine,
+          lightsout("trust", machine, "ask"),
+          lightsout("power on", machine),
+        )
       : { commands: [lightsout("power on", machine), lightsout("power off", machine), lightsout("show", run.run)] }),
   }));
   const theirs = groupByPlace("off", "pdu:", byOthers, site.placeOf).map(({ first: { machine, unproven }, who, ...found }) => ({
     ...found,
     severity: severityOfDown(found.machines, site),
-    what: `${who} ${unproven ? "silent or off" : "off"}, but nobody requested it: somebody may be working there`,
+    what: `${who} ${unproven ? "unresponsive or off" : "off"}, but nobody requested it: someone may be working on the hardware`,
     // A machine that restarts is silent too.
     ...(unproven && { afterMs: patienceMs }),
     commands: [lightsout("power on", machine), lightsout("power off", machine)],
@@ -245,7 +250,7 @@ function lost(site: SiteRecords, unattended: (machine: string) => boolean, stopp
   return groupByPlace("lost", "switch:", gone, site.placeOf).map(({ first, who, ...found }) => ({
     ...found,
     severity: severityOfDown(found.machines, site),
-    what: `${who} lost, and ${found.machines.every((name) => stopped.has(name)) ? "a run waits for a person" : "nothing is being done about it"}`,
+    what: `${who} not responding, and ${found.machines.every((name) => stopped.has(name)) ? "a run is waiting for you" : "no recovery is running"}`,
     why: first.last ? `${first.machine}: ${first.last.why}` : first.reason,
     ...adviceForLoss(first, site),
     afterMs: found.machines.some((machine) => site.isObserved?.(machine)) ? 0 : patienceMs,
@@ -264,10 +269,10 @@ export function lostControlPlanes(site: SiteRecords, others: readonly Problem[])
     const show = lightsout("show", run);
     // The recovery may wait for the cluster's API, which may need this control plane.
     if (status === "waiting" && !switched && isOff(machine, site)) {
-      const what = `The control plane ${machine} is off, and its recovery waits. Check that nobody is working on it`;
+      const what = `The control plane ${machine} is off, and its recovery is waiting. Check that nobody is working on it`;
       return { ...about, kind: "off", subject: machine, what, why: reason, commands: [lightsout("power on", machine), show] };
     }
-    const what = `The control plane ${machine} is lost, and its recovery has begun`;
+    const what = `The control plane ${machine} stopped responding, and its recovery has started`;
     return { ...about, kind: "control-plane", subject: machine, what, commands: [show] };
   });
 }

@@ -49,7 +49,7 @@ export const followRefusals = (runtime: Following, holdsMs: number): (() => Prom
 export function afterRefusal(problem: Problem, refused: RunSummary | undefined): Problem {
   const outcome = refused && outcomeOfRun(refused);
   if (!refused || !outcome || problem.hands !== undefined) return problem;
-  const why = [...(problem.why === undefined ? [] : [problem.why]), `The last try was refused: ${endingText(outcome)}`].join(" · ");
+  const why = [...(problem.why === undefined ? [] : [problem.why]), `The last attempt was refused: ${endingText(outcome)}`].join(" · ");
   const commands = [lightsout("show", refused.run), ...problem.commands];
-  return { ...problem, why, hands: "Mend what has refused it, and try again", commands };
+  return { ...problem, why, hands: "Fix the cause of the refusal, then try again", commands };
 }

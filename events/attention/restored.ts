@@ -28,8 +28,8 @@ export function onSinceBackup({ ledger, placeOf, power, restored, runs }: SiteRe
     {
       kind: "on-since-backup",
       severity: "normal",
-      what: `${listed(machines)} ${machines.length === 1 ? "is" : "are"} on, but meant to be off in the backup of ${restored.backupAt}`,
-      why: "A machine that is meant to be off is not recovered when it is lost. Say for each which is right",
+      what: `${listed(machines)} ${machines.length === 1 ? "is" : "are"} on, but should be off according to the backup of ${restored.backupAt}`,
+      why: "Lightsout does not recover a machine that should be off. Run power on or power off for each machine",
       machines,
       commands: [lightsout("power on", machines[0]), lightsout("power off", machines[0])],
     },

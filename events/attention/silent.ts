@@ -11,11 +11,11 @@ type Silent = PowerFailure & { readonly machine: string; readonly since: string 
 
 /** How each cause is named and fixed. `devices` is "its BMC", "their outlets" and so on. */
 const causes = {
-  silence: (devices: string) => ({ seen: `no answer from ${devices}`, hands: `Check the network and the power of ${devices}` }),
-  error: (devices: string) => ({ seen: `only errors from ${devices}`, hands: `Check the settings and the state of ${devices}` }),
+  silence: (devices: string) => ({ seen: `no response from ${devices}`, hands: `Check the network and the power of ${devices}` }),
+  error: (devices: string) => ({ seen: `${devices} returned only errors`, hands: `Check the settings and the state of ${devices}` }),
   login: (devices: string) => ({
     seen: `${devices} rejected the login`,
-    hands: `Correct the user or password of ${devices}, then reload or restart Lightsout. A BMC's password file needs neither`,
+    hands: `Correct the user or password of ${devices}, then reload or restart Lightsout. A BMC password file is reread automatically`,
   }),
   certificate: (devices: string) => ({
     seen: `the certificate of ${devices} has changed or is not trusted`,
@@ -74,8 +74,8 @@ function unanswered(
       return {
         ...found,
         severity: severityOfDown(found.machines, site),
-        what: `${who} down and cannot be brought back: ${seen}`,
-        why: run ? `${first.why}. ${run.function} of ${run.key} (run ${run.run}) waits for it` : first.why,
+        what: `${who} down and cannot be recovered: ${seen}`,
+        why: run ? `${first.why}. ${run.function} of ${run.key} (run ${run.run}) is waiting` : first.why,
         ...(revival.length === 0 && { hands }),
         commands: [...revival, lightsout("why", found.machines[0]), lightsout("doctor")],
         afterMs: patienceMs,
@@ -86,7 +86,7 @@ function unanswered(
       return {
         ...found,
         severity: "normal" as const,
-        what: `${who} ${first.cause ? "not protected" : "out of reach"}: ${seen}`,
+        what: `${who} not protected by automatic recovery: ${seen}`,
         why: first.why,
         hands,
         commands: [lightsout("doctor"), ...revive(first, found.machines)],
@@ -117,10 +117,10 @@ function failedRevivalProblem({ machine, since, why }: Silent, site: SiteRecords
     kind: "bmc-hands",
     subject: machine,
     severity: isDown(machine, site) ? severityOfDown([machine], site) : "normal",
-    what: `The BMC of ${machine} needs a person on site: it does not answer, although run ${run} has cut its mains`,
+    what: `The BMC of ${machine} needs repair on site: it is still not responding after run ${run} power-cycled its outlets`,
     why,
     machines: [machine],
-    hands: `Check the network cable and the cords of ${machine}, or have its BMC replaced`,
+    hands: `Check the network and power cables of ${machine}, or have its BMC replaced`,
     commands: [lightsout("show", run), lightsout("doctor")],
     since,
     // A BMC needs minutes to start.

@@ -112,7 +112,7 @@ function ofWait({ cause, root, runs }: Wait, site: SiteRecords): Problem[] {
   const machines = machinesOf(runs, site);
   const about = { ...cause, machines, severity: severityOf(machines, site) };
   const others = runs.filter((one) => one !== root).map(nameOf);
-  const also = others.length === 0 ? {} : { why: `It keeps ${listed(others)} waiting` };
+  const also = others.length === 0 ? {} : { why: `This blocks ${listed(others)}` };
   const show = lightsout("show", run);
   const cancel = lightsout("cancel", run);
   switch (cause.kind) {
@@ -120,21 +120,21 @@ function ofWait({ cause, root, runs }: Wait, site: SiteRecords): Problem[] {
       return [{ ...about, ...also, run, what: reason, commands: [lightsout("approve", run), lightsout("approve", run, "--refuse"), show] }];
     case "parked": {
       const decisions = ["happened", "did-not-happen", "abandon"].map((word) => lightsout("resume", run, word));
-      const what = `${nameOf(root)} waits for a person to check: ${reason}`;
-      const hands = `Find out what has become of the step "${root.step}", and tell the run`;
+      const what = `${nameOf(root)} is paused until you check the outcome: ${reason}`;
+      const hands = `Check whether the step "${root.step}" took effect, then report the result with lightsout resume`;
       return [{ ...about, ...also, run, what, hands, commands: [show, ...decisions] }];
     }
     case "behind": {
-      const what = `${listed(others)} ${others.length === 1 ? "waits" : "wait"} for the end of ${nameOf(root)}`;
+      const what = `${listed(others)} ${others.length === 1 ? "is" : "are"} waiting for ${nameOf(root)} to finish`;
       const severity = machines.some((machine) => isDown(machine, site)) ? about.severity : "news";
-      const why = root.status === "waiting" ? { why: `That run waits too: ${reason}` } : {};
+      const why = root.status === "waiting" ? { why: `That run is also waiting: ${reason}` } : {};
       return [{ ...about, ...why, severity, what, commands: [show, cancel], afterMs: 2 * patienceMs }];
     }
     case "held": {
       if (site.raised.some((entry) => isListedBy(entry, guard, machines))) return [];
       const [first = reason, ...more] = [...new Set(runs.map((one) => one.reason))];
-      const what = `${listed(runs.map(nameOf))} ${runs.length === 1 ? "is" : "are"} held back by ${first}`;
-      const why = more.length === 0 ? {} : { why: `And by ${listed(more)}` };
+      const what = `${listed(runs.map(nameOf))} ${runs.length === 1 ? "is" : "are"} blocked by ${first}`;
+      const why = more.length === 0 ? {} : { why: `Also blocked by ${listed(more)}` };
       // A used-up budget is listed at once, because a person may request one more recovery.
       const spent = guard === "budget";
       const isForPerson = spent || guard === "gpu-storm" || guard === "sick-storm";
@@ -143,8 +143,8 @@ function ofWait({ cause, root, runs }: Wait, site: SiteRecords): Problem[] {
       const advice = isForPerson
         ? byHand(
             spent
-              ? "Find out why machines fail so often, before you order one more restart"
-              : "Look at what these machines share, before you order a restart",
+              ? "Find out why machines fail so often before you request another restart"
+              : "Look for a cause that these machines share before you request a restart",
             root.key,
             commandInstead(builtinTypeOf(root.event), root.key),
             cancel,
@@ -174,7 +174,7 @@ function ofFreezeAndHolds(waits: ReadonlyMap<string, Wait>, site: SiteRecords): 
     const forgotten = setting.until === undefined && now - Date.parse(setting.since) >= longMs;
     if (runs.length === 0 && !forgotten) return [];
     const machines = machinesOf(runs, site);
-    const why = runs.length === 0 ? {} : { why: `It keeps ${listed(runs.map(nameOf))} waiting` };
+    const why = runs.length === 0 ? {} : { why: `This blocks ${listed(runs.map(nameOf))}` };
     return [
       { ...cause, machines, severity: severityOf(machines, site), ...why, since: setting.since, afterMs: forgotten ? 0 : patienceMs },
     ];
@@ -194,7 +194,7 @@ function ofFreezeAndHolds(waits: ReadonlyMap<string, Wait>, site: SiteRecords): 
     }),
     ...holds.flatMap((hold) => {
       const whom = hold.scope === "machine" ? hold.name : `${hold.scope} ${hold.name}`;
-      const texts = { what: `${personText(hold.by)} holds ${whom}: ${hold.reason}`, commands: [releaseHold(hold)] };
+      const texts = { what: `${personText(hold.by)} put ${whom} on hold: ${hold.reason}`, commands: [releaseHold(hold)] };
       // Never urgent: whoever set the hold is working on the machines and knows their state.
       return problemsFor(causeOfHold(hold), hold, holdMs).map((found) => ({ ...found, ...texts, severity: "normal" as const }));
     }),

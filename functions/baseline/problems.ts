@@ -25,7 +25,7 @@ const groups = [
     kind: "baseline",
     domain: "rack",
     includes: (item: Expected): boolean => !isPort(item),
-    what: "providing less than before",
+    what: "missing devices or capacity",
     hands: "Check the missing hardware and its driver, device plugin or storage pod, or accept the change if it is intended",
   },
 ] as const;
@@ -88,7 +88,7 @@ function unreadProblems(all: readonly MachineFacts[]): Problem[] {
       kind: "baseline-unread",
       severity: "normal",
       machines,
-      what: `Lightsout cannot check ${listed(machines)} for lost devices`,
+      what: `Lightsout cannot check ${listed(machines)} for missing devices`,
       why: `${first.machine}: ${unreadText(first.unread)}`,
       commands: [lightsout("baseline show", first.machine), lightsout("doctor")],
     },

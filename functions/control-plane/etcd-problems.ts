@@ -88,7 +88,7 @@ const alarmTexts: Readonly<Record<EtcdAlarm["alarm"], { readonly what: string; r
     what: "etcd has found corrupt data (alarm CORRUPT), and refuses requests",
     fix: "Replace the corrupt member or restore a snapshot",
   },
-  unknown: { what: "etcd has raised an alarm", fix: "Fix the cause that the list of alarms names" },
+  unknown: { what: "etcd has raised an alarm", fix: "List the alarms and fix their cause" },
 };
 
 function alarmProblem(alarm: EtcdAlarm["alarm"], raised: readonly EtcdAlarm[], facts: EtcdFacts): Problem {

@@ -23,7 +23,7 @@ export function rejectedChanges(runtime: Pick<RuntimeContext, "clock" | "store">
         kind: "rejected-change",
         severity: runtime.clock.now() - Date.parse(last.updatedAt) < hourMs ? "normal" : "news",
         machines,
-        what: `The Kubernetes API rejected a change of ${listed(machines)}, so ${listed(functions)} could not continue`,
+        what: `The Kubernetes API rejected a change to ${listed(machines)}, so ${listed(functions)} could not continue`,
         why: last.outcome?.detail ?? last.reason,
         commands: [lightsout("show", last.run), listAdmission],
       },

@@ -100,7 +100,7 @@ async function unfitOf({ machines }: Survey, { picture }: RuntimeContext): Promi
 }
 
 const onceHealthy = (machine: string, command: Command): Advice =>
-  byHand(`See first that ${machine} serves and needs nothing else`, machine, command);
+  byHand(`First make sure that ${machine} is healthy and has no other open problem`, machine, command);
 
 function unattended({ machines, openRuns }: Survey, proposals: readonly Proposal[] | undefined): Case[] {
   const keysOf = (functions: readonly string[]) => new Set(openRuns.flatMap((run) => (functions.includes(run.function) ? run.key : [])));
@@ -175,7 +175,11 @@ function problemOf(subject: string, cases: readonly [Case, ...Case[]], survey: S
       const { commands, ...hands } = whenFit(
         machines.length > maxNamed ? lightsout("config apply", undefined, "--all") : lightsout("config apply", ...some),
       );
-      return problem(`${runs} another configuration than the declared one`, [...commands, lightsout("config diff", machines[0])], hands);
+      return problem(
+        `${runs} a configuration that differs from the declared one`,
+        [...commands, lightsout("config diff", machines[0])],
+        hands,
+      );
     }
     default: {
       const what = `${who("differs", "differ")} from the declaration in ${aspect === "boot-order" ? "the boot device" : `the ${aspect}`}`;
@@ -187,13 +191,13 @@ function problemOf(subject: string, cases: readonly [Case, ...Case[]], survey: S
 
 function handsFor(aspect: Aspect): string {
   if (aspect === "boot-order") return "Remove the boot override in the BMC";
-  if (aspect === "extensions") return "List the extensions that the schematic has in lightsout.yaml, or declare another schematic";
+  if (aspect === "extensions") return "List the schematic's extensions in lightsout.yaml, or declare a different schematic";
   return `Set them with kubectl, or add ${aspect} to drift.repair in lightsout.yaml and compare again`;
 }
 
 function whyNotRolledOut(outcome: RunOutcome): string {
-  const ended = outcome.status === "ok" ? "has not changed this" : `ended as ${outcome.status}`;
-  return [`The proposed rollout ${ended}, and is not proposed again`, endingText(outcome)].filter(Boolean).join(": ");
+  const ended = outcome.status === "ok" ? "did not fix this" : `ended as ${outcome.status}`;
+  return [`The proposed rollout ${ended}, and will not be proposed again`, endingText(outcome)].filter(Boolean).join(": ");
 }
 
 /** A rollout leaves out machines that need their name repeated, and does not start with one that is ahead, unfit or has rolled back. */
@@ -205,7 +209,7 @@ function upgradeAdvice(cases: readonly Case[], { machines }: Survey, unfit: Read
     const step = { from: seen.talos ?? declared.version, to: declared.version, kubernetes: seen.kubernetes, gpus: 0 };
     const obstacle = upgradeObstacle(step);
     if (obstacle) return byHand(`Declare a version that ${machine.name} can be upgraded to: ${obstacle}`, machine.name);
-    if (hasRolledBack) return byHand(`Find out why ${machine.name} has rolled back, before you try again`, machine.name, confirmed(one));
+    if (hasRolledBack) return byHand(`Find out why ${machine.name} rolled back before you try again`, machine.name, confirmed(one));
   }
   const fewControlPlanes = machines.filter(({ machine }) => machine.role === "control-plane").length <= 2;
   const needsName = ({ machine }: Surveyed) => machine.carriesLightsout || (fewControlPlanes && machine.role === "control-plane");
@@ -216,7 +220,11 @@ function upgradeAdvice(cases: readonly Case[], { machines }: Survey, unfit: Read
   const named = fit.filter(needsName);
   const others = fit.filter((one) => !needsName(one)).map(({ machine }) => machine);
   if (named[0] && others.length === 0)
-    return byHand("Choose a time: the cluster or Lightsout is away during this upgrade", named[0].machine.name, ...named.map(confirmed));
+    return byHand(
+      "Plan for downtime: the cluster or Lightsout is unavailable during this upgrade",
+      named[0].machine.name,
+      ...named.map(confirmed),
+    );
   const [pool, ...morePools] = new Set(others.map((machine) => machine.pool));
   const scope = morePools.length > 0 ? machines : machines.filter(({ machine }) => machine.pool === pool);
   const byName = others.length === 1 || scope.some((one) => differs(one, "talos-ahead") || unfit.has(one.machine.name));

@@ -19,10 +19,10 @@ const patienceMs = 10 * 60_000;
 
 const needs: Readonly<Record<Remedy, string>> = {
   none: "",
-  report: "The card gets no repair for this alone",
-  reboot: "It needs a reboot through the firmware",
+  report: "This fault alone does not trigger a repair",
+  reboot: "It needs a full reboot (no kexec)",
   "cold-cycle": "It needs a power cycle",
-  replace: "No restart helps: the card needs service",
+  replace: "A restart will not help: the card needs service",
 };
 
 interface Judged extends GpuVerdict {
@@ -41,7 +41,7 @@ function problemOf(subject: string, [first, ...more]: readonly Judged[]): Proble
   const machines = [...new Set([machine, ...more.map((one) => one.machine)])];
   const gpu = more.length > 0 ? `${more.length + 1} GPUs` : fault.gpu ? `GPU ${fault.gpu}` : "A GPU";
   const restarts = remedy === "reboot" || remedy === "cold-cycle";
-  const unrepaired = restarts ? (mayRepair ? ", and no repair is under way" : ", and gpuFaults allows no repair") : "";
+  const unrepaired = restarts ? (mayRepair ? ", and no repair is under way" : ", but automatic repair (gpuFaults) is not enabled") : "";
   const needsService = [first, ...more].some((one) => one.fault.signs.some(({ asks }) => asks === "service"));
   const only = machines.length === 1;
   return [
@@ -53,7 +53,7 @@ function problemOf(subject: string, [first, ...more]: readonly Judged[]): Proble
       what: `${gpu} of ${listed(machines)}: ${cause}. ${needs[remedy]}${unrepaired}`,
       why: `${why} · ${machine}: ${fault.signs[0]?.text}`,
       ...((remedy === "replace" || (needsService && !restarts)) && { hands: "Have the card checked or replaced" }),
-      ...(hasLemon && { hands: `Have the card of ${machine} replaced that is set aside, and this one checked` }),
+      ...(hasLemon && { hands: `Replace the out-of-service GPU of ${machine}, and have this GPU checked` }),
       commands: [
         ...(restarts && !hasLemon ? [lightsout(mayRepair ? "gpus repair" : "power cycle", machine)] : []),
         only ? lightsout("gpus", machine) : lightsout("gpus", undefined, "--faults"),
@@ -70,7 +70,7 @@ function ofUnread(records: readonly MachineGpus[], ready: ReadonlySet<string>, n
   const why = blind[0]?.unread?.why;
   if (why === undefined) return [];
   const machines = blind.map(({ machine }) => machine);
-  const what = `The kernel log of ${listed(machines)} cannot be read, so faults of GPUs are not seen there`;
+  const what = `The kernel log of ${listed(machines)} cannot be read, so GPU faults are not detected`;
   return [{ kind: "gpus-unread", severity: "normal", what, why, machines, commands: [lightsout("doctor")], afterMs: patienceMs / 5 }];
 }
 

@@ -49,7 +49,7 @@ function clockProblem(offset: Offset, host: string, now: number): Problem | unde
   return {
     ...common,
     severity: "urgent",
-    what: `By the clock of ${host}, the Kubernetes API's certificate ${isExpired ? "has expired" : "is not yet valid"}: Lightsout cannot see whether machines are lost`,
+    what: `By the clock of ${host}, the Kubernetes API's certificate ${isExpired ? "has expired" : "is not yet valid"}: Lightsout cannot detect failed machines`,
     why: `The date on ${host} is ${new Date(now).toISOString().slice(0, 10)}`,
     hands: `${check}, ${isExpired ? "renew the API server's certificate" : "check NTP on the control planes"}`,
   };
@@ -59,7 +59,7 @@ function clockProblem(offset: Offset, host: string, now: number): Problem | unde
 export function expiryController(runtime: Pick<RuntimeContext, "clock" | "picture" | "store">): Controller {
   return {
     name: "expiry",
-    task: "save the remaining time of holds, attestations and boot permissions",
+    task: "save the remaining time of holds, power-off confirmations and boot permissions",
     runsOn: "all",
     everyMs: 60_000,
     gatherMs: 1000,

@@ -23,7 +23,7 @@ export function storeController(
     if (space?.is === "full") return cannotWrite(space.detail, space.fix);
     if (!health.ok) return cannotWrite(health.detail);
     if (space?.is !== "low") return [];
-    const what = `The store of Lightsout on ${host} is running out of space. When it is full, no machine is recovered`;
+    const what = `Lightsout's store on ${host} is running out of space. When it is full, machines cannot be recovered`;
     return [{ ...common, kind: "store-space", severity: "normal", what, why: space.detail, hands: space.fix }];
   }
 

@@ -55,7 +55,7 @@ async function checkKubernetes({ cluster }: AccessPorts, host: string, signal: A
   const common = { kind: cause, subject: host, severity: blocksRecovery ? "urgent" : "normal", why, machines: [] } as const;
   if (cause === "kubeconfig") {
     const what = `Lightsout on ${host} cannot log in to Kubernetes with its kubeconfig, so it cannot recover machines`;
-    return [{ ...common, what, hands: "Replace the file that cluster.kubeconfig names", commands: [lightsout("doctor")] }];
+    return [{ ...common, what, hands: "Replace the file set in cluster.kubeconfig", commands: [lightsout("doctor")] }];
   }
   const what = `Lightsout on ${host} lacks RBAC permissions in Kubernetes${blocksRecovery ? ", so it cannot recover machines" : ""}`;
   return [{ ...common, what, commands: [program("kubectl", "apply", "-f", "deploy/kubernetes/rbac.yaml"), lightsout("doctor")] }];
@@ -97,7 +97,7 @@ async function checkTalos(ports: AccessPorts, host: string, signal: AbortSignal)
       what: `Lightsout on ${host} cannot log in to Talos with its talosconfig, so it cannot diagnose, repair or upgrade machines`,
       why,
       machines: [],
-      hands: "Replace the file that talos.talosconfig names with a valid talosconfig of this cluster",
+      hands: "Replace the file set in talos.talosconfig with a valid talosconfig for this cluster",
       commands: [lightsout("doctor")],
     },
   ];

@@ -82,8 +82,9 @@ async function readPaused({ picture, specs }: FleetView["runtime"]): Promise<Rea
 
 /** Why no new recovery would start for this machine now. */
 function occupiedBy({ incident, now, run }: MachineFacts, trial: Trial | undefined): Obstacle | undefined {
-  if (incident) return { says: "wait", code: "lost", reason: "it is already lost, and not yet verified to be back" };
-  if (run?.status === "parked") return { says: "wait", code: "parked", reason: `its ${run.function} run is parked until you answer` };
+  if (incident) return { says: "wait", code: "lost", reason: "it already stopped responding, and is not yet verified to be back" };
+  if (run?.status === "parked")
+    return { says: "wait", code: "parked", reason: `its ${run.function} run is paused until you report the outcome` };
   if (!isOnTrial(trial, now)) return undefined;
   return { says: "wait", code: "trial", reason: "a recovery would wait until its configuration trial has ended" };
 }
@@ -92,7 +93,8 @@ function occupiedBy({ incident, now, run }: MachineFacts, trial: Trial | undefin
 function readinessOfSite({ nodes, ports, runtime }: FleetView): Readiness | undefined {
   const problem = runtime.localProblems.all().find(({ kind, severity }) => severity === "urgent" && siteWide.includes(kind));
   if (problem) return { state: "blocked", code: problem.kind, reason: problem.what };
-  if (ports.cluster.absent) return { state: "blocked", code: "no-cluster", reason: "no cluster is configured, so no loss is detected" };
+  if (ports.cluster.absent)
+    return { state: "blocked", code: "no-cluster", reason: "no cluster is configured, so failures are not detected" };
   if (!runtime.specs.some(({ on }) => on.type === nodeLost.type))
     return { state: "blocked", code: "no-function", reason: "no function handles node-lost" };
   if (!nodes) return { state: "unknown", code: "cluster", reason: "the Kubernetes API cannot be read" };
@@ -120,7 +122,8 @@ function createObstacles({ ports, runtime }: FleetView): (machine: string, objec
   return async (machine, { guard, code = guard, reason, says }) => {
     if (code === "unchecked") return { says, code, reason: `${guard}: ${reason}`, isUnknown: true };
     // The guard's own text is about a machine that is really lost, and offers to power-cycle it.
-    if (guard === "burst") return { says, code, reason: "other machines were lost shortly before, and the losses might share a cause" };
+    if (guard === "burst")
+      return { says, code, reason: "other machines stopped responding recently, and the failures might share a cause" };
     if (guard === "identity") return { says, code: says === "ask" ? "identity-unverified" : guard, reason };
     if (guard === "trust" && (await trustNow(machine, runtime.settings, ports.inventory)).set === "auto")
       return { says, code: (await runtime.settings.drill(machine)) ? "drill-lapsed" : "undrilled", reason };

@@ -26,7 +26,7 @@ const causes: Readonly<Record<string, Cause>> = {
   quorum: { what: "cannot be recovered: etcd could lose its quorum", afterMs: 12 * 60_000, advice: investigate },
   unchecked: { what: "may not be recoverable: a guard cannot read its data", advice: investigate },
   "drill-lapsed": {
-    what: "will not be recovered without approval: the drill has lapsed",
+    what: "will not be recovered without approval: the last drill is no longer valid",
     afterMs: 60_000,
     advice: ({ facts }) => ({ commands: [lightsout("drill", facts.machine.name), lightsout("machines")] }),
   },

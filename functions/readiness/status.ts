@@ -38,7 +38,7 @@ export async function readSiteStatus(sources: SurveySources & Pick<OperatorApi, 
     !surveyed && unread.reason,
     problems.find(({ severity }) => severity !== "news")?.what,
     broken && `Lightsout cannot ${broken.task}`,
-    runs?.some(waitsForPerson) && "A run waits for an answer",
+    runs?.some(waitsForPerson) && "A run is waiting for your decision",
     freeze && `Everything is frozen: ${freeze.reason}`,
     surveyed && findingOfFleet(surveyed),
   ].find((text) => typeof text === "string");
@@ -51,7 +51,7 @@ export async function readSiteStatus(sources: SurveySources & Pick<OperatorApi, 
     site,
     now: new Date(clock.now()).toISOString(),
     ok: finding === undefined,
-    summary: finding ?? "Nothing needs a person",
+    summary: finding ?? "Nothing needs attention",
     machines,
     readiness,
     unprotected: groups.filter(({ state }) => state !== "recover"),
@@ -97,7 +97,7 @@ function groupsOf(surveyed: readonly Surveyed[]): ReadinessGroup[] {
 function findingOfFleet(surveyed: readonly Surveyed[]): string | undefined {
   const isPlanned = ({ hold, incident, run }: MachineFacts): boolean => hold !== undefined || (run !== undefined && !incident);
   const down = surveyed.filter(({ facts }) => facts.node && serviceOf(facts) === "notServing" && !isPlanned(facts));
-  if (down.length > 0) return `Not serving: ${listed(down.map(({ facts }) => facts.machine.name))}`;
+  if (down.length > 0) return `Not healthy: ${listed(down.map(({ facts }) => facts.machine.name))}`;
   const [fault] = groupsOf(withFaults(surveyed));
   return fault && `Automatic recovery of ${listed(fault.machines)} ${fault.state === "unknown" ? "cannot be verified" : "is blocked"}`;
 }

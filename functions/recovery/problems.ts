@@ -168,7 +168,7 @@ export function findInCluster({
   const adviceFor = (machine: string, remedy: Verb): Advice => {
     const { bmc, mains } = placeOf(machine) ?? {};
     const retire = lightsout("retire", machine);
-    if (!bmc && !mains) return byHand(`Switch ${machine} off and on`, machine, retire);
+    if (!bmc && !mains) return byHand(`Power-cycle ${machine} manually`, machine, retire);
     return { commands: [lightsout(remedy, machine), lightsout("why", machine), retire] };
   };
   const findOverlookedNow = async (picture: Picture) => {
@@ -184,8 +184,13 @@ export function findInCluster({
         }),
       );
     return [
-      ...report("node", deleted, "without a Node: somebody deleted it, so Lightsout cannot see whether the machine works", "power cycle"),
-      ...report("before", neverServed, "lost, but not recovered: Lightsout never saw it healthy", "recover"),
+      ...report("node", deleted, "no longer monitored: the Node was deleted from Kubernetes", "power cycle"),
+      ...report(
+        "before",
+        neverServed,
+        "not responding, and will not be recovered automatically: Lightsout never saw the Node healthy",
+        "recover",
+      ),
     ];
   };
   return {

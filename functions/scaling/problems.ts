@@ -23,13 +23,15 @@ export function findInCapacity(fleet: Fleet, ports: Judging): Problem[] {
     const explain = stopped.shapes ? [lightsout("why pod", pod)] : machines.map((machine) => lightsout("why", machine));
     const commands = [...explain, lightsout("scale retry", cause)];
     const severity = !stopped.shapes && pod !== undefined ? "urgent" : "normal";
-    const hands = stopped.shapes ? "Find out what the scheduler has against the woken machines" : "Mend what has made the wakes fail";
+    const hands = stopped.shapes
+      ? "Find out why the scheduler does not place the pods on the woken machines"
+      : "Fix the cause of the failed wakes";
     return [
       {
         kind: "demand",
         subject: cause,
         severity,
-        what: `No more machines are woken for ${cause}`,
+        what: `Lightsout stopped waking machines for ${cause}`,
         why: stopped.why,
         hands,
         machines,
@@ -40,7 +42,7 @@ export function findInCapacity(fleet: Fleet, ports: Judging): Problem[] {
   const short = [...pools.values()].flatMap(({ members, name, scale }): Problem[] => {
     const [awake, minimum] = [members.filter(isAwake).length, scale.minAt(now)];
     if (awake >= minimum || !members.some(({ state }) => state === "asleep")) return [];
-    const what = `Pool ${name} has ${awake} of ${minimum} machines awake, and its sleepers are not woken`;
+    const what = `Pool ${name} has ${awake} of ${minimum} machines awake, and its sleeping machines are not being woken`;
     return [
       { kind: "minimum", subject: name, severity: "normal", what, machines: [], commands: [lightsout("capacity")], afterMs: patienceMs },
     ];
@@ -57,8 +59,8 @@ export function findInCapacity(fleet: Fleet, ports: Judging): Problem[] {
     ({ first: { bootMs, machine }, who, ...found }): Problem => ({
       ...found,
       severity: "normal",
-      what: `${who} meant to sleep, but on and not in service: somebody may be working there`,
-      ...byHand(`Find out whether somebody works on ${machine}`, machine, lightsout("power cycle", machine)),
+      what: `${who} supposed to be asleep, but powered on and not in service: someone may be working on the hardware`,
+      ...byHand(`Check whether someone is working on ${machine}`, machine, lightsout("power cycle", machine)),
       afterMs: bootMs + patienceMs,
     }),
   );
@@ -70,7 +72,7 @@ export function findInCapacity(fleet: Fleet, ports: Judging): Problem[] {
     ({ first: { machine, why }, who, ...found }): Problem => ({
       ...found,
       severity: "news",
-      what: `${who} kept awake for a day, because so many starts wear the hardware`,
+      what: `${who} kept awake for a day to limit hardware wear from frequent boots`,
       why: `${machine}: ${why}. A longer scale.idle avoids this, and a higher scale.wakesPerDay allows it`,
       commands: [lightsout("capacity")],
     }),
@@ -92,7 +94,10 @@ function stoppedPools({ pools }: Fleet): Problem[] {
   return [...pools.values()].flatMap(({ members, name }): Problem[] => {
     const next = members.find(({ entry, poolStopped, state }) => poolStopped && state === "asleep" && !entry.quarantine);
     if (!next) return [];
-    const [what, why] = [`No more machines of pool ${name} are woken`, `${next.poolStopped}. It goes on when a wake succeeds`];
+    const [what, why] = [
+      `Lightsout stopped waking machines in pool ${name}`,
+      `${next.poolStopped}. Scaling resumes after a successful wake`,
+    ];
     return [{ kind: "wakes", subject: name, severity: "urgent", what, why, machines: [], commands: [lightsout("wake", next.name)] }];
   });
 }
@@ -110,7 +115,7 @@ function sleepless({ members, now }: Fleet): Problem[] {
     ({ first: { machine, why }, who, ...rest }) => ({
       ...rest,
       severity: "normal",
-      what: `${who} idle, but cannot fall asleep`,
+      what: `${who} idle, but cannot be put to sleep`,
       why: `${machine}: ${why}`,
       commands: [lightsout("why", machine), lightsout("sleep", machine)],
     }),
@@ -136,7 +141,10 @@ function blockedPods(fleet: Fleet, { policy, scheduling }: Judging): Problem[] {
     const pod = pods.find(({ shape }) => whyNot(shape, template, template.room, scheduling.selects) === undefined);
     const block = pod && (whyNotWoken(member, now) ?? budget(name));
     if (!pod || !block) continue;
-    const [what, why] = ["Pods wait for a sleeping machine that may not be woken", `${pod.name} fits on ${name}, but ${block}`];
+    const [what, why] = [
+      "Pods are waiting for a sleeping machine that Lightsout is not allowed to wake",
+      `${pod.name} fits on ${name}, but ${block}`,
+    ];
     const commands = [lightsout("why pod", pod.name)];
     return [{ kind: "blocked-pods", severity: "normal", what, why, machines: [name], commands, afterMs: patienceMs }];
   }

@@ -19,12 +19,12 @@ export function problemsOfUps(seen: UpsSeen, now: number): Problem[] {
     why: doubt ? `${evidence}: ${doubt.why}. ${doubt.remedy}` : evidence,
   } as const;
   if (discharge?.isDraining) {
-    const what = `The battery of UPS ${name} is running down although it reports mains: no stage begins`;
-    return [{ ...about, severity: "urgent", what, why: `${evidence}. If mains has failed, ${dischargeRemedy}` }];
+    const what = `The battery of UPS ${name} is running down although it reports utility power: no shutdown stage will start`;
+    return [{ ...about, severity: "urgent", what, why: `${evidence}. If utility power has failed, ${dischargeRemedy}` }];
   }
   const isAtRisk = outage !== undefined || reading?.status.includes("LB");
   if (on === "unknown" && (isAtRisk || now - at >= unreadMs)) {
-    const what = `${outage ? outageText(seen) : `The state of UPS ${name} is unknown`}: no stage begins, and no machine comes back`;
+    const what = `${outage ? outageText(seen) : `The state of UPS ${name} is unknown`}: its machines will not be shut down or powered back on`;
     return [{ ...about, severity: isAtRisk ? "urgent" : "normal", what }];
   }
   if (!outage || (!outage.reachedStage && outage.batteryMs < flickerMs)) return [];
@@ -39,7 +39,9 @@ export function problemsOfStuck(way: "off" | "back", stuck: readonly Stuck[]): P
   if (!first) return [];
   const machines = stuck.map(({ machine }) => machine);
   const what =
-    way === "off" ? "The battery is running down, and these machines are not off" : "Mains is back, but these machines have not come back";
+    way === "off"
+      ? "The battery is running down, and these machines are not off"
+      : "Utility power is back, but these machines are still down";
   return [
     {
       kind: `battery-${way}`,
@@ -47,7 +49,7 @@ export function problemsOfStuck(way: "off" | "back", stuck: readonly Stuck[]): P
       what: `${what}: ${listed(machines)}`,
       why: `${first.machine}: ${first.why}`,
       machines,
-      hands: way === "off" ? "Shut them down, or restore mains" : "Look at their consoles, and switch them on",
+      hands: way === "off" ? "Shut them down, or restore utility power" : "Check their consoles, and power them on",
       commands: [lightsout("why", first.machine)],
     },
   ];

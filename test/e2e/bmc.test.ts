@@ -19,7 +19,7 @@ function atTheFirstReset(scene: Scene, then: () => "drop" | undefined): void {
 
 /** Why the power-off of the machine does not go on, once it says so. */
 const stuck = (scene: Scene, why: RegExp) =>
-  scene.until(`a run held back by ${why}`, async () => {
+  scene.until(`a run blocked by ${why}`, async () => {
     const reason = (await scene.run("gpu", "power-off"))?.summary.reason;
     return reason !== undefined && why.test(reason) && reason;
   });

@@ -99,7 +99,7 @@ test("a machine that a cancelled recovery switched off is listed as switched off
   await rig.until("it is off", () => rig.world.machine("gpu-02").did.off === 1);
   await rig.say("run-cancel-requested", { run });
   expect(await rig.entry("cut/rack a")).toMatchObject({
-    what: "gpu-02 is off: a Lightsout run switched it off and has ended",
+    what: "gpu-02 is off: a Lightsout run powered it off and then ended",
     commands: ["lightsout power on gpu-02", "lightsout power off gpu-02", `lightsout show ${run}`],
   });
   expect(await rig.ids()).not.toContain("off/rack a");
@@ -153,7 +153,7 @@ test("promise 20: runs that a guard holds back are one entry, unless the cause i
   const { machines, what } = await rig.entry("held/freeze");
   expect([machines, what]).toEqual([
     ["gpu-01", "gpu-02"],
-    "power-cycle of gpu-01, power-cycle of gpu-02 are held back by freeze: the STOP file ./STOP exists",
+    "power-cycle of gpu-01, power-cycle of gpu-02 are blocked by freeze: the STOP file ./STOP exists",
   ]);
   const own = { severity: "urgent", what: "the file STOP stops everything", machines: [], commands: ["rm ./STOP"] } as const;
   await rig.runtime.attention.raise({ id: "freeze/stop", ...own });
@@ -167,7 +167,7 @@ test("a machine whose Node was deleted is on the list until it has a Node again 
   const { node } = rig.world.machine("gpu-02");
   node.exists = false;
   expect(await rig.entry("node/rack a")).toMatchObject({
-    what: "gpu-02 is without a Node: somebody deleted it, so Lightsout cannot see whether the machine works",
+    what: "gpu-02 is no longer monitored: the Node was deleted from Kubernetes",
     commands: ["lightsout power cycle gpu-02", "lightsout why gpu-02", "lightsout retire gpu-02"],
   });
   node.exists = true;
@@ -205,7 +205,7 @@ test("silent BMCs behind one switch are one entry with their number", async () =
   expect(await rig.entry("bmc/switch:1")).toMatchObject({
     severity: "normal",
     machines: behind,
-    what: "5 machines (switch:1) are out of reach: no answer from their BMCs",
+    what: "5 machines (switch:1) are out of reach: no response from their BMCs",
   });
   expect(await rig.ids()).toEqual(["bmc/switch:1"]);
   for (const machine of behind) rig.world.machine(machine).bmc.silent = false;
@@ -263,7 +263,7 @@ test("an order that was carried out only in part is on the list until it is sett
   const rig = await watched();
   await rig.runtime.ledger.change("gpu-02", (now) => ({ ...now, want: "off", partly: "power-off ended failed: no answer" }));
   expect(await rig.entry("order/gpu-02")).toMatchObject({
-    what: "gpu-02 is meant to be off, but the request was carried out only in part",
+    what: "gpu-02 should be off, but the request was only partly completed",
     why: "power-off ended failed: no answer",
     commands: ["lightsout power on gpu-02", "lightsout power off gpu-02 --hard"],
   });

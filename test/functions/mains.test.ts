@@ -125,7 +125,7 @@ describe("a machine that has only a plug", () => {
     const { attention, box, clock } = await startFed(pi);
     outletOf(box).silent = true;
     await clock.sleep(8 * minutes);
-    expect(await attention()).toEqual(["box is out of reach: no answer from its outlets"]);
+    expect(await attention()).toEqual(["box is out of reach: no response from its outlets"]);
   });
 });
 
@@ -304,7 +304,7 @@ describe("the revival of a BMC", () => {
     await until("it has no mains", () => !outletsOf(box).includes(true));
     await say("run-cancel-requested", { run });
     await clock.sleep(3 * minutes);
-    expect((await attention()).join()).toContain("switched off at its outlets");
+    expect((await attention()).join()).toContain("turned off at its outlets");
     expect([await result(await order("power-on-requested")), serves(box)]).toEqual([expect.stringMatching(/^ok/), true]);
   });
 

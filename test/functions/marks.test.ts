@@ -111,7 +111,7 @@ test("after a rebuild that broke off, the run that brings the machine back remov
   await rig.say("run-cancel-requested", { run, confirm: "gpu-02" });
   await rig.ended(run);
   expect((await marksOn(rig)).told).toEqual([
-    "gpu-02 is still cordoned, armed for an installation, set to boot from another device next time, half installed",
+    "gpu-02 is still cordoned, enabled for a network install, set to boot from another device next time, half installed",
   ]);
   rig.world.netboot.serves = true;
   expect((await order(rig, "cycle", { hard: true })).status).toBe("ok");

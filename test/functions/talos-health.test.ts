@@ -238,7 +238,7 @@ test("a reboot is called stuck only when it has lasted", async () => {
   await pass(2);
   expect((await diagnosis()).summary).toBe("the machine is rebooting");
   await pass(5);
-  expect((await diagnosis()).summary).toBe("a shutdown has begun and does not end");
+  expect((await diagnosis()).summary).toBe("the shutdown is stuck");
 });
 
 test("a repair that is requested right after the kubelet has stopped does not call the machine silent", async () => {

@@ -48,7 +48,7 @@ export function createAlertmanager({ addresses, clock, site }: ChatOptions<Addre
     repeatMs: 60_000,
     async check(person, signal) {
       await postTo(person)([], signal);
-      return "it takes alerts";
+      return "it accepts alerts";
     },
     async send(person, message, signal) {
       const reference = `${alertSeverities[message.severity]}/${Math.floor(clock.now() - skewMs)}`;

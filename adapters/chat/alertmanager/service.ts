@@ -12,8 +12,8 @@ export const alertmanager = chatService({
     ca,
   })
     .refine((given) => Boolean(given.user) === Boolean(given.password) && !(given.token && given.user), {
-      message: "This is not one complete login",
-      params: { fix: "Write either token, or user and password" },
+      message: "The credentials are incomplete or conflict",
+      params: { fix: "Set either token, or user and password" },
     })
     .describe("URL of an Alertmanager that gets each message as the alert LightsoutAttention."),
   open: async (options) => (await import("./chat.ts")).createAlertmanager(options),

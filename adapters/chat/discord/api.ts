@@ -15,7 +15,7 @@ export type DiscordApi = ReturnType<typeof createApi>;
 export const withId = z.object({ id: z.string() });
 
 /** What to do about a token that Discord refuses. */
-export const tokenHint = "Put the token from the page Bot of the Developer Portal into notify.discord";
+export const tokenHint = "Set notify.discord to the token from the Bot page of the Developer Portal";
 
 const hints: Readonly<Record<number, string>> = {
   400: "Check the id in people",

@@ -27,7 +27,7 @@ export function createDiscord({ account, addresses, clock, site }: ChatOptions<s
     async check(person, signal) {
       await readApplication(api, signal);
       await messagesOf(person, signal);
-      return "the token works, and the bot finds the address";
+      return "the token works, and the bot can find the user or channel";
     },
     async send(person, message, signal) {
       const once = { nonce: message.id, enforce_nonce: true };

@@ -52,7 +52,7 @@ export function gateway(
       if (code === op.reconnect) return;
       if (code === op.invalidSession) {
         if (!data) session = undefined;
-        throw chatError("Discord has ended the session", "Check that no other program uses this bot");
+        throw chatError("Discord ended the session", "Check that no other program uses this bot");
       }
       if (event === "READY" || event === "RESUMED") {
         session = event === "READY" ? started.parse(data) : resumed;
@@ -63,7 +63,7 @@ export function gateway(
     const code = socket.closeCode() ?? 0;
     if (closed.sessionOver.includes(code)) session = undefined;
     const hint = code === closed.wrongToken ? tokenHint : "Check that this host may open WebSockets";
-    throw chatError(`The connection to Discord has ended with code ${code}`, hint);
+    throw chatError(`The connection to Discord closed with code ${code}`, hint);
   };
 }
 
@@ -76,7 +76,8 @@ function login(token: Secret, session: Session | undefined, sequence: number | n
 /** Returns the id of the bot's application. Throws if its presses would not arrive. */
 export async function readApplication(api: DiscordApi, signal: AbortSignal): Promise<string> {
   const { id, interactions_endpoint_url: elsewhere } = api.read(await api.call("GET", "/applications/@me", undefined, signal), application);
-  if (elsewhere) throw chatError("Discord sends presses to another server", "Clear the Interactions Endpoint URL in the Developer Portal");
+  if (elsewhere)
+    throw chatError("Discord sends button presses to another server", "Clear the Interactions Endpoint URL in the Developer Portal");
   return id;
 }
 
@@ -86,6 +87,6 @@ async function prepare(api: DiscordApi, ownCommands: Inbox["ownCommands"], signa
   // Buttons work without the command, so a refusal is ignored.
   await api.call("POST", `/applications/${id}/commands`, slashCommand(ownCommands), signal);
   const { session_start_limit: logins, url } = api.read(await api.call("GET", "/gateway/bot", undefined, signal), gatewayInfo);
-  if (logins.remaining < 1) throw chatError("Discord allows this bot no more logins today", "Check that no other program uses it");
+  if (logins.remaining < 1) throw chatError("This bot has reached Discord's daily login limit", "Check that no other program uses it");
   return url;
 }

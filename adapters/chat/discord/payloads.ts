@@ -34,7 +34,7 @@ export function contentOf(site: string, message: Message) {
 /** `/lightsout`, with a subcommand for each command. */
 export const slashCommand = (own: readonly MenuItem[] = []) => ({
   name: "lightsout",
-  description: "Ask Lightsout, or give it an order",
+  description: "Send a command to Lightsout",
   contexts: [context.server, context.direct],
   options: menuItems(own, 25).map(({ does, name, takes }) => ({
     type: option.subcommand,

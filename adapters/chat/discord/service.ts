@@ -4,7 +4,7 @@ import { chatService } from "../service.ts";
 
 /** A bot on Discord. */
 export const discord = chatService({
-  address: idLike(/^\d{17,20}$/, "the id of a user or a channel, which Discord copies in Developer Mode").describe(
+  address: idLike(/^\d{17,20}$/, "a user or channel id, which you can copy in Discord's Developer Mode").describe(
     "The id of a Discord user or channel.",
   ),
   account: shortOrLong("token", {

@@ -7,7 +7,7 @@ import { ca, shortOrLong } from "../keys.ts";
 export const address = shortOrLong("url", {
   url: secret.describe("Reference to the URL of the topic."),
   token: secret.optional().describe("Reference to an access token; needs https."),
-  perDay: whole(1, 1_000_000).optional().describe("How many messages the server takes in a day; default 250 for ntfy.sh."),
+  perDay: whole(1, 1_000_000).optional().describe("The server's daily message limit; default 250 for ntfy.sh."),
   ca,
 }).describe("Reference to the URL of the person's own ntfy topic, such as https://ntfy.sh/ and a long random name.");
 

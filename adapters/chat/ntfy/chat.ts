@@ -27,7 +27,7 @@ export function createNtfy({ addresses, clock, site }: ChatOptions<NtfyAddress>)
     people,
     async check(person, signal) {
       await Array.fromAsync(topicOf(person).events({ poll: true }, signal));
-      return "the topic and its answers can be read";
+      return "the topic and its reply topic can be read";
     },
     async send(person, message, signal) {
       await publish(topicOf(person), message, priorities[message.severity], signal);

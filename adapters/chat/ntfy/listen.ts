@@ -31,6 +31,6 @@ export function subscription(site: string, person: string, open: () => Topic, in
       const message = await replyTo(event, Math.max(0, openedAt - event.time) * 1000);
       if (message) void answer((stopped) => topic.publish({ title: `💬 ${site}`, message, priority: 2, sequence_id: sequence }, stopped));
     }
-    throw chatError("ntfy has ended the subscription", "Check that no proxy in front of it ends long responses");
+    throw chatError("ntfy ended the subscription", "Check that no proxy in front of ntfy closes long-lived connections");
   };
 }

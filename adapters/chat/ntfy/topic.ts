@@ -37,7 +37,7 @@ const dayUsedUp = z.object({ code: z.literal(42908) }).transform(() => 600);
 export function openTopic(person: string, address: NtfyAddress, clock: Clock) {
   const key = `people.${person}.ntfy`;
   const topics = topicsOf(address);
-  if (!topics) throw chatError(`${key} is not the URL of a topic`, "Write https://ntfy.sh/ and at most 64 letters, digits, - and _");
+  if (!topics) throw chatError(`${key} is not the URL of a topic`, "Use https://ntfy.sh/ followed by at most 64 letters, digits, - and _");
   const { answers, base, topic } = topics;
   const token = address.token?.reveal();
   const client = createClient({ name: "ntfy", key, clock, ca: address.ca, secrets: [answers, topic, token], retryAfter: dayUsedUp });

@@ -14,7 +14,7 @@ export type SlackApi = ReturnType<typeof createApi>;
 type Fields = Readonly<Record<string, unknown>>;
 
 /** What to do about a channel that the bot cannot use. */
-export const channelHint = "Check the address in people, and write /invite @Lightsout in the channel";
+export const channelHint = "Check the address in people, and type /invite @Lightsout in the channel";
 
 const hints: readonly (readonly [RegExp, string])[] = [
   [/auth|token|account_inactive/, "notify.slack needs the app-level token (xapp-…) as app, and the bot token (xoxb-…) as bot"],

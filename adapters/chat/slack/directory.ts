@@ -32,7 +32,7 @@ export function createDirectory(api: SlackApi, addresses: ReadonlyMap<string, st
     async idOf(person: string, signal: AbortSignal): Promise<string> {
       if (isName(addressOf(ids, person))) await findChannels(signal);
       const id = addressOf(ids, person);
-      if (isName(id)) throw chatError(`The Slack app is in no channel ${id}`, channelHint);
+      if (isName(id)) throw chatError(`The Slack app is not a member of the channel ${id}`, channelHint);
       return id;
     },
     async whoIs(seen: { readonly user: string; readonly name: string; readonly channel: string }, signal: AbortSignal): Promise<Sender> {

@@ -56,10 +56,10 @@ export function socketMode(context: Context): (connection: Connection) => Promis
         socket.pingEvery(pingMs, () => expectWithin(3 * pingMs));
         ready();
       }
-      if (reason === "link_disabled") throw chatError("Socket Mode is off", "Switch it on in the settings of the Slack app");
+      if (reason === "link_disabled") throw chatError("Socket Mode is off", "Enable it in the settings of the Slack app");
       if (type === "disconnect") return;
     }
-    throw chatError(`The connection to Slack has ended with code ${socket.closeCode()}`, "Check that this host may open WebSockets");
+    throw chatError(`The connection to Slack closed with code ${socket.closeCode()}`, "Check that this host may open WebSockets");
   };
 }
 

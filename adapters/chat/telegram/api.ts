@@ -14,12 +14,12 @@ export type TelegramApi = ReturnType<typeof createApi>;
 
 const hints: readonly (readonly [RegExp, string])[] = [
   [/Unauthorized|"Not Found"/, "Put the token from @BotFather into notify.telegram"],
-  [/migrate_to_chat_id/, "The group has a new number: write it in people"],
+  [/migrate_to_chat_id/, "The group has a new id: update it in people"],
   [
     /chat not found|Forbidden/,
-    "Check the number in people. A person must first send /start to the bot, and a group must have it as a member",
+    "Check the id in people. A user must first send /start to the bot, and a group must have the bot as a member",
   ],
-  [/Conflict/, "Another program uses this bot. Give each site its own"],
+  [/Conflict/, "Another program uses this bot. Give each site its own bot"],
 ];
 const retryAfter = z.object({ parameters: z.object({ retry_after: z.number() }) }).transform(({ parameters }) => parameters.retry_after);
 

@@ -4,8 +4,8 @@ import { chatService } from "../service.ts";
 
 /** A bot on Telegram. */
 export const telegram = chatService({
-  address: idLike(/^-?[1-9]\d{0,15}$/, "the number of a user or a group, such as 48151623; a @name can change its owner").describe(
-    "The number of a Telegram user, or the negative number of a private group.",
+  address: idLike(/^-?[1-9]\d{0,15}$/, "the numeric id of a user or a group, such as 48151623; a @name can change its owner").describe(
+    "The numeric id of a Telegram user, or the negative id of a private group.",
   ),
   account: shortOrLong("token", {
     token: secret.describe("Reference to the bot's token."),

@@ -17,7 +17,7 @@ export function createWebhook({ addresses, clock, site }: ChatOptions<Address>):
   const postTo = perPerson(addresses, (person, { ca, secret, url }) => {
     const key = `people.${person}.webhook`;
     if (!/^https?:\/\/[^/@]+\//.test(URL.parse(url.reveal())?.href ?? ""))
-      throw chatError(`${key}.url is not a URL without a login`, "Write it like https://hooks.example/lightsout");
+      throw chatError(`${key}.url must be a URL without a user name or password`, "Use a URL such as https://hooks.example/lightsout");
     const client = createClient({ name: "The webhook", key, clock, ca, secrets: [] });
     return async (type: string, delivery: string, message: Message, signal: AbortSignal) => {
       const { id, lines, machines, over, severity, text, url: page } = message;

@@ -44,7 +44,7 @@ export function ofBoot(symptoms: Symptoms): Clue[] {
 export const ofTalos = (text: string, symptoms: Symptoms): Clue => noted("talos", text, symptoms, symptoms.record?.os?.at);
 
 export const ofUnmet = ({ name, reason }: { name: string; reason: string }, symptoms: Symptoms): Clue =>
-  ofTalos(`Talos waits for ${name}: ${reason}`, symptoms);
+  ofTalos(`Talos is waiting for ${name}: ${reason}`, symptoms);
 
 export const partText = ({ kind, name, serial }: PartFault): string =>
   [kind, name, serial && `(serial ${serial})`].filter(Boolean).join(" ");
@@ -68,7 +68,7 @@ function ofPorts(symptoms: Symptoms): Clue[] {
   if (!answering || symptoms.node?.ready === "true" || symptoms.node?.ready === "false") return [];
   const text =
     answering.length === 0
-      ? "neither the kubelet's port nor that of Talos answers"
+      ? "neither the kubelet port nor the Talos port responds"
       : `it answers on the port of ${answering.join(" and ")}`;
   return [noted("network", text, symptoms, at)];
 }
@@ -81,7 +81,9 @@ export function allEvidence(symptoms: Symptoms): Clue[] {
     name === "nodeReady" || (name === "services" && reason.split(", ").every(isListed));
   return [
     ...ofReadiness(symptoms),
-    ...(os?.talos === "foreign" ? [ofTalos("another machine, or Talos of another cluster, answers at its address", symptoms)] : []),
+    ...(os?.talos === "foreign"
+      ? [ofTalos("a different machine, or Talos from a different cluster, responds at its address", symptoms)]
+      : []),
     ...problemsOf(symptoms.node).map((condition) => ofCondition(condition, symptoms)),
     ...ofGpus(symptoms),
     ...(os?.services ?? []).map((service) => ofService(service, symptoms)),

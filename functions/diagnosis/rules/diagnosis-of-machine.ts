@@ -28,7 +28,7 @@ export const renamed: Rule = (symptoms) => {
     summary: "the machine has joined the cluster under another name",
     evidence: [noted("node", `the Ready Node ${twin} has the uuid of ${machine.name}`, symptoms)],
     remedy: hands,
-    hands: `Give it the hostname ${machine.node} again, or write node: ${twin} for it in lightsout.yaml. Then delete the Node that is left over`,
+    hands: `Restore the hostname ${machine.node}, or set node: ${twin} for it in lightsout.yaml. Then delete the leftover Node`,
   };
 };
 
@@ -38,12 +38,12 @@ export const moved: Rule = (symptoms) => {
   if (to === undefined) return undefined;
   return {
     code: "address-changed",
-    summary: "the machine has another address than lightsout.yaml says",
+    summary: "the machine's address differs from lightsout.yaml",
     evidence: [
       noted("node", `its Node reports the address ${to}, and its Talos is not found at ${machine.address}`, symptoms, record?.os?.at),
     ],
     remedy: hands,
-    hands: `Write address: ${to} for it in lightsout.yaml, or reserve ${machine.address} for it in DHCP`,
+    hands: `Set address: ${to} for it in lightsout.yaml, or reserve ${machine.address} for it in DHCP`,
   };
 };
 
@@ -61,7 +61,8 @@ export const failedPart: Rule = (symptoms) => {
   );
   if (!fault) return undefined;
   const part = fault.kind === "memory" ? "failed memory" : `a failed ${fault.kind}`;
-  const state = symptoms.seen.power === "off" ? "the power is off, and " : isDead && !isUnsteady ? "the machine is silent, and " : "";
+  const state =
+    symptoms.seen.power === "off" ? "the power is off, and " : isDead && !isUnsteady ? "the machine is not responding, and " : "";
   return {
     code: fault.kind === "drive" ? "drive-failed" : "part-failed",
     subject: fault.kind,
@@ -77,8 +78,8 @@ export const off: Rule = (symptoms) =>
   !isReady(symptoms) && {
     code: "off",
     summary: "the power is off",
-    evidence: [noted("bmc", "it reads Off", symptoms)],
-    hands: "Check that nobody is working on it, and switch it on",
+    evidence: [noted("bmc", "its power state is Off", symptoms)],
+    hands: "Check that nobody is working on it, and power it on",
   };
 
 export const maintenance: Rule = (symptoms) =>
@@ -88,7 +89,7 @@ export const maintenance: Rule = (symptoms) =>
     evidence: [ofTalos("Talos has no configuration", symptoms)],
     remedy: hands,
     hands:
-      "Check that its system disk is there and first in the boot order, and that no installation medium is in it. A new or wiped machine needs its configuration",
+      "Check that its system disk is present and first in the boot order, and remove any installation media. A new or wiped machine needs its configuration",
   };
 
 /** Whether it has been down for so long since its last restart that this has a cause of its own. */
@@ -118,11 +119,11 @@ export const stuckShutdown: Rule = (symptoms) => {
   return (
     (isGoingDown || says(symptoms, "shutdown")) && {
       code: "shutdown-stuck",
-      summary: "a shutdown has begun and does not end",
+      summary: "the shutdown is stuck",
       earlySummary: `the machine is ${stage === "rebooting" ? "rebooting" : "shutting down"}`,
       evidence: isGoingDown ? [ofTalos(`Talos is still ${stage}`, symptoms)] : ofReadiness(symptoms),
       remedy: { level: "power-cycle" },
-      hands: "Switch it off and on",
+      hands: "Power-cycle the machine",
     }
   );
 };
@@ -137,7 +138,7 @@ export const talosWaits: Rule = (symptoms) => {
   return {
     code: "talos-waits",
     subject: unmet.name,
-    summary: `Talos waits for ${unmet.name === "time" ? "a time server" : "the network"}`,
+    summary: `Talos is waiting for ${unmet.name === "time" ? "a time server" : "the network"}`,
     evidence: [ofUnmet(unmet, symptoms)],
     remedy: hands,
     hands:
@@ -160,7 +161,7 @@ const ifService =
       summary: `the service ${name} has failed`,
       evidence: [ofService(service, symptoms)],
       remedy: name.startsWith("ext-") ? restart(name) : name === "etcd" ? hands : reboot,
-      hands: `Read why it fails (${talosctl(symptoms)} logs ${shellWord(name)})`,
+      hands: `Read the service's log (${talosctl(symptoms)} logs ${shellWord(name)})`,
     };
   };
 
@@ -172,7 +173,7 @@ export const expiredLogin: Rule = (symptoms) => {
   if (!unread?.isExpired || reports(symptoms)) return undefined;
   return {
     code: "talosconfig-expired",
-    summary: "Talos answers, but cannot be asked what is wrong: the talosconfig has expired",
+    summary: "Talos responds, but the cause cannot be read: the talosconfig has expired",
     evidence: [ofTalos(unread.why, symptoms)],
     remedy: hands,
     hands:
@@ -196,14 +197,14 @@ export const stuckStage: Rule = (symptoms) => {
     ],
     // An error that could not be read may be one of the configuration.
     remedy: isBooting && !isPartial ? reboot : hands,
-    hands: "Read on its console what Talos waits for",
+    hands: "Check its console to see what Talos is waiting for",
   };
 };
 
 export const silent: Rule = (symptoms) =>
   !reports(symptoms) && {
     code: "silent",
-    summary: "the machine is silent",
+    summary: "the machine is not responding",
     evidence: [],
-    hands: "Look at its console, and check its power and its network cable",
+    hands: "Check its console, power and network cable",
   };

@@ -47,7 +47,7 @@ export const pressure = ifCondition(["MemoryPressure", "PIDPressure"], (type, sy
   code: type === "PIDPressure" ? "pid-pressure" : "memory-pressure",
   summary: `the machine is short of ${type === "PIDPressure" ? "process ids" : "memory"}`,
   remedy: reboot,
-  hands: `Find the pod that uses them up, and give it a limit (${podsOf(symptoms)})`,
+  hands: `Find the pod with the highest usage, and give it a limit (${podsOf(symptoms)})`,
 }));
 
 /** No restart fixes a cable, so this has no repair. */
@@ -57,7 +57,7 @@ export const flappingLink: Rule = (symptoms) => {
   return {
     code: "flapping",
     subject: "link",
-    summary: "the Node keeps falling silent and returning without a reboot",
+    summary: "the Node keeps disconnecting and returning without a reboot",
     evidence: [...ofTimes("outages", symptoms), ...lines.map((line) => noted("talos", line, symptoms, at))],
     ...(reports(symptoms) && { remedy: hands }),
     hands: "Check its network link: the cable, the switch port and the network card",
@@ -69,7 +69,7 @@ export const flapping: Rule = (symptoms) => {
   const said = symptoms.record?.trouble?.said;
   return {
     code: "flapping",
-    summary: "the Node flaps",
+    summary: "the Node is flapping",
     evidence: [...ofTimes("outages", symptoms), ...(said ? [noted("node", `NotReady: ${said.text}`, symptoms, said.at)] : [])],
     // While it is silent it may be restarting, and only a recovery waits for that.
     ...(reports(symptoms) && { remedy: reboot }),
@@ -99,7 +99,7 @@ export const kubelet: Rule = (symptoms) => {
     return (
       symptoms.node && {
         code: "not-reporting",
-        summary: "the kubelet runs, but does not reach the cluster",
+        summary: "the kubelet is running, but cannot reach the cluster",
         evidence: [],
         remedy,
         hands: todo,
@@ -142,7 +142,7 @@ export const otherProblem: Rule = (symptoms) => {
   if (!condition) return undefined;
   const { type } = condition;
   const remedy = type === "FrequentKubeletRestart" ? restart("kubelet") : type.startsWith("Frequent") ? reboot : hands;
-  const todo = `Mend what the condition names (kubectl describe node ${symptoms.machine.node})`;
+  const todo = `Fix the cause of the Node condition (kubectl describe node ${symptoms.machine.node})`;
   return { ...problem(type, remedy, todo), evidence: [ofCondition(condition, symptoms)] };
 };
 

@@ -28,7 +28,7 @@ export const talosctl = ({ machine }: Symptoms): string => `talosctl -n ${shellW
 export function ofTimes(what: "outages" | "restarts", symptoms: Symptoms): Clue[] {
   const times = repeated(symptoms.record, what, symptoms.now);
   if (!times) return [];
-  const did = what === "outages" ? "stopped serving again and again:" : "restarted by itself";
+  const did = what === "outages" ? "become unhealthy" : "restarted by itself";
   const hours = Math.max(1, Math.ceil(((times.at(-1) ?? 0) - (times[0] ?? 0)) / 3_600_000));
   return [noted("history", `it has ${did} ${times.length} times within ${hours} h`, symptoms, times.at(-1))];
 }

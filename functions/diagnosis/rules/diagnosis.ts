@@ -87,7 +87,7 @@ function nextStep(finding: RuleMatch, symptoms: Symptoms): NextStep {
   const { barred, isRecovering, machine, run } = symptoms;
   const command = awaitsInstall(finding.code, symptoms) ? lightsout("install", machine.name) : orderFor(finding, symptoms);
   if (command === undefined) return { hands: finding.hands };
-  if (barred) return { hands: `${unbar[barred](machine.name)}, and then order ${commandText(command)}` };
+  if (barred) return { hands: `${unbar[barred](machine.name)}, and then run ${commandText(command)}` };
   // Only a hard power cycle takes a machine from a run that has taken it down.
   const isUnderWay = run !== undefined && finding.code !== "shutdown-stuck" && !(isRecovering && isBeyondRecovery(finding.code));
   const action = isUnderWay ? lightsout("show", run) : command;
@@ -97,8 +97,8 @@ function nextStep(finding: RuleMatch, symptoms: Symptoms): NextStep {
 const unbar: Readonly<Record<NonNullable<Symptoms["barred"]>, (machine: string) => string>> = {
   quarantined: (machine) => `It is quarantined. When it is safe, release it (lightsout release ${machine})`,
   held: () => "It is on hold. When the work on it is done, end the hold",
-  frozen: () => "Everything is frozen. When it is safe, end that (lightsout unfreeze)",
-  observed: (machine) => `Lightsout only observes it. See to it yourself, or raise its trust (lightsout trust ${machine} ask)`,
+  frozen: () => "Everything is frozen. When it is safe, end the freeze (lightsout unfreeze)",
+  observed: (machine) => `It is in observe mode. Fix it manually, or raise its trust (lightsout trust ${machine} ask)`,
 };
 
 /** Whether a machine has never been seen in the cluster, and can be installed as it is. */

@@ -3,7 +3,7 @@ import { type Attempt, attemptsText, decideRepair, levelText, type RepairFacts }
 
 /** What was tried, as evidence. */
 export const cluesOfRepair = (attempts: readonly Attempt[]): Clue[] =>
-  attempts.map((one) => ({ source: "history", at: new Date(one.at).toISOString(), text: `run ${one.run} has tried ${levelText(one)}` }));
+  attempts.map((one) => ({ source: "history", at: new Date(one.at).toISOString(), text: `run ${one.run} tried ${levelText(one)}` }));
 
 /**
  * The next step if a command that restarts the machine would be refused, or would fail as the last one did; `undefined` otherwise.
@@ -17,6 +17,7 @@ export function insteadOfRepair(given: Omit<RepairFacts, "order">, hands: string
   if (!diagnosis.remedy) return attempts.some(({ byOther, level }) => level === "power-cycle" && !byOther) ? inVain : undefined;
   if (diagnosis.remedy.level === "hands") return inVain;
   const { is } = decideRepair({ ...given, order: {} });
-  if (is === "holds") return { hands: `Nothing for now: it has served since ${tried}, and this ends by itself if it goes on serving` };
+  if (is === "holds")
+    return { hands: `No action is needed: it has been healthy since ${tried}, and this problem clears if it stays healthy` };
   return is === "try" && !machine.carriesLightsout ? undefined : inVain;
 }

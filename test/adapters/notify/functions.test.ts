@@ -100,7 +100,7 @@ describe("a function's chat command", () => {
     ];
     const { write } = (await startPeople({ functions })).phones;
     expect(await write("vic", "Echo_it 3 two words")).toBe('{"count":3,"note":"two words"}');
-    expect(await write("vic", "echo-it many")).toMatch(/count: .*\nNothing was done. Write: echo-it <count> \[note\]/);
+    expect(await write("vic", "echo-it many")).toMatch(/count: .*\nNothing was done\. Usage: echo-it <count> \[note\]/);
     expect(await write("vic", "echo-it 3 --plan")).toContain("Nothing was done");
     expect(await write("vic", "help")).toContain("echo-it <count> [note]: A test");
     expect(await write({ user: "7" }, "echo-it 3")).toContain("does not know you");

@@ -12,7 +12,7 @@ describe("one message for one matter", () => {
     expect(labels(asked)).toEqual(["Approve", "Refuse", "Hold", "Freeze everything"]);
     expect(await phones.press("sam", asked, "Approve")).toBe("Approved: node-lost of worker-1.");
     await pass(0.5);
-    expect(phones.of("sam")).toMatchObject([{ text: "Lightsout is at work: node-lost of worker-1.", buttons: [], over: false }]);
+    expect(phones.of("sam")).toMatchObject([{ text: "In progress: node-lost of worker-1.", buttons: [], over: false }]);
     await pass(30);
     expect(phones.all).toHaveLength(1);
     expect(textOf(phones.of("sam")[0])).toBe("worker-1 is back in service.\nsam approved node-lost of worker-1 (Thu 00:14).");
@@ -80,7 +80,7 @@ describe("who is told, and when", () => {
     await attention.end("fire");
     await pass(1);
     expect(phones.all.map(({ message }) => [message.text, message.over])).toEqual(
-      Array(2).fill(["No longer needs you: There is fire", true]),
+      Array(2).fill(["No longer needs attention: There is fire", true]),
     );
   });
 
@@ -141,7 +141,9 @@ describe("who is told, and when", () => {
     const { pass, phones, world } = await startPeople({ yaml });
     world.machine("cp-1").hang();
     await pass(4.5);
-    expect(phones.of("sam")).toMatchObject([{ severity: "urgent", text: "The control plane cp-1 is lost, and its recovery has begun" }]);
+    expect(phones.of("sam")).toMatchObject([
+      { severity: "urgent", text: "The control plane cp-1 stopped responding, and its recovery has started" },
+    ]);
   });
 
   test("a control plane that is off is named while its recovery waits for the API, and the first command starts it", async () => {
@@ -283,7 +285,7 @@ describe("commands", () => {
   test("a viewer reads, and cannot order", async () => {
     const { lose, phones } = await startPeople();
     await lose();
-    expect(await phones.write("vic", "Status")).toMatch(/^simulated: 9 Ready, 1 lost.\n1 thing needs you:\nworker-1 is lost/);
+    expect(await phones.write("vic", "Status")).toMatch(/^simulated: 9 Ready, 1 lost.\n1 problem needs you:\nworker-1 is lost/);
     expect(await phones.write("vic", "machines control")).toBe("cp-1, cp-2, cp-3 are Ready.");
     expect(await phones.write("vic", "lightsout why worker-1")).toContain("May Lightsout switch it off and on?");
     expect(await phones.write("vic", "runs worker-1")).toContain("node-lost of worker-1, asking");
@@ -307,7 +309,7 @@ describe("commands", () => {
     const { clock, phones, settings } = await startPeople();
     expect(await phones.write("sam", "freeze", { ageMs: 10 * minutes })).toContain("has arrived late");
     for (const text of ["hold", "hold cp-1 cp-2", "hold cp-1 2 hours", "freeze —plan", "sleep cp-1 cp-2"])
-      expect(await phones.write("sam", text)).toMatch(/^Nothing was done. Write: /);
+      expect(await phones.write("sam", text)).toMatch(/^Nothing was done\. Usage: /);
     expect(await phones.write("sam", "hold wroker-1")).toContain("worker-1");
     expect(await phones.write("sam", "sleep cp-1")).toMatch(/^sleep of cp-1, finished: refused/);
     expect([await settings.freeze(), await settings.holds(clock.now())]).toEqual([undefined, []]);

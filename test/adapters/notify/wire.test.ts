@@ -40,7 +40,7 @@ test("lightsout notify test tells which address works, and shows no topic", asyn
   expect(all).toMatchObject({ exit: 1, out: expect.stringMatching(/sam +ntfy +sent\nkim +ntfy +(?!sent)/) });
   expect(all.out).not.toContain(topic);
   expect(await run("notify", "test", "sam", "--urgent")).toMatchObject({ exit: 0 });
-  expect(ntfy.notifications(topic)).toMatchObject([{ priority: 3 }, { priority: 5, actions: [{ label: "Test the answer" }] }]);
+  expect(ntfy.notifications(topic)).toMatchObject([{ priority: 3 }, { priority: 5, actions: [{ label: "Test this button" }] }]);
   expect((await run("notify", "test", "tom")).err).toContain("sam on ntfy");
 });
 
@@ -49,7 +49,7 @@ test("the heartbeat calls its URL as written, and its errors leave out the secre
   onTestFinished(kuma.close);
   const beat = (path: string) => createHeartbeat(new Secret(kuma.url + path))(AbortSignal.timeout(30_000));
   await beat("/api/push/right?status=up");
-  await expect(beat("/api/push/wrong")).rejects.toThrow(/^127.0.0.1:\d+ answers with the status 404$/);
+  await expect(beat("/api/push/wrong")).rejects.toThrow(/^127.0.0.1:\d+ responds with status 404$/);
 });
 
 test("the heartbeat stops while the store is away or nobody can be reached", async () => {

@@ -168,5 +168,5 @@ test("a failed drive does not hide that its machine is silent", async () => {
   site.box("w").sickness.begin("failed-part", { part: "drive" });
   site.box("w").hang();
   await site.pass(10);
-  expect(await site.diagnosis("w")).toMatchObject({ summary: "the machine is silent, and the BMC reports a failed drive" });
+  expect(await site.diagnosis("w")).toMatchObject({ summary: "the machine is not responding, and the BMC reports a failed drive" });
 });

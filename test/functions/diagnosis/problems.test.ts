@@ -73,7 +73,7 @@ test("a cordon that a run left on a sick machine waits for the repair", async ()
   const due = ["a", "b"].map((name) => ({ kind: "left", subject: name, machines: [name], commands: [lightsout("power on", name)] }));
   const { amended } = await merged(site, { due });
   expect([...amended.values()].map(({ commands }) => commands[0])).toEqual(["lightsout why a", "lightsout power on b"]);
-  expect(amended.get("left/a").why).toMatch(/^power on helps only when this is fixed: .*runtime/);
+  expect(amended.get("left/a").why).toMatch(/^Fix this before you run power on: .*runtime/);
 });
 
 test("a power-on that failed on a sick machine is not offered first again, unless the machine is off", async () => {
@@ -93,7 +93,7 @@ test("a Node that flaps is listed, although the wait of its repair never lasts l
   site.box("a").sickness.begin("flapping");
   await site.pass(60);
   const pending = [{ kind: "held", subject: "storage/a", severity: "normal", machines: ["a"], commands: [] }];
-  expect((await merged(site, { pending })).found).toMatchObject([{ what: "a is sick: the Node flaps" }]);
+  expect((await merged(site, { pending })).found).toMatchObject([{ what: "a is sick: the Node is flapping" }]);
 });
 
 test("where trust is observe, no command is offered that would do nothing", async () => {
@@ -134,7 +134,7 @@ test("a machine on which a run works is listed only when that takes too long", a
   await site.pass(4);
   const [{ run }] = await site.runsOf("a");
   expect(await site.entries()).toMatchObject([
-    { what: "a is down: the machine is silent", commands: [`lightsout show ${run}`, "lightsout why a"] },
+    { what: "a is down: the machine is not responding", commands: [`lightsout show ${run}`, "lightsout why a"] },
   ]);
 });
 

@@ -79,7 +79,7 @@ test("a GPU that falls off the bus is one fault, however many signs and repeats 
     ...["kernel 154 2", "kernel 79 2", "kernel fallen-off 2", "nvsentinel 79 1"],
   ]);
   expect(await told()).toEqual([
-    `normal: GPU ${address} of gpu: Xid 79 (fallen off the bus). It needs a power cycle, and gpuFaults allows no repair`,
+    `normal: GPU ${address} of gpu: Xid 79 (fallen off the bus). It needs a power cycle, but automatic repair (gpuFaults) is not enabled`,
   ]);
 });
 
@@ -158,7 +158,7 @@ test("an unknown code is only reported, and its fault ends after a day without s
   const { box, clock, open, ports, runtime, told } = await start();
   box.gpus.logXid(999);
   expect(await open()).toMatchObject([{ remedy: "report" }]);
-  expect(await told()).toEqual(["news: GPU 0000:10:00.0 of gpu: Xid 999. The card gets no repair for this alone"]);
+  expect(await told()).toEqual(["news: GPU 0000:10:00.0 of gpu: Xid 999. This fault alone does not trigger a repair"]);
   await createGpuRecords(runtime.store).change("gpu", clock.now(), (record) => ({
     ...record,
     faults: record.faults.map((fault) => ({

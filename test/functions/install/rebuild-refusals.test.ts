@@ -89,9 +89,9 @@ describe("refuses after a person has agreed, and touches nothing:", () => {
 
   test("storage that gives no answer", async () => {
     const rig = await cluster();
-    rig.world.storage.throws = new Error("no answer from the Ceph operator");
+    rig.world.storage.throws = new Error("no response from the Ceph operator");
     const { status, reason } = await rebuilt(rig);
-    expect([status, reason]).toEqual(["failed", "no answer from the Ceph operator"]);
+    expect([status, reason]).toEqual(["failed", "no response from the Ceph operator"]);
     wasUntouched(rig.box);
   });
 

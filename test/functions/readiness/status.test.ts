@@ -19,7 +19,7 @@ const dependencies: [name: string, breakIt: (site: Site) => () => unknown, named
   ["a BMC login", fault({ login }), /5 machines are not protected: their BMCs rejected the login.*401/, ["blocked bmc-login 5"]],
   ["a BMC certificate", fault({ "w-1": certificate }), /w-1.*certificate of its BMC has changed/, ["blocked bmc-certificate 1"]],
   ["a BMC's firmware", fault({ "w-1": deviceError("LO_BMC_PROTOCOL", "not JSON") }), /only errors.*not JSON/, ["unknown bmc-error 1"]],
-  ["a BMC's network", ({ box }) => change(box.bmc, { silent: true }), /no answer from its BMC/, ["unknown bmc-unreachable 1"]],
+  ["a BMC's network", ({ box }) => change(box.bmc, { silent: true }), /no response from its BMC/, ["unknown bmc-unreachable 1"]],
   ["an identity", ({ box }) => change(box.bmc, { identity: { uuids: [board.uuid] } }), /identity.*another machine/, ["blocked identity 1"]],
   ["the reading of an identity", fault({ "w-1 identity": deviceError("LO_BMC_PROTOCOL", "no FRU") }), /no FRU/, ["unknown unchecked 1"]],
   ["a drill", ({ box }) => change(box.bmc, { identity: { firmware: "2.0" } }), /drill has lapsed.*firmware/, ["ask drill-lapsed 1"]],

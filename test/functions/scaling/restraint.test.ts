@@ -66,7 +66,7 @@ test("jobs with a new name each time do not get a whole pool quarantined; a wake
     site.world.workloads.set(job, { replicas: 0 });
   }
   expect(site.wakes()).toBe(4);
-  expect(await site.attention()).toContain("No more machines of pool workers are woken");
+  expect(await site.attention()).toContain("Lightsout stopped waking machines in pool workers");
   for (const name of ["gpu-5", "gpu-6"]) site.world.machine(name).host.neverBoots = false;
   site.world.workloads.set("d", { replicas: 2, gpus: 1 });
   await site.say("wake-requested", { machine: "gpu-5" });

@@ -12,7 +12,7 @@ test("a sleep that is refused again and again is tried less often, and a person 
   const site = await startSite({ machines: alike(1) });
   site.world.machine(machine).volumes = ["pvc-1"];
   await site.clock.sleep(120 * minutes);
-  expect([(await site.runsOf(machine)).length, await site.attention()]).toEqual([4, ["gpu-1 is idle, but cannot fall asleep"]]);
+  expect([(await site.runsOf(machine)).length, await site.attention()]).toEqual([4, ["gpu-1 is idle, but cannot be put to sleep"]]);
   site.world.machine(machine).volumes = [];
   await site.say("sleep-requested", { machine });
   await site.clock.sleep(3 * minutes);
@@ -28,7 +28,7 @@ test.each(["hold", "watts"])("a person is told of pods whose sleeper is not woke
   expect(await site.attention()).toEqual([]);
   site.world.workloads.set("train", { replicas: 1, gpus: 1 });
   await site.clock.sleep(12 * minutes);
-  expect(await site.attention()).toEqual(["Pods wait for a sleeping machine that may not be woken"]);
+  expect(await site.attention()).toEqual(["Pods are waiting for a sleeping machine that Lightsout is not allowed to wake"]);
 });
 
 test.each([

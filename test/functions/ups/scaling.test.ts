@@ -108,7 +108,7 @@ test("a sleeper that starts with mains sleeps again, and the return waits for it
   site.world.machine("gpu-2").press("on", 10_000);
   await report("OL", 5);
   expect(site.on()).toEqual(["gpu-2"]);
-  expect(await site.attention()).toContain("Mains is back, but these machines have not come back: gpu-1");
+  expect(await site.attention()).toContain("Utility power is back, but these machines are still down: gpu-1");
   await site.until("it is back", () => site.on().includes("gpu-1"));
   expect(site.on()).toEqual(["gpu-1"]);
 });
