@@ -11,10 +11,20 @@ import { createGuards } from "#functions/guards/mod.ts";
 import { createFakeOperator } from "#test/adapters/http/operator.ts";
 import { functionApi } from "./function-api.ts";
 import { code, table } from "./markdown.ts";
+import { metrics } from "./metrics.ts";
 import { files, read } from "./pages.ts";
 
 /** The pages in docs/ that have generated parts. */
-export const generatedPages = ["reference/all.md", "reference/function-api.md", "contributing/promises.md"];
+export const generatedPages = [
+  "reference/commands.md",
+  "reference/configuration.md",
+  "reference/events.md",
+  "reference/http-api.md",
+  "reference/functions-and-guards.md",
+  "reference/metrics.md",
+  "reference/function-api.md",
+  "contributing/promises.md",
+];
 
 /** Read once, because it starts the compiler. */
 let api: Record<string, string> | undefined;
@@ -32,6 +42,7 @@ export async function tables(): Promise<Readonly<Record<string, string>>> {
     guards: guards(),
     ...keys(),
     kinds: kinds(),
+    ...(await metrics()),
     ...promises(),
   };
 }
@@ -85,7 +96,7 @@ function events(): string {
   const order = ({ origin, type }: (typeof builtinEvents)[number]) => `${origins.indexOf(origin)} ${type}`;
   const sorted = builtinEvents.toSorted((a, b) => (order(a) < order(b) ? -1 : 1));
   const rows = sorted.map(({ type, origin, schema }) => [code(type), origin, fieldsOf(schema).join(", "), saidOf(said, type)]);
-  return table(["type", "origin", "data", "what it says"], rows);
+  return table(["type", "origin", "data", "description"], rows);
 }
 
 /** The fields of an object as they are sent, each with its choices where there are few. */
@@ -107,7 +118,7 @@ function http(): string {
     notes === undefined ? summary : `${summary}. ${notes}`,
     [...(query ? fieldsOf(query, "?") : []), ...(body ? fieldsOf(body) : [])].join(", "),
   ]);
-  return table(["route", "role", "what it does", "takes"], rows);
+  return table(["route", "role", "description", "parameters"], rows);
 }
 
 async function commands(): Promise<string> {
@@ -129,12 +140,12 @@ async function commands(): Promise<string> {
     description,
     options.map(({ flags }) => code(flags)).join(", "),
   ]);
-  return table(["command", "what it does", "options"], rows);
+  return table(["command", "description", "options"], rows);
 }
 
 const exits = () =>
   table(
-    ["code", "means"],
+    ["code", "meaning"],
     Object.values(exitCodes).map(({ code: number, meaning }) => [String(number), meaning]),
   );
 
@@ -146,7 +157,7 @@ async function functions(): Promise<string> {
     saidOf(said, id),
     acts.length === 0 ? "none" : acts.join(", "),
   ]);
-  return table(["function", "on", "what it does", "acts"], rows);
+  return table(["function", "on", "description", "actions"], rows);
 }
 
 function guards(): string {
@@ -166,7 +177,7 @@ function guards(): string {
   // A guard that only some other setting turns on comes last.
   const names = new Set([...all.map(({ name }) => name), ...said.keys()]);
   return table(
-    ["guard", "what it holds back"],
+    ["guard", "description"],
     [...names].map((name) => [code(name), saidOf(said, name)]),
   );
 }
@@ -179,7 +190,7 @@ function kinds(): string {
     plainPort === undefined ? `${port}` : `${port}, without TLS ${plainPort}`,
     can.join(", "),
   ]);
-  return table(["`bmc.kind`", "speaks", "port", "can do at most"], rows);
+  return table(["`bmc.kind`", "protocol", "port", "possible capabilities"], rows);
 }
 
 type Key = readonly [path: string, said: string, usual: string];
@@ -195,7 +206,7 @@ function keys(): Readonly<Record<string, string>> {
   };
   const listed = (some: readonly Key[]) =>
     table(
-      ["key", "what it says"],
+      ["key", "description"],
       some.map(([path, said, usual]) => [code(path.replace(machine, "")), usual === "" ? said : `${said} Default: ${code(usual)}`]),
     );
   return {

@@ -7,7 +7,7 @@ const machine = { machine: "m", pool: "a", state: "waking", quarantined: true, i
 const fault = { id: "1", why: "", fatalToAll: false, openedAt: "", signs: [], repairs: [], cause: "Xid 79", remedy: "cold-cycle" };
 
 /** A site for which every metric has a sample. */
-const everyFigure = {
+export const everyFigure = {
   clusterUp: true,
   upToDate: true,
   counts: { runs: [{ function: "wake", status: "ok", count: 0 }], acts: [{ verb: "power-on", count: 0 }] },
