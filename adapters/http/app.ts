@@ -124,7 +124,7 @@ export function createApp(operator: OperatorApi, options: AppOptions): App {
   }
   for (const path of new Set(routes.map((spec) => spec.path))) app.all(path, (c) => notAllowed(c, path));
   app.notFound((c) => {
-    const hint = "GET /openapi.json and docs/reference/all.md list the paths";
+    const hint = "GET /openapi.json and docs/reference/http-api.md list the paths";
     return problemResponse(new ProblemError(404, "LO_HTTP_PATH", `Unknown path: ${c.req.path}`, { hint }));
   });
   app.onError((error, c) => {

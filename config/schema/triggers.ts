@@ -90,7 +90,7 @@ export function eventProblems(config: TriggersConfig, events: readonly EventDefi
   const ofRules = Object.entries(config.alertmanager?.alerts ?? {}).flatMap(([name, rule]) => {
     const [path, known] = [["alertmanager", "alerts", name], hints.get(rule.event)];
     if (!known) return [noHint(path, rule.event)];
-    const fix = "Write the fields of the event in data; docs/reference/all.md lists them";
+    const fix = "Write the fields of the event in data; docs/reference/events.md lists them";
     return dataProblems(rule, known).map((problem) => ({ path, message: `This makes no valid ${rule.event}: ${problem}`, fix }));
   });
   const ofSenders = Object.entries(config.webhooks ?? {}).flatMap(([name, sender]) =>

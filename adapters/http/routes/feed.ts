@@ -28,7 +28,7 @@ async function checkedFeed(operator: OperatorApi, { machine, type }: FeedFilter)
   if (!operator.feed) throw new LightsoutError("LO_UNSUPPORTED", "This server has no event feed");
   const unknown = type?.split(",").find((wanted) => !operator.events.some((known) => known.type === wanted));
   if (unknown !== undefined)
-    throw new LightsoutError("LO_EVENT_UNKNOWN", `unknown event type "${unknown}"`, { hint: "docs/reference/all.md lists the events" });
+    throw new LightsoutError("LO_EVENT_UNKNOWN", `unknown event type "${unknown}"`, { hint: "docs/reference/events.md lists the events" });
   // This throws the error for an unknown machine.
   if (machine !== undefined) await operator.held(machine);
   return operator.feed;

@@ -301,7 +301,7 @@ describe("errors", () => {
     const { send } = createRig();
     expect(await send("GET", "/v2")).toMatchObject({
       status: 404,
-      body: { code: "LO_HTTP_PATH", hint: expect.stringContaining("docs/reference/all.md") },
+      body: { code: "LO_HTTP_PATH", hint: expect.stringContaining("docs/reference/http-api.md") },
     });
     const put = await send("PUT", "/v1/freeze", {});
     expect([put.status, put.body.code, put.headers.get("allow")]).toEqual([405, "LO_HTTP_METHOD", "GET, HEAD, POST, DELETE"]);
