@@ -138,14 +138,16 @@ function describeUnsigned({ type, subject, lsactor, source }: CloudEvent<unknown
   const [what, about, who] = [type, subject, lsactor ?? source].map((name: unknown) =>
     typeof name === "string" ? name.slice(0, 100) : "nobody",
   );
-  return `${what} for ${about}, claimed to be from ${who}, has no valid signature: it was not sent by this site's API or one of its workers`;
+  return `${what} for ${about}, claimed to be from ${who}, has no valid signature: it was not sent by this site's API or one of its instances`;
 }
 
 /** The data of a stored event in the present version of its schema. */
 export function upcast(definition: EventDefinition, event: CloudEvent<unknown>): { data: unknown } | { unusable: string } {
   let data = event.data;
   if (event.lsversion > definition.version) {
-    return { unusable: `${event.type} has schema version ${event.lsversion}; this Lightsout knows ${definition.version}: upgrade it` };
+    return {
+      unusable: `${event.type} has schema version ${event.lsversion}, but this instance supports up to ${definition.version}. Upgrade Lightsout`,
+    };
   }
   try {
     for (let version = event.lsversion; version < definition.version; version += 1) data = definition.upcasters[version]?.(data);

@@ -142,7 +142,7 @@ export function createMonitor(
   const clear = (key: string): void => {
     if (!streaks.delete(key) || streaks.size > 0) return;
     logged = undefined;
-    log.note("info", `the ${name} controller works again`, { controller: name });
+    log.note("info", `the ${name} controller has recovered`, { controller: name });
   };
   const end = (work: Active): void => {
     active.delete(work);

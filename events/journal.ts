@@ -226,7 +226,7 @@ export type Entry = Fact & { readonly v: number; readonly id: string; readonly b
 export class RunLostError extends LightsoutError {
   override readonly name = "RunLostError";
   constructor(run: string) {
-    super("LO_RUN_LOST", `run ${run} belongs to another worker now`);
+    super("LO_RUN_LOST", `run ${run} was taken over by another instance`);
   }
 }
 

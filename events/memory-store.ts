@@ -210,7 +210,7 @@ export function createMemoryStore(options: { clock?: Clock } = {}): EventStore {
     kv: memoryKv(bucketOf),
     async health() {
       const ok = !closing.signal.aborted;
-      return { ok, detail: ok ? "memory: nothing outlives this process" : "memory: closed" };
+      return { ok, detail: ok ? "memory: data is lost when this process exits" : "memory: closed" };
     },
     async close() {
       closing.abort(new LightsoutError("LO_STORE_CLOSED", "The memory store is closed"));

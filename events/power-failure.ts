@@ -28,7 +28,7 @@ const words = { login: "login rejected", certificate: "certificate not trusted",
 /** The cause in a few words, for a table. */
 export const powerFailureText = ({ cause }: PowerFailure): string => (cause ? words[cause] : "no answer");
 
-const verbs = { login: "rejects the login", certificate: "has an untrusted certificate", error: "answers with an error" } as const;
+const verbs = { login: "rejects the login", certificate: "has an untrusted certificate", error: "returns an error" } as const;
 
 /** The cause as a clause, such as "its BMC rejects the login". */
-export const bmcFailureText = ({ cause }: PowerFailure): string => `its BMC ${cause ? verbs[cause] : "does not answer"}`;
+export const bmcFailureText = ({ cause }: PowerFailure): string => `its BMC ${cause ? verbs[cause] : "is not responding"}`;

@@ -126,7 +126,7 @@ export function roundsController(runtime: RuntimeContext, runs: Runs): Controlle
   };
   return {
     name: "incidents",
-    task: "retry the recovery of lost machines",
+    task: "retry the recovery of unresponsive machines",
     runsOn: "all",
     isCritical: true,
     everyMs: checkMs,
@@ -245,7 +245,7 @@ export async function endRound(
   if (end?.is !== "finished" || end.status === "ok" || end.status === "superseded") return;
   const { at, position = Number.POSITIVE_INFINITY, reason = end.status, status } = end;
   if (isEndedByPerson(outcomeOfEnd(end))) await runtime.incidents.end(machine, `${status}: ${reason}`, { at, position });
-  else await runtime.incidents.note(machine, { run, status, why: `its recovery ended ${status}: ${reason}` }, position);
+  else await runtime.incidents.note(machine, { run, status, why: `its recovery ended with status ${status}: ${reason}` }, position);
 }
 
 /** Closes the machine's incident, because its Node proves that the machine is back. */

@@ -158,8 +158,8 @@ export function createRuns(store: EventStore): Runs {
       if (found === undefined || others.length === 0) return found === undefined ? undefined : get(found);
       const some = [found, ...others].slice(0, maxNamed).join(", ");
       const all = `${some}${others.length < maxNamed ? "" : ", …"}`;
-      throw new LightsoutError("LO_RUN_AMBIGUOUS", `The ids of ${others.length + 1} runs begin with "${prefix}": ${all}`, {
-        hint: "Give more of the id",
+      throw new LightsoutError("LO_RUN_AMBIGUOUS", `${others.length + 1} run ids start with "${prefix}": ${all}`, {
+        hint: "Use a longer prefix",
       });
     },
     begin: (summary) => replace(summary, 0),

@@ -26,9 +26,9 @@ export const eventKeySetting = "event-key";
 /** Throws `LO_EVENT_KEY` if the workers of a site sign with a key that this signer does not know. */
 export function checkEventKey(signer: Signer | undefined, noted: Json | undefined): void {
   if (noted === undefined || signer?.fingerprints.includes(String(noted))) return;
-  const seen = signer ? "with another key than this worker" : "but this worker has no key";
-  throw new LightsoutError("LO_EVENT_KEY", `the workers of this site sign events ${seen}: they would reject each other's events`, {
-    hint: "Give all workers the same store.nats.eventKeys. After a change, list the old key second (docs/how-to/nats.md)",
+  const seen = signer ? "with a different key than this instance" : "but this instance has no key";
+  throw new LightsoutError("LO_EVENT_KEY", `the instances of this site sign events ${seen}, so they would reject each other's events`, {
+    hint: "Use the same store.nats.eventKeys on all instances. After a change, list the old key second (docs/how-to/nats.md)",
   });
 }
 

@@ -18,7 +18,7 @@ export function checkFormat(where: string, format: number): void {
   if (format <= storeFormat) return;
   throw new LightsoutError(
     "LO_STORE_NEWER",
-    `${where} was written by a newer Lightsout: its format is ${format}, this one knows up to ${storeFormat}`,
+    `${where} was written by a newer Lightsout: its format is ${format}, and this version supports up to ${storeFormat}`,
     { hint: "Run the newer version, or restore a backup made before the upgrade (docs/how-to/backup.md)" },
   );
 }
@@ -27,7 +27,7 @@ export function checkFormat(where: string, format: number): void {
 export function checkUsable(where: string, { format, restoring }: StoreState): void {
   checkFormat(where, format);
   if (!restoring) return;
-  throw new LightsoutError("LO_STORE_RESTORING", `${where} holds only a part of a backup: its restore has not ended`, {
+  throw new LightsoutError("LO_STORE_RESTORING", `${where} contains only part of a backup, because a restore has not finished`, {
     hint: "If no restore is running, run it again: lightsout store restore <file>",
   });
 }

@@ -11,7 +11,7 @@ export function createService(port: NodeGroups, gpuLabel: string): Partial<Servi
   const find = async (id: string) => {
     const group = (await port.view()).groups.get(id);
     if (group) return group;
-    throw new ConnectError(`cluster-autoscaler scales no pool ${JSON.stringify(id)}`, Code.NotFound);
+    throw new ConnectError(`pool ${JSON.stringify(id)} is not managed by cluster-autoscaler`, Code.NotFound);
   };
   return {
     async refresh() {

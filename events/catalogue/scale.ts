@@ -5,7 +5,7 @@ import { machine, reason } from "./fields.ts";
 
 const awakeFor = z
   .string()
-  .regex(durationPattern, "write a duration such as 30m or 2h")
+  .regex(durationPattern, "use a duration such as 30m or 2h")
   .refine((text) => !isDuration(text) || milliseconds(text) <= milliseconds("7d"), "at most 7d") as unknown as z.ZodType<Duration>;
 
 /** Set if Lightsout has decided this itself. The run then checks that the reason still holds. */
@@ -26,18 +26,16 @@ export const scaleUpRequested = defineEvent("scale-up-requested", {
       add: z.int().min(1).max(100_000).optional(),
       to: z.int().min(0).max(100_000).optional(),
       for: awakeFor.optional(),
-      at: z.iso
-        .datetime({ offset: true, error: "write a time that exists, with its offset, such as 2027-06-30T22:00:00+02:00" })
-        .optional(),
+      at: z.iso.datetime({ offset: true, error: "use a valid time with an offset, such as 2027-06-30T22:00:00+02:00" }).optional(),
       cancel: z.literal(true).optional(),
       cause: z.string().min(1).max(400).optional(),
       reason: z.string().max(500).optional(),
     })
-    .refine(({ machine, pool }) => machine === undefined || pool === undefined, "name a machine or a pool, not both")
+    .refine(({ machine, pool }) => machine === undefined || pool === undefined, "specify a machine or a pool, not both")
     .refine(({ at, cancel, machine }) => (at ?? cancel) === undefined || machine !== undefined, "at and cancel need a machine")
     .refine(
       ({ add, pool, to }) => [add, to].filter((count) => count !== undefined).length === (pool === undefined ? 0 : 1),
-      "write pool with either add (so many more) or to (so many in all)",
+      "specify pool with either add (additional machines) or to (total machines)",
     ),
   key: () => "capacity",
 });

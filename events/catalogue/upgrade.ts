@@ -4,7 +4,7 @@ import { confirm, machine, reason } from "./fields.ts";
 
 /** Begin during quiet hours too. */
 const now = z.boolean().optional();
-const version = z.string().regex(/^v\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?$/, "write it with v, such as v1.13.9");
+const version = z.string().regex(/^v\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?$/, "start the version with v, such as v1.13.9");
 
 /** Upgrade one machine to a version of Talos, with the machine's own schematic. Without `version`, upgrade to the declared version. */
 export const upgradeRequested = defineEvent("upgrade-requested", {

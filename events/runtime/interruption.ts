@@ -29,7 +29,7 @@ export interface MakeSafe {
 /** For a worker that knows nothing of machines: it leaves every run that has acted to a person. */
 export const leaveToPeople: MakeSafe = {
   disarm: async () => undefined,
-  observe: async () => ({ is: "cannot-tell", seen: "this worker cannot look at the machine" }),
+  observe: async () => ({ is: "cannot-tell", seen: "this instance cannot check the machine" }),
   conclude: async ({ acts }) => ({ is: acts.length === 0 ? "anew" : "park" }),
   tidy: async () => undefined,
 };

@@ -81,7 +81,7 @@ export const isAdmitted = (permit: Permit): boolean => admitted.has(permit);
 export function admit(permit: Permit, machine: string, ...verbs: ActVerb[]): void {
   const refuse = (why: string): never => {
     throw new LightsoutError("LO_PERMIT", `${machine}: ${verbs.join("/")} refused: ${why}`, {
-      hint: "Actuating calls belong inside step.act, which mints the permit",
+      hint: "Make calls that change a machine inside step.act, which provides the permit",
     });
   };
   if (typeof permit !== "object" || permit === null || !minted.has(permit)) refuse("no permit");
@@ -89,5 +89,5 @@ export function admit(permit: Permit, machine: string, ...verbs: ActVerb[]): voi
   if (!verbs.includes(permit.verb)) refuse(`the permit is for ${permit.verb}`);
   if (admitted.has(permit)) refuse("the permit was already used");
   admitted.add(permit);
-  if (permit.signal.aborted) throw new GateClosedError(machine, permit.verb, "the act's deadline had passed before it began");
+  if (permit.signal.aborted) throw new GateClosedError(machine, permit.verb, "the action's deadline passed before it started");
 }

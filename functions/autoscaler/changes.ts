@@ -23,7 +23,7 @@ export function addWakes({ fleet, pool }: Omit<PoolState, "orders">, count: numb
       const held = pool.members
         .filter((one) => one.state === "asleep" && !one.run && !free.has(one) && !orders.has(one.name))
         .map((one) => `${one.name} (${whyNotWoken(one, fleet.now) ?? "a power cap"})`);
-      const why = held.length > 0 ? `not ${listed(held)}` : "no other one sleeps";
+      const why = held.length > 0 ? `not ${listed(held)}` : "no other machine is asleep";
       throw new RefusedError(`only ${free.size} of ${count} machines of pool ${pool.name} can be woken: ${why}`);
     }
     for (const member of free) orders.set(member.name, { to: "wake", at: fleet.now });
@@ -34,7 +34,7 @@ export function addWakes({ fleet, pool }: Omit<PoolState, "orders">, count: numb
 export function withdrawWakes(pool: Pool, count: number): Edit {
   return (orders) => {
     const unmet = pool.members.filter((one) => isUnmet(one, orders.get(one.name)));
-    if (unmet.length < count) throw new RefusedError(`only ${unmet.length} of ${count} wakes in pool ${pool.name} can be taken back`);
+    if (unmet.length < count) throw new RefusedError(`only ${unmet.length} of ${count} wakes in pool ${pool.name} can be cancelled`);
     const works = (one: Member) => Number(statusOf(one, orders.get(one.name))?.failure === undefined);
     for (const member of unmet.toSorted((a, b) => works(b) - works(a)).slice(-count)) withdraw(member, orders);
   };
@@ -69,7 +69,7 @@ export async function removeNodes(
 /** Asks the store, because the fleet shows no incidents, and only the runs that switch power. */
 async function whyBusy(machine: string, { claims }: Pick<RuntimeContext, "claims">, { history }: Scaling): Promise<string | undefined> {
   const [loss, holder] = await Promise.all([history.loss(machine), claims.holder(machine)]);
-  return loss ? "it has an open incident" : holder && `${holder.function} (run ${holder.run}) works on it`;
+  return loss ? "it has an open incident" : holder && `${holder.function} (run ${holder.run}) is in progress`;
 }
 
 function membersNamed(nodes: readonly NodeName[], pool: Pool, site: string): Member[] {
@@ -105,10 +105,10 @@ function whyItStays(member: Member, now: number, { capacity }: Scaling): string 
     neverSleeps(machine, scale),
     restricted,
     observed && "trust is observe",
-    run && `${run.function} (run ${run.run}) works on it`,
+    run && `${run.function} (run ${run.run}) is in progress`,
     capacity.needsDrills && whyLapsed(machine, drill, power?.bmc?.identity),
     !node?.ready && "its Node is not Ready",
-    power?.silent && `${bmcFailureText(power.silent)}, so nothing could wake it`,
+    power?.silent && `${bmcFailureText(power.silent)}, so it could not be woken again`,
     learned.keptAwake && learned.keptAwake.until > now && learned.keptAwake.why,
   ];
   return reasons.find((reason) => typeof reason === "string");

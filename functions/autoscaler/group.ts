@@ -43,7 +43,7 @@ export function statusOf(member: Member, order: Order | undefined): Omit<Instanc
   if (!isInGroup(member) || order?.withdrawn) return undefined;
   if (order?.to === "wake") {
     if (state === "serving") return { state: "running" };
-    return { state: "creating", failure: order.failed ?? (waitsForPerson(run) ? `it waits for a person: ${run?.reason}` : undefined) };
+    return { state: "creating", failure: order.failed ?? (waitsForPerson(run) ? `waiting for an operator: ${run?.reason}` : undefined) };
   }
   if (order || isSleep(run)) return node && { state: "deleting" };
   if (state === "waking") return { state: "creating" };

@@ -40,7 +40,7 @@ export function startNodeGroups(runtime: RuntimeContext, ports: Scaling, submit:
   const keeping = (async () => {
     for (let logged: string | undefined; !control.ended; await control.wait(roundMs)) {
       const [trouble] = (await keepOrders(control.signal).catch((error: unknown) => [error])).map((error) => explain(error));
-      if (trouble && trouble !== logged && !control.ended) log.note("warn", `work for cluster-autoscaler is tried again: ${trouble}`);
+      if (trouble && trouble !== logged && !control.ended) log.note("warn", `retrying a request from cluster-autoscaler: ${trouble}`);
       logged = trouble;
     }
   })();
@@ -83,7 +83,7 @@ function createReaders(runtime: Pick<RuntimeContext, "clock" | "picture" | "stor
   const readPool = async (name: string) => {
     const fleet = await fleetWithLoad();
     const pool = poolsOf(fleet).find((one) => one.name === name);
-    if (!pool) throw new RefusedError(`cluster-autoscaler scales no pool ${JSON.stringify(name)}`);
+    if (!pool) throw new RefusedError(`pool ${JSON.stringify(name)} is not managed by cluster-autoscaler`);
     return { fleet, pool };
   };
   const readView = async (): Promise<GroupsView> => {

@@ -116,7 +116,7 @@ function createAdvance(
     // cluster-autoscaler assumes that the Node is deleted, and would never remove its taint.
     if (to === "sleep") await scheduling.undoAutoscaler(machine, "cordon and taint", signal);
     if (to === "sleep" || withdrawn || !entry.asleep || last?.status === "ok") return undefined;
-    const why = last ? `its last wake ended ${last.status}: ${last.reason}` : "its last wake has not begun";
+    const why = last ? `its last wake ended with status ${last.status}: ${last.reason}` : "its last wake has not started";
     const until = now + backoffMs;
     await createScaleRecords(store).learn(machine, ({ backoff }) =>
       (backoff?.until ?? 0) > until ? {} : { backoff: { of: "wake", until, why } },

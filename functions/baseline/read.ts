@@ -92,7 +92,7 @@ async function findTalos(machine: Machine, node: NodeView, { talos }: BaselinePo
     const system = await candidate.system(withTimeout(signal, timeoutMs / 4)).catch(ignoreDeviceFailure);
     if (system && (!system.uuid || [node.systemUUID, machine.uuid].includes(system.uuid))) return candidate;
   }
-  return "its Talos answers neither at its configured address nor at an address of its Node";
+  return "Talos is not responding at the configured address or at any address of the Node";
 }
 
 function collect(answers: Record<BaselineKind, Answer>): Pick<Reading, "items" | "read" | "unread"> {

@@ -46,7 +46,7 @@ export function consolesController(
   async function connect(recording: Recording, signal: AbortSignal): Promise<void> {
     const { machine } = recording;
     const openConsole = consoleOf?.(machine);
-    if (!openConsole) throw new UnsupportedError(machine, "the serial console", "it has no BMC that offers one");
+    if (!openConsole) throw new UnsupportedError(machine, "the serial console", "the machine has no BMC with a serial console");
     const ended = (): void => {
       // Whoever has disconnected the recorder needs time to connect.
       if (recording.serial) recording.retryAt = clock.mono() + retryMs;

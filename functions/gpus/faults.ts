@@ -152,12 +152,12 @@ export function endByThemselves(record: MachineGpus, { isRepaired, now }: { now:
     const card = gpus.find(({ address }) => address === fault.gpu);
     if (remedy === "none") return why;
     if (isRepaired && fault.repairs.length > 0) return undefined;
-    if (fault.uuid && card?.uuid && card.uuid !== fault.uuid) return "another card has its place";
+    if (fault.uuid && card?.uuid && card.uuid !== fault.uuid) return "the card was replaced";
     if (signs.length > 0 && signs.every(({ key }) => key && !standing.includes(key))) return "it is no longer reported";
     if (signs.some(({ key = "" }) => standing.includes(key)) && fault.bootId === boot?.id) return undefined;
-    if (remedy === "report") return now - lastAtOf(fault) >= quietMs ? "it has shown no sign for a day" : undefined;
+    if (remedy === "report") return now - lastAtOf(fault) >= quietMs ? "it has not recurred for a day" : undefined;
     const isClean = boot && fault.bootId !== boot.id && now - boot.at >= soakMs && !card?.missing;
-    return isClean && !isRepaired && remedy !== "replace" ? "it has not shown again since the machine restarted" : undefined;
+    return isClean && !isRepaired && remedy !== "replace" ? "it has not recurred since the machine restarted" : undefined;
   };
   const ids = openFaults(record).map(({ id }) => id);
   return changeFaults(record, ids, (fault) => {

@@ -64,7 +64,7 @@ export function gpuNeedOf(
     otherwise: unlabel,
   });
   const [aside] = setAside(record);
-  if (aside?.lemon && !keepsGpuPodsOff(node)) return repair(`its Node has lost the label ${noGpuPods}`, aside.lemon.at);
+  if (aside?.lemon && !keepsGpuPodsOff(node)) return repair(`the label ${noGpuPods} was removed from its Node`, aside.lemon.at);
   // A GPU that is set aside gets no further restart.
   if (aside) return unlabel;
   const faults = seriousFaults(record);
@@ -72,7 +72,7 @@ export function gpuNeedOf(
   const since = Math.max(...faults.map(({ openedAt }) => openedAt));
   if (faults.length > 0) return { ...repair(faultsText(faults), since), isFault: true, bootAt: record?.boot?.at };
   if (!isMarked) return reboot;
-  return repair("its GPUs have no fault any more", Math.max(0, ...(record?.faults ?? []).map(({ ended }) => ended?.at ?? 0)));
+  return repair("its GPU faults have cleared", Math.max(0, ...(record?.faults ?? []).map(({ ended }) => ended?.at ?? 0)));
 }
 
 /** The machines with a GPU that is set aside. */
@@ -88,10 +88,10 @@ export async function findSetAside({ cluster, gpus }: Pick<Ports, "cluster" | "g
       kind: "gpu-aside",
       subject: machine,
       severity: "normal",
-      what: `GPU ${names} of ${machine} is set aside: ${cards[0]?.lemon?.why}`,
-      why: `${machine} takes ${rest}. That ends when the card is replaced, or when somebody releases it`,
+      what: `GPU ${names} of ${machine} is out of service: ${cards[0]?.lemon?.why}`,
+      why: `${machine} accepts ${rest}. This lasts until you replace the card or release the GPU`,
       machines: [machine],
-      hands: "Have the card replaced; the report is for its vendor",
+      hands: "Send the report to the vendor and replace the card",
       commands: [lightsout("gpus report", machine), lightsout("gpus release", machine)],
       since: new Date(cards[0]?.lemon?.at ?? 0).toISOString(),
     };

@@ -24,7 +24,7 @@ const section = (title: string, lines: readonly string[]) => [
 export async function readReports(name: string, now: boolean, ports: Reporting): Promise<readonly VendorReport[]> {
   const machine = ports.inventory.machine(name).name;
   const kept = now ? [] : await ports.gpuRepairs.reports(machine);
-  return kept.length > 0 ? kept : [await writeReport(machine, "Written on request", ports)];
+  return kept.length > 0 ? kept : [await writeReport(machine, "Generated on request", ports)];
 }
 
 /** What a vendor asks for: the machine, its GPUs by serial, their faults with times, what was tried, and the BMC's event log. */
@@ -46,8 +46,8 @@ export async function writeReport(machine: string, summary: string, ports: Repor
     harmless(summary),
     ...section("Machine", [...known({ Serial: serial, UUID: uuid, Driver: driver }), ...system]),
     ...section("GPUs", gpus.map(gpuLine)),
-    ...section("Faults, the newest first", faults.toReversed().slice(0, maxFaults).flatMap(faultLines)),
-    ...section("Event log of the BMC", log),
+    ...section("Faults, newest first", faults.toReversed().slice(0, maxFaults).flatMap(faultLines)),
+    ...section("BMC event log", log),
   ];
   return { at, text: lines.join("\n") };
 }
@@ -55,13 +55,13 @@ export async function writeReport(machine: string, summary: string, ports: Repor
 const cardText = ({ serial, uuid }: Pick<Gpu, "serial" | "uuid">) => `serial ${serial ?? "unknown"}, ${uuid ?? "uuid unknown"}`;
 
 const gpuLine = (gpu: Gpu): string =>
-  `${gpu.address} ${gpu.model ?? "GPU"}, ${cardText(gpu)}${gpu.missing ? ", MISSING" : ""}${gpu.lemon ? ", SET ASIDE" : ""}`;
+  `${gpu.address} ${gpu.model ?? "GPU"}, ${cardText(gpu)}${gpu.missing ? ", MISSING" : ""}${gpu.lemon ? ", OUT OF SERVICE" : ""}`;
 
 const signLine = (sign: GpuSign): string =>
   `  ${time(sign.firstAt)} ${causeOf(sign)}${sign.count > 1 ? `, ${sign.count} times until ${time(sign.lastAt)}` : ""}, ${sign.source}: ${sign.text}`;
 
 function faultLines(fault: GpuFault): string[] {
-  const { driver = "unknown", ended, gpu = "no GPU named", openedAt, repairs, signs } = fault;
+  const { driver = "unknown", ended, gpu = "unidentified GPU", openedAt, repairs, signs } = fault;
   return [
     `${time(openedAt)} ${judgeFault(fault).cause}: ${gpu}, ${cardText(fault)}, driver ${driver}`,
     ...signs.map(signLine),

@@ -27,7 +27,7 @@ export function readyAt(member: Member, now: number): number | undefined {
 export function arrivalText(member: Member, now: number): string {
   const at = readyAt(member, now);
   const boot = humanDuration(member.bootMs);
-  const basis = isBootMeasured(member) ? `A boot takes about ${boot}` : `Its boot was never measured, and its bootTime is ${boot}`;
+  const basis = isBootMeasured(member) ? `A boot takes about ${boot}` : `No boot has been measured yet, and bootTime is ${boot}`;
   if (at === undefined) return basis;
   return `${basis}, so it should ${at < now ? "have been" : "be"} ready at ${new Date(at).toISOString().replace(".000Z", "Z")}`;
 }

@@ -91,13 +91,15 @@ export function createCapacity(
       if ((await ledger.of(machine)).turn !== sleep.run) throw ended;
       await records.learn(machine, (now) => {
         if (now.sleep && (now.sleep.run === sleep.run || now.sleep.run !== earlier)) return {};
-        if (!template && !now.template) throw new RefusedError(`Lightsout has not seen what ${machine} offers, so no pod could wake it`);
+        if (!template && !now.template)
+          throw new RefusedError(`Lightsout has not seen the resources of ${machine} yet, so pending pods could not wake it`);
         const isEarly = isSeenEarly(now, template, at);
         return { ...(!isEarly && withTemplate(now, template, at)), sleep: { ...sleep, at }, idleWatts: idleWatts ?? now.idleWatts };
       });
       const entry = await ledger.change(machine, (now) => {
         if (now.event === sleep.run || now.turn !== sleep.run) return now;
-        if (now.before || now.want === "off") throw new RefusedError(`${now.by} wants ${machine} ${now.want} (${now.why})`);
+        if (now.before || now.want === "off")
+          throw new RefusedError(`${now.by} set the desired power state of ${machine} to ${now.want} (${now.why})`);
         return replaceDesired(now, { want: "off", asleep: true, emitted: true, why, by, since: since(clock), event: sleep.run });
       });
       if (entry.event === sleep.run) return;

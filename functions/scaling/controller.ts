@@ -92,7 +92,7 @@ function createRound(runtime: RuntimeContext, ports: Scaling, quietMs: number) {
     const idle = [...verdicts].flatMap(([machine, verdict]) => ("inMs" in verdict ? { machine, ...verdict } : []));
     const due = idle.filter(({ inMs, machine }) => inMs === 0 && !fleet.members.get(machine)?.observed);
     for (const { drain, machine, why } of due.slice(0, sleepsLeft(fleet))) await publish.sleep(machine, why, drain);
-    for (const { name } of sleepsToFinish(fleet)) await publish.sleep(name, "its sleep is not complete");
+    for (const { name } of sleepsToFinish(fleet)) await publish.sleep(name, "an earlier sleep did not finish");
 
     await learn(fleet, verdicts);
     const latestMs = Math.min(intervalMs(fleet, load, plan) ?? quietMs, settlesInMs, nextTimedMs(fleet));

@@ -110,8 +110,8 @@ function whyItStays(member: Member, now: number, storage: StorageNodes, drills: 
     member.restricted,
     scale?.by === "orders" && otherScaler(scale),
     node?.staysAwake && "its Node is annotated scale-down-disabled",
-    run && `${run.function} (run ${run.run}) works on it`,
-    power?.silent && `${bmcFailureText(power.silent)}, so nothing could wake it`,
+    run && `${run.function} (run ${run.run}) is in progress`,
+    power?.silent && `${bmcFailureText(power.silent)}, so it could not be woken again`,
     wornBy(learned, scale, now),
     until && `${until.why}, until ${new Date(until.until).toISOString()}`,
   ];

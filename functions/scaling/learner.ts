@@ -18,7 +18,7 @@ export function createLearner(records: ScaleRecords, clock: Clock, ports: Pick<P
   const noteFoundOn = async (member: Member) => {
     const { learned, name, power, run, state } = member;
     if (state !== "asleep" || run || !isSwitchedOn(member)) return;
-    const disturbed = `it was found on at ${power?.since}`;
+    const disturbed = `it was found powered on at ${power?.since}`;
     if (disturbed === learned.sleep?.disturbed) return;
     await records.learn(name, ({ sleep }) => (sleep && sleep.run === learned.sleep?.run ? { sleep: { ...sleep, disturbed } } : {}));
   };

@@ -41,7 +41,7 @@ export function createOutcomeRecorder(
       if (last?.run === run) return {};
       const times = last?.of === of && isRecent(last, at) ? (last.times ?? 1) + 1 : 1;
       const pauseMs = of === "sleep" ? Math.max(forMs, Math.min(longestPauseMs, forMs * 2 ** (times - 1))) : forMs;
-      return { backoff: { of, run, times, until: at + pauseMs, why: `its last ${of} ended ${status}: ${reason}` } };
+      return { backoff: { of, run, times, until: at + pauseMs, why: `its last ${of} ended with status ${status}: ${reason}` } };
     });
   };
 
@@ -50,7 +50,7 @@ export function createOutcomeRecorder(
     await ledger.change(machine, (now) => {
       // Without the run's turn, a worker that was suspended cannot write *asleep* afterwards.
       const { turn, ...rest } = now;
-      return endAsleep(turn === run ? rest : now, { why: "its sleep was called off", by: "Lightsout", since }, run);
+      return endAsleep(turn === run ? rest : now, { why: "its sleep was cancelled", by: "Lightsout", since }, run);
     });
     await records.learn(machine, ({ sleep }) => (sleep?.run === run ? { sleep: undefined } : {}));
   };

@@ -196,14 +196,15 @@ function requestOf({ demands, load, members, now, pools }: Fleet, cause: string,
   const { add = 0, forMs, machine, pool: named = "", to } = asked;
   const name = members.get(machine ?? "")?.machine.pool ?? named;
   const pool = pools.get(name);
-  if (!pool) throw new RefusedError(`pool ${name} does not scale`, { hint: "Write scale: { min: 1 } in that pool of lightsout.yaml" });
+  if (!pool)
+    throw new RefusedError(`scaling is not enabled for pool ${name}`, { hint: "Set scale: { min: 1 } for that pool in lightsout.yaml" });
   if (pool.scale.by === "autoscaler") {
     throw new RefusedError(`cluster-autoscaler scales pool ${name}`, { hint: "To wake one machine anyway: lightsout wake <machine>" });
   }
   if (!load && !asked.times) throw clusterUnknownError();
   const isOfItsKind = (other: Demand) => other.request && isAnonymous(other.cause) === isAnonymous(cause);
   if (!demands.has(cause) && [...demands.values()].filter(isOfItsKind).length >= maxRequests) {
-    throw new RefusedError(`${maxRequests} requests are open already`, { hint: "Send the same cause for the same purpose" });
+    throw new RefusedError(`${maxRequests} requests are open already`, { hint: "Reuse the same cause to update an existing request" });
   }
   const until = now + forMs;
   // Programs repeat their requests, and must not get more each time.
@@ -222,7 +223,7 @@ function outcomeIn(fleet: Fleet, cause: string, request: Recorded, ports: Scalin
   const { awake = 1, until } = request;
   const members = membersFor(request, fleet);
   const serving = members.filter(({ state }) => state === "serving").map(({ name }) => name);
-  if (awake === 0) return { isMet: true, text: `${cause} keeps no machine awake any more` };
+  if (awake === 0) return { isMet: true, text: `${cause} no longer keeps any machine awake` };
   if (serving.length >= awake)
     return { isMet: true, text: `awake: ${listed(serving)}. The request lasts until ${new Date(until).toISOString()}` };
   if (members.filter(isAwake).length > serving.length) return undefined;
@@ -237,9 +238,9 @@ const membersFor = ({ machine, pool }: Recorded, { members }: Fleet) =>
   [...members.values()].filter((member) => member.name === machine || member.machine.pool === pool);
 
 const whyNotAwake = (members: readonly Member[], vetoed: ReadonlyMap<string, string>, { now }: Fleet) =>
-  listed(members.map((one) => `${one.name} (${whyNotWoken(one, now) ?? vetoed.get(one.name) ?? "it does not sleep, and takes no pods"})`));
+  listed(members.map((one) => `${one.name} (${whyNotWoken(one, now) ?? vetoed.get(one.name) ?? "it is not asleep, but accepts no pods"})`));
 
-const noCause = (cause: string) => new RefusedError(`no cause is called ${cause}`, { hint: "`lightsout capacity` lists the causes" });
+const noCause = (cause: string) => new RefusedError(`there is no cause named ${cause}`, { hint: "`lightsout capacity` lists the causes" });
 
 /** The error while the watch has no list of pods and Nodes. */
 export const clusterUnknownError = () =>

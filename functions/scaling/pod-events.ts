@@ -30,7 +30,7 @@ export function createPodTeller({ clock, log }: Pick<RuntimeContext, "clock" | "
       if (member?.state !== "waking" || !member.run || startOf(member) === undefined || readyAt(member, now) === undefined) return [];
       const { run } = member.run;
       const known = told.get(run);
-      const message = `${machine} wakes for this pod. ${arrivalText(member, now)}`;
+      const message = `Waking ${machine} for this pod. ${arrivalText(member, now)}`;
       const pods = placed.flatMap(([pod]) => (known?.has(pod) || refusedAt.has(namespaceOf(pod)) ? [] : pod));
       return pods.slice(0, maxPerWake - (known?.size ?? 0)).map((pod) => ({ pod, run, message }));
     });
@@ -49,7 +49,7 @@ export function createPodTeller({ clock, log }: Pick<RuntimeContext, "clock" | "
     for (const [namespace, at] of refusedAt) if (clock.mono() - at >= refusedMs) refusedAt.delete(namespace);
     isBusy = true;
     void forEachConcurrently(due(fleet, plan).slice(0, maxPerRound), 4, tell)
-      .catch((error: unknown) => log.note("info", `a pending pod has not got its Event yet: ${explain(error)}`))
+      .catch((error: unknown) => log.note("info", `could not create the Event for a pending pod yet: ${explain(error)}`))
       .finally(() => {
         isBusy = false;
       });

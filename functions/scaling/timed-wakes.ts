@@ -36,8 +36,8 @@ export function timesFor(member: Member, { demands, now }: Fleet, order: { at: n
 /** What a timed wake does, as the rest of a sentence about its machine. */
 export function timedText({ at, from, until }: Times, now: number): string {
   const stays = `stays awake until ${iso(until)}`;
-  if (from <= now) return `is wanted from ${iso(at)}, and ${stays}`;
-  if (from === at) return `starts at ${iso(at)}, because its boot was never measured, and ${stays}`;
+  if (from <= now) return `is scheduled to be awake from ${iso(at)}, and ${stays}`;
+  if (from === at) return `starts at ${iso(at)}, because its boot time has not been measured, and ${stays}`;
   return `starts at ${iso(from)} to be ready at ${iso(at)}, and ${stays}`;
 }
 
@@ -47,7 +47,7 @@ export function orderedText(member: Member, times: Times, now: number): string {
   const isLate = times.from <= now && member.state !== "serving";
   const block = member.restricted ?? (member.state === "asleep" ? whyNotWoken(member, now) : undefined);
   const boot = isLate ? `. It starts now, and a boot takes about ${humanDuration(bootMs)}` : "";
-  return `${name} ${timedText(times, now)}${block === undefined ? boot : `. But it is not woken as long as this lasts: ${block}`}`;
+  return `${name} ${timedText(times, now)}${block === undefined ? boot : `. Waking is currently blocked: ${block}`}`;
 }
 
 /** The timed wakes that are due and do not happen. A quarantine and a question have entries of their own. */
@@ -63,7 +63,7 @@ export function findMissedWakes({ demands, members, now }: Fleet): Problem[] {
       ...rest,
       severity: "normal",
       what: `${who} not in service, although a timed wake is due`,
-      why: `${machine} is wanted from ${iso(at)}${why === undefined ? "" : `, but ${why}`}`,
+      why: `${machine} should be awake from ${iso(at)}${why === undefined ? "" : `, but ${why}`}`,
       commands: [lightsout("capacity"), lightsout("wake", machine, "--cancel")],
       afterMs: patienceMs,
     }),
@@ -91,7 +91,7 @@ export function findSleptThrough({ demands, members }: Fleet): Problem[] {
       ...rest,
       severity: "news",
       what: `${who} still asleep after a timed wake`,
-      why: `${machine} was wanted from ${iso(at)} until ${iso(until)}, but Lightsout was down or could not wake it`,
+      why: `${machine} should have been awake from ${iso(at)} until ${iso(until)}, but Lightsout was down or could not wake it`,
       commands: [lightsout("why", machine)],
     }),
   );

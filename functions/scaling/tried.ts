@@ -166,7 +166,7 @@ export function createJudge(
       const isAnyLeft = members.values().some((member) => isUntried(member, demand));
       if (stopped) return isAnyLeft ? { ...demand, stopped: undefined } : demand;
       const isAllTried = pods.every((pod) => tried.some(({ shapes }) => shapes.includes(idOf(pod))));
-      return isAnyLeft || !isAllTried || unjudged.has(cause) ? demand : stop(demand, now, "no other kind of sleeper fits");
+      return isAnyLeft || !isAllTried || unjudged.has(cause) ? demand : stop(demand, now, "no other kind of sleeping machine fits");
     },
   };
 }

@@ -37,7 +37,7 @@ export function heldCauses({ demands, members }: Fleet): ReadonlyMap<string, str
   const asking = [...members.values()].flatMap(({ planned, run }) => (planned && waitsForPerson(run) ? planned.causes : []));
   const held = new Map<string, string>();
   for (const [cause, { length }] of Map.groupBy(asking, (cause) => cause)) {
-    if (length >= maxQuestions) held.set(cause, `${length} of its wakes wait for a person`);
+    if (length >= maxQuestions) held.set(cause, `${length} of its wakes are waiting for an operator`);
   }
   for (const { cause, stopped } of demands.values()) if (stopped) held.set(cause, stopped.why);
   return held;
@@ -88,7 +88,7 @@ function createChoice(fleet: Fleet, policy: Planning["policy"], only: string | u
 }
 
 function chooseRequested({ requests, wake }: Choice, { members }: Fleet): void {
-  for (const { cause, machine } of requests) if (machine !== undefined) wake(members.get(machine), [cause], "it is requested by name");
+  for (const { cause, machine } of requests) if (machine !== undefined) wake(members.get(machine), [cause], "it was requested by name");
 }
 
 function chooseUnableToSleep({ members, wake }: Choice, { now }: Fleet): void {
@@ -144,7 +144,7 @@ function chooseForPools({ chosen, counts, isFree, requests, wake }: Choice, { no
     for (const { awake = 0, cause } of [minimum, ...requests].filter((one) => one.pool === name && counts(one.cause))) {
       let lacking = awake - members.filter((member) => isAwake(member) || chosen.has(member.name)).length;
       for (const member of lacking > 0 ? cheapestFirst(members.filter(isFree)) : []) {
-        if (lacking > 0 && wake(member, [cause], `pool ${name} needs ${awake} awake, and it costs least`)) lacking -= 1;
+        if (lacking > 0 && wake(member, [cause], `pool ${name} needs ${awake} awake, and this machine costs the least`)) lacking -= 1;
       }
     }
   }
@@ -154,7 +154,7 @@ function chooseForPools({ chosen, counts, isFree, requests, wake }: Choice, { no
 function chooseForAiring({ counts, members, wake }: Choice, { now }: Fleet, policy: Planning["policy"]): void {
   if (!counts(airingCause) || policy.quietUntil(now) !== undefined || members.some(({ state }) => state === "waking")) return;
   for (const member of members.filter((one) => airingAt(one) <= now)) {
-    if (wake(member, [airingCause], `it has slept for ${humanDuration(now - (member.learned.sleep?.at ?? now))}`)) return;
+    if (wake(member, [airingCause], `it has been asleep for ${humanDuration(now - (member.learned.sleep?.at ?? now))}`)) return;
   }
 }
 

@@ -37,14 +37,14 @@ function explain(pod: PendingPod, fleet: Fleet, load: Load, plan: Plan): WhyPod 
   const says = (reason: WhyPod["reason"], answer: string, more?: Partial<WhyPod>) => ({ pod: name, reason, answer, others: [], ...more });
   const demand = fleet.demands.get(workload);
   if (!demand || demand.dormant || !load.pending.some((one) => one.name === name)) {
-    const wait = delayMs ? `its annotation pod-scale-up-delay asks for ${humanDuration(delayMs)}` : "more pods of its workload may follow";
-    return says("settling", `It has not been pending long enough to wake a machine: ${wait}`);
+    const wait = delayMs ? `its pod-scale-up-delay annotation is ${humanDuration(delayMs)}` : "more pods of its workload may follow";
+    return says("settling", `The pod has not been pending long enough to wake a machine: ${wait}`);
   }
   const held = heldCauses(fleet).get(workload);
-  if (held !== undefined) return says("stopped", `No more machines are woken for ${workload}: ${held}`);
+  if (held !== undefined) return says("stopped", `No more machines will be woken for ${workload}: ${held}`);
   const node = plan.onServing.get(name) ?? plan.afterOthers.get(name);
   const awaited = plan.afterOthers.has(name) ? "the pods that its affinity or its topology spread depends on" : "the scheduler";
-  const hasRoom = (where: string) => `${where} is awake and has room for it, so it waits for ${awaited}`;
+  const hasRoom = (where: string) => `${where} is awake and has room, so the pod is waiting for ${awaited}`;
   if (node !== undefined) {
     return says("has-room", hasRoom(node), { machine: fleet.members.values().find(({ machine }) => machine.node === node)?.name });
   }
@@ -57,25 +57,29 @@ function explain(pod: PendingPod, fleet: Fleet, load: Load, plan: Plan): WhyPod 
     const more = { machine, why: planned?.why ?? plan.wakes.find((wake) => wake.machine === machine)?.why, others };
     if (state === "serving") return says("has-room", hasRoom(machine), more);
     if (target.entry.shed && !run)
-      return says("waking", `It waits for ${machine}, which comes back in its turn after a mains failure`, more);
+      return says("waking", `The pod is waiting for ${machine}, which is queued to power on after a power failure`, more);
     const at = readyAt(target, fleet.now);
     const coming = { ...more, readyAt: at === undefined ? undefined : new Date(at).toISOString() };
     const boot = arrivalText(target, fleet.now);
-    if (!isAwake(target) || !run) return says("chosen", `${machine} is chosen for it, and its wake begins next. ${boot}`, coming);
+    if (!isAwake(target) || !run) return says("chosen", `${machine} was selected for the pod and is about to wake. ${boot}`, coming);
     const began = `${humanDuration(Math.max(0, fleet.now - Date.parse(run.startedAt)))} ago`;
-    return says("waking", `It waits for ${machine}, whose ${run.function} began ${began} and ${progressOf(run)}. ${boot}`, coming);
+    return says(
+      "waking",
+      `The pod is waiting for ${machine}, whose ${run.function} started ${began} and ${progressOf(run)}. ${boot}`,
+      coming,
+    );
   }
   const blocked = all.find(({ is }) => is === "blocked");
-  if (blocked) return says("blocked", `No machine may be woken for it: ${blocked.machine} ${blocked.why}`, { others });
+  if (blocked) return says("blocked", `No machine can be woken for the pod: ${blocked.machine} ${blocked.why}`, { others });
   const full = all.filter(({ is }) => is === "full").map(({ machine }) => machine);
-  if (full.length > 0) return says("full", `No sleeper is left for it: it fits only on ${listed(full)}`, { others });
-  return says("nothing-fits", "It fits on no machine of the pools that scale", { others });
+  if (full.length > 0) return says("full", `No sleeping machine is available: the pod fits only on ${listed(full)}`, { others });
+  return says("nothing-fits", "The pod does not fit on any machine in a pool with scaling enabled", { others });
 }
 
 /** What a run does or waits for, as the end of a sentence. */
 export function progressOf(run: RunSummary): string {
-  if (waitsForPerson(run)) return `waits for a person (lightsout show ${run.run})`;
-  return run.guard === undefined && run.step !== undefined ? `is at the step "${run.step}"` : `waits (${run.reason})`;
+  if (waitsForPerson(run)) return `is waiting for an operator (lightsout show ${run.run})`;
+  return run.guard === undefined && run.step !== undefined ? `is at the step "${run.step}"` : `is waiting (${run.reason})`;
 }
 
 /** Why a machine takes no pods although it does not sleep. */
@@ -95,21 +99,28 @@ function othersOf(pod: PendingPod, fleet: Fleet, load: Load, { placement, placin
     const { learned, name, node, scale, state } = member;
     const serving = state === "serving" ? node : undefined;
     const template = serving?.template ?? learned.template ?? node?.template;
-    if (!template) return { why: "has never been seen to serve, so what it offers is unknown" };
+    if (!template) return { why: "has never been seen in service, so its resources are unknown" };
     const misfit = whyNot(pod.shape, template, template.room, placing.selects) ?? beside(pod, template);
     if (misfit !== undefined) return { why: `does not fit: ${misfit}` };
     const tried = triedLike(member, pod, demands.get(pod.workload));
-    if (tried) return { is: "full", why: tried.machine === name ? "did not help it" : `is like ${tried.machine}, which did not help it` };
+    if (tried)
+      return {
+        is: "full",
+        why:
+          tried.machine === name
+            ? "was already woken without success"
+            : `is like ${tried.machine}, which was already woken without success`,
+      };
     if (serving) {
       const hasRoom = whyNot(pod.shape, template, serving.free, placing.selects) === undefined;
-      return { is: "full", why: `is awake, but ${hasRoom ? "the scheduler does not put the pod there" : "other pods use its room"}` };
+      return { is: "full", why: `is awake, but ${hasRoom ? "the scheduler does not put the pod there" : "other pods use its capacity"}` };
     }
-    const forOthers = "fits, but it wakes for other pods";
+    const forOthers = "fits, but it is being woken for other pods";
     if (isAwake(member)) return { is: "full", why: forOthers };
     const block = state === "away" ? whyAway(member) : (whyNotWoken(member, now) ?? otherScaler(scale) ?? vetoed.get(name));
     return block === undefined
       ? { is: "full", why: sleepers.get(name) ?? forOthers }
-      : { is: "blocked", why: `fits, but is not woken: ${block}` };
+      : { is: "blocked", why: `fits, but cannot be woken: ${block}` };
   };
   return [...members.values()].filter((one) => one.scale && one !== target).map((one) => ({ machine: one.name, ...judge(one) }));
 }
@@ -117,7 +128,7 @@ function othersOf(pod: PendingPod, fleet: Fleet, load: Load, { placement, placin
 /** Machines that fit come first. Reasons that differ only in the machine's name or in figures in brackets are one group. */
 function grouped(others: readonly Other[]): WhyPod["others"] {
   const sorted = others.toSorted((a, b) => Number(!a.is) - Number(!b.is));
-  const general = ({ machine, why }: Other) => why.replace(`: ${machine} `, ": it ").replace(/ \([^()]* against [^()]*\)$/, "");
+  const general = ({ machine, why }: Other) => why.replace(`: ${machine} `, ": it ").replace(/ \([^()]* vs\. [^()]*\)$/, "");
   return [...Map.groupBy(sorted, general)].map(([why, same]) => ({
     machines: same.map(({ machine }) => machine),
     why: same[0] && same.every((one) => one.why === same[0]?.why) ? same[0].why : why,

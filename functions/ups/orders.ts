@@ -43,7 +43,7 @@ export interface Stuck {
 
 /** The machine with the reason, if its order has an obstacle or is late. */
 export function stuckOf(machine: string, order: Order, isLate: boolean): Stuck[] {
-  const why = obstacle(order) ?? (isLate ? (order.summary?.reason ?? "its run has not begun") : undefined);
+  const why = obstacle(order) ?? (isLate ? (order.summary?.reason ?? "its run has not started") : undefined);
   return why === undefined ? [] : [{ machine, why }];
 }
 

@@ -130,7 +130,7 @@ function findDueBack({ feedsOf, ledger }: Round, inventory: Ports["inventory"]) 
     const { machine, quarantine, shed, since = "" } = value;
     if (!shed || !inventory.has(machine)) continue;
     const feeds = feedsOf(machine);
-    if (feeds.length === 0) stuck.push({ machine, why: "no UPS in the configuration feeds it any more" });
+    if (feeds.length === 0) stuck.push({ machine, why: "it is no longer assigned to a UPS in the configuration" });
     // A missed reading takes `steady` away, but only a new outage ends this entry.
     if (quarantine && feeds.some(({ outage }) => !outage)) stuck.push({ machine, why: `it is quarantined: ${quarantine.reason}` });
     if (!quarantine && feeds.some(({ steady }) => steady)) causes.set(machine, since);

@@ -35,7 +35,7 @@ test("failures back off, are logged once, count after five minutes, and end with
   await pass(1);
   expect(state()).toBe("ok");
   expect(clock.now() - running.health().lastSuccessAt).toBeLessThanOrEqual(5000);
-  expect(notes).toEqual(["cannot count: disk full", "the test controller works again"]);
+  expect(notes).toEqual(["cannot count: disk full", "the test controller has recovered"]);
 });
 
 test("a round of hours over 10,000 machines is no hang, and one that fails stops no other", async () => {

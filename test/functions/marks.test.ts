@@ -184,8 +184,8 @@ test("an order that would leave a control plane half installed is refused, unles
   const off = (more: object = {}) => rig.say("power-off-requested", { machine: "cp-01", hard: true, ...more });
   const refusal = {
     code: "LO_HALF_INSTALLED",
-    message: `cp-01 is half installed: rebuild (run ${run}) has removed its old system and has not finished. If you stop this now, the machine stays half installed until somebody rebuilds it`,
-    hint: `Wait for it: lightsout show ${run}. To do it anyway: --confirm cp-01`,
+    message: `cp-01 is half installed: rebuild (run ${run}) has removed its old system and has not finished. If you stop this now, the machine stays half installed until you rebuild it`,
+    hint: `Wait for the run to finish: lightsout show ${run}. To continue anyway: --confirm cp-01`,
   };
   await expect(off()).rejects.toMatchObject(refusal);
   await expect(rig.say("run-cancel-requested", { run })).rejects.toMatchObject(refusal);

@@ -119,7 +119,7 @@ export const badDayInvariants: typeof requestInvariants = {
     const isAgreed = !hard && yes.some((question) => question.includes("Cut its mains anyway?"));
     const takesPods = served && !world.machine(machine).node.unschedulable;
     return verb === "mains-off" && isAgreed && takesPods && !observed.except("drain-without-api", !world.api.reachable)
-      ? `${machine} loses its mains after somebody has uncordoned it`
+      ? `${machine} loses its mains after someone uncordoned it`
       : undefined;
   },
 };

@@ -87,7 +87,7 @@ export function createWaitJudge(happenings: readonly Happening[], { observed, wo
     if (reason === "stopped") return unless(answer.includes("the scheduler") ? wasRefused : wakes.filter(({ ok }) => !ok).length >= 2);
     for (const { name } of sleepers) {
       const why = others.find(({ machines }) => machines.includes(name))?.why ?? "";
-      if (why.includes("did not help it") && isRefusedOn(name)) continue;
+      if (why.includes("was already woken without success") && isRefusedOn(name)) continue;
       if (!reasons.some(([says, isTrue]) => says.test(why) && isTrue(name)) || machine !== undefined) return `${answer} (${name}: ${why})`;
     }
     return undefined;

@@ -42,9 +42,9 @@ export async function actStep(context: RunContext, step: string, act: Act, attem
     if (last?.result === "cannot-tell") return park(context, step, `it is unknown whether ${act.verb} happened (${last.seen})`, [act.undo]);
     if (tried >= attempts && last && act.refusal) throw act.refusal(last.seen);
     if (tried >= attempts)
-      return park(context, step, `${act.verb} did not happen in ${tried} attempts (last seen: ${last?.seen ?? "nothing"})`, [act.undo]);
+      return park(context, step, `${act.verb} had no effect after ${tried} attempts (last seen: ${last?.seen ?? "nothing"})`, [act.undo]);
     if (lateMs(context, step) > lateForMs) {
-      const late = `${act.verb} could not be sent for ${humanDuration(lateForMs)}: ${last?.seen ?? "something is too slow"}`;
+      const late = `${act.verb} could not be sent for ${humanDuration(lateForMs)}: ${last?.seen ?? "the device or the store is too slow"}`;
       return act.within === undefined && !act.mayFail ? park(context, step, late) : skipAct(context, step, act);
     }
     if ((await attempt(context, step, act, times)) === "unobservable") return skipAct(context, step, act);
@@ -74,17 +74,17 @@ function validate(context: RunContext, step: string, act: Act): Times {
       "LO_SETTLE",
       `step "${step}": settle ${act.settle} is shorter than gate deadline + timeout + latency (${least / 1000} s)`,
       {
-        hint: "A frozen worker could act after its successor has checked the machine: raise settle",
+        hint: "Increase settle, or a stalled instance could send the request after another instance has checked the machine",
       },
     );
   }
   if (!spec.acts.includes(act.verb)) {
-    throw new LightsoutError("LO_ACT_UNDECLARED", `step "${step}": function ${spec.id} does not declare the act ${act.verb}`, {
+    throw new LightsoutError("LO_ACT_UNDECLARED", `step "${step}": function ${spec.id} does not declare the action ${act.verb}`, {
       hint: `Add "${act.verb}" to its acts`,
     });
   }
   if (act.machine !== name.key) {
-    throw new LightsoutError("LO_ACT_FOREIGN", `step "${step}" acts on ${act.machine}, but this run holds ${name.key}`, {
+    throw new LightsoutError("LO_ACT_FOREIGN", `step "${step}" acts on ${act.machine}, but this run has claimed ${name.key}`, {
       hint: "Emit an event for the other machine instead",
     });
   }
@@ -144,8 +144,8 @@ async function attempt(context: RunContext, step: string, act: Act, times: Times
 function refuseIfUnanswered({ journal }: RunContext, { machine, verb }: Act): void {
   const open = unansweredBefore(journal.entries, verb);
   if (!open) return;
-  throw new TerminalError(`${verb} was not sent to ${machine}: ${open.verb} got no answer before, and may still be carried out`, {
-    hint: "After an order without an answer, no other power method may switch the machine on or restart it. Look at the machine",
+  throw new TerminalError(`${verb} was not sent to ${machine}: an earlier ${open.verb} got no response and may still take effect`, {
+    hint: "Check the machine. After a request gets no response, Lightsout uses no other power method to power it on or restart it",
   });
 }
 
@@ -219,7 +219,7 @@ async function observeUntilKnown(context: RunContext, step: string, act: Act, ti
     if (act.within !== undefined) {
       left ??= await deadline(context, step, milliseconds(act.within));
       if (left() <= 0) return undefined;
-    } else if (act.patient || seen.busy) await noteWait(context, step, `${act.verb}: cannot tell yet: ${seen.seen}`, seen.outage);
+    } else if (act.patient || seen.busy) await noteWait(context, step, `${act.verb}: outcome not known yet: ${seen.seen}`, seen.outage);
     else if (clock.mono() >= end && count >= fewestObservations)
       return park(
         context,
@@ -227,7 +227,7 @@ async function observeUntilKnown(context: RunContext, step: string, act: Act, ti
         `the state of ${act.machine} cannot be read: ${seen.seen}. Nothing was sent. To try again: lightsout resume ${context.name.run} did-not-happen`,
       );
     const pause = pauseOf(context, since, times.everyMs);
-    context.show({ status: "waiting", reason: `${act.verb}: cannot tell yet: ${seen.seen}`, step, nextWake: clock.now() + pause });
+    context.show({ status: "waiting", reason: `${act.verb}: outcome not known yet: ${seen.seen}`, step, nextWake: clock.now() + pause });
     await context.control.wait(pause);
     context.control.boundary();
   }

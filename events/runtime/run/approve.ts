@@ -80,7 +80,7 @@ export async function approveStep(memory: StepMemory, step: string, approval: Ap
   const decided = await (lacksOrderer ? decideByTwo : decide)(context, step, question);
   if (decided.who === overtaken && !approval.doneWhenOvertaken)
     throw new RefusedError(
-      `${step}: ${needless ? "the question ended" : `${context.spec.overtakenBy?.type} arrived`} before somebody answered`,
+      `${step}: ${needless ? "the approval request was withdrawn" : `${context.spec.overtakenBy?.type} arrived`} before anyone responded`,
     );
   if (!decided.approved && decided.who !== overtaken)
     throw new DeniedError(`${step}: refused by ${decided.who}${decided.note ? `: ${decided.note}` : ""}`);
@@ -132,7 +132,7 @@ export async function decide(context: RunContext, step: string, question: Questi
  */
 async function decideByTwo(context: RunContext, step: string, question: Question): Promise<Decided> {
   const { ask, from } = question;
-  const order = { ...question, ask: `${ask} Your yes orders it, and a second person is asked.` };
+  const order = { ...question, ask: `${ask} If you approve, a second person must also approve.` };
   let first = await decide(context, `${step}: order it`, order);
   if (first.approved && isUnlisted(first.who))
     first = await decide(context, `${step}: confirm it`, { ...order, from: `${from} other than ${first.who}`, except: first.who });

@@ -35,7 +35,7 @@ function settled(verdict: Verdict, approved: ReadonlyMap<string, number>): Verdi
   const { about, guard, reason, says } = verdict;
   const isAgreed = (thing: string) => approved.has(agreedTo(guard, thing));
   if (says !== "ask" || !(isAgreed(anyWording) || (about ?? [reason]).every(isAgreed))) return verdict;
-  return { guard, says: "allow", reason: `${reason}; a person agreed` };
+  return { guard, says: "allow", reason: `${reason}; approved by an operator` };
 }
 
 /** The verdict of a guard that has thrown: `wait`, or `refuse` if waiting cannot help. */
@@ -45,7 +45,7 @@ export function verdictOfError(guard: string, error: unknown): Verdict {
   if (error instanceof LightsoutError && error.code === "LO_UNKNOWN_MACHINE") return { guard, says: "refuse", quarantine: true, reason };
   // Waiting does not give a machine a capability that it lacks.
   if (error instanceof UnsupportedError) return { guard, says: "refuse", reason };
-  return { guard, says: "wait", code: "unchecked", reason: `it cannot be checked: ${reason}`, ...(isOutage(error) && { outage: true }) };
+  return { guard, says: "wait", code: "unchecked", reason: `could not check: ${reason}`, ...(isOutage(error) && { outage: true }) };
 }
 
 /**
@@ -114,7 +114,7 @@ export async function judge(
       kind: "finish",
       status: "observed",
       reason: intent.first
-        ? `would act on ${act.machine} now (${(planned.length > 0 ? planned : spec.acts).join(", ")}); ${reason}`
+        ? `would run ${(planned.length > 0 ? planned : spec.acts).join(", ")} on ${act.machine}; ${reason}`
         : `stopped before ${act.verb} on ${act.machine}; ${reason}`,
     });
   }
@@ -129,7 +129,7 @@ export async function judge(
     // An approval of the cordon covers the acts after it, so the question says what the whole run does.
     const hasBegun =
       switchesOn(act.verb) || sinceBeginning(journal.entries).some((entry) => entry.is === "intent" && entry.verb !== "cordon");
-    const ask = `${(!hasBegun && spec.question?.(act.machine)) || `${spec.id} wants to ${act.verb} ${act.machine}.`} ${held.reason}`;
+    const ask = `${(!hasBegun && spec.question?.(act.machine)) || `${spec.id} needs approval for ${act.verb} on ${act.machine}.`} ${held.reason}`;
     const wipes = spec.acts.some((verb) => verb === "os-reset" || verb === "configure");
     const asker = runtime.guards.find(({ name, withdrawsQuestions }) => withdrawsQuestions && name === held.guard);
     const needless = asker && (async () => (await asker.check(intent)).says === "allow");

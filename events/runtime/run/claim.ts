@@ -37,7 +37,7 @@ export async function claimMachine(context: RunContext): Promise<void> {
     }
     if (givesWay(runtime, contenderOf(context), holder, entries)) await supersede(context, holder, claim, urgent);
     else if (isOverruled(context, holder, entries)) await supersede(context, claim, holder);
-    const reason = `${machine} is held by ${holder.function} (run ${holder.run})`;
+    const reason = `${machine} is busy with ${holder.function} (run ${holder.run})`;
     if (!noted) {
       await recordNotes(context, machine);
       await journal.append({ is: "waiting", step: "claim", reason, paused: true });
@@ -135,7 +135,7 @@ async function inheritLeftovers(context: RunContext, machine: string): Promise<v
     );
   }
   if (unsettled && unsettled.run !== name.run) {
-    const reason = `${unsettled.verb} by run ${unsettled.run} may still take effect: waiting until its effect must be visible`;
+    const reason = `waiting to see whether ${unsettled.verb} from run ${unsettled.run} takes effect`;
     await journal.append({ is: "waiting", step: "settle", reason, paused: true });
     const waitMs = (isUrgent(context.event) && unsettled.inFlightMs) || unsettled.settleMs;
     const until = runtime.clock.mono() + waitMs;

@@ -42,7 +42,7 @@ async function parentCancelled({ event, journal, runtime: { site, store } }: Run
   const [subject] = open ? [open.subject] : await store.log.subjects("journal", `*.${encodeToken(by)}`);
   const last = subject === undefined ? undefined : ((await store.log.last("journal", subject))?.data as Entry | undefined);
   if (last?.is !== "finished" || last.status !== "cancelled") return undefined;
-  return { kind: "finish", status: "cancelled", reason: `run ${by}, which ordered it, was cancelled ${last.reason ?? ""}`.trim() };
+  return { kind: "finish", status: "cancelled", reason: `parent run ${by} was cancelled ${last.reason ?? ""}`.trim() };
 }
 
 /** Cancels the child runs of a cancelled run, except those that must bring their machine back. Idempotent. */
@@ -56,7 +56,7 @@ export async function cancelChildren(
   for (const { value } of (await picture.records<RunSummary>("runs")).values()) {
     if (value.event?.source !== source || value.status === "finished") continue;
     if (mustBringBack((await readJournal(store, value.subject)).entries)) continue;
-    const about = { run: value.run, reason: `the run that ordered it was cancelled ${reason ?? ""}`.trim() };
+    const about = { run: value.run, reason: `the parent run was cancelled ${reason ?? ""}`.trim() };
     await bus.publish(runCancelRequested, about, { id: stableId("cancelled with", run, value.run), source });
   }
 }
@@ -71,7 +71,7 @@ export function endOf({ event }: StoredEvent, spec: FunctionSpec | undefined, na
   }
   if (event.subject === name.run && isEventOf(runSuperseded, event)) {
     const { by, function: who, urgent } = event.data as { by: string; function: string; urgent?: true };
-    return { kind: "finish", status: "superseded", reason: `${who} (run ${by}) takes over ${name.key}`, ...(urgent && { urgent }) };
+    return { kind: "finish", status: "superseded", reason: `${who} (run ${by}) took over ${name.key}`, ...(urgent && { urgent }) };
   }
   const cancels = spec?.cancelOn !== undefined && isEventOf(spec.cancelOn, event) && event.subject === name.key;
   return cancels ? { kind: "finish", status: "cancelled", reason: `${event.type} arrived` } : undefined;

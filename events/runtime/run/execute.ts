@@ -25,7 +25,7 @@ import { createStepMemory, type StepMemory } from "./step-memory.ts";
 import { createStep } from "./steps.ts";
 import { persist } from "./waits.ts";
 
-const unwritten = "its end cannot be written";
+const unwritten = "cannot save the run's result";
 
 /** The state of a run after an execution: finished, parked until a person decides, given up, or taken by another worker before this one began. */
 export type RunLeft = "finished" | "parked" | "let-go" | "taken";
@@ -62,7 +62,7 @@ export async function executeRun(context: RunContext): Promise<RunLeft> {
     return "finished";
   } catch (error) {
     if (!(error instanceof RunLostError) && !control.signal.aborted) {
-      runtime.log.note("error", `this worker stopped working on run ${name.run}: ${explain(error)}`, { run: name.run });
+      runtime.log.note("error", `this instance stopped working on run ${name.run}: ${explain(error)}`, { run: name.run });
     }
     return "let-go";
   }
@@ -195,7 +195,7 @@ function watchTimeout({ runtime: { clock, workTimer }, spec, journal, control }:
     if (used < limit) return;
     const doing = journal.entries.findLast((entry) => "step" in entry);
     const where = doing && "step" in doing ? ` at "${doing.step}"` : "";
-    control.end({ kind: "finish", status: "failed", reason: `not finished in ${spec.timeout}${where}` });
+    control.end({ kind: "finish", status: "failed", reason: `timed out after ${spec.timeout}${where}` });
   });
 }
 

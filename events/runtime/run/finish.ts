@@ -86,7 +86,7 @@ export async function recordLeftovers(
   const inFlight = intent?.inFlightMs !== undefined && { inFlightMs: intent.inFlightMs };
   const quarantine = needsQuarantine(entries, status, keeps);
   if (obligations.length === 0 && !intent && !quarantine) return;
-  const reason = `${name.function} ended ${status}: ${finished.reason ?? status}`;
+  const reason = `${name.function} ended with status ${status}: ${finished.reason ?? status}`;
   const since = new Date(finished.at).toISOString();
   const notBooted = code === "not-booted" && !obligations.some(({ kind }) => kind === "half-installed");
   const cause = quarantineCause(entries);

@@ -29,11 +29,12 @@ const causes: Readonly<Record<InterruptionCause, { readonly isWhole: boolean; wh
   revision: {
     isWhole: true,
     why: ({ journal, spec }) =>
-      `the steps of ${spec.id} have changed since it began (from revision ${revisionOf(journal.entries)} to ${spec.revision ?? 0})`,
+      `the steps of ${spec.id} changed after the run started (from revision ${revisionOf(journal.entries)} to ${spec.revision ?? 0})`,
   },
   restored: {
     isWhole: false,
-    why: ({ runtime }) => `the store was restored from a backup of ${runtime.restored()?.backupAt}, which lacks what the run did later`,
+    why: ({ runtime }) =>
+      `the store was restored from a backup of ${runtime.restored()?.backupAt}, which does not include the run's later steps`,
   },
 };
 
@@ -55,7 +56,7 @@ export async function interruptIfNeeded(context: RunContext): Promise<boolean> {
   if (restored && predatesRestore(journal.entries, restored)) await journal.append({ ...interrupted, position: restored.position });
   else if (!interruptionOf(journal.entries)) await journal.append(interrupted);
   if (!openObligations(journal.entries).some(({ kind }) => kind === "arm")) return true;
-  await persist(context, "its arm cannot be revoked", () =>
+  await persist(context, "cannot disable network boot", () =>
     runtime.makeSafe.disarm(name.key, [name.run, ...inheritedRuns(journal.entries)]),
   );
   await journal.append({ is: "cleared", kind: "arm" });
@@ -71,7 +72,7 @@ export async function settleIntents(context: RunContext): Promise<void> {
   await applyWordOnAct(context);
   for (const act of pastActs(journal.entries).filter((one) => !one.outcome)) {
     await journal.append({ is: "resumed", step: act.step, attempt: act.attempt });
-    const reason = `${act.verb} may have been sent before the restart: waiting until its effect must be visible`;
+    const reason = `${act.verb} may have been sent before Lightsout restarted; waiting to see whether it takes effect`;
     context.show({ status: "waiting", reason, step: act.step, nextWake: runtime.clock.now() + act.settleMs });
     await sleepUninterrupted(context, act.settleMs);
     await outcome(context, act, await observe(context, act));
@@ -94,7 +95,7 @@ const isPast = (entries: readonly Entry[], act: PastAct): boolean => !replayable
 
 async function observe(context: RunContext, act: PastAct): Promise<Observation> {
   const { journal, runtime, spec } = context;
-  if (!isWhole(context)) return { is: "cannot-tell", seen: "what the machine does now may be the result of later acts" };
+  if (!isWhole(context)) return { is: "cannot-tell", seen: "the machine's current state may be the result of later actions" };
   const own = sinceBeginning(journal.entries);
   const before = own.slice(
     0,
@@ -134,7 +135,7 @@ export async function goOn(context: RunContext, step: Step): Promise<End> {
   const word = withValidApprovals(entries).findLast((entry) => entry.is === "word" && entry.step === restOfWork);
   if (word?.is === "word" && word.word === "happened") {
     await runtime.makeSafe.tidy(run);
-    return { kind: "finish", status: "ok", reason: `${word.who} says that its work is complete` };
+    return { kind: "finish", status: "ok", reason: `${word.who} confirmed that the work is complete` };
   }
   const sequel = word ? ({ is: "anew" } as const) : isWhole(context) ? await runtime.makeSafe.conclude(run) : ({ is: "park" } as const);
   if (sequel.is === "done") return { kind: "finish", status: "ok", reason: sequel.reason ?? "" };
@@ -166,13 +167,13 @@ function parkWithCommands(context: RunContext, why: string | undefined): Promise
   const isHalfInstalled = openObligations(journal.entries).some(({ kind }) => kind === "half-installed");
   const undo = [`lightsout cancel ${name.run}${isHalfInstalled ? ` --confirm ${name.key}` : ""}`, ...switchOnCommands(context)];
   const reason = [
-    `it cannot go on where it was, because ${interruptionOf(journal.entries)?.reason}`,
-    ...(verbs.length > 0 ? [`Its acts ${isWhole(context) ? "so far" : "until then"}: ${verbs.join(", ")}`] : []),
+    `the run cannot continue because ${interruptionOf(journal.entries)?.reason}`,
+    ...(verbs.length > 0 ? [`Actions ${isWhole(context) ? "so far" : "before the backup"}: ${verbs.join(", ")}`] : []),
     ...(why === undefined ? [] : [why]),
-    ...(isWhole(context) ? [] : ["It may have done all its work since, so look first"]),
-    `To finish it, let it begin anew: ${resume} did-not-happen`,
-    `If its work is complete: ${resume} happened`,
-    `To give it up: ${undo.join(", then ")}`,
+    ...(isWhole(context) ? [] : ["The run may have finished since then, so check the machine first"]),
+    `To restart the run: ${resume} did-not-happen`,
+    `If the work is complete: ${resume} happened`,
+    `To abandon the run: ${undo.join(", then ")}`,
   ].join(". ");
   return park(context, restOfWork, reason, undo);
 }

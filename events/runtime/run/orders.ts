@@ -37,7 +37,8 @@ export async function settleOrder(
   const wasOn = intends === "on" && finished.code === "not-booted";
   const untouched = status !== "ok" && !wasOn && (withdrawn || !hasActed(entries));
   // If another run took the machine over, that run settles the order.
-  const partly = untouched || ["ok", "superseded"].includes(status) ? undefined : `${name.function} ended ${status}: ${reason ?? status}`;
+  const partly =
+    untouched || ["ok", "superseded"].includes(status) ? undefined : `${name.function} ended with status ${status}: ${reason ?? status}`;
   const before = await runtime.ledger.of(machine);
   if (!isRevocable(before, id) && (partly === undefined || before.event !== id || before.partly === partly)) return;
   await runtime.ledger.change(machine, (now) => {

@@ -78,7 +78,7 @@ function failed(error: unknown, gate: Gate, admitted: boolean): Omit<Performed, 
   // The gate allowed no request, so nothing was sent, whatever else went wrong.
   if (gate.closed) return { effect: "none", seen, unsent: gate.closed };
   if (error instanceof LightsoutError && error.code === "LO_STEP_TIMEOUT") {
-    return { effect: "none", seen: `not sent: the device was not ready for it in time (${seen})`, unsent: "late" };
+    return { effect: "none", seen: `not sent: the device was not ready in time (${seen})`, unsent: "late" };
   }
   return { effect: "none", seen, ...refusal(error) };
 }
@@ -86,7 +86,7 @@ function failed(error: unknown, gate: Gate, admitted: boolean): Omit<Performed, 
 /** The act was performed without an intent, so it would be repeated after a crash. The run fails to show the function's author the bug. */
 const ungated = ({ machine, step, verb }: Extract<Fact, { is: "intent" }>): LightsoutError =>
   new LightsoutError("LO_ACT_UNGATED", `step "${step}": ${verb} on ${machine} was performed without its permit`, {
-    hint: "Look at the machine. Then hand the permit to a port, or await permit.gate() immediately before the request",
+    hint: "Check the machine. In your function, pass the permit to a port, or await permit.gate() immediately before the request",
   });
 
 const refusal = (error: unknown) => (error instanceof RefusedError ? { refused: error } : {});
@@ -146,10 +146,10 @@ function createGate(context: RunContext, intent: Extract<Fact, { is: "intent" }>
   const moment = (): Moment => ({ mono: clock.mono(), wall: clock.now() });
   const age = (from: Moment): number => Math.max(clock.mono() - from.mono, clock.now() - from.wall);
   const tooLate = (from: Moment): string | undefined => {
-    if (over) return "the act is over";
-    if (control.signal.aborted) return "this worker no longer owns the run";
-    if (age(from) > gateDeadlineMs) return `${Math.round(age(from) / 1000)} s have passed since the intent`;
-    return clock.now() - from.wall < -1000 ? "the wall clock was set back since the intent" : undefined;
+    if (over) return "the action has already ended";
+    if (control.signal.aborted) return "this instance no longer owns the run";
+    if (age(from) > gateDeadlineMs) return `${Math.round(age(from) / 1000)} s have passed since the action was recorded`;
+    return clock.now() - from.wall < -1000 ? "the system clock was set back after the action was recorded" : undefined;
   };
 
   /** Returns the reason for an objection to the act, if the store has one now. */
@@ -162,7 +162,7 @@ function createGate(context: RunContext, intent: Extract<Fact, { is: "intent" }>
     ]);
     lost ||= !ours;
     if (end) control.end(end);
-    return end ? "its run was ended" : verdicts.find((verdict) => verdict && verdict.says !== "allow")?.reason;
+    return end ? "the run was stopped" : verdicts.find((verdict) => verdict && verdict.says !== "allow")?.reason;
   };
 
   const pass = async (): Promise<void> => {
@@ -173,7 +173,7 @@ function createGate(context: RunContext, intent: Extract<Fact, { is: "intent" }>
       const why = await withinTime(context, Math.max(0, gateDeadlineMs - age(since)), objection).catch((error: unknown) => {
         throw close(
           "late",
-          tooLate(since ?? reading) ?? `the event store did not answer whether the act is still allowed: ${explain(error)}`,
+          tooLate(since ?? reading) ?? `could not check in the event store whether the action is still allowed: ${explain(error)}`,
         );
       });
       if (lost) throw new RunLostError(context.name.run);
@@ -182,7 +182,7 @@ function createGate(context: RunContext, intent: Extract<Fact, { is: "intent" }>
         const late = tooLate(since);
         if (late !== undefined) throw close("late", late);
         writing = journal.append(intent);
-        if (!(await writing).clean) throw close("late", tooLate(since) ?? "the event store acknowledged the intent late");
+        if (!(await writing).clean) throw close("late", tooLate(since) ?? "the event store took too long to record the action");
         // If this runs in a virtual machine that was paused meanwhile, its clocks stood still too, and another worker may have finished the run. Only the
         // store can tell.
         continue;

@@ -20,7 +20,7 @@ const restartArguments = z.strictObject({
   machine: z.string().min(1),
   how: z.enum(["power-cycle", "reboot"]).default("power-cycle"),
   reason: z.string().optional(),
-  within: z.custom<Duration>((value) => typeof value === "string" && isDuration(value), "write a duration such as 30m").default("4h"),
+  within: z.custom<Duration>((value) => typeof value === "string" && isDuration(value), "use a duration such as 30m").default("4h"),
 });
 
 type Restart = z.output<typeof restartArguments>;
@@ -85,9 +85,9 @@ async function request(context: RunContext, step: string, restart: Restart): Pro
   // The child would wait for this run's reservations, and would not remove this run's cordon.
   if (hasActed(journal.entries) || openObligations(journal.entries).length > 0) {
     throw new TerminalError(
-      `step "${step}" cannot restart ${restart.machine}, because this run has acted on ${name.key} or has marks there`,
+      `step "${step}" cannot restart ${restart.machine}, because this run has acted on ${name.key} or has cleanup pending there`,
       {
-        hint: "Call step.restart before your own acts, or from a function without acts. It cordons and drains the machine itself",
+        hint: "Call step.restart before your own actions, or from a function without acts. It cordons and drains the machine itself",
       },
     );
   }
@@ -141,6 +141,6 @@ async function cancelUnlessBegun({ name, runtime }: RunContext, child: Child, wi
   if (hasActed(entries)) return;
   const wait = entries.findLast((entry) => entry.is === "waiting" || entry.is === "asked");
   const cause = wait?.is === "asked" ? "nobody approved it" : (wait?.reason ?? "its run did not start");
-  const data = { run: child.run, reason: `it could not begin within ${within}: ${cause}` };
+  const data = { run: child.run, reason: `it could not start within ${within}: ${cause}` };
   await runtime.bus.publish(runCancelRequested, data, { id: stableId("overdue", child.run), source: sourceOfRun(runtime.site, name.run) });
 }

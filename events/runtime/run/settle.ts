@@ -55,7 +55,7 @@ export async function settleOpenIntent(context: RunContext, step: string, act: A
   await context.journal.append({ is: "resumed", step, attempt: intent.attempt });
   context.show({
     status: "waiting",
-    reason: `${intent.verb} may have been sent before the restart: waiting until its effect must be visible`,
+    reason: `${intent.verb} may have been sent before Lightsout restarted; waiting to see whether it takes effect`,
     step,
     nextWake: clock.now() + times.settleMs,
   });
@@ -72,7 +72,7 @@ export async function settleOpenIntent(context: RunContext, step: string, act: A
 export async function settle(context: RunContext, act: Act, times: Times, startedMono: number, sent?: Performed): Promise<Observation> {
   const { clock, slots } = context.runtime;
   const landed = sent?.isAnswered ? clock.mono() + milliseconds(act.latency ?? "5s") : startedMono + times.inFlightMs;
-  const withAnswer = (seen: string) => (sent === undefined ? seen : `${seen}; the device had answered: ${sent.seen}`);
+  const withAnswer = (seen: string) => (sent === undefined ? seen : `${seen}; device response: ${sent.seen}`);
   for (let count = 1; ; count += 1) {
     const seen: Looked = await slots.with(context.spec.on.lane, () => withinTime(context, times.timeoutMs, act.observe)).catch(unobserved);
     if (seen.is === "done") return seen;
@@ -81,8 +81,8 @@ export async function settle(context: RunContext, act: Act, times: Times, starte
     if (left <= 0 && !waitsForApi && (seen.is === "not-done" || count >= fewestObservations))
       return { is: seen.is, seen: withAnswer(seen.seen) };
     if (isOvertaken(context, act, landed))
-      return { is: "cannot-tell", seen: withAnswer("it had no effect before another order took over") };
-    context.show({ status: "running", reason: `${act.verb} sent; seen: ${seen.seen}`, nextWake: clock.now() + times.everyMs });
+      return { is: "cannot-tell", seen: withAnswer("it had no effect before another request took over") };
+    context.show({ status: "running", reason: `${act.verb} sent; last seen: ${seen.seen}`, nextWake: clock.now() + times.everyMs });
     await sleepUninterrupted(context, left > 0 ? Math.min(times.everyMs, left) : times.everyMs);
   }
 }

@@ -152,7 +152,7 @@ export function createStep(memory: StepMemory): FunctionStep {
         if (event.intends && context.spec.acts.length > 0 && event.key(data) === context.name.key) {
           throw new LightsoutError(
             "LO_EMIT_SELF",
-            `step "${name}" emits ${event.type} for ${context.name.key}, the machine this run holds`,
+            `step "${name}" emits ${event.type} for ${context.name.key}, the machine that this run has claimed`,
             {
               hint: "Act on it in this run, or emit it for another machine",
             },
@@ -196,7 +196,7 @@ async function underGuard<Result>(context: RunContext, step: string, work: (halt
       while (!done.signal.aborted) {
         await clock.sleep(guardEveryMs, done.signal).catch(() => undefined);
         if (!done.signal.aborted && (await wouldHold(context, step)))
-          return halt.abort(new LightsoutError("LO_HELD", "a guard holds it back"));
+          return halt.abort(new LightsoutError("LO_HELD", "blocked by a guard"));
       }
     })();
     try {

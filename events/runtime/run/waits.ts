@@ -232,7 +232,7 @@ export async function retryStore<Result>(context: RunContext, ask: () => Promise
       const pause = Math.min(200 * 2 ** attempt, 5000);
       context.show({
         status: "waiting",
-        reason: `the event store does not answer: ${explain(error)}`,
+        reason: `the event store is not responding: ${explain(error)}`,
         nextWake: context.runtime.clock.now() + pause,
       });
       await context.control.wait(pause);

@@ -110,9 +110,7 @@ async function waitsOf(runtime: BaseContext, specs: readonly FunctionSpec[], eve
   const acting = specs.filter((spec) => machineOf(spec, machine) !== undefined);
   if (acting.length === 0) return [];
   const [freeze, holder] = await Promise.all([runtime.settings.freeze(), runtime.claims.holder(machine)]);
-  const waits = freeze
-    ? [`everything is frozen by ${personText(freeze.by)} (${freeze.reason}). To let acts go on: lightsout unfreeze`]
-    : [];
+  const waits = freeze ? [`all actions are frozen by ${personText(freeze.by)} (${freeze.reason}). To resume: lightsout unfreeze`] : [];
   const { entries } = holder ? await readJournal(runtime.store, holder.subject) : { entries: [] };
   if (!holder || entries.length === 0 || isFinished(entries)) return waits;
   const stays = acting.some(
@@ -121,10 +119,11 @@ async function waitsOf(runtime: BaseContext, specs: readonly FunctionSpec[], eve
       !givesWay(runtime, { function: id, event, entries: [] }, holder, entries),
   );
   const sent = unresolvedIntent(entries);
-  if (stays) waits.push(`${machine} is held by ${holder.function} (run ${holder.run}). To end that run: lightsout cancel ${holder.run}`);
+  if (stays)
+    waits.push(`${machine} is busy with ${holder.function} (run ${holder.run}). To cancel that run: lightsout cancel ${holder.run}`);
   else if (sent && !waitsFor(entries) && !(isUrgent(event) && switchesPower(sent.verb)))
     waits.push(
-      `${holder.function} (run ${holder.run}) has sent ${sent.verb}: its effect must be visible first, after ${humanDuration(sent.settleMs)} at most`,
+      `${holder.function} (run ${holder.run}) has sent ${sent.verb}; waiting up to ${humanDuration(sent.settleMs)} for it to take effect`,
     );
   return waits;
 }
@@ -177,8 +176,9 @@ export function reservedField(type: string, data: unknown): string | undefined {
 export function refuseReserved(type: string, data: unknown): void {
   const field = reservedField(type, data);
   if (field === "confirm") {
-    const hint = `Leave it out, or send the event as an operator: ${asOperator}`;
+    const hint = `Remove the field, or send the event as an operator: ${asOperator}`;
     throw new LightsoutError("LO_EVENT_FORBIDDEN", `only an operator may set confirm in ${type}`, { hint });
   }
-  if (field) throw new LightsoutError("LO_EVENT_FORBIDDEN", `another program may not set ${field} in ${type}`, { hint: "Leave it out" });
+  if (field)
+    throw new LightsoutError("LO_EVENT_FORBIDDEN", `external programs may not set ${field} in ${type}`, { hint: "Remove the field" });
 }

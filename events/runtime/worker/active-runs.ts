@@ -81,7 +81,7 @@ export function createActiveRuns(runtime: RuntimeContext, runs: Runs, orphans: O
         (error): RunLeft => {
           if (error instanceof RunLostError && !one.context.control.signal.aborted) return "taken";
           if (!(error instanceof RunLostError))
-            runtime.log.note("error", `this worker stopped working on run ${one.context.name.run}: ${explain(error)}`);
+            runtime.log.note("error", `this instance stopped working on run ${one.context.name.run}: ${explain(error)}`);
           return "let-go";
         },
       );

@@ -44,7 +44,7 @@ async function take(parts: WorkerParts, record: LogRecord): Promise<void> {
     await runtime.store.log.append("dead", `unusable.${encodeToken(record.subject)}`, content as unknown as Json, {
       id: `dead/${record.seq}`,
     });
-    runtime.log.note("warn", `event ${record.seq} went to the dead letters: ${item.unusable}`);
+    runtime.log.note("warn", `event ${record.seq} was moved to the dead letters: ${item.unusable}`);
     return;
   }
   await leased();

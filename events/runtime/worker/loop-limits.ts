@@ -34,17 +34,17 @@ export function createLoopLimits({ clock, specs }: Pick<BaseContext, "clock" | "
   /** @param loop the links since the function's last run */
   const judgeRepeat = (loop: readonly Link[], depth: number): string | undefined => {
     if (loop.every((link) => endHooks.has(link.function)))
-      return "the end of each starts the next. Let them return early on each other's runs";
-    if (depth >= maxDepth) return `${maxDepth} runs have started each other, and none lasted a minute`;
+      return "each function triggers the next when it finishes. Make them return early for each other's runs";
+    if (depth >= maxDepth) return `${maxDepth} runs triggered each other, and each lasted under a minute`;
     const id = loop[0]?.repeatedBy;
     const isTooFast = id !== undefined && rates.count(`loop/${id}`, maxRate.loop, stoppedMinutes) > 0;
     return isTooFast ? `it started more than ${maxRate.loop} runs in a minute` : undefined;
   };
   /** A loop through HTTP or NATS loses its chain, so only its rate shows. */
   const judgeRate = (id: string, key: string): string | undefined => {
-    if (rates.count(`key/${id}/${key}`, maxRate.key, 0) > 0) return `it got more than ${maxRate.key} events about ${key} in a minute`;
+    if (rates.count(`key/${id}/${key}`, maxRate.key, 0) > 0) return `it received more than ${maxRate.key} events about ${key} in a minute`;
     const isSustained = rates.count(`total/${id}`, maxTotal, 1) >= sustainedMinutes;
-    return isSustained ? `it got more than ${maxTotal} events a minute for ${sustainedMinutes} minutes` : undefined;
+    return isSustained ? `it received more than ${maxTotal} events a minute for ${sustainedMinutes} minutes` : undefined;
   };
 
   return (spec, event) => {

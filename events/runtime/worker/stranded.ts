@@ -38,7 +38,7 @@ export async function handleStranded(
     const { clock } = runtime;
     const command = lightsout("cancel", run);
     const nextWake = new Date(clock.now() + searchEveryMs).toISOString();
-    const shown = `no worker can take it: ${why}. To end it: ${commandText(command)}`;
+    const shown = `no instance can continue this run: ${why}. To cancel it: ${commandText(command)}`;
     await runs.set(run, (before) => {
       const { behind: _, guard: __, ...rest } = before;
       return { ...rest, status: "waiting", reason: shown, nextWake };
@@ -48,7 +48,7 @@ export async function handleStranded(
         kind: "stranded",
         subject: run,
         severity: "normal",
-        what: `${id} of ${key} cannot go on: ${why}`,
+        what: `${id} of ${key} cannot continue: ${why}`,
         machines: [key],
         run,
         commands: [command],

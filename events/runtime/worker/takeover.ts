@@ -84,7 +84,7 @@ export async function takeReleased(parts: WorkerParts, { event }: StoredEvent): 
     await takeOver(parts, run, journalSubject(id, run), async () => false);
   } catch (error) {
     orphans.request();
-    runtime.log.note("warn", `run ${run} was released and cannot be taken yet: ${explain(error)}`, { run });
+    runtime.log.note("warn", `run ${run} was released but cannot be taken over yet: ${explain(error)}`, { run });
   }
 }
 

@@ -160,7 +160,7 @@ export function createWorkerOn(base: WorkerBase, options: WorkerOptions): Worker
   const runtime: RuntimeContext = { ...shared, guards };
   const active = createActiveRuns(runtime, runs, orphans);
   const lost = () => {
-    log.note("error", "this worker lost its lease, because it was frozen or could not reach the store: it stops working on all its runs");
+    log.note("error", "this instance lost its lease because it stalled or could not reach the store, and has stopped working on its runs");
     active.drop();
   };
   const signals = createRunSignals(runtime, active, orphans);

@@ -7,7 +7,7 @@ export const notReady = "its Node is not Ready";
 function whyUnknown(kind: BaselineKind, reading: Reading | undefined): string | undefined {
   if (!reading) return notReady;
   if (reading.read.includes(kind)) return undefined;
-  const skipped = kind === "gpus" ? "its Node takes no GPU pods" : "its Node is cordoned";
+  const skipped = kind === "gpus" ? "its Node is closed to GPU pods" : "its Node is cordoned";
   return reading.unread.find((failure) => failure.kind === kind)?.why ?? skipped;
 }
 

@@ -84,7 +84,7 @@ export function driftResult(compared: ReadonlyMap<string, Compared>, unread: rea
   byModel.delete(undefined);
   const parts = [
     ...[...alike].map(([text, some]) => run([...new Map(some).keys()], text)),
-    unread.length > 0 && `not all could be read of ${named(unread)}`,
+    unread.length > 0 && `some values could not be read from ${named(unread)}`,
     fine.length > 0 && run(fine, "what is declared"),
     ...[...byModel].map(([model, some]) => `the firmware of ${named(some)} was not compared: no firmware.model matches "${model}"`),
     asleep > 0 && `${asleep} asleep and not compared`,

@@ -17,7 +17,7 @@ export async function agreeToEvict(machine: string, again: string, step: Step, p
   });
   if (!found) return null;
   const { missing, pods } = found;
-  const ask = `Set the taint ${missing} on ${machine}? It stops every pod that does not tolerate it. Pods on it: ${pods.join(", ") || "none"}`;
+  const ask = `Set the taint ${missing} on ${machine}? This evicts every pod that does not tolerate it. Pods on the Node: ${pods.join(", ") || "none"}`;
   await step.approve(`stop pods by a taint${again}`, { ask, plan: { machine, ...found }, within: "24h" });
   return found;
 }

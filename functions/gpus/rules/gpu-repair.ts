@@ -64,7 +64,7 @@ export function nextStep(given: Case): GpuDecision {
     return { next, why, bootId, culprits, faults: faults.map(({ id }) => id), gpus: gpus.map(({ address }) => address) };
   };
   const [aside] = setAside(record);
-  if (aside) return finding("stay-aside", `GPU ${aside.address} is set aside: ${aside.lemon?.why}`);
+  if (aside) return finding("stay-aside", `GPU ${aside.address} is out of service: ${aside.lemon?.why}`);
   if (faults.length === 0) return finding("nothing", "no GPU has a fault that needs a repair");
   for (const fault of faults) {
     const why = whyLemon(fault, given);
@@ -92,7 +92,7 @@ function whyLemon(fault: GpuFault, { excused, lemon, now, record }: Case): strin
   // A GPU that fails logs one code after the other. Faults that are open together, or have ended together, are one failure.
   const { size } = new Set(counted.map(({ ended }) => ended?.at));
   if (size < count || !counted.includes(fault)) return undefined;
-  return `it had ${size} ${size === 1 ? "fault" : "faults"} in ${lemon.split("/")[1]}, the last ${judgeFault(fault).cause}`;
+  return `it had ${size} ${size === 1 ? "fault" : "faults"} in ${lemon.split("/")[1]}, most recently ${judgeFault(fault).cause}`;
 }
 
 /** What was tried for any open fault of the same GPU: a fault that changes its code is not a reason to try again. */
@@ -114,5 +114,5 @@ function whyHopeless(faults: readonly GpuFault[], open: readonly GpuFault[], fla
     .filter((level) => faults.some((fault) => triedFor(fault, open).includes(level)))
     .map((level) => levelNames[level]);
   if (tried.length > 0) return `${causes}, and ${tried.join(" and ")} did not help${flaw === undefined ? "" : ` (${flaw})`}`;
-  return `${causes}, and no restart that is allowed and possible repairs that`;
+  return `${causes}, and none of the allowed and available restart methods can fix this`;
 }

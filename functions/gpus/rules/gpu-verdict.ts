@@ -47,22 +47,25 @@ export function judgeSign(sign: Sign): SignVerdict {
   const says = (remedy: Remedy, why: string): SignVerdict => ({ remedy, cause: causeOf(sign), why });
   const restarts = asks === "reset" || asks === "reboot";
   if (kind === "sxid") return restarts ? says("reboot", "it is fatal to the NVSwitch") : says("report", "it is not fatal");
-  if (kind === "init-failed") return says("report", "without a lower count of GPUs, the cause may be a wrong driver");
+  if (kind === "init-failed") return says("report", "the GPU count has not dropped, so the cause may be the wrong driver");
   if (isRecoveryAction(sign)) {
-    if (restarts) return says("reboot", `the driver asks for a ${asks === "reset" ? "reset of the GPU" : "reboot"} (Xid 154)`);
+    if (restarts) return says("reboot", `the driver requests a ${asks === "reset" ? "GPU reset" : "reboot"} (Xid 154)`);
     return asks === "nothing"
-      ? says("none", "the driver asks for nothing any more (Xid 154)")
-      : says("report", "the driver asks for no reset");
+      ? says("none", "the driver no longer requests a recovery action (Xid 154)")
+      : says("report", "the driver does not request a reset");
   }
   if (code !== undefined && code !== 154) {
     const entry = xidEntry(code);
     // An Xid that is usually an application's error points to the card when it keeps coming back.
-    if (asks === "service" && entry?.remedy === "none") return says("report", "NVSentinel asks for the vendor's support or diagnostics");
-    return entry ? says(entry.remedy, `NVIDIA's table says ${entry.action}`) : says("report", "the table of Xids does not have this code");
+    if (asks === "service" && entry?.remedy === "none") return says("report", "NVSentinel recommends vendor support or diagnostics");
+    return entry ? says(entry.remedy, `NVIDIA's table says ${entry.action}`) : says("report", "this code is not in the Xid table");
   }
-  if (source === "nvsentinel" && restarts) return says("reboot", `NVSentinel asks for a ${asks}`);
-  if (asks === "service") return says("report", "NVSentinel asks for the vendor's support");
-  return says("report", kind === "missing" ? "a lower count alone proves no fault" : "no sign says what it needs");
+  if (source === "nvsentinel" && restarts) return says("reboot", `NVSentinel recommends a ${asks}`);
+  if (asks === "service") return says("report", "NVSentinel recommends vendor support");
+  return says(
+    "report",
+    kind === "missing" ? "a lower GPU count alone does not confirm a fault" : "the evidence does not indicate a repair",
+  );
 }
 
 const worst = <Found extends SignVerdict>(findings: readonly Found[]): Found | undefined =>
@@ -74,7 +77,7 @@ const togetherMs = 3_600_000;
 /** What a sign that proves nothing alone calls for, when GPUs are missing too. An alert must name its Xid: it may follow from the count. */
 function besideCount(sign: GpuSign, missing: GpuSign): SignVerdict[] {
   const { asks, kind, lastAt, source } = sign;
-  const why = "the machine has too few GPUs, and a second sign shows a fault";
+  const why = "the machine has too few GPUs, and other evidence confirms a fault";
   if ((source === "hint" || source === "bmc") && Math.abs(lastAt - missing.lastAt) > togetherMs) return [];
   if (source === "hint") return [{ ...judgeSign(sign), why }].filter(needsRepair);
   const confirms = kind === "init-failed" || (kind === "unhealthy" && asks !== "service");
@@ -106,7 +109,7 @@ export function judgeFault({ signs }: Pick<GpuFault, "signs">): GpuVerdict {
   const unproven: SignVerdict = {
     remedy: "report",
     cause: hinted?.cause ?? "unknown",
-    why: "only another program says so, or the sign is old",
+    why: "the fault is reported only by another program, or the evidence is old",
   };
   return { ...(table ?? (action && judgeSign(action)) ?? unproven), fatalToAll };
 }

@@ -12,7 +12,7 @@ type Serving = Pick<Ports, "cluster">;
 export async function keepGpuPodsOff(machine: string, step: Step, { cluster }: Serving): Promise<void> {
   const undo = `lightsout gpus release ${machine}`;
   const [open, closed] = [
-    { is: "not-done", seen: "it takes GPU pods" },
+    { is: "not-done", seen: "it accepts GPU pods" },
     { is: "done", seen: `labelled ${noGpuPods}` },
   ] as const;
   await step.act("keep new GPU pods off", {

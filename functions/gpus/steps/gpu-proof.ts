@@ -63,7 +63,7 @@ export async function proveGpus(
     const missing = now.missing.filter(({ address }) => before.gpus.includes(address)).map(({ address, uuid }) => uuid ?? address);
     if (missing.length > 0) return { flaw: `${listed(missing)} is missing` };
     const shown = seriousFaults(now).filter((fault) => fault.bootId === bootId);
-    return shown.length > 0 ? { flaw: `${faultsText(shown)} has shown since` } : undefined;
+    return shown.length > 0 ? { flaw: `${faultsText(shown)} has occurred since` } : undefined;
   };
   const judge = async (signal: AbortSignal): Promise<Proof | undefined> => {
     const [now, node] = await Promise.all([ports.gpus.inspect(machine, signal), nodeWithGpus(machine, ports, signal)]);

@@ -56,7 +56,9 @@ export async function examine(name: string, repair: Repair, step: Step, ports: R
   const found = await step.until(name, look, { every: "20s", within: "1h", ...(planned && { planned }) });
   if (found) return found;
   await uncordon(repair.machine, step, ports);
-  throw new TerminalError(`The GPUs of ${repair.machine} could not be read for an hour`, { hint: "`lightsout doctor` checks its Talos" });
+  throw new TerminalError(`The GPUs of ${repair.machine} could not be read for an hour`, {
+    hint: "Run `lightsout doctor` to check the connection to Talos",
+  });
 }
 
 /** Examines the machine again after a wait, and proves the repair if somebody else has restarted it. */
@@ -90,7 +92,12 @@ export const notedOn =
 /** Asks a person whether the machine's outlets may be switched off. No answer in a day counts as no. */
 export async function mayCutMains(machine: string, why: string, step: Step, ports: PowerCutPorts): Promise<boolean> {
   try {
-    await agreeToCut(machine, `${machine} still has ${why}. Cut its mains? If not, the GPU is set aside.`, step, ports);
+    await agreeToCut(
+      machine,
+      `${machine} still has ${why}. Power-cycle its outlets? If you decline, the GPU is taken out of service.`,
+      step,
+      ports,
+    );
     return true;
   } catch (error) {
     if (error instanceof DeniedError) return false;
@@ -111,11 +118,11 @@ export async function prove(repair: Repair, before: State, bootId: string | null
 /** Finishes a repair according to its last state, and returns a summary. Throws if the GPUs are not fit for work. */
 export async function conclude({ machine, soak }: Repair, state: State, step: Step, ports: Repairing): Promise<string> {
   const { faults, gpus, isDown, next, why } = state;
-  const hint = `The report for the vendor: lightsout gpus report ${machine}`;
+  const hint = `To get a report for the vendor: lightsout gpus report ${machine}`;
   if (isDown) {
     await keepReport(machine, `${machine} has not come back: ${why}`, step, ports);
     step.endsAs("not-booted");
-    throw new TerminalError(`${machine} has not come back from its restart, and is not restarted again`, { hint });
+    throw new TerminalError(`${machine} has not come back from its restart, and will not be restarted again`, { hint });
   }
   if (next === "set-aside") {
     const message = await putAside(machine, state, step, ports);
@@ -129,7 +136,7 @@ export async function conclude({ machine, soak }: Repair, state: State, step: St
   await (next === "repaired" ? returnRepaired : uncordon)(machine, step, ports);
   if (next === "nothing" || next === "stay-aside") return why;
   // Another GPU has failed, or somebody has restarted the machine. That takes a run of its own, with its own use of the budget.
-  if (next !== "repaired") return `GPU pods stay off until the next repair: ${why}`;
+  if (next !== "repaired") return `New GPU pods are blocked until the next repair: ${why}`;
   const message = `repaired ${why}: ${proven}`;
   await step.run("report", () => ports.cluster.report(machine, { reason: "LightsoutGpuRepaired", message, type: "Normal" }));
   return message;
@@ -137,7 +144,7 @@ export async function conclude({ machine, soak }: Repair, state: State, step: St
 
 /** Sets GPUs aside. The label stays, and other pods may go to the machine again. */
 async function putAside(machine: string, { culprits, faults, why }: State, step: Step, ports: Repairing): Promise<string> {
-  const message = `${culprits.length > 0 ? `GPU ${culprits.join(", ")}` : "A GPU"} of ${machine} is set aside: ${why}`;
+  const message = `${culprits.length > 0 ? `GPU ${culprits.join(", ")}` : "A GPU"} of ${machine} is out of service: ${why}`;
   // Without Talos no card is known. Then its faults stay open, and the label stays a mark that people are told of.
   if (culprits.length > 0) {
     await step.run("set the GPU aside", async () => {

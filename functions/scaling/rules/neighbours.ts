@@ -132,7 +132,7 @@ export function createNeighbours({ coming, nodes, pods, serving, sleepers }: Sur
     }
     for (const { spread, tally } of ties.spreads) {
       const domain = domainOf(tally, node);
-      if (domain === undefined) return `it has no label ${tally.topologyKey}, over which the pods spread`;
+      if (domain === undefined) return `it has no label ${tally.topologyKey}, which the pod's topology spread needs`;
       const here = around(tally, node);
       const domains = tally.counts.size + Number(!tally.counts.has(domain));
       const least = domains < spread.minDomains ? 0 : Math.min(here, fewest(tally));

@@ -212,9 +212,9 @@ export function whyNotOthers(pod: Pod, placing: Placing, placement: Placement): 
   const woken = new Set(placement.wakes.map(({ machine }) => machine));
   const offer = (one: Asleep) => ({ one, packed: pack(one.kind, counts) });
   const but = (one: Asleep) => {
-    if (woken.has(one.machine)) return "it wakes for other pods";
+    if (woken.has(one.machine)) return "it is being woken for other pods";
     if (chosen) return whyWorse(offer(one), offer(chosen));
-    return target === undefined ? "the pod is not part of the plan" : `${target} has room and need not be woken`;
+    return target === undefined ? "the pod is not part of the plan" : `${target} has room and does not need to be woken`;
   };
   return sleepers
     .filter((one) => one !== chosen)
@@ -226,18 +226,17 @@ export function whyNotOthers(pod: Pod, placing: Placing, placement: Placement): 
 }
 
 function whyWorse({ one: { sleeper: it }, packed }: Offer<Asleep>, { one: { sleeper: chosen }, packed: best }: Offer<Asleep>): string {
-  const than = (what: string, its: string | number, theirs: string | number) =>
-    `it ${what} than ${chosen.machine} (${its} against ${theirs})`;
+  const than = (what: string, its: string | number, theirs: string | number) => `it ${what} than ${chosen.machine} (${its} vs. ${theirs})`;
   if (it.isOffender && !chosen.isOffender) return "it has had repeated unplanned outages";
   if (packed.pods < best.pods) return than("takes fewer of the pods", packed.pods, best.pods);
   if (packed.idleDevices > best.idleDevices) return than("leaves more devices idle", packed.idleDevices, best.idleDevices);
   if (wastesMore(packed, best)) return than("wastes more cores and memory", `${percent(packed)} used`, percent(best));
-  if (wastesMore(best, packed) || byCost(it, chosen) < 0) return `${chosen.machine} suits all waiting pods together better`;
+  if (wastesMore(best, packed) || byCost(it, chosen) < 0) return `${chosen.machine} is a better fit for all pending pods together`;
   if (it.watts !== chosen.watts)
-    return it.watts === undefined ? "its watts are not known" : than("draws more", `${it.watts} W`, `${chosen.watts} W`);
+    return it.watts === undefined ? "its power draw is unknown" : than("draws more power", `${it.watts} W`, `${chosen.watts} W`);
   if (it.bootMs !== chosen.bootMs) return than("boots slower", seconds(it), seconds(chosen));
   if (it.wakes !== chosen.wakes) return than("was woken more often", it.wakes, chosen.wakes);
-  return `${chosen.machine} is as good and comes first by name`;
+  return `${chosen.machine} is an equally good fit and comes first by name`;
 }
 
 /** A kubelet runs some hundreds of pods. Without these limits, anybody who can create pods could make the check take very long. */
@@ -252,7 +251,7 @@ const longestShape = 10_000;
 export function spareCapacity({ nodes }: Load, own: string): { fits: boolean; why: string } {
   const moving = nodes.get(own)?.pods ?? [];
   if (moving.length > maxMoving) {
-    return { fits: false, why: `${moving.length} pods would have to move, and Lightsout checks the room for at most ${maxMoving}` };
+    return { fits: false, why: `${moving.length} pods would have to move, and Lightsout checks capacity for at most ${maxMoving}` };
   }
   const serving = [...nodes].flatMap(([name, node]) => (name !== own && node.ready && !node.cordoned ? { machine: name, ...node } : []));
   const pods = moving.filter(({ shape }) => JSON.stringify(shape).length <= longestShape);

@@ -130,15 +130,18 @@ export function tie(pods: readonly Pod[], avoided: Iterable<PodTerm>) {
         ),
         ...apart.map((term) => ({
           tally: tallyOf(`matches ${keyOf(term)}`, term.topologyKey, [term]),
-          why: `the pod avoids pods with ${described(term)}, and one runs in its ${term.topologyKey}`,
+          why: `the pod has anti-affinity to pods with ${described(term)}, and one runs in the same ${term.topologyKey}`,
         })),
       ],
       joins: [
         ...near.map((term) => ({
           tally: tallyOf(`near ${term.topologyKey} ${near.map(keyOf)}`, term.topologyKey, near),
-          why: `the pod needs a pod with ${described(term)} in its ${term.topologyKey}, and there is none`,
+          why: `the pod has affinity to pods with ${described(term)}, and none runs in the same ${term.topologyKey}`,
         })),
-        ...together.map((claim) => ({ tally: tallyOf(`claim ${claim}`, nodeName), why: `the pods that share ${claim} go elsewhere` })),
+        ...together.map((claim) => ({
+          tally: tallyOf(`claim ${claim}`, nodeName),
+          why: `the pods that share ${claim} are placed on another Node`,
+        })),
       ],
       spreads: spread.map((one) => ({ tally: spreadOf(shape, one), spread: one })),
       stocks: stocks.map((stock) => ({ tally: tallyOf(`stock ${stock.name} ${stock.topologyKey}`, stock.topologyKey), stock })),
@@ -151,7 +154,7 @@ export function tie(pods: readonly Pod[], avoided: Iterable<PodTerm>) {
   for (const term of terms.values()) avoiding.add([term], term);
   const avoidedBy = (term: PodTerm) => ({
     tally: tallyOf(`avoids ${keyOf(term)}`, term.topologyKey),
-    why: `a pod in its ${term.topologyKey} avoids pods with ${described(term)}`,
+    why: `a pod in the same ${term.topologyKey} has anti-affinity to pods with ${described(term)}`,
   });
   const shunned = new Map(terms.size === 0 ? [] : pods.map((pod) => [pod, avoiding.find(neighbourOf(pod)).map(avoidedBy)]));
 

@@ -54,7 +54,7 @@ export async function requireMaySleep(
   if (why !== undefined) throw staysAwake(machine, why);
   const node = await servingNode(machine, ports, signal);
   if (node.unschedulable && !marks.includes("cordon")) {
-    throw staysAwake(machine, "somebody has cordoned it, so it could take no pods after a wake", `kubectl uncordon ${facts.node}`);
+    throw staysAwake(machine, "someone else cordoned it, so it would accept no pods after waking", `kubectl uncordon ${facts.node}`);
   }
   // A sleeper that started while the API was away has a new Node. Saving that one would lose the labels and taints of the old one.
   if ((await ports.capacity.of(machine)).learned.sleep)
@@ -84,7 +84,7 @@ async function whyNodeIsKept(machine: string, own: readonly PodView[], { invento
 async function servingNode(machine: string, ports: Sleeping, signal: AbortSignal) {
   const [node, loss] = await Promise.all([nodeWithGpus(machine, ports, signal), ports.history.loss(machine)]);
   if (node && isServing(machine, node, ports) && !loss) return node;
-  throw new RefusedError(`${machine} is left as it is: its Node is not Ready with all its GPUs`, { hint: `lightsout why ${machine}` });
+  throw new RefusedError(`${machine} was not put to sleep: its Node is not Ready or is missing GPUs`, { hint: `lightsout why ${machine}` });
 }
 
 function requireEmpty(machine: string, all: readonly PodView[]): void {
@@ -101,8 +101,8 @@ export async function requireUnneeded({ machine, planned }: Order, began: Began,
   // Longhorn may have placed a replica until the cordon.
   const stores = began.hasOwnPods && (await ports.storage.nodes(signal)).get(node.name);
   if (stores) throw staysAwake(machine, stores);
-  if (!node.unschedulable) throw staysAwake(machine, "somebody has uncordoned it");
-  if (node.bootID !== began.bootId) throw staysAwake(machine, "somebody has restarted it");
+  if (!node.unschedulable) throw staysAwake(machine, "someone uncordoned it");
+  if (node.bootID !== began.bootId) throw staysAwake(machine, "someone restarted it");
   const [{ learned, planned: wake }, { demands, load, now, members }] = await Promise.all([
     ports.capacity.of(machine),
     ports.capacity.fleet(),
@@ -115,7 +115,7 @@ export async function requireUnneeded({ machine, planned }: Order, began: Began,
   if (!planned) return;
   if (learned.keptAwake && learned.keptAwake.until > now) throw staysAwake(machine, learned.keptAwake.why);
   const template = load?.nodes.get(node.name)?.template;
-  if (!load || !template) throw staysAwake(machine, "it is unknown whether pods wait for it");
+  if (!load || !template) throw staysAwake(machine, "could not check whether pending pods need it");
   // The scheduler could have put older pods there while the machine was idle.
   const fresh = load.pending.filter(({ workload }) => (demands.get(workload)?.since ?? now) >= began.at);
   const pod = fresh.find(({ shape }) => whyNot(shape, template, template.room, ports.scheduling.selects) === undefined);
@@ -130,8 +130,8 @@ export async function shutDown(machine: string, unneeded: Condition, step: Step,
     if (attached !== undefined) throw staysAwake(machine, attached);
     await unneeded(signal);
   });
-  if (result === "left-undone") throw staysAwake(machine, "its BMC or the cluster did not answer before the shutdown", "lightsout doctor");
-  if (result !== "done") throw new RefusedError(`somebody else has switched ${machine} off`);
+  if (result === "left-undone") throw staysAwake(machine, "its BMC or the cluster did not respond before the shutdown", "lightsout doctor");
+  if (result !== "done") throw new RefusedError(`someone else powered off ${machine}`);
 }
 
 /** Evicts the machine's pods, or without `drain` only its own. Nobody is asked about a pod that stays: the machine stays awake instead. */
@@ -177,7 +177,7 @@ async function requireAnswers(machine: string, { power, talos }: Sleeping, signa
   const presence = async () => (await talos.of(machine).presence(signal)).is;
   // It throws if Talos is not configured, or the machine's address is not known.
   const [is] = await Promise.all([presence().catch(() => undefined), power.of(machine).state(signal)]);
-  if (is === "silent") throw staysAwake(machine, "its Talos does not answer", "lightsout doctor");
+  if (is === "silent") throw staysAwake(machine, "Talos is not responding", "lightsout doctor");
 }
 
 /** Saves what a wake needs, and writes *asleep*. Returns the saved Node. */
@@ -197,13 +197,13 @@ export async function save(
       .catch(() => undefined),
     requireAnswers(machine, ports, signal),
   ]);
-  if (!node) throw staysAwake(machine, "somebody has deleted its Node");
+  if (!node) throw staysAwake(machine, "someone deleted its Node");
   const onlyOutlets = hasOnlyOutlets(ports.inventory.machine(machine));
   if (channel !== "Talos" && (onlyOutlets || (await lacksAgent(machine, ports, signal))))
     throw staysAwake(machine, "neither Talos nor a BMC can shut it down");
   if (onlyOutlets) await requireOutlets(machine, ports, signal);
   const running = channel === "Talos" ? await runningOrPending(machine, ports, signal) : undefined;
-  if (running?.pending) throw staysAwake(machine, "an upgrade is pending, so it would wake with a system that nobody has seen work");
+  if (running?.pending) throw staysAwake(machine, "an upgrade is pending, so it would boot an unverified system when it wakes");
   const system = running ? { version: running.version, schematic: running.schematic } : null;
   await ports.capacity.fallAsleep(
     machine,
@@ -229,7 +229,7 @@ export async function finishSleep(machine: string, ports: Sleeping, signal: Abor
   const node = await ports.scheduling.saveNode(machine, signal);
   const { raw, state, seems = state } = await ports.power.of(machine).state(signal);
   if (seems !== "off")
-    throw new RefusedError(`${machine} is meant to sleep, but its power is ${raw}`, { hint: `lightsout wake ${machine}` });
+    throw new RefusedError(`${machine} should be asleep, but its power state is ${raw}`, { hint: `lightsout wake ${machine}` });
   await ports.capacity.noteOff(machine, null);
   if (node && member.scale?.node === "delete" && !member.learned.sleep?.keepsNode) await ports.scheduling.deleteNode(machine, node, signal);
 }

@@ -21,7 +21,7 @@ export async function orderTimedWake(order: Timed, step: Step, { capacity, polic
   const workOut = async () => {
     const fleet = await capacity.fleet();
     const member = fleet.members.get(machine);
-    if (!member) throw new RefusedError(`no machine is called ${machine}`, { hint: "`lightsout machines` lists them" });
+    if (!member) throw new RefusedError(`there is no machine named ${machine}`, { hint: "`lightsout machines` lists them" });
     // An order that has waited for a worker still counts for the rest of its period.
     const untimely = whyNotAt(order.at, sentAt === undefined || at + forMs <= fleet.now ? fleet.now : Date.parse(sentAt));
     if (untimely) throw new RefusedError(untimely, { hint: `To wake it now: lightsout wake ${machine}` });
@@ -49,7 +49,7 @@ export async function cancelTimedWakes(
     const meant = all.filter((one) => at === undefined || one.at === Date.parse(at));
     if (meant.length > 0) return meant;
     if (all.length === 0) throw new RefusedError(`${machine} has no timed wake to cancel`, { hint: "`lightsout capacity` lists them" });
-    throw new RefusedError(`${machine} has no wake for ${at} but for ${timesOf(all)}`, {
+    throw new RefusedError(`${machine} has no timed wake at ${at}, only at ${timesOf(all)}`, {
       hint: `To cancel all: lightsout wake ${machine} --cancel`,
     });
   };
@@ -57,5 +57,5 @@ export async function cancelTimedWakes(
   await step.run("remove them", async () => {
     for (const { cause } of found) await capacity.request(cause, step.self.run, { machine, forMs: 0, cancel: true });
   });
-  return `called off: ${machine} is no longer wanted at ${timesOf(found)}`;
+  return `cancelled the timed wake of ${machine} at ${timesOf(found)}`;
 }

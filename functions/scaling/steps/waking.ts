@@ -40,7 +40,7 @@ export type Waking = Pick<
 /** What was saved when the machine fell asleep; `null` if it is awake. Refuses a machine that is away for another reason. */
 export async function sleepOf(machine: string, ports: Waking, signal: AbortSignal): Promise<Sleep | null> {
   const { entry, learned } = await ports.capacity.of(machine);
-  const hint = `To switch it on: lightsout power on ${machine}`;
+  const hint = `To power it on: lightsout power on ${machine}`;
   if (entry.quarantine) {
     throw new RefusedError(`${machine} is quarantined: ${entry.quarantine.reason}`, {
       hint: `When it is safe: lightsout release ${machine}`,
@@ -48,9 +48,9 @@ export async function sleepOf(machine: string, ports: Waking, signal: AbortSigna
   }
   if (entry.asleep && learned.sleep) return learned.sleep;
   if (entry.want === "off")
-    throw new RefusedError(`${machine} does not sleep: ${personText(entry.by)} wants it off (${entry.why})`, { hint });
+    throw new RefusedError(`${machine} is not asleep: ${personText(entry.by)} requested that it stay off (${entry.why})`, { hint });
   if (isServing(machine, await nodeWithGpus(machine, ports, signal), ports)) return null;
-  throw new RefusedError(`${machine} does not sleep, but it does not serve either`, { hint: `lightsout why ${machine}` });
+  throw new RefusedError(`${machine} is neither asleep nor in service`, { hint: `lightsout why ${machine}` });
 }
 
 /** What has happened to the machine since it fell asleep. Empty if it is on, because then nothing is switched. */
@@ -87,7 +87,7 @@ async function askIfDisturbed(machine: string, step: Step, ports: Waking, isCold
   const read = (signal: AbortSignal) => happenedTo(machine, isCold, ports, signal);
   const happened = await step.read("see that nobody has touched it", read);
   if (happened.length > 0) {
-    const ask = `Somebody may be working on ${machine}. While it slept: ${happened.slice(-3).join("; ")}. Wake it?`;
+    const ask = `Someone may be working on ${machine}. While it was asleep: ${happened.slice(-3).join("; ")}. Wake it?`;
     await step.approve(disturbedQuestion, { ask, plan: { machine, happened }, within: "24h" });
     await step.run("remember the answer", () => ports.capacity.excuse(machine, happened));
   }
@@ -168,7 +168,7 @@ async function startSleeper(machine: string, { by, sleep, untouched, why }: Star
   await stayOffSince(machine, step, ports);
   const result = await switchOn(machine, step, ports, (act) => ({ ...onlyIf(untouched, act), within: "2m" }));
   if (result === "left-undone")
-    throw new TerminalError(`${machine} could not be switched on`, { hint: "`lightsout doctor` checks its BMC" });
+    throw new TerminalError(`${machine} could not be powered on`, { hint: "Run `lightsout doctor` to check its BMC" });
   const on = await step.read("note when it was on", () => history.now());
   await proveAwake(machine, sleep, result === "done", step, ports);
   await requireTalosRunning(machine, step, ports, "Talos has finished booting");
@@ -207,7 +207,7 @@ async function proveAwake(machine: string, sleep: Sleep, booted: boolean, step: 
   const look = { every: "2s", within: bootTimeout(machine, ports), wakeOn: nodeReady as EventDefinition } as const;
   // No event reports that the GPUs are allocatable, so they are polled often.
   const often = { every: "250ms", within: look.within } as const;
-  const failed = (what: string, hint = "Look at its console") =>
+  const failed = (what: string, hint = "Check its console") =>
     new TerminalError(`${machine} is on, but ${what}`, {
       hint: `${hint}. Then: lightsout release ${machine}, and lightsout power on ${machine}`,
     });
@@ -225,7 +225,7 @@ async function proveAwake(machine: string, sleep: Sleep, booted: boolean, step: 
     if (!now) {
       await failIfMisconfigured(machine, step, ports);
       step.endsAs("not-booted");
-      throw failed("its Talos has not started in time");
+      throw failed("Talos did not start in time");
     }
     const { capacity, configs } = ports;
     const isProven = async () => configs.has(machine) && capacity.isProven({ ...now, profile: configs.declared(machine).profile });
@@ -247,7 +247,7 @@ async function proveAwake(machine: string, sleep: Sleep, booted: boolean, step: 
   });
   if (!ready) {
     await failIfMisconfigured(machine, step, ports);
-    throw failed("its Node is not Ready in time", `kubectl describe node ${name}`);
+    throw failed("its Node did not become Ready in time", `kubectl describe node ${name}`);
   }
   if (!system && ready.osImage !== sleep.osImage) throw unproven(ready.osImage, sleep.osImage);
   const server = await step.read("what the API server runs", (signal) => ports.cluster.version(signal), { attempts: 8 });
@@ -267,7 +267,7 @@ async function proveAwake(machine: string, sleep: Sleep, booted: boolean, step: 
     return (hasAll || keepsGpuPodsOff(node)) && { gpus: node.gpus.allocatable, devices: offered };
   };
   if (await step.until("GPUs allocatable", isWhole, { ...often, planned: { gpus, devices } })) return;
-  throw failed(`does not offer its ${devices > 0 ? `${devices} devices` : `${gpus} GPUs`} in time`, `kubectl describe node ${name}`);
+  throw failed(`did not report its ${devices > 0 ? `${devices} devices` : `${gpus} GPUs`} in time`, `kubectl describe node ${name}`);
 }
 
 /** Waits for the pods that the machine was woken for, and says which have come. */
@@ -280,6 +280,6 @@ export async function untilPodsArrive(machine: string, step: Step, ports: Waking
     return (pods.length > 0 || load?.pending.some(isAwaited) === false) && pods.map(({ name }) => name);
   };
   const pods = await step.until("its pods are there", arrived, { every: "1s", within: "30s", planned: [] });
-  if (!pods) return "it serves, but the scheduler has put none of the waiting pods on it";
+  if (!pods) return "it is in service, but none of the pending pods was scheduled on it";
   return pods.length === 0 ? undefined : `it runs ${listed(pods)}`;
 }

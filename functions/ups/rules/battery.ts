@@ -103,8 +103,8 @@ export function batteryReason(feeds: readonly UpsSeen[]): string | undefined {
 
 /** Describes a UPS that has an outage. */
 export function outageText({ name, on }: UpsSeen): string {
-  if (on === "mains") return `UPS ${name} has mains again, but mains and charge are not steady yet`;
-  return on === "battery" ? `UPS ${name} is on battery` : `UPS ${name} lost mains, and its state is unknown now`;
+  if (on === "mains") return `UPS ${name} is back on utility power, but power and charge are not stable yet`;
+  return on === "battery" ? `UPS ${name} is on battery` : `UPS ${name} lost utility power, and its current state is unknown`;
 }
 
 /** Describes a reading: `OB DISCHRG, 80 %, 20m left, 900 W`. */

@@ -35,37 +35,40 @@ export function doubtOf(reading: UpsReading): UpsDoubt | undefined {
   const hasMains = status.includes("OL");
   if (announcesShutdown(reading)) {
     return {
-      why: "it announces a forced shutdown although it has mains",
+      why: "it reports a forced shutdown while on utility power",
       remedy: "If it always does, use the driver nutdrv_qx with the flag ignoresab in ups.conf",
     };
   }
   if (status.includes("FSD")) {
     return {
-      why: "a forced shutdown begins all stages",
+      why: "a forced shutdown starts all stages",
       remedy: "Restart upsd when it is over. If FSD stays, use the driver nutdrv_qx with the flag ignoresab in ups.conf",
     };
   }
   if (status.includes("CAL")) return undefined;
-  if (hasMains && status.includes("OB")) return { why: "it reports mains and battery at once", remedy: updateDriver };
+  if (hasMains && status.includes("OB")) return { why: "it reports both utility power and battery power", remedy: updateDriver };
   if (status.includes("OFF") && !status.includes("OB")) {
     return {
       why: "it reports that its outlets are off",
-      remedy: "Switch them on. If they are on, update NUT, or choose another driver for this model in ups.conf",
+      remedy: "Turn the outlets on. If they are on, update NUT, or choose another driver for this model in ups.conf",
     };
   }
-  if (supplyOf(reading) === "unknown") return { why: "it reports neither mains nor battery", remedy: updateDriver };
+  if (supplyOf(reading) === "unknown") return { why: "it reports neither utility power nor battery power", remedy: updateDriver };
   if (!hasMains) return undefined;
   if (status.includes("LB") && dischargesOnMains(reading))
-    return { why: "it reports mains while its battery runs out, so no stage begins", remedy: `If mains has failed, ${dischargeRemedy}` };
+    return {
+      why: "it reports utility power while its battery is running out, so no stage starts",
+      remedy: `If utility power has failed, ${dischargeRemedy}`,
+    };
   if (charge === 0) {
     return {
-      why: "it reports a charge of 0 % on mains, so no machine would come back",
-      remedy: "If it always does, write override.battery.charge = 100 in ups.conf, and use after in the stages",
+      why: "it reports a charge of 0 % on utility power, so no machine would be powered back on",
+      remedy: "If it always does, set override.battery.charge = 100 in ups.conf, and use after in the stages",
     };
   }
   if (!status.includes("LB")) return undefined;
   return {
-    why: "it reports a low battery on mains, so no machine would come back",
-    remedy: "If that stays when it is charged, set the flag ignorelb in ups.conf",
+    why: "it reports a low battery on utility power, so no machine would be powered back on",
+    remedy: "If this persists when the battery is charged, set the flag ignorelb in ups.conf",
   };
 }

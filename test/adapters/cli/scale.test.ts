@@ -191,7 +191,7 @@ test("wake --at says when the machine starts, shows in capacity and why, and is 
   expect(await cli("wake --pool workers --yes --at 23:00")).toMatch(/gpu-1 starts at .*23:00:00.*gpu-2 starts at .*23:00:00/s);
   expect(await cli("capacity")).toMatch(/gpu-1 +asleep.*timed wake in.*request:gpu-1:.*waiting/s);
   expect(await cli("why gpu-1")).toMatch(/^It sleeps .*It starts at .*timed wake .*22:00:00.*timed wake .*23:00:00/s);
-  expect(await cli("wake gpu-1 --cancel --at 21:00")).toContain("has no wake for");
+  expect(await cli("wake gpu-1 --cancel --at 21:00")).toContain("has no timed wake at");
   expect(await cli("wake gpu-1 --cancel --at 22:00")).toMatch(/no longer wanted at .*22:00:00/);
   expect(await cli("wake gpu-1 gpu-2 --cancel")).toMatch(/gpu-1 is no longer wanted.*gpu-2 is no longer wanted/s);
   expect(await cli("wake gpu-1 --cancel")).toContain("has no timed wake");

@@ -179,7 +179,7 @@ const goes =
   (by, holder) =>
     by.function === first && holder.function === second;
 const both = { functions: [low, high], events: [nudged as never], precedence: goes("high", "low") };
-const superseded = (rig: Rig, by: string) => `finished superseded: high (run ${rig.run(high, by)}) takes over box`;
+const superseded = (rig: Rig, by: string) => `finished superseded: high (run ${rig.run(high, by)}) took over box`;
 
 test("promise 15: a run with precedence ends the other run at its next step, and takes over its machine and its marks", async () => {
   const rig = createRig();

@@ -32,7 +32,7 @@ async function runWithJumps(jumpMs: number, timeout: string) {
 
 test.for([360, -360])("a jump by %i minutes changes neither a run's working time nor its waits", async (minutes) => {
   expect(await runWithJumps(minutes * minute, "20m")).toEqual({ end: "finished ok", minutes: 10 });
-  expect(await runWithJumps(minutes * minute, "8m")).toEqual({ end: expect.stringContaining("not finished in 8m"), minutes: 8 });
+  expect(await runWithJumps(minutes * minute, "8m")).toEqual({ end: expect.stringContaining("timed out after 8m"), minutes: 8 });
 });
 
 test("a question can still be approved after a jump and a reload", async () => {

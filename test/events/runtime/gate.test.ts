@@ -40,14 +40,18 @@ async function disturbed(disturb: (clock: ReturnType<typeof movable>) => unknown
 const late: [name: string, why: string, disturb: Parameters<typeof disturbed>[0]][] = [
   [
     "late on the monotonic clock, while the wall clock stands still",
-    "6 s have passed since the intent",
+    "6 s have passed since the action was recorded",
     async (clock) => {
       await clock.sleep(6000);
       clock.move(-6000);
     },
   ],
-  ["late on the wall clock, while the monotonic clock stands still", "60 s have passed since the intent", (clock) => clock.move(60_000)],
-  ["the wall clock was set back", "the wall clock was set back since the intent", (clock) => clock.move(-60_000)],
+  [
+    "late on the wall clock, while the monotonic clock stands still",
+    "60 s have passed since the action was recorded",
+    (clock) => clock.move(60_000),
+  ],
+  ["the wall clock was set back", "the system clock was set back after the action was recorded", (clock) => clock.move(-60_000)],
 ];
 for (const [name, why, disturb] of late) {
   test(`promise 10: a late request is not sent, and does not count as an attempt (${name})`, async () => {
@@ -70,7 +74,7 @@ test("an act that is too late again and again for a quarter of an hour is shown 
   await rig.untilLine(off, id, "parked");
   const lines = await rig.lines(off, id);
   expect(lines.at(-1)).toBe(
-    'parked "off": force-off could not be sent for 15m: box: force-off: not sent: 6 s have passed since the intent',
+    'parked "off": force-off could not be sent for 15m: box: force-off: not sent: 6 s have passed since the action was recorded',
   );
   expect(lines.filter((line) => line.startsWith("intent")).length).toBeGreaterThan(20);
   expect(rig.box.writes).toEqual([]);
@@ -90,9 +94,7 @@ test("a device that is not ready within the act's time does not use up an attemp
   await rig.spawn({ functions: [off] });
   const id = await rig.send(pressed, { machine: "box" });
   await rig.untilLine(off, id, "finished ok");
-  expect((await rig.lines(off, id))[1]).toBe(
-    'outcome "off" not-done: not sent: the device was not ready for it in time (no result in 20 s)',
-  );
+  expect((await rig.lines(off, id))[1]).toBe('outcome "off" not-done: not sent: the device was not ready in time (no result in 20 s)');
   expect(rig.box.writes).toHaveLength(1);
 });
 
@@ -206,7 +208,7 @@ test("promise 10: nothing is sent while the store does not answer, and the act i
   away.is = false;
   await rig.untilLine(off, id, "finished ok");
   expect(rig.box.writes).toHaveLength(1);
-  expect((await rig.lines(off, id))[1]).toContain("the event store did not answer whether the act is still allowed: no responders");
+  expect((await rig.lines(off, id))[1]).toContain("could not check in the event store whether the action is still allowed: no responders");
 });
 
 test("promise 10: an act of several writes passes the gate before each write, and not after the deadline", async () => {

@@ -47,7 +47,7 @@ test("promise 14: a guard that throws counts as wait", async () => {
   await rig.spawn({ functions: [off], guards: [shaky] });
   const id = await rig.send(pressed, { machine: "box" });
   await rig.untilLine(off, id, "held");
-  expect((await rig.lines(off, id)).at(-1)).toBe('held "off": shaky: it cannot be checked: the store is away');
+  expect((await rig.lines(off, id)).at(-1)).toBe('held "off": shaky: could not check: the store is away');
   await rig.clock.sleep(3_600_000);
   expect(rig.box.writes).toEqual([]);
   broken = false;

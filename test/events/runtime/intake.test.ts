@@ -69,7 +69,7 @@ test("promise 1: an event that cannot be read goes to the dead letters with the 
   expect(letters.map((letter) => letter.reason)).toEqual([
     'unknown event type "box-eaten"',
     expect.stringContaining("box-pressed: machine:"),
-    "box-pressed has schema version 2; this Lightsout knows 1: upgrade it",
+    "box-pressed has schema version 2, but this instance supports up to 1. Upgrade Lightsout",
     "not an event envelope",
     "not an event envelope",
   ]);

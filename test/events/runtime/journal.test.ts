@@ -166,7 +166,7 @@ test("promise 9: an intent that the store acknowledged late is never performed, 
   await rig.untilLine(cycle, id, "finished ok");
   expect((await rig.lines(cycle, id)).slice(1, 5)).toEqual([
     'intent "off" force-off #1',
-    'outcome "off" not-done: box: force-off: not sent: the event store acknowledged the intent late',
+    'outcome "off" not-done: box: force-off: not sent: the event store took too long to record the action',
     'intent "off" force-off #2',
     'outcome "off" done: off',
   ]);
@@ -290,7 +290,7 @@ test("promise 8: a worker does not execute a journal with a newer format, and th
   const command = `lightsout cancel ${rig.run(spec, id)}`;
   expect(shown).toMatchObject({
     status: "waiting",
-    reason: `no worker can take it: its journal has a newer format. To end it: ${command}`,
+    reason: `no instance can continue this run: its journal has a newer format. To cancel it: ${command}`,
   });
   await rig.clock.sleep(60_000);
   expect((await rig.entries(spec, id)).at(-1)).toEqual(newer);
@@ -308,9 +308,9 @@ test("promise 8: a run whose function was removed is not executed, and continues
   await rig.until(async () => (await attention.all()).length === 1);
   const run = rig.run(spec, id);
   expect((await without.worker.runs.get(run))?.reason).toBe(
-    `no worker can take it: function toy is not installed. To end it: lightsout cancel ${run}`,
+    `no instance can continue this run: function toy is not installed. To cancel it: lightsout cancel ${run}`,
   );
-  expect(await attention.all()).toMatchObject([{ what: "toy of box cannot go on: function toy is not installed", run }]);
+  expect(await attention.all()).toMatchObject([{ what: "toy of box cannot continue: function toy is not installed", run }]);
   await rig.spawn({ functions: [spec] });
   await rig.untilLine(spec, id, "finished ok");
   expect(await attention.all()).toEqual([]);

@@ -30,7 +30,7 @@ const eventsOf = async (rig: Rig, type: string) =>
 test("promise 20: a parked run is reported with its undo commands, and shows why it waits", async () => {
   const { rig, id, worker } = await parked();
   const undo = ["turn the box on by hand", "kubectl uncordon box"];
-  const reason = "force-off did not happen in 2 attempts (last seen: on; the device had answered: 204)";
+  const reason = "force-off did not happen in 2 attempts (last seen: on; device response: 204)";
   expect(await eventsOf(rig, "run-parked")).toEqual([
     { run: rig.run(spec, id), function: "toy", machine: "box", step: "off", reason, undo },
   ]);

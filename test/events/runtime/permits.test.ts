@@ -83,7 +83,7 @@ test("promise 11: the gate of an act closes when the act is over, even before th
   await rig.spawn({ functions: [spec] });
   const id = await rig.send(pressed, { machine: "box" });
   await rig.untilLine(spec, id, "finished failed");
-  await expect(late[0]).rejects.toThrow("not sent: the act is over");
+  await expect(late[0]).rejects.toThrow("not sent: the action has already ended");
   expect(rig.box.writes).toEqual([]);
 });
 

@@ -199,7 +199,7 @@ test("a run that has used up its time fails at its next step, and says where", a
   await rig.spawn({ functions: [slow], events: nudgedEvents });
   const id = await rig.send(pressed, { machine: "box" });
   const from = rig.clock.mono();
-  await rig.untilLine(slow, id, 'finished failed: not finished in 30m at "nudge"');
+  await rig.untilLine(slow, id, 'finished failed: timed out after 30m at "nudge"');
   expect(rig.clock.mono() - from).toBeGreaterThanOrEqual(30 * 60_000);
 });
 
@@ -219,7 +219,7 @@ test("the working time of a run is kept when its owner changes, and the time bet
   }
   expect((await rig.lines(slow, id)).at(-1)).toBe("fenced");
   await rig.spawn({ functions: [slow], events: nudgedEvents });
-  await rig.untilLine(slow, id, "finished failed: not finished in 30m");
+  await rig.untilLine(slow, id, "finished failed: timed out after 30m");
 });
 
 test("timeouts do not count the time spent waiting for guards and claims", async () => {

@@ -542,7 +542,7 @@ describe("a lemon", () => {
       expect.stringContaining("on request"),
     ]);
     expect(text).toContain(`serial ${card.serial}, ${card.uuid}, SET ASIDE`);
-    expect(text.match(/tried: a cold cycle|Z Xid 79 \(fallen off the bus\):|Event log of the BMC/g)).toHaveLength(6);
+    expect(text.match(/tried: a cold cycle|Z Xid 79 \(fallen off the bus\):|BMC event log/g)).toHaveLength(6);
     expect(await end(rig.say("gpu-repair-requested", { machine }))).toMatch(/^refused: .*set aside/);
     box.node.labels = {};
     expect([await end(nth(4)), state()]).toEqual([expect.stringMatching(/^ok: .*set aside/), aside]);

@@ -227,12 +227,12 @@ describe("a rebuild that is armed and off", () => {
     const { entries, lines, run } = await first();
     expect(since(lines, "interrupted")[1]).toBe("cleared arm");
     expect(waitsFor(entries)).toMatchObject({
-      reason: expect.stringContaining(
-        `gpu-02 is off. It is disarmed. To finish it, let it begin anew: lightsout resume ${run} did-not-happen`,
-      ),
+      reason: expect.stringContaining(`gpu-02 is off. It is disarmed. To restart the run: lightsout resume ${run} did-not-happen`),
       undo: expect.arrayContaining([`lightsout cancel ${run} --confirm gpu-02`, "lightsout power on gpu-02", "kubectl uncordon gpu-02"]),
     });
-    expect((await first()).reason).toContain(`To give it up: lightsout cancel ${run} --confirm gpu-02, then lightsout power on gpu-02`);
+    expect((await first()).reason).toContain(
+      `To abandon the run: lightsout cancel ${run} --confirm gpu-02, then lightsout power on gpu-02`,
+    );
     box.press("on");
     await world.ports.cluster.nodes();
     expect([box.did.wipe, world.netboot.isArmed(machine)]).toEqual([0, false]);
@@ -269,7 +269,11 @@ describe("a rebuild that has gone further", () => {
 
   test("returns its machine to service when a person reports it installed", async () => {
     const { box, resume, worker } = await hit(stories.rebuild, once('outcome "hand it its configuration" done'));
-    expect([(await resume("happened")).reason, serves(box), box.did.wipe]).toEqual(["ok: alice says that its work is complete", true, 1]);
+    expect([(await resume("happened")).reason, serves(box), box.did.wipe]).toEqual([
+      "ok: alice confirmed that the work is complete",
+      true,
+      1,
+    ]);
     const { left, quarantine } = await worker.runtime.ledger.of(machine);
     expect(left ?? quarantine).toBeUndefined();
   });
@@ -286,7 +290,7 @@ describe("a recovery from a backup that has none of its acts, which a person rep
     box.press("off");
     await clock.sleep(60_000);
     box.press("on");
-    expect([(await resume("happened")).reason, serves(box), sent]).toEqual(["ok: alice says that its work is complete", true, []]);
+    expect([(await resume("happened")).reason, serves(box), sent]).toEqual(["ok: alice confirmed that the work is complete", true, []]);
   });
 
   test("does not end ok while its machine is still lost", async () => {

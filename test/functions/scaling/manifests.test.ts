@@ -101,7 +101,9 @@ const sized = (...cores: number[]) => cores.map((cpu, at) => node(`m${at}`, cpu)
 test("each kind of machine is tried once, and a person is told when none is left", async () => {
   const site = start({ asleep: sized(4, 4, 8, 8, 1), pods: pods("a", 1, { cpu: 2 }) });
   expect(await site.inVain()).toEqual(["m0", "m2"]);
-  expect(site.why("a-0")?.answer).toMatch(/m0 was woken .*; m2 was woken .*; no other kind of sleeper fits\. Next: lightsout scale retry/);
+  expect(site.why("a-0")?.answer).toMatch(
+    /m0 was woken .*; m2 was woken .*; no other kind of sleeping machine fits\. Next: lightsout scale retry/,
+  );
 });
 
 test("a machine that changes while it has room for the pods is no reason to begin anew, but any other is", async () => {
@@ -141,7 +143,10 @@ test("why pod names the wake that did not help, and what is not evaluated", asyn
   expect(await site.after(46)).toEqual(["m2"]);
   expect(site.why("a-0")).toMatchObject({
     answer: expect.stringMatching(/m0 was woken for it and has room.* does not evaluate the constraints of its ResourceClaim/),
-    others: [{ why: "did not help it" }, { machines: ["m1"], why: "is like m0, which did not help it" }],
+    others: [
+      { why: "was already woken without success" },
+      { machines: ["m1"], why: "is like m0, which was already woken without success" },
+    ],
   });
 });
 
@@ -176,7 +181,9 @@ test("a host port that templates of an earlier release do not show does not wake
 test("why pod names the pods that are in the way", async () => {
   const site = start(cases["a pod avoids the zone of another"] as Case);
   await site.after(3);
-  expect(site.why("a-0")?.others).toEqual([{ machines: ["s", "m"], why: expect.stringContaining("avoids pods with app=db") }]);
+  expect(site.why("a-0")?.others).toEqual([
+    { machines: ["s", "m"], why: expect.stringContaining("has anti-affinity to pods with app=db") },
+  ]);
 });
 
 test("machines whose storage turns out too small are tried one by one, also when their capacity is withdrawn again", async () => {

@@ -136,7 +136,7 @@ test.each([
   expect([power(), did.on]).toEqual(["off", wakes]);
   const { ports } = workers[0];
   const told = async () => findInCapacity(await ports.capacity.fleet(), ports).map(({ why }) => why);
-  expect(await told()).toEqual(wakes === 1 ? [] : [expect.stringContaining(`gpu-1 was wanted from ${iso(at)} until`)]);
+  expect(await told()).toEqual(wakes === 1 ? [] : [expect.stringContaining(`gpu-1 should have been awake from ${iso(at)} until`)]);
   if (wakes === 0) await clock.sleep(25 * 60 * minutes);
   expect([await told(), (await ports.capacity.fleet()).demands.size, did.on]).toEqual([[], 0, wakes]);
   await Promise.all(workers.map(({ stop }) => stop()));
