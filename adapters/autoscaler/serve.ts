@@ -79,7 +79,7 @@ async function listenAt({ host, port }: Listen, first: MutualTls | undefined) {
     useTls(tls: MutualTls | undefined): void {
       if (isSameJson(tls, used)) return;
       if (!secure || !tls) {
-        throw new LightsoutError("LO_RELOAD", "autoscaler.tls cannot be turned on or off at the same address while it runs", {
+        throw new LightsoutError("LO_RELOAD", "autoscaler.tls cannot be turned on or off at the same address while Lightsout is running", {
           hint: "Restart Lightsout to change it",
         });
       }

@@ -71,7 +71,7 @@ export function createAuthenticator(
     const digest = Buffer.from(tokenDigest(given ?? ""), "hex");
     // Every digest is compared, so that the time taken does not reveal which one came close.
     const mine = known.filter((token) => token.digest.length === digest.length && timingSafeEqual(token.digest, digest))[0];
-    if (given === undefined || !mine) throw unauthorized("The token is not one of http.tokens", invalid);
+    if (given === undefined || !mine) throw unauthorized("The token is not listed in http.tokens", invalid);
     const { expires, name } = mine.who;
     if (expires === undefined || now() < expires) return mine.who;
     // Only the holder of the token gets this message.
@@ -86,14 +86,14 @@ export function createAuthenticator(
 export function requireRole(who: Caller, needed: Role, what: string): void {
   if (hasRole(who.role, needed)) return;
   const token = `Use a token whose role in http.tokens is ${needed}${needed === "admin" ? "" : " or higher"}`;
-  const user = "Do it as root or as the user that runs Lightsout, or create a token: lightsout token";
+  const user = "Run the command as root or as the user that runs Lightsout, or create a token: lightsout token";
   const asker = (who.uid ?? who.session) === undefined ? `the token ${who.name}` : who.name;
   throw new ProblemError(
     403,
     "LO_HTTP_FORBIDDEN",
     `${what} needs the role ${needed}; ${asker} is ${who.role === "viewer" ? "a" : "an"} ${who.role}`,
     {
-      hint: who.session === undefined ? (who.uid === undefined ? token : user) : `Ask somebody who is an ${needed}`,
+      hint: who.session === undefined ? (who.uid === undefined ? token : user) : `Ask an ${needed}`,
     },
   );
 }

@@ -45,7 +45,7 @@ export function requireSameOrigin({ headers, url }: Request, publicUrl: string |
     "LO_HTTP_ORIGIN",
     `Only Lightsout's own page may use a browser's login; the Origin is ${origin ?? "missing"}`,
     {
-      hint: "Programs send a token. Behind a proxy, write its address as http.url",
+      hint: "Programs must send a token. If Lightsout is behind a proxy, set http.url to the proxy's address",
     },
   );
 }

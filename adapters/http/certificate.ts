@@ -28,7 +28,7 @@ export function readPair(pair: KeyPair): X509Certificate {
   } catch (error) {
     // OpenSSL's message contains no part of the key.
     throw new LightsoutError("LO_HTTP_CERTIFICATE", `the API's certificate and key cannot be used: ${explain(error)}`, {
-      hint: "Check the files that http.tls names: both must be PEM, and the key must match the certificate",
+      hint: "Check the files in http.tls: both must be PEM, and the key must match the certificate",
     });
   }
 }

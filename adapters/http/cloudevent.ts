@@ -57,7 +57,7 @@ export function eventBodies(events: readonly EventDefinition[]): Readonly<Record
 
 /** The headers that are read on every route that sends events. */
 export const idempotency = z.strictObject({
-  "Idempotency-Key": line.optional().describe("the event's id, if the body has none; a repetition with the same id is ignored"),
+  "Idempotency-Key": line.optional().describe("the event's id, if the body has none; a duplicate with the same id is ignored"),
 });
 
 /**

@@ -30,7 +30,7 @@ export function issueText(issue: Issue, body: unknown): string {
 function wantedBy(issue: Issue): string | undefined {
   if (issue.code === "invalid_type") return kinds[issue.expected] ?? `a ${issue.expected}`;
   if (issue.code === "invalid_value") return `${issue.values.length > 1 ? "one of " : ""}${issue.values.map(String).join(", ")}`;
-  if (issue.code === "too_small" && issue.origin === "string" && issue.minimum === 1) return "a text that is not empty";
+  if (issue.code === "too_small" && issue.origin === "string" && issue.minimum === 1) return "a non-empty string";
   return undefined;
 }
 

@@ -30,7 +30,7 @@ export function createListeners(): Listeners {
       if (before) {
         checkOpen(app, listen);
         if ((before.certificate === undefined) !== (certificate === undefined)) {
-          throw new LightsoutError("LO_RELOAD", "TLS cannot be turned on or off at the same address while it runs", {
+          throw new LightsoutError("LO_RELOAD", "TLS cannot be turned on or off at the same address while Lightsout is running", {
             hint: "Restart Lightsout to change it",
           });
         }

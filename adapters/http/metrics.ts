@@ -17,14 +17,14 @@ const joulesPerKWh = 3_600_000;
 function* ofWorker({ clusterUp, counts, fleet, upToDate }: Figures, about: Labels): Generator<Metric> {
   const { system, user } = process.cpuUsage();
   const counted = (rows: readonly { count: number }[] = []) => rows.map(({ count, ...labels }): Sample => [count, labels]);
-  yield ["lightsout_build_info", "The version and the site of this worker.", [[1, about]]];
-  yield ["lightsout_store_up", "Whether this worker can use the store.", [[fleet !== undefined]]];
-  yield ["lightsout_cluster_up", "Whether the Kubernetes API answers this worker.", [[clusterUp]]];
-  yield ["lightsout_config_up_to_date", "Whether this worker uses the newest lightsout.yaml.", [[upToDate]]];
-  yield ["lightsout_runs_finished_total", "Runs that this worker has finished.", counted(counts?.runs)];
-  yield ["lightsout_acts_total", "Acts whose intent this worker has written.", counted(counts?.acts)];
-  yield ["process_cpu_seconds_total", "Processor time of this process.", [[(user + system) / 1e6]]];
-  yield ["process_resident_memory_bytes", "Memory of this process.", [[process.memoryUsage.rss()]]];
+  yield ["lightsout_build_info", "Version and site of this instance.", [[1, about]]];
+  yield ["lightsout_store_up", "Whether this instance can use the store.", [[fleet !== undefined]]];
+  yield ["lightsout_cluster_up", "Whether this instance can reach the Kubernetes API.", [[clusterUp]]];
+  yield ["lightsout_config_up_to_date", "Whether this instance uses the latest lightsout.yaml.", [[upToDate]]];
+  yield ["lightsout_runs_finished_total", "Runs finished by this instance.", counted(counts?.runs)];
+  yield ["lightsout_acts_total", "Actions started by this instance.", counted(counts?.acts)];
+  yield ["process_cpu_seconds_total", "CPU time used by this process.", [[(user + system) / 1e6]]];
+  yield ["process_resident_memory_bytes", "Memory used by this process.", [[process.memoryUsage.rss()]]];
   yield ["process_start_time_seconds", "When this process started.", [[seconds(performance.timeOrigin)]]];
 }
 
@@ -37,7 +37,7 @@ function* ofControllers({ controllers = [] }: Figures): Generator<Metric> {
   ];
   yield [
     "lightsout_controller_last_success_timestamp_seconds",
-    "When a controller last finished a round without a failure.",
+    "When a controller last completed a pass without errors.",
     active.map(({ lastSuccessAt, name }) => [seconds(lastSuccessAt), { controller: name }]),
   ];
 }
@@ -60,58 +60,66 @@ function* ofSite({ attention, frozen, holds, machines, readAt, runs }: FleetFigu
   const causes = attention.map((entry) => ({ cause: kindOfEntry(entry) }));
   yield ["lightsout_machines", "Machines in each state.", pools];
   yield ["lightsout_runs", "Runs that have not finished.", countBy(runs, "status", ["queued", "running", "waiting", "asking", "parked"])];
-  yield ["lightsout_attention", "What needs a person, by severity.", countBy(attention, "severity", ["urgent", "normal", "news"])];
+  yield ["lightsout_attention", "Problems that need attention, by severity.", countBy(attention, "severity", ["urgent", "normal", "news"])];
   const present = [...new Set(causes.map(({ cause }) => cause))];
-  yield ["lightsout_attention_causes", "What needs a person, by cause.", countBy(causes, "cause", present)];
+  yield ["lightsout_attention_causes", "Problems that need attention, by cause.", countBy(causes, "cause", present)];
   const diagnoses = machines.flatMap(({ diagnosis }) => diagnosis ?? []);
   const codes = [...new Set(diagnoses.map(({ code }) => code))];
-  yield ["lightsout_diagnoses", "Machines that should serve and do not, by cause.", countBy(diagnoses, "code", codes)];
-  yield ["lightsout_frozen", "Whether a freeze or a STOP file stops all acts.", [[frozen]]];
-  yield ["lightsout_holds", "Holds in force.", [[holds]]];
-  yield ["lightsout_power_read_timestamp_seconds", "All BMCs were asked since then.", readAt ? [[seconds(Date.parse(readAt))]] : []];
+  yield ["lightsout_diagnoses", "Machines that should be in service but are not, by cause.", countBy(diagnoses, "code", codes)];
+  yield ["lightsout_frozen", "Whether a freeze or a STOP file blocks all actions.", [[frozen]]];
+  yield ["lightsout_holds", "Active holds.", [[holds]]];
+  yield [
+    "lightsout_power_read_timestamp_seconds",
+    "Time since which every BMC has been polled.",
+    readAt ? [[seconds(Date.parse(readAt))]] : [],
+  ];
 }
 
 function* ofEnergy({ machines, saved, ups, watts }: FleetFigures): Generator<Metric> {
   const each = (read: (one: UpsRow) => Value) =>
     ups.flatMap((one): Sample[] => (one.on === "unknown" ? [] : [[read(one), { ups: one.name }]]));
   const unmeasured = machines.filter((one) => one.watts === undefined && one.isOn !== false).length;
-  yield ["lightsout_power_watts", "What the measured machines draw together.", [[watts.now]]];
-  yield ["lightsout_power_unmeasured_machines", "Machines that may be on, and whose draw is unknown.", [[unmeasured]]];
+  yield ["lightsout_power_watts", "Total power draw of the measured machines.", [[watts.now]]];
+  yield ["lightsout_power_unmeasured_machines", "Machines that may be on and whose power draw is unknown.", [[unmeasured]]];
   yield ["lightsout_power_limit_watts", "The configured watts.limit.", [[watts.limit]]];
   yield ["lightsout_energy_price", "The configured watts.price, for one kWh.", [[watts.price]]];
-  yield ["lightsout_sleep_saved_joules", "What the present machines have saved by sleep.", [[saved && saved.kWh * joulesPerKWh]]];
+  yield [
+    "lightsout_sleep_saved_joules",
+    "Energy that the currently configured machines have saved by sleeping.",
+    [[saved && saved.kWh * joulesPerKWh]],
+  ];
   yield ["lightsout_ups_on_battery", "Whether the UPS is on battery.", each(({ on }) => on === "battery")];
-  yield ["lightsout_ups_charge_ratio", "The charge of its battery.", each(({ charge }) => charge && charge / 100)];
-  yield ["lightsout_ups_runtime_seconds", "How long its battery lasts.", each(({ runtimeMs }) => seconds(runtimeMs))];
-  yield ["lightsout_ups_watts", "What the UPS delivers.", each((one) => one.watts)];
+  yield ["lightsout_ups_charge_ratio", "Battery charge of the UPS.", each(({ charge }) => charge && charge / 100)];
+  yield ["lightsout_ups_runtime_seconds", "Remaining battery runtime of the UPS.", each(({ runtimeMs }) => seconds(runtimeMs))];
+  yield ["lightsout_ups_watts", "Output power of the UPS.", each((one) => one.watts)];
 }
 
 function* ofMachines(machines: readonly MachineFigures[]): Generator<Metric> {
   const each = (read: (one: MachineFigures) => Value) =>
     machines.map((one): Sample => [read(one), { machine: one.machine, pool: one.pool }]);
   const states = machines.map(({ machine, pool, state }): Sample => [1, { machine, pool, state }]);
-  yield ["lightsout_machine_state", "1 for the state in which the machine is.", states];
+  yield ["lightsout_machine_state", "1 for the machine's current state.", states];
   yield [
     "lightsout_machine_recovery_readiness",
-    "1 for what Lightsout would do if the machine hung now, with the code of the cause.",
+    "1 for the machine's recovery readiness (what Lightsout would do if it hung now), with the cause code.",
     machines.flatMap(({ machine, pool, readiness }): Sample[] =>
       readiness ? [[1, { machine, pool, state: readiness.state, code: readiness.code ?? "" }]] : [],
     ),
   ];
-  yield ["lightsout_machine_power_on", "Whether its BMC says that it is on.", each(({ isOn }) => isOn)];
-  yield ["lightsout_machine_bmc_up", "Whether its BMC answers.", each(({ bmcUp }) => bmcUp)];
-  yield ["lightsout_machine_watts", "What it draws.", each(({ watts }) => watts)];
-  yield ["lightsout_machine_quarantined", "1 while it is in quarantine.", each(({ quarantined }) => quarantined || undefined)];
+  yield ["lightsout_machine_power_on", "Whether the BMC reports the machine as powered on.", each(({ isOn }) => isOn)];
+  yield ["lightsout_machine_bmc_up", "Whether the machine's BMC responds.", each(({ bmcUp }) => bmcUp)];
+  yield ["lightsout_machine_watts", "Power draw of the machine.", each(({ watts }) => watts)];
+  yield ["lightsout_machine_quarantined", "1 while the machine is quarantined.", each(({ quarantined }) => quarantined || undefined)];
   yield [
     "lightsout_machine_diagnosis_since_timestamp_seconds",
-    "Since when it does not serve, with the code of its diagnosis.",
+    "When the machine went out of service, with the diagnosis code.",
     machines.flatMap(({ diagnosis, machine, pool }): Sample[] =>
       diagnosis ? [[seconds(Date.parse(diagnosis.since)), { machine, pool, code: diagnosis.code }]] : [],
     ),
   ];
   yield [
     "lightsout_machine_wake_due_timestamp_seconds",
-    "When its wake is overdue: after twice its boot time.",
+    "When the machine's wake becomes overdue (after twice its boot time).",
     each(({ wakeDue }) => seconds(wakeDue)),
   ];
 }
@@ -122,7 +130,7 @@ function* ofHardware(machines: readonly MachineFigures[]): Generator<Metric> {
   const isOk = (health: PartHealth) => (health === "unknown" ? undefined : health === "ok");
   yield [
     "lightsout_machine_hardware_ok",
-    "Whether its BMC reports all parts of this kind as healthy.",
+    "Whether the BMC reports all parts of this kind as healthy.",
     each(({ parts, system }, about) => Object.entries({ ...parts, system }).map(([kind, health]) => [isOk(health), { ...about, kind }])),
   ];
   yield [
@@ -137,12 +145,12 @@ function* ofHardware(machines: readonly MachineFigures[]): Generator<Metric> {
   ];
   yield [
     "lightsout_machine_firmware_info",
-    "The versions of its BIOS and its BMC.",
+    "BIOS and BMC versions of the machine.",
     each(({ firmware: { bios = "", bmc = "" } }, about) => (bios || bmc ? [[1, { ...about, bios, bmc }]] : [])),
   ];
   yield [
     "lightsout_machine_hardware_read_timestamp_seconds",
-    "When its health and firmware were read.",
+    "When the machine's hardware health and firmware were last read.",
     each(({ readAt }, about) => [[seconds(Date.parse(readAt)), about]]),
   ];
 }
@@ -153,7 +161,7 @@ function* ofGpus({ gpus }: FleetFigures): Generator<Metric> {
     faults.flatMap(({ code, ended, remedy }) => (ended ? [] : { machine, pool, gpu: address, cause: code, remedy })),
   );
   yield ["lightsout_gpus", "GPUs in each state.", pools];
-  yield ["lightsout_gpu_faults", "Open faults of a GPU, by cause and by what they need.", open.map((labels) => [1, labels])];
+  yield ["lightsout_gpu_faults", "Open GPU faults, by cause and remedy.", open.map((labels) => [1, labels])];
 }
 
 function* metricsOf(figures: Figures, about: Labels): Generator<Metric> {

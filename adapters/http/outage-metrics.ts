@@ -1,9 +1,9 @@
 import { type OutageHistogram, outageBucketSeconds } from "../operator/outages.ts";
 
 const metrics: Readonly<Record<OutageHistogram["of"], readonly [name: string, help: string]>> = {
-  duration: ["lightsout_outage_duration_seconds", "Time from the start of an unplanned outage until the machine served again."],
-  pods_freed: ["lightsout_outage_pods_freed_seconds", "Time from the start of an unplanned outage until its pods were freed."],
-  waiting: ["lightsout_outage_waiting_seconds", "Time that an unplanned outage waited for a person."],
+  duration: ["lightsout_outage_duration_seconds", "Time from the start of an unplanned outage until the machine was back in service."],
+  pods_freed: ["lightsout_outage_pods_freed_seconds", "Time from the start of an unplanned outage until the machine's pods were released."],
+  waiting: ["lightsout_outage_waiting_seconds", "Time spent waiting for an operator during an unplanned outage."],
 };
 
 function samplesOf(name: string, { counts, pool, sumSeconds }: OutageHistogram): string[] {

@@ -54,7 +54,7 @@ export function problemOf(error: unknown): Problem {
     title: STATUS_CODES[status] ?? "Error",
     status,
     code: known ? error.code : "LO_HTTP_INTERNAL",
-    detail: known ? error.message : "Something failed inside Lightsout; whether it took effect is not known",
+    detail: known ? error.message : "Internal error in Lightsout; the request may or may not have taken effect",
     ...(known ? (error.hint === undefined ? {} : { hint: error.hint }) : { hint: "See the server's log before you try again" }),
   };
   const headers = error instanceof ProblemError ? error.headers : {};

@@ -8,9 +8,9 @@ import type { RouteSpec } from "./route.ts";
  */
 export function readQuery({ path, query }: Pick<RouteSpec, "path" | "query">, given: Readonly<Record<string, readonly string[]>>): unknown {
   const names = Object.keys(query?.shape ?? {});
-  const hint = names.length > 0 ? `It has: ${names.join(", ")}` : "It has none";
+  const hint = names.length > 0 ? `Supported parameters: ${names.join(", ")}` : "This path takes no query parameters";
   for (const [name, values] of Object.entries(given)) {
-    if (!names.includes(name)) throw new ProblemError(400, "LO_HTTP_QUERY", `${name} is not a query of ${path}`, { hint });
+    if (!names.includes(name)) throw new ProblemError(400, "LO_HTTP_QUERY", `${name} is not a query parameter of ${path}`, { hint });
     if (values.length > 1) throw new ProblemError(400, "LO_HTTP_QUERY", `${name} is given ${values.length} times`, { hint });
   }
   if (!query) return {};

@@ -83,7 +83,7 @@ const begin = (server: Server, host: string, port: number): Promise<void> =>
         new LightsoutError("LO_HTTP_PORT", `cannot listen on ${host}:${port} (${error.code ?? error.message})`, {
           hint:
             error.code === "EADDRINUSE"
-              ? "Another program has the port; is Lightsout or its lab running already? Choose another in http.listen, or with LIGHTSOUT_LISTEN=127.0.0.1:<port>"
+              ? "The port is in use; is Lightsout or its lab already running? Choose another port in http.listen, or with LIGHTSOUT_LISTEN=127.0.0.1:<port>"
               : "Check http.listen",
         }),
       ),

@@ -93,7 +93,7 @@ export function createSessions({ clock, people, signOn, store: { kv, signer }, t
   function configured({ kind, name }: Holder) {
     const found = holders.find((one) => one.kind === kind && one.who.name === name);
     if (found) return found;
-    throw new LightsoutError("LO_UNKNOWN_PERSON", `Nobody in people is called ${name}`, { hint: "Add the person to lightsout.yaml" });
+    throw new LightsoutError("LO_UNKNOWN_PERSON", `${name} is not listed in people`, { hint: "Add the person to lightsout.yaml" });
   }
 
   function callerOf({ signature, ...kept }: StoredSession): (Caller & { readonly expires: number }) | undefined {
@@ -121,8 +121,8 @@ export function createSessions({ clock, people, signOn, store: { kv, signer }, t
   async function read(is: StoredSession["is"], secret: string) {
     const digest = tokenDigest(secret);
     const found = await withDeadline(clock, timeoutMs, records.get(idOf(digest)), () => undefined).catch((cause: unknown) => {
-      const hint = "Nobody is logged out. Try again when the store is back";
-      throw new LightsoutError("LO_STORE_AWAY", "The login cannot be checked, because the store does not answer", { hint, cause });
+      const hint = "Existing sessions stay valid. Try again when the store is available";
+      throw new LightsoutError("LO_STORE_AWAY", "The login cannot be checked, because the store is not responding", { hint, cause });
     });
     const who = found?.value?.digest === digest && found.value.is === is ? callerOf(found.value) : undefined;
     return found && who && { ...found, who };

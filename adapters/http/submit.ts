@@ -41,7 +41,7 @@ export const sendsEvent = (id: string, tag: RouteSpec["tag"], ...more: readonly 
 
 /** What all routes with the query `plan` have in common, for a given body. */
 export const plannable = <Body extends z.ZodType>(body: Body) => ({
-  query: z.strictObject({ plan: z.boolean().default(false).describe("shows what would follow, and does nothing") }),
+  query: z.strictObject({ plan: z.boolean().default(false).describe("returns the plan without making changes") }),
   body,
   responses: { 200: z.strictObject({ plan: z.array(plannedRun) }), 202: acceptedSchema },
 });

@@ -30,7 +30,7 @@ export async function withDeadline<Result>(
   const over = new AbortController();
   const alarm = clock.sleep(ms, over.signal).then(() => {
     work.then(discard, () => undefined);
-    throw new ProblemError(503, "LO_HTTP_TIMEOUT", `No answer within ${ms} ms; it may still take effect`, {
+    throw new ProblemError(503, "LO_HTTP_TIMEOUT", `Timed out after ${ms} ms; the request may still take effect`, {
       hint: "Check GET /v1/runs before you send it again, or send it again with the same id",
     });
   });

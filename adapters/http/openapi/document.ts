@@ -3,7 +3,7 @@ import type { RouteSpec } from "../route.ts";
 import { createSchemas } from "./json-schema.ts";
 import { operationOf } from "./operation.ts";
 
-const description = `What operators and their programs can read from Lightsout and send to it.
+const description = `The Lightsout API for operators and their programs.
 
 JSON in, JSON out. \`x-role\` is the lowest role that an operation needs: \`viewer\` reads; \`operator\` also runs, holds and approves;
 \`admin\` also changes trust and sees who has a token; each includes the one before, and \`nobody\` needs no token. Where no tokens are
@@ -11,14 +11,14 @@ configured only loopback is served, and there only root and the user that runs L
 the cookie of \`POST /v1/session\` instead of a token.
 
 Every error is \`application/problem+json\` (RFC 9457) with \`status\`, a stable \`code\`, \`detail\` and, where there is one, \`hint\`: the
-next thing to do. A path that is not here is answered with 404 \`LO_HTTP_PATH\`, a method that a path does not have with 405
-\`LO_HTTP_METHOD\` and \`Allow\`; GET can be asked as HEAD. A 500 \`LO_HTTP_INTERNAL\` is a bug in Lightsout.
+next thing to do. An unknown path returns 404 \`LO_HTTP_PATH\`, and an unsupported method returns 405
+\`LO_HTTP_METHOD\` and \`Allow\`; GET routes also accept HEAD. A 500 \`LO_HTTP_INTERNAL\` is a bug in Lightsout.
 
-The document of a running Lightsout also has the events of your own functions.`;
+When served by a running instance, this document also includes the events of your own functions.`;
 
 const tags = {
-  events: "send events, and see those that could not be used",
-  runs: "runs of functions, and their questions",
+  events: "send events, and list dead letters",
+  runs: "function runs and their approval requests",
   machines: "machines, and their declared configuration",
   fleet: "settings for many machines: freeze, holds, trust",
   access: "who may use this API",

@@ -12,10 +12,10 @@ const problem = z
     title: z.string(),
     status: z.int(),
     code: z.string().regex(/^LO_[A-Z_]+$/),
-    detail: z.string().describe("what failed, on what, and the value seen"),
+    detail: z.string().describe("what failed, the affected object, and the observed value"),
     hint: z.string().optional().describe("the next thing to do"),
   })
-  .describe("why it was not done");
+  .describe("why the request failed");
 
 /** One operation of the document: its request and every possible response. */
 export function operationOf(spec: RouteSpec, events: readonly EventDefinition[], schemas: Schemas): object {

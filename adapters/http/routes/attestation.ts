@@ -17,13 +17,13 @@ export const attestationRoutes: readonly Route[] = [
     ...sendsEvent("attestOff", "machines"),
     method: "POST",
     path: "/v1/machines/:name/attestation",
-    summary: "a person's statement that the machine is off",
-    notes: "Any sign of life ends it.",
+    summary: "records an operator's confirmation that the machine is off",
+    notes: "Any sign of life from the machine cancels the confirmation.",
     body: attest,
     responses: {
       202: acceptedSchema.extend({
         until: timestamp,
-        counts: z.boolean().describe("whether it counts now"),
+        counts: z.boolean().describe("whether the confirmation is currently valid"),
         power: z.string().describe("the machine's power state"),
       }),
     },
@@ -31,7 +31,7 @@ export const attestationRoutes: readonly Route[] = [
       const { reason, for: lasting } = request.body;
       if (milliseconds(lasting) > maxAttestationMs) {
         throw new ProblemError(422, "LO_HTTP_INVALID", `for: ${lasting} is longer than 24h`, {
-          hint: "Check the machine again later, and repeat the statement",
+          hint: "Check the machine again later, and confirm again",
         });
       }
       const until = timestampOf(request.operator.now() + milliseconds(lasting));
@@ -44,7 +44,7 @@ export const attestationRoutes: readonly Route[] = [
     ...sendsEvent("withdrawAttestation", "machines"),
     method: "DELETE",
     path: "/v1/machines/:name/attestation",
-    summary: "withdraws the statement that the machine is off",
+    summary: "withdraws the confirmation that the machine is off",
     body: withdraw,
     responses: { 202: acceptedSchema },
     handle: async (request) =>

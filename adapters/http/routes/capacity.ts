@@ -14,10 +14,10 @@ export const capacityRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/capacity",
     needs: "viewer",
-    summary: "which machines sleep, why, and what happens next; also causes, watts, savings and batteries",
+    summary: "which machines are asleep, why, and what happens next; also wake causes, power draw, savings and batteries",
     query: z.strictObject({
       pool: z.string().optional(),
-      rack: z.string().optional().describe("only its machines, their watts and their pools"),
+      rack: z.string().optional().describe("limits the machines, power draw and pools to this selection"),
     }),
     responses: { 200: capacityView },
     errors: ["pool"],

@@ -26,7 +26,7 @@ export const configRoutes: readonly Route[] = [
         notChecked: z
           .array(z.strictObject({ what: z.string(), why: z.string(), machines: z.array(machine).readonly() }))
           .optional()
-          .describe("The machines that are left out, by reason."),
+          .describe("The skipped machines, by reason."),
       }),
     },
     errors: ["machine", "declared"],
@@ -42,7 +42,7 @@ export const configRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/config/accept",
     needs: "admin",
-    summary: "uses a new file of machines although many known machines are missing from it",
+    summary: "accepts a new machines file even though many known machines are missing from it",
     notes: "`GET /v1/config/check` shows which machines, and the id of the file. This accepts only that file, not a later one.",
     body: inventoryAccepted.schema,
     responses: { 202: acceptedSchema },
@@ -53,7 +53,7 @@ export const configRoutes: readonly Route[] = [
     ...plannable(configRolloutRequested.schema),
     method: "POST",
     path: "/v1/config/apply",
-    summary: "rolls the declared configuration out to the named machines, a pool, or else all",
+    summary: "rolls out the declared configuration to the specified machines or pool, or to all machines by default",
     notes: "The run shows the differences and waits for an approval.",
     handle: (request) => submitOrPlan(request, { type: configRolloutRequested.type, data: request.body }),
   }),
@@ -75,7 +75,7 @@ export const configRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/machines/:name/config/diff",
     needs: "operator",
-    summary: "the differences between its running and its declared configuration, one per line; asks the machine",
+    summary: "the differences between the machine's running and declared configuration, one per line; queries the machine",
     responses: { 200: z.strictObject({ machine, differences: z.array(z.string()) }) },
     errors: ["machine", "declared", "talos"],
     handle: async ({ operator, param }) => json({ machine: param("name"), differences: await operator.configs.diff(param("name")) }),

@@ -4,11 +4,11 @@ import { json, type Route, type RouteRequest, route } from "../route.ts";
 import { crash } from "../schema/crashes.ts";
 
 const logEntry = z.strictObject({
-  at: z.string().exactOptional().describe("by the BMC's clock; absent if that was not set"),
+  at: z.string().exactOptional().describe("BMC time; absent if the BMC's clock was not set"),
   severity: z.enum(["ok", "warning", "critical", "unknown"]),
   message: z.string(),
   power: z.enum(["ac-lost", "ac-restored", "turned-off", "turned-on", "button"]).exactOptional(),
-  opened: z.literal(true).exactOptional().describe("somebody has opened the chassis"),
+  opened: z.literal(true).exactOptional().describe("the chassis was opened"),
   panicId: z.string().exactOptional().describe("set if the entry is the text of a kernel panic"),
 });
 
@@ -34,7 +34,7 @@ export const consoleRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/machines/:name/log",
     needs: "viewer",
-    summary: "the event log of its BMC, the newest entry last",
+    summary: "the machine's BMC event log, oldest first",
     query: z.strictObject({ limit: z.int().min(1).max(1000).optional().describe("default 32") }),
     responses: { 200: z.strictObject({ machine: z.string(), entries: z.array(logEntry) }) },
     errors: ["machine", "bmc"],
@@ -47,7 +47,7 @@ export const consoleRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/machines/:name/crashes",
     needs: "operator",
-    summary: "the full evidence of its last unplanned outages, the newest first",
+    summary: "the full evidence of the machine's recent unplanned outages, newest first",
     responses: { 200: z.strictObject({ machine: z.string(), crashes: z.array(crash) }) },
     errors: ["machine"],
     handle: async ({ operator, param }) => json({ machine: param("name"), crashes: await operator.crashes(param("name")) }),
@@ -58,7 +58,7 @@ export const consoleRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/machines/:name/console",
     needs: "operator",
-    summary: "its serial console as server-sent events",
+    summary: "the machine's serial console as server-sent events",
     notes: "The console closes with the connection.",
     body: opening,
     responses: { 200: consoleEvent },
@@ -72,9 +72,9 @@ export const consoleRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/machines/:name/console/keys",
     needs: "admin",
-    summary: "types on a console that is open with `write`",
-    notes: "Send it to the worker that serves the stream, and never twice.",
-    body: z.strictObject({ id: z.string().describe("of the event `open`"), data: z.base64().max(2048) }),
+    summary: "sends input to a console that was opened with `write`",
+    notes: "Send the request to the instance that serves the stream, and do not retry it.",
+    body: z.strictObject({ id: z.string().describe("from the `open` event"), data: z.base64().max(2048) }),
     responses: { 200: z.strictObject({ typed: z.int() }) },
     errors: ["machine", "bmc", "console"],
     unlogged: true,
@@ -100,7 +100,7 @@ async function openConsole({
   if ((write || takeOver) && who.role !== "admin") {
     const detail = `Only an admin may type on a console or take it over, and ${who.name} is ${who.role}`;
     note({ what: "refused", by: who.name, machine, detail });
-    throw new ProblemError(403, "LO_HTTP_FORBIDDEN", detail, { hint: "Ask an admin, or only watch it" });
+    throw new ProblemError(403, "LO_HTTP_FORBIDDEN", detail, { hint: "Ask an admin, or open the console read-only" });
   }
   return streams.send(async (pipe, end) => {
     const send = (event: ConsoleEvent) => pipe(`event: ${event.is}\ndata: ${JSON.stringify(event)}\n\n`);

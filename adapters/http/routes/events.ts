@@ -24,7 +24,7 @@ export const eventRoutes: readonly Route[] = [
 const seq = z.string().regex(/^[1-9]\d{0,14}$/);
 const page = z.strictObject({
   limit: z.int().min(1).max(1000).default(100),
-  before: z.int().min(1).optional().describe("only those with a lower number"),
+  before: z.int().min(1).optional().describe("only dead letters with a lower number"),
 });
 
 /** Dead letters: events that could not start a run, or whose run failed. */
@@ -35,7 +35,7 @@ export const deadRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/dead",
     needs: "viewer",
-    summary: "dead letters, the newest first",
+    summary: "dead letters, newest first",
     query: page,
     responses: { 200: z.strictObject({ dead: z.array(deadLetter), older: z.boolean().describe("whether there are older ones") }) },
     handle: async ({ operator, query }) => json(await operator.dead(query)),

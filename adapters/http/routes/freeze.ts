@@ -10,7 +10,7 @@ const freeze = z.strictObject({ reason: z.string().min(1) });
 const release = z.strictObject({ reason: z.string().optional() });
 const frozen = freezeSchema.nullable();
 const changed = acceptedSchema.extend({
-  frozen: frozen.describe("the freeze in force now"),
+  frozen: frozen.describe("the active freeze"),
   before: frozen.exactOptional().describe("the previous freeze; absent if it could not be read"),
 });
 
@@ -34,7 +34,7 @@ export const freezeRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/freeze",
     needs: "viewer",
-    summary: "the freeze in force, or null",
+    summary: "the active freeze, or null",
     responses: { 200: z.strictObject({ frozen }) },
     handle: async ({ operator }) => json({ frozen: (await operator.frozen()) ?? null }),
   }),
@@ -42,7 +42,7 @@ export const freezeRoutes: readonly Route[] = [
     ...sendsEvent("freeze", "fleet"),
     method: "POST",
     path: "/v1/freeze",
-    summary: "stops every act",
+    summary: "blocks all actions",
     body: freeze,
     responses: { 202: changed },
     async handle(request) {
@@ -55,8 +55,8 @@ export const freezeRoutes: readonly Route[] = [
     ...sendsEvent("unfreeze", "fleet"),
     method: "DELETE",
     path: "/v1/freeze",
-    summary: "allows acts again",
-    notes: "A STOP file stays in force.",
+    summary: "allows actions again",
+    notes: "Does not override a STOP file.",
     body: release,
     responses: { 202: changed },
     async handle(request) {

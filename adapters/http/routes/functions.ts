@@ -8,10 +8,10 @@ import { accepted, sendsEvent, submit } from "../submit.ts";
 const functionView = z.strictObject({
   id: z.string(),
   builtin: z.boolean(),
-  trigger: z.string().describe("what starts it, for people"),
+  trigger: z.string().describe("the trigger, as display text"),
   paused: z.strictObject({ by: z.string(), since: z.string(), reason: z.string().exactOptional() }).exactOptional(),
   open: z.int().describe("how many of its runs have not finished"),
-  recent: z.array(z.strictObject({ run: z.string(), at: z.string(), outcome })).describe("up to ten finished runs, the newest first"),
+  recent: z.array(z.strictObject({ run: z.string(), at: z.string(), outcome })).describe("up to ten finished runs, newest first"),
 });
 
 /** Lists, pauses and resumes functions. */

@@ -25,7 +25,7 @@ const faults = rows({
   }),
   repairs: rows({ how: z.enum(["reboot", "cold-cycle", "mains"]), run: z.string(), at: timestamp }),
   ended: z.strictObject({ how: z.enum(["repaired", "gone", "given-up", "dismissed"]), why: z.string(), at: timestamp }).exactOptional(),
-}).describe("the open ones, and those of the last 90 days; the newest first");
+}).describe("open faults and faults of the last 90 days, newest first");
 
 const gpuList = component<GpuList>()(
   "Gpus",
@@ -38,13 +38,13 @@ const gpuList = component<GpuList>()(
       gpus: rows({
         machine: z.string(),
         pool: z.string(),
-        address: text.describe("on the PCI bus; absent for faults that name no GPU"),
+        address: text.describe("the PCI address; absent for faults that do not identify a GPU"),
         uuid: text,
         serial: text,
         model: text,
         driver: text,
         state: z.enum(gpuStates),
-        why: text.describe("why its state is lemon or unknown"),
+        why: text.describe("why the state is `lemon` (out of service) or `unknown`"),
         faults,
       }),
     })
@@ -61,10 +61,10 @@ export const gpuRoutes: readonly Route[] = [
     needs: "viewer",
     summary: "the GPUs as last seen, with their serials, faults and verdicts",
     query: z.strictObject({
-      name: z.string().optional().describe("only those of these machines; separated by commas"),
+      name: z.string().optional().describe("only GPUs of these machines; separated by commas"),
       pool: z.string().optional(),
       rack: z.string().optional(),
-      faults: z.boolean().optional().describe("only those that are not healthy"),
+      faults: z.boolean().optional().describe("only GPUs that are not healthy"),
     }),
     responses: { 200: gpuList },
     errors: ["machine"],

@@ -14,7 +14,7 @@ export const healthRoutes: readonly Route[] = [
     method: "GET",
     path: "/healthz",
     needs: "nobody",
-    summary: "200 if Lightsout is healthy, else 503; with a token also the details",
+    summary: "200 if Lightsout is healthy, otherwise 503; includes details if you send a token",
     responses: { 200: z.union([health, briefHealth]), 503: z.union([health, unknownHealth, briefHealth]) },
     async handle({ operator, who }) {
       const found = await checkHealth(operator);
@@ -28,7 +28,7 @@ export const healthRoutes: readonly Route[] = [
     method: "GET",
     path: "/readyz",
     needs: "nobody",
-    summary: "200 if the store accepts events, else 503",
+    summary: "200 if the store accepts events, otherwise 503",
     responses: { 200: ready, 503: ready },
     async handle({ operator }) {
       const found = await checkHealth(operator);
@@ -48,7 +48,7 @@ function checkHealth(operator: OperatorApi): Promise<HealthResult> {
     checking.get(operator) ??
     operator
       .health()
-      .catch(() => ({ ok: false, detail: "Its health could not be read; the log of the server says why" }) as const)
+      .catch(() => ({ ok: false, detail: "Lightsout's health could not be read; see the server's log" }) as const)
       .finally(() => checking.delete(operator));
   checking.set(operator, found);
   return found;

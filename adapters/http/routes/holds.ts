@@ -16,7 +16,7 @@ const hold = z
     until: z.iso.datetime().optional(),
     for: duration.optional(),
   })
-  .refine((given) => given.until === undefined || given.for === undefined, "until and for exclude each other: give one")
+  .refine((given) => given.until === undefined || given.for === undefined, "specify either until or for, not both")
   .meta({ not: { required: ["until", "for"] } });
 
 /** Sets and releases holds. Releasing a machine also lifts its quarantine; `before` lists what there was to release. */
@@ -27,7 +27,7 @@ export const holdRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/holds",
     needs: "viewer",
-    summary: "the holds in force on machines, pools and racks",
+    summary: "the active holds on machines, pools and racks",
     responses: { 200: z.strictObject({ holds: z.array(holdSchema) }) },
     handle: async ({ operator }) => json({ holds: await operator.holds() }),
   }),
@@ -49,13 +49,13 @@ export const holdRoutes: readonly Route[] = [
     ...sendsEvent("release", "fleet"),
     method: "DELETE",
     path: "/v1/holds/:scope/:name",
-    summary: "ends a hold, and for a machine also its quarantine",
+    summary: "releases a hold, and for a machine also its quarantine",
     params: z.strictObject({ scope }),
     body: z.strictObject({}),
     responses: {
       202: acceptedSchema.extend({
         before: z.array(z.string()).exactOptional().describe("what was released"),
-        still: z.array(z.string()).exactOptional().describe("what still holds the machine"),
+        still: z.array(z.string()).exactOptional().describe("the holds that still apply to the machine"),
       }),
     },
     async handle(request) {

@@ -14,7 +14,7 @@ const identify = z
       .describe("at most 4m; default 30s"),
     off: z.boolean().optional(),
   })
-  .refine((given) => given.off !== true || given.for === undefined, "off and for contradict each other: give one")
+  .refine((given) => given.off !== true || given.for === undefined, "specify either off or for, not both")
   .meta({ not: { properties: { off: { const: true } }, required: ["off", "for"] } });
 
 /** Blinks a machine's locator light, to find the machine in its rack. */
@@ -25,7 +25,7 @@ export const identifyRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/machines/:name/identify",
     needs: "operator",
-    summary: "blinks its locator light",
+    summary: "blinks the machine's locator light",
     notes: "No guard applies, because nothing changes.",
     body: identify,
     responses: { 200: z.strictObject({ machine: z.string(), seconds: z.int() }) },
@@ -33,7 +33,7 @@ export const identifyRoutes: readonly Route[] = [
     async handle({ body, operator, param, who }) {
       const { for: lasting = "30s", off = false } = body;
       if (milliseconds(lasting) > milliseconds(longest)) {
-        const hint = "Start it again when that time is over";
+        const hint = "Use a shorter duration, and repeat the request when it expires";
         throw new ProblemError(422, "LO_HTTP_INVALID", `for: ${lasting} is longer than ${longest}`, { hint });
       }
       const machine = param("name");

@@ -8,12 +8,12 @@ import { plannable, sendsEvent, submitOrPlan } from "../submit.ts";
 const power = z
   .strictObject({
     action: z.enum(["on", "off", "cycle"]),
-    hard: z.boolean().optional().describe("cuts the power instead of shutting down the operating system"),
+    hard: z.boolean().optional().describe("forces the power off instead of shutting down the operating system"),
     reason: z.string().optional(),
     confirm: z
       .string()
       .optional()
-      .describe("the machine's name again; needed if it runs Lightsout, would be left half installed, or etcd may need it"),
+      .describe("the machine's name, as confirmation; required if it runs Lightsout, would be left half installed, or etcd may need it"),
     interruptFlash: z.string().min(1).optional().describe("the name of a stuck firmware flash to interrupt; this can destroy the board"),
   })
   .refine(({ action, interruptFlash }) => action !== "on" || interruptFlash === undefined, {
@@ -36,21 +36,21 @@ const types = { on: powerOnRequested.type, off: powerOffRequested.type, cycle: p
 const repair = z.strictObject({
   level: z.enum(repairLevels).optional().describe("only this level, even if it was tried before"),
   reason: z.string().optional(),
-  confirm: z.string().optional().describe("the machine's name again; needed for one that runs Lightsout"),
+  confirm: z.string().optional().describe("the machine's name, as confirmation; required if it runs Lightsout"),
 });
 
 const check = z.strictObject({
   only: z.string().min(1).optional().describe("only the check with this name"),
   reason: z.string().optional(),
-  confirm: z.string().optional().describe("the machine's name again; needed to drain one that runs Lightsout"),
+  confirm: z.string().optional().describe("the machine's name, as confirmation; required to drain a machine that runs Lightsout"),
 });
 
 const filter = z.strictObject({
   name: z.string().optional().describe("only these machines; separated by commas"),
   pool: z.string().optional(),
   rack: z.string().optional(),
-  live: z.boolean().optional().describe("asks their BMCs now"),
-  limit: z.int().min(1).max(10_000).optional().describe("how many, at most"),
+  live: z.boolean().optional().describe("queries the BMCs now"),
+  limit: z.int().min(1).max(10_000).optional().describe("the maximum number of machines"),
   after: z.string().optional().describe("the last machine of the previous page"),
 });
 
@@ -67,9 +67,9 @@ export const machineRoutes: readonly Route[] = [
     responses: {
       200: z.strictObject({
         machines: z.array(machineRow),
-        more: z.boolean().describe("whether there are others after these"),
-        now: timestamp.describe("when this was read, by the server's clock"),
-        readAt: timestamp.exactOptional().describe("every BMC has been asked since then; absent until all have been asked once"),
+        more: z.boolean().describe("whether there is another page"),
+        now: timestamp.describe("when this was read, in server time"),
+        readAt: timestamp.exactOptional().describe("every BMC has been polled since this time; absent until all have been polled once"),
       }),
     },
     errors: ["machine"],
@@ -84,7 +84,7 @@ export const machineRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/inventory",
     needs: "viewer",
-    summary: "the names of all machines, and where they are",
+    summary: "the names and locations of all machines",
     responses: { 200: z.strictObject({ machines: z.array(inventoryEntry) }) },
     handle: async ({ operator }) => json({ machines: operator.inventory() }),
   }),
@@ -94,7 +94,7 @@ export const machineRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/machines/:name/why",
     needs: "viewer",
-    summary: "why Lightsout did or did not act on it",
+    summary: "why Lightsout did or did not act on the machine",
     responses: { 200: why },
     errors: ["machine"],
     handle: async ({ operator, param }) => json(await operator.why(param("name"))),
@@ -105,8 +105,8 @@ export const machineRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/machines/:name/gpu-reports",
     needs: "viewer",
-    summary: "its reports for the GPU vendor, the newest first; if none is stored, a new one",
-    query: z.strictObject({ now: z.boolean().default(false).describe("creates a new one") }),
+    summary: "the machine's reports for the GPU vendor, newest first; generates a report if none is stored",
+    query: z.strictObject({ now: z.boolean().default(false).describe("generates a new report") }),
     responses: {
       200: z.strictObject({ reports: z.array(z.strictObject({ at: timestamp, run: z.string().exactOptional(), text: z.string() })) }),
     },
@@ -117,7 +117,7 @@ export const machineRoutes: readonly Route[] = [
     ...sendsEvent("switchPower", "machines"),
     method: "POST",
     path: "/v1/machines/:name/power",
-    summary: "switches it on or off, or off and on",
+    summary: "powers the machine on or off, or power-cycles it",
     ...plannable(power),
     async handle(request) {
       const { action, ...rest } = request.body;
@@ -128,8 +128,8 @@ export const machineRoutes: readonly Route[] = [
     ...sendsEvent("repairMachine", "machines"),
     method: "POST",
     path: "/v1/machines/:name/repair",
-    summary: "repairs a sick machine by the gentlest means that helps",
-    notes: "A storm or a used-up budget does not stop it. All other guards apply.",
+    summary: "repairs an unhealthy machine, starting with the least disruptive method",
+    notes: "A mass failure or an exhausted budget does not block the repair. All other guards apply.",
     ...plannable(repair),
     handle: (request) => submitOrPlan(request, { type: repairRequested.type, data: { machine: request.param("name"), ...request.body } }),
   }),
@@ -137,8 +137,8 @@ export const machineRoutes: readonly Route[] = [
     ...sendsEvent("checkMachine", "machines"),
     method: "POST",
     path: "/v1/machines/:name/check",
-    summary: "runs its checks",
-    notes: "For a Job the machine is drained, and it stays cordoned if that fails.",
+    summary: "runs the machine's checks",
+    notes: "A Job check drains the machine first. The machine stays cordoned if the check fails.",
     ...plannable(check),
     handle: (request) => submitOrPlan(request, { type: checkRequested.type, data: { machine: request.param("name"), ...request.body } }),
   }),

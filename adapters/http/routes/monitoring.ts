@@ -35,7 +35,7 @@ export const monitoringRoutes: readonly Route[] = [
     method: "GET",
     path: "/metrics",
     needs: "viewer",
-    summary: "metrics for Prometheus; it works while the store is down",
+    summary: "Prometheus metrics; available while the store is down",
     media,
     responses: { 200: z.string() },
     async handle({ operator }) {
@@ -49,7 +49,7 @@ export const monitoringRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/summary",
     needs: "viewer",
-    summary: "the site in one flat object, for a widget; what is unknown is absent",
+    summary: "a site summary as one flat object, for widgets; unknown values are omitted",
     responses: {
       200: z.strictObject({
         ...{ site: z.string(), status: z.string(), ok: z.boolean(), machines: z.int(), frozen: z.boolean().optional() },
@@ -64,7 +64,7 @@ export const monitoringRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/status",
     needs: "viewer",
-    summary: "machines, recovery readiness, problems, work and Lightsout's own health; it works while the store is down",
+    summary: "machines, recovery readiness, problems, runs and Lightsout's own health; available while the store is down",
     responses: { 200: siteStatus },
     async handle({ operator }) {
       if (!operator.status) throw new UnsupportedError(operator.site, "the status", "this server does not report it");
@@ -77,13 +77,13 @@ export const monitoringRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/audit",
     needs: "admin",
-    summary: "who did what, the newest first",
-    notes: "A page can be short or empty although more follow. Go on until there is no `next`.",
+    summary: "the audit log, newest first",
+    notes: "A page can be short or empty even if more follow. Continue until there is no `next`.",
     query: z.strictObject({
       ...{ who: name, door: name, kind: z.enum(auditKinds).optional(), what: name, machine: name, since: time, until: time },
       limit: z.int().min(1).max(1000).default(100),
-      before: z.int().min(1).optional().describe("only those with a lower `seq`"),
-      after: z.int().min(0).optional().describe("only those with a higher `seq`"),
+      before: z.int().min(1).optional().describe("only entries with a lower `seq`"),
+      after: z.int().min(0).optional().describe("only entries with a higher `seq`"),
     }),
     responses: { 200: z.strictObject({ entries: z.array(auditEntry), next: z.int().optional().describe("`before` of the next page") }) },
     async handle({ operator, query }) {

@@ -4,7 +4,7 @@ import { json, type Route, route } from "../route.ts";
 const result = z.strictObject({
   person: z.string(),
   service: z.string(),
-  error: z.string().optional().describe("absent if the service has taken the message"),
+  error: z.string().optional().describe("absent if the service accepted the message"),
 });
 
 /** Tests whether messages reach people. */
@@ -18,7 +18,7 @@ export const notifyRoutes: readonly Route[] = [
     summary: "sends a test message to each address in people",
     body: z.strictObject({
       person: z.string().min(1).optional().describe("only to this person"),
-      urgent: z.boolean().default(false).describe("rings as an urgent message does"),
+      urgent: z.boolean().default(false).describe("sends the test as an urgent message, with sound"),
     }),
     responses: { 200: z.strictObject({ sent: z.array(result) }) },
     errors: ["person"],

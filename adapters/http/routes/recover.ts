@@ -8,7 +8,7 @@ const recover = z
   .strictObject({
     machines: z.array(z.string().min(1)).min(1).describe("one at a time, in this order"),
     reason: z.string().optional(),
-    confirm: z.string().optional().describe("the machine's name again; needed for one that runs Lightsout"),
+    confirm: z.string().optional().describe("the machine's name, as confirmation; required if it runs Lightsout"),
   })
   .refine(({ confirm, machines }) => confirm === undefined || machines.length === 1, {
     path: ["confirm"],
@@ -24,7 +24,7 @@ export const recoverRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/outage",
     needs: "viewer",
-    summary: "which machines are lost now, what they have in common, and what is being done about each",
+    summary: "the unresponsive machines, what they have in common, and what is being done about each",
     responses: { 200: outage },
     errors: ["cluster"],
     handle: async ({ operator }) => json(await operator.outage()),
@@ -33,8 +33,8 @@ export const recoverRoutes: readonly Route[] = [
     ...sendsEvent("recover", "machines"),
     method: "POST",
     path: "/v1/recover",
-    summary: "recovers lost machines, one at a time, until one fails",
-    notes: "A storm, a burst or a used-up budget does not stop it. All other guards apply.",
+    summary: "recovers unresponsive machines one at a time, and stops at the first failure",
+    notes: "A mass failure, a burst of failures or an exhausted budget does not block the recovery. All other guards apply.",
     ...plannable(recover),
     async handle(request) {
       const { machines, ...rest } = request.body;

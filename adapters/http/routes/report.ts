@@ -28,7 +28,7 @@ export const reportRoutes: readonly Route[] = [
       until: z.string().optional().describe("like since; default now"),
       pool: z.string().optional(),
       machine: z.string().optional(),
-      limit: z.int().min(1).optional().describe("the most machines, causes and outages to list; sums cover all"),
+      limit: z.int().min(1).optional().describe("the maximum number of machines, causes and outages to list; totals cover all"),
     }),
     responses: { 200: outageReport },
     errors: ["pool", "machine", "period"],
@@ -51,7 +51,7 @@ export const reportRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/machines/:name/clear-outages",
     needs: "operator",
-    summary: "stops counting its past outages toward repeat offenders and shared causes",
+    summary: "stops counting the machine's past outages toward repeat offenders and shared causes",
     responses: { 200: z.strictObject({ machine: z.string() }) },
     errors: ["machine"],
     async handle({ operator, param, who }) {

@@ -46,13 +46,13 @@ export const runRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/runs",
     needs: "viewer",
-    summary: "runs, the newest first",
+    summary: "runs, newest first",
     query: filters,
     responses: {
       200: z.strictObject({
         runs: z.array(runSummary.extend(story)),
         total: z.int().describe("how many runs match"),
-        more: z.boolean().describe("whether there are others"),
+        more: z.boolean().describe("whether there are more runs"),
       }),
     },
     errors: ["machine"],
@@ -96,8 +96,8 @@ export const runRoutes: readonly Route[] = [
     needs: "viewer",
     summary: "the journal as server-sent events",
     notes:
-      "From the first entry, or from after the `Last-Event-ID` that is sent, then live; the stream ends after `finished`. " +
-      "`event` is what the entry is, `data` a JournalEntry as JSON; comment lines keep a quiet stream alive.",
+      "Replays from the first entry, or after `Last-Event-ID`, then follows live; the stream ends after `finished`. " +
+      "`event` is the entry's type and `data` is a JournalEntry as JSON; comment lines keep an idle stream alive.",
     headers: resumeHeaders,
     responses: { 200: entry },
     stream: true,
@@ -108,9 +108,9 @@ export const runRoutes: readonly Route[] = [
     ...sendsEvent("cancelRun", "runs", "unfinished", "run"),
     method: "POST",
     path: "/v1/runs/:id/cancel",
-    summary: "ends the run at its next step",
+    summary: "cancels the run at its next step",
     body: cancel,
-    responses: { 202: acceptedSchema.extend({ off: z.string().exactOptional().describe("the machine that the run leaves switched off") }) },
+    responses: { 202: acceptedSchema.extend({ off: z.string().exactOptional().describe("the machine that the run leaves powered off") }) },
     async handle(request) {
       const run = request.param("id");
       const event = await submit(request, { type: runCancelRequested.type, data: { run, ...request.body } });
@@ -122,7 +122,7 @@ export const runRoutes: readonly Route[] = [
     ...sendsEvent("resumeRun", "runs", "unfinished", "run"),
     method: "POST",
     path: "/v1/runs/:id/resume",
-    summary: "tells a parked run whether its act happened",
+    summary: "resumes a parked run by confirming whether its action happened",
     body: resume,
     responses: { 202: acceptedSchema },
     async handle(request) {

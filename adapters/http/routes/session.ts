@@ -27,7 +27,7 @@ const sessionRow = component<SessionRow>()(
       client: z.string(),
       subject: z.string().exactOptional().describe("the subject of a single sign-on"),
     })
-    .describe("a browser that is logged in, or a link that nobody has opened"),
+    .describe("a browser session, or an unused login link"),
 );
 const sessionList = z.strictObject({ sessions: z.array(sessionRow) });
 
@@ -92,9 +92,14 @@ export const sessionRoutes: readonly Route[] = [
       if (who.session === undefined && who.uid === undefined) return respondWithLink(request, holderOf(who), who.name);
       // With a link, a stolen session could outlive its revocation.
       request.note({ by: who.name, what: "refused", detail: "a link without a token" });
-      throw new ProblemError(403, "LO_HTTP_FORBIDDEN", `${who.uid === undefined ? "A browser's session" : who.name} may not make links`, {
-        hint: "Run `lightsout login --browser` with a token, or as root or the user that runs Lightsout",
-      });
+      throw new ProblemError(
+        403,
+        "LO_HTTP_FORBIDDEN",
+        `${who.uid === undefined ? "A browser's session" : who.name} may not create login links`,
+        {
+          hint: "Run `lightsout login --browser` with a token, or as root or the user that runs Lightsout",
+        },
+      );
     },
   }),
   route({
@@ -103,17 +108,22 @@ export const sessionRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/people/:name/links",
     needs: "nobody",
-    summary: "makes a one-time link for a person, if the caller proves by a file that it is root or Lightsout's user",
-    body: z.strictObject({ proof: text.describe("`lightsout login --browser --as` makes it") }),
+    summary: "creates a one-time login link for a person; the caller must prove with a file that it is root or Lightsout's user",
+    body: z.strictObject({ proof: text.describe("created by `lightsout login --browser --as`") }),
     responses: { 200: link },
     errors: ["link"],
     async handle(request) {
       const name = request.param("name");
       if (await request.access.isFromHost(name, request.body.proof)) return respondWithLink(request, { kind: "person", name }, local.name);
       if (request.who !== nobody) request.note({ by: request.who.name, what: "refused", detail: `a link for ${name}` });
-      throw new ProblemError(403, "LO_HTTP_FORBIDDEN", "Only root and the user that runs Lightsout may make a link in a person's name", {
-        hint: "On its host, and with the service's STATE_DIRECTORY, run: lightsout login --browser --as <person>",
-      });
+      throw new ProblemError(
+        403,
+        "LO_HTTP_FORBIDDEN",
+        "Only root and the user that runs Lightsout may create a login link for someone else",
+        {
+          hint: "On the Lightsout host, with the service's STATE_DIRECTORY set, run: lightsout login --browser --as <person>",
+        },
+      );
     },
   }),
   route({
@@ -122,7 +132,7 @@ export const sessionRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/sessions",
     needs: "viewer",
-    summary: "the caller's sessions and unopened links; for an admin, everybody's",
+    summary: "the caller's sessions and unused links; an admin sees those of all users",
     responses: { 200: sessionList },
     handle: async (request) => json({ sessions: await visible(request) }),
   }),
@@ -132,7 +142,7 @@ export const sessionRoutes: readonly Route[] = [
     method: "DELETE",
     path: "/v1/sessions/:which",
     needs: "viewer",
-    summary: "ends one session or link by its id, or all of one name or subject, and returns those that were ended",
+    summary: "revokes sessions and links by id, name or subject, and returns them",
     responses: { 200: sessionList },
     async handle(request) {
       const ended = (await visible(request)).filter(({ id, name, subject }) => [id, name, subject].includes(request.param("which")));
@@ -171,7 +181,7 @@ async function logIn({ access, body, from, headers }: RouteRequest<unknown, z.ou
   if ("token" in body) return access.sessions.open(holderOf(await access.callerOfToken(body.token)), client);
   const opened = await access.sessions.redeem(body.code, client);
   if (opened) return opened;
-  throw unauthorized("This link has been used, or is too old", "", { hint: "Make a new one: lightsout login --browser" });
+  throw unauthorized("This link has expired or was already used", "", { hint: "Create a new link: lightsout login --browser" });
 }
 
 async function respondWithLink({ access: { sessions, url }, note }: RouteRequest, holder: Holder, by: string): Promise<Response> {

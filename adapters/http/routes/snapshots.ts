@@ -10,7 +10,7 @@ export const snapshotRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/snapshots",
     needs: "viewer",
-    summary: "the kept snapshots of etcd, the newest first",
+    summary: "the stored etcd snapshots, newest first",
     responses: { 200: z.strictObject({ snapshots: z.array(snapshot) }) },
     errors: ["snapshots"],
     handle: async ({ operator }) => json({ snapshots: await operator.snapshots() }),

@@ -13,12 +13,13 @@ export const storeRoutes: readonly Route[] = [
     path: "/v1/store/backup",
     needs: "admin",
     summary: "a backup of the store, in JSON Lines",
-    notes: "It is whole only if its last line has the SHA-256 of all bytes before it.",
+    notes: "The backup is complete only if its last line has the SHA-256 of all preceding bytes.",
     responses: { 200: z.string() },
     media,
     errors: ["backup"],
     async handle({ backup, method, note, who }) {
-      if (!backup) throw new LightsoutError("LO_UNSUPPORTED", "This store has no backups", { hint: "Use the embedded store or NATS" });
+      if (!backup)
+        throw new LightsoutError("LO_UNSUPPORTED", "This store does not support backups", { hint: "Use the embedded store or NATS" });
       if (method === "GET") note({ by: who.name, what: "backup", detail: "of the store" });
       return new Response(ReadableStream.from(backup()), { headers: { "content-type": media } });
     },

@@ -7,7 +7,7 @@ import { timestamp } from "../schema/run.ts";
 /** What a caller may do. */
 export const role = z.enum(["viewer", "operator", "admin"]);
 
-const program = z.literal(true).exactOptional().describe("the token is a program's");
+const program = z.literal(true).exactOptional().describe("the token belongs to a program");
 
 const tokenRow = component<TokenRow>()(
   "Token",
@@ -18,9 +18,9 @@ const tokenRow = component<TokenRow>()(
       program,
       expires: timestamp.exactOptional(),
       lastUse: z
-        .strictObject({ at: timestamp, from: z.string().describe("an address; behind a proxy, the proxy's") })
+        .strictObject({ at: timestamp, from: z.string().describe("the client's address, or the proxy's if there is one") })
         .exactOptional()
-        .describe("may be some minutes old if another worker was asked"),
+        .describe("may be a few minutes out of date if the token was used on another instance"),
     })
     .describe("who may use the API"),
 );
@@ -52,7 +52,7 @@ export const tokenRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/tokens",
     needs: "admin",
-    summary: "who may use the API, until when, and when each last used it",
+    summary: "the API tokens, with their expiry and last use",
     responses: { 200: z.strictObject({ tokens: z.array(tokenRow) }) },
     handle: async ({ operator }) => json({ tokens: await operator.tokens() }),
   }),

@@ -20,7 +20,7 @@ const handled = z.strictObject({
 });
 
 const notConfigured = (key: string) =>
-  new LightsoutError("LO_NOT_CONFIGURED", `lightsout.yaml has no ${key}`, { hint: "docs/how-to/alerts.md shows what to write" });
+  new LightsoutError("LO_NOT_CONFIGURED", `lightsout.yaml has no ${key}`, { hint: "See docs/how-to/alerts.md for the configuration" });
 
 /** Accepts hints from other programs. */
 export const triggerRoutes: readonly Route[] = [
@@ -30,8 +30,8 @@ export const triggerRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/alerts",
     needs: "operator",
-    summary: "takes a notification of Alertmanager or Grafana",
-    notes: "The rules in `alertmanager.alerts` turn alerts into hints. The answer says what became of each alert, in order.",
+    summary: "receives a notification from Alertmanager or Grafana",
+    notes: "The rules in `alertmanager.alerts` turn alerts into events. The response lists the result for each alert, in order.",
     body: group,
     // Several thousand alerts with their annotations.
     bodyLimitBytes: 16 * 2 ** 20,
@@ -48,7 +48,7 @@ export const triggerRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/webhooks/:sender",
     needs: "nobody",
-    summary: "takes a signed event from a sender in `webhooks`",
+    summary: "receives a signed event from a sender in `webhooks`",
     notes:
       "The body is `{type, data}`. The headers `webhook-id`, `webhook-timestamp` and `webhook-signature` sign it, as in Standard Webhooks.",
     responses: { 200: handled },

@@ -9,7 +9,9 @@ const time = timestamp.exactOptional();
 
 const saved = component<Saving>()(
   "Saving",
-  z.strictObject({ kWh: z.number(), money: number.describe("by watts.price") }).describe("what sleep saves against the idle draw"),
+  z
+    .strictObject({ kWh: z.number(), money: number.describe("calculated from watts.price") })
+    .describe("savings from sleep, compared with the idle power draw"),
 ).exactOptional();
 
 export const capacityView = component<CapacityView>()(
@@ -17,7 +19,7 @@ export const capacityView = component<CapacityView>()(
   z
     .strictObject({
       now: timestamp,
-      halted: text.describe("why nothing wakes or sleeps by itself now"),
+      halted: text.describe("why automatic wake and sleep are currently blocked"),
       pools: rows({ name: z.string(), by: z.string(), size: z.int(), awake: z.int().exactOptional(), asleep: z.int(), minimum: z.int() }),
       machines: rows({
         name: z.string(),
@@ -25,31 +27,31 @@ export const capacityView = component<CapacityView>()(
         state: z.enum(["serving", "waking", "returning", "leaving", "asleep", "away", "unknown"]),
         since: time,
         why: text,
-        next: text.describe("what it waits for, or what keeps it as it is"),
-        readyAt: time.describe("when a machine that wakes should serve"),
+        next: text.describe("what the machine is waiting for, or why it stays in this state"),
+        readyAt: time.describe("when a waking machine is expected to be in service"),
         sleepsAt: time,
-        wakesAt: time.describe("when it is started for its next timed wake"),
-        airsAt: time.describe("when it is woken to renew its certificates"),
+        wakesAt: time.describe("when the machine is powered on for its next timed wake"),
+        airsAt: time.describe("when the machine is woken to renew its certificates"),
         watts: number,
       }),
       causes: rows({
         cause: z.string(),
         since: timestamp,
         until: time,
-        machine: text.describe("of a timed wake"),
-        at: time.describe("the time for which a timed wake was ordered"),
+        machine: text.describe("set for a timed wake"),
+        at: time.describe("the requested time of a timed wake"),
         state: z.enum(["waking", "met", "waiting", "stopped"]),
         detail: z.string(),
       }),
       watts: z
         .strictObject({
           now: number,
-          most: number.describe("the most that the machines which are on are known to draw"),
+          most: number.describe("the known peak power draw of the powered-on machines"),
           limit: number,
           perRack: number,
-          unmeasured: z.int().describe("how many machines are on and missing from now"),
+          unmeasured: z.int().describe("how many powered-on machines are not included in `now`"),
         })
-        .describe("of the whole site"),
+        .describe("for the whole site"),
       saved,
       ups: rows({
         name: z.string(),
@@ -60,7 +62,7 @@ export const capacityView = component<CapacityView>()(
         watts: number,
       }),
     })
-    .describe("which machines sleep, why, and what happens next; what is unknown is absent"),
+    .describe("which machines are asleep, why, and what happens next; unknown values are omitted"),
 );
 
 export const whyPod = component<WhyPod>()(
@@ -83,8 +85,8 @@ export const whyPod = component<WhyPod>()(
       answer: z.string(),
       machine: text.describe("where the pod is expected to run"),
       why: text.describe("why that machine was chosen"),
-      readyAt: time.describe("when that machine should serve, by its boot time; the pod's own start comes after that"),
-      others: rows({ machines: z.array(z.string()), why: z.string() }).describe("why not the other machines of the pools that scale"),
+      readyAt: time.describe("when that machine is expected to be in service, based on its boot time; excludes the pod's startup time"),
+      others: rows({ machines: z.array(z.string()), why: z.string() }).describe("why the other machines in scaling pools were not chosen"),
     })
     .describe("why a machine does or does not wake for a pod"),
 );
@@ -99,5 +101,5 @@ export const sleepShadow = component<SleepShadow>()(
         "pods that would have waited for a boot",
       ),
     })
-    .describe("what sleep would have saved where trust is observe"),
+    .describe("what sleep would have saved for machines in observe mode"),
 );

@@ -4,9 +4,9 @@ import { crashSources } from "#adapters/operator/crashes.ts";
 const source = z.enum(crashSources);
 
 export const crashSummary = z.strictObject({
-  outage: z.int().describe("its number among the outages of the machine"),
+  outage: z.int().describe("the outage's sequence number for this machine"),
   start: z.string(),
-  line: z.string().exactOptional().describe("the log line that best explains it"),
+  line: z.string().exactOptional().describe("the log line that best explains the outage"),
   source: source.exactOptional(),
 });
 

@@ -11,18 +11,18 @@ export const diagnosis = component<Diagnosis>()(
   z
     .strictObject({
       code: z.enum(diagnosisCodes).describe("later releases may add codes"),
-      subject: text.describe("the service, condition, taint or kind of part, where the code leaves that open"),
-      summary: z.string().describe("the code and the subject in words"),
-      cause: z.string().describe("stays the same until the machine has served for half an hour"),
+      subject: text.describe("the affected service, condition, taint or kind of part, if the code does not identify it"),
+      summary: z.string().describe("the code and the subject as display text"),
+      cause: z.string().describe("does not change until the machine has been healthy for 30 minutes"),
       causeSince: timestamp,
-      failedLastAt: timestamp.exactOptional().describe("only while it serves between outages"),
+      failedLastAt: timestamp.exactOptional().describe("set only while the machine is healthy between outages"),
       since: timestamp,
-      lasting: z.boolean().describe("false while the trouble is short and may pass"),
+      lasting: z.boolean().describe("false while the problem is recent and may be transient"),
       evidence: rows({ source: z.enum(evidenceSources), at: timestamp, text: z.string() }),
       next: z.strictObject({
-        command: text.describe("a command that is accepted now"),
+        command: text.describe("a command that you can run now"),
         action: action.exactOptional().describe("the same command, as data"),
-        hands: text.describe("what a person must do"),
+        hands: text.describe("the manual work that is needed"),
       }),
       remedy: z
         .union([
@@ -30,8 +30,8 @@ export const diagnosis = component<Diagnosis>()(
           z.strictObject({ level: z.enum(["reboot", "power-cycle", "hands"]) }),
         ])
         .exactOptional()
-        .describe("the gentlest means that can mend it; absent if it is no matter for a repair"),
-      podsCanEnd: z.boolean().describe("false if a drain would not end"),
+        .describe("the least disruptive repair that can fix the problem; absent if no repair applies"),
+      podsCanEnd: z.boolean().describe("false if a drain would not finish"),
     })
-    .describe("why a machine that should serve does not, and what to do about it"),
+    .describe("why a machine is unexpectedly out of service, and what to do about it"),
 );

@@ -23,9 +23,9 @@ export const accepted = component<Omit<Accepted, "position">>()(
   z
     .strictObject({
       id: z.string(),
-      runs: z.array(z.string()).describe("the runs it starts, or has started"),
-      repeated: z.boolean().describe("the event was already known: nothing new starts"),
-      waits: z.array(z.string()).exactOptional().describe("what its runs wait for now, with the command that ends that"),
+      runs: z.array(z.string()).describe("the runs that the event starts or has started"),
+      repeated: z.boolean().describe("the event is a duplicate, so no new run starts"),
+      waits: z.array(z.string()).exactOptional().describe("what the runs are waiting for, with the command that unblocks them"),
     })
     .describe("an accepted event; its runs do the work"),
 );
@@ -42,12 +42,12 @@ export const question = component<Question>()(
       digest: z.string(),
       ask: z.string(),
       plan: z.unknown(),
-      from: z.string().describe("who may answer"),
-      except: z.string().exactOptional().describe("who may not approve, because they ordered it"),
-      wipes: z.literal(true).exactOptional().describe("an approval lets disks be wiped"),
+      from: z.string().describe("who may approve or decline"),
+      except: z.string().exactOptional().describe("the requester, who may not approve"),
+      wipes: z.literal(true).exactOptional().describe("approving allows disks to be wiped"),
       until: timestamp,
     })
-    .describe("a run's question to a person"),
+    .describe("an approval request from a run"),
 );
 
 export const attentionEntry = component<AttentionEntry>()(
@@ -56,24 +56,26 @@ export const attentionEntry = component<AttentionEntry>()(
     .strictObject({
       id: z.string().describe("stays the same while the cause is the same"),
       kind: z.string().exactOptional().describe("the kind of problem, such as storm; a site's own entries may have none"),
-      severity: z.enum(["urgent", "normal", "news"]).describe("urgent cannot wait for the morning, normal can, news need only be read"),
+      severity: z
+        .enum(["urgent", "normal", "news"])
+        .describe("`urgent` needs attention now, `normal` can wait until morning, `news` is informational"),
       what: z.string(),
-      why: z.string().exactOptional().describe("what was seen, if that adds something"),
+      why: z.string().exactOptional().describe("additional evidence, if any"),
       machines: z.array(z.string()),
-      run: z.string().exactOptional().describe("the run that waits for an answer"),
-      hands: z.string().exactOptional().describe("what a person must do outside Lightsout, because no command helps before that"),
-      commands: z.array(z.string()).describe("what to type, the likeliest first"),
+      run: z.string().exactOptional().describe("the run that is waiting for approval"),
+      hands: z.string().exactOptional().describe("the manual work that is needed before any command can help"),
+      commands: z.array(z.string()).describe("suggested commands, most likely first"),
       actions: z.array(action).exactOptional().describe("the lightsout commands among them, as data"),
       since: timestamp,
     })
-    .describe("something that needs a person; it ends with its cause"),
+    .describe("a problem that needs attention; clears when its cause is resolved"),
 );
 
 export const freeze = component<{ reason: string; by: string; since: string }>()(
   "Freeze",
   z
     .strictObject({ reason: z.string(), by: z.string(), since: z.string().describe("empty for a STOP file") })
-    .describe("the stop of every act"),
+    .describe("a freeze, which blocks all actions"),
 );
 
 export const hold = component<Hold>()(
@@ -85,32 +87,32 @@ export const hold = component<Hold>()(
       reason: z.string(),
       by: z.string(),
       since: timestamp,
-      until: timestamp.exactOptional().describe("absent: until somebody releases it"),
+      until: timestamp.exactOptional().describe("absent if the hold lasts until it is released"),
     })
-    .describe("an order not to act on something"),
+    .describe("a hold, which blocks actions on a machine, pool or rack"),
 );
 
 export const outage = component<Outage>()(
   "Outage",
   z
     .strictObject({
-      now: timestamp.describe("when this was seen, by the server's clock"),
+      now: timestamp.describe("when this was observed, in server time"),
       lost: z.array(
         z.strictObject({
           machine: z.string(),
           since: timestamp.exactOptional().describe("absent if the machine has no open incident"),
-          state: z.string().describe("what is being done about it, or what prevents that"),
+          state: z.string().describe("the recovery's progress, or what is blocking it"),
           run: z.string().exactOptional(),
-          sick: z.string().exactOptional().describe("the cause, if it is sick and not silent: a recovery does nothing for it"),
+          sick: z.string().exactOptional().describe("the cause, if the machine responds but is unhealthy; recovery does not apply to it"),
         }),
       ),
       of: z.int().describe("how many machines should be on"),
       common: z
         .array(z.strictObject({ what: z.string(), lost: z.int(), of: z.int() }))
-        .describe("what most of them share, and not all machines: a switch, a PDU, a rack, a pool"),
-      storms: z.array(z.string()).describe("groups of which too many are lost, or were a moment ago: no recovery begins there"),
+        .describe("a switch, PDU, rack or pool shared by most unresponsive machines, but not by the whole fleet"),
+      storms: z.array(z.string()).describe("groups with a current or recent mass failure; no recovery starts in them"),
     })
-    .describe("which of the machines that should be on are lost now"),
+    .describe("the machines that should be on but are not responding"),
 );
 
 export const deadLetter = component<DeadLetter>()(
@@ -149,9 +151,9 @@ export const scorecard = component<Scorecard>()(
             afterMs: z.number().exactOptional(),
           }),
         )
-        .describe("the oldest first"),
+        .describe("oldest first"),
     })
-    .describe("what Lightsout would have done where trust is observe, and what happened afterwards"),
+    .describe("what Lightsout would have done for machines in observe mode, and what happened afterwards"),
 );
 
 const who = { site: z.string(), version: z.string() };
@@ -166,7 +168,7 @@ export const health = component<Health & { site: string; version: string }>()(
       cluster: z.strictObject({ ok: z.boolean(), detail: z.string() }),
       runs: z.strictObject({ working: z.int(), parked: z.int() }),
       frozen: z.boolean(),
-      attention: z.strictObject({ urgent: z.int(), normal: z.int(), news: z.int() }).describe("how many things need a person"),
+      attention: z.strictObject({ urgent: z.int(), normal: z.int(), news: z.int() }).describe("how many problems need attention"),
       upToDate: z.boolean(),
     })
     .describe("whether Lightsout is healthy"),
@@ -179,7 +181,7 @@ export const unknownHealth = component<{ ok: false; detail: string; site: string
 
 export const briefHealth = component<{ ok: boolean }>()(
   "BriefHealth",
-  z.strictObject({ ok: z.boolean() }).describe("the answer without a token"),
+  z.strictObject({ ok: z.boolean() }).describe("the response without a token"),
 );
 
 export const machineProblems = component<MachineProblems>()(
@@ -213,7 +215,7 @@ export const unknownMachine = component<UnknownMachine>()(
       at: timestamp,
       why: z.string().describe("why it matches no machine"),
     })
-    .describe("a machine that asked the boot server and is not in the inventory; its identity is what it claims"),
+    .describe("a machine that contacted the boot server but is not in the inventory; its identity is self-reported"),
 );
 
 export const armRow = component<ArmRow>()(
@@ -223,10 +225,12 @@ export const armRow = component<ArmRow>()(
       machine: z.string(),
       run: z.string(),
       state: z.enum(["armed", "taken", "consumed", "disarmed"]),
-      boots: z.string().describe("the kernel that it lets the machine load"),
+      boots: z.string().describe("the kernel that the machine is allowed to load"),
       expires: timestamp,
-      evidence: z.array(z.strictObject({ stage: z.string(), at: timestamp, detail: z.string() })).describe("what was seen, oldest first"),
-      refused: z.array(refusedBoot).describe("who else asked to boot as this machine, and was refused"),
+      evidence: z
+        .array(z.strictObject({ stage: z.string(), at: timestamp, detail: z.string() }))
+        .describe("the observed boot stages, oldest first"),
+      refused: z.array(refusedBoot).describe("other clients that tried to boot as this machine and were refused"),
     })
     .describe("a machine's last permission to boot from the network"),
 );
@@ -235,5 +239,5 @@ export const snapshot = component<Snapshot>()(
   "Snapshot",
   z
     .strictObject({ name: z.string(), bytes: z.int(), sha256: z.string(), at: timestamp, where: z.string() })
-    .describe("a kept snapshot of etcd"),
+    .describe("a stored etcd snapshot"),
 );

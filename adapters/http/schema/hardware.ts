@@ -11,9 +11,9 @@ export const hardwareRow = component<HardwareRow>()(
   "Hardware",
   z
     .strictObject({
-      health: health.describe("the worst of parts and system; ok only if every kind of part is known to be"),
+      health: health.describe("the worst health in `parts` and `system`; ok only if every kind of part is known to be ok"),
       parts: z.strictObject({ supply: health, fan: health, memory: health, drive: health }).describe("the worst part of each kind"),
-      system: health.describe("the BMC's verdict on the whole machine, which also covers other parts"),
+      system: health.describe("the overall health reported by the BMC, which also covers other parts"),
       faults: z.array(
         z.strictObject({
           kind: z.enum(partKinds),
@@ -25,7 +25,7 @@ export const hardwareRow = component<HardwareRow>()(
       ),
       firmware: z.strictObject({ bios: text, bmc: text }),
       readAt: timestamp,
-      stale: z.literal(true).exactOptional().describe("the reading is old, so nothing in it counts as ok"),
+      stale: z.literal(true).exactOptional().describe("the reading is stale, so nothing in it is treated as ok"),
     })
     .describe("the health and firmware of a machine, as its BMC last reported them"),
 );

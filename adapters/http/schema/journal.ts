@@ -5,7 +5,7 @@ import { conduct, obligation, outcomeCode, runResult, runStatus, verb, verdict }
 
 const json = z.custom<Json>().describe("any JSON");
 const step = z.string();
-const position = z.int().describe("in the store's order of events");
+const position = z.int().describe("the position in the event log");
 const revision = z.int().describe("of the run's function");
 const attempt = z.int();
 const reason = z.string();
@@ -20,7 +20,10 @@ export const eventFields = {
   subject: z.string(),
   datacontenttype: z.literal("application/json"),
   lsversion: z.int(),
-  lsowner: z.enum(["site", "lightsout"]).exactOptional().describe("whose event it is, if both have one of this type"),
+  lsowner: z
+    .enum(["site", "lightsout"])
+    .exactOptional()
+    .describe("whether the event is built in or defined by the site, if both define this type"),
   data: json,
 };
 
@@ -33,10 +36,10 @@ const storedEvent = component<CloudEvent>()(
       lsactor: z.string().exactOptional().describe("who sent it, as the entry point identified them"),
       lsdoor: door.describe("the entry point that accepted it, and its host"),
       lscause: z.string().exactOptional().describe("the event that this one repeats"),
-      lsauto: z.literal(true).exactOptional().describe("a program or a site's function decided on it, not a person"),
-      lsapproved: z.literal(true).exactOptional().describe("with lsauto: it carries out a plan that a person has approved"),
-      lschain: z.string().exactOptional().describe("the functions whose runs have led to it"),
-      lsdepth: z.int().exactOptional().describe("how many runs in quick succession have led to it"),
+      lsauto: z.literal(true).exactOptional().describe("the event came from a program or a site's function, not from an operator"),
+      lsapproved: z.literal(true).exactOptional().describe("with lsauto: the event carries out a plan that an operator approved"),
+      lschain: z.string().exactOptional().describe("the functions whose runs led to this event"),
+      lsdepth: z.int().exactOptional().describe("how many runs in quick succession led to this event"),
     })
     .describe("a CloudEvent as it is stored"),
 );
@@ -51,8 +54,11 @@ const written = {
   v: z.int(),
   id: z.string(),
   by: z.string(),
-  at: z.number().describe("milliseconds since 1970, on its writer's clock"),
-  uptime: z.strictObject({ boot: z.string(), ms: z.number() }).exactOptional().describe("the monotonic clock of its writer's host"),
+  at: z.number().describe("Unix time in milliseconds, on the instance that wrote the entry"),
+  uptime: z
+    .strictObject({ boot: z.string(), ms: z.number() })
+    .exactOptional()
+    .describe("the monotonic clock of the host that wrote the entry"),
 };
 
 const entryOf = <const Is extends string, Shape extends z.ZodRawShape>(is: Is, shape: Shape) =>
@@ -85,11 +91,11 @@ export const entry = component<Entry>()(
       entryOf("waiting", {
         step,
         reason,
-        guard: z.string().exactOptional().describe("the guard that holds the run back"),
+        guard: z.string().exactOptional().describe("the guard that is blocking the run"),
         until: z.number().exactOptional(),
         left: z.number().exactOptional().describe("milliseconds left of a paused wait"),
         paused: z.boolean().exactOptional(),
-        outage: z.literal(true).exactOptional().describe("it waits for the cluster's API"),
+        outage: z.literal(true).exactOptional().describe("the run is waiting for the Kubernetes API"),
       }),
       entryOf("obliged", { obligation }),
       entryOf("cleared", { kind: obligation.shape.kind }),
@@ -120,8 +126,8 @@ export const entry = component<Entry>()(
         ask: z.string(),
         plan: json,
         from: z.string(),
-        except: z.string().exactOptional().describe("who may not approve, because they ordered it"),
-        wipes: z.boolean().exactOptional().describe("whether an approval lets disks be wiped"),
+        except: z.string().exactOptional().describe("the requester, who may not approve"),
+        wipes: z.boolean().exactOptional().describe("whether approving allows disks to be wiped"),
         until: z.number(),
         position,
       }),

@@ -17,8 +17,8 @@ const text = z.string().exactOptional();
 /** The trust level that was set, and the one in force now. */
 const trusted = {
   trust: z.string(),
-  trustInForce: z.string().describe("the level in force: auto without a valid drill counts as ask"),
-  trustWhy: text.describe("why a lower level is in force than was set"),
+  trustInForce: z.string().describe("the effective level: auto without a valid drill is treated as ask"),
+  trustWhy: text.describe("why the effective level is lower than the configured level"),
 };
 
 const drill = component<DrillRow>()(
@@ -30,7 +30,7 @@ const drill = component<DrillRow>()(
       offMs: z.number(),
       bootMs: z.number(),
       gpus: z.int(),
-      lapsed: text.describe("why it no longer counts"),
+      lapsed: text.describe("why the drill is no longer valid"),
     })
     .describe("the last drill that a machine has passed"),
 );
@@ -42,10 +42,10 @@ const objection = component<Objection>()(
       against: z.array(z.enum(["recovery", "off", "on"])),
       guard: z.string(),
       says: z.string(),
-      code: text.describe("tells the guard's reasons apart, such as asleep; the guard's name if it gives no code"),
+      code: text.describe("the guard's reason code, such as asleep; defaults to the guard's name"),
       reason: z.string(),
     })
-    .describe("why a guard would block an act that nobody has asked for yet"),
+    .describe("why a guard would block an action if it were requested now"),
 );
 
 const way = component<Way>()(
@@ -58,7 +58,7 @@ const way = component<Way>()(
       proves: z.array(z.string()),
       limits: z.array(z.string()),
     })
-    .describe("one power method of a machine, and what it can do and prove, in words for people"),
+    .describe("a power method of a machine, and what it can do and verify, as display text"),
 );
 
 const status = component<MachineStatus>()(
@@ -66,10 +66,10 @@ const status = component<MachineStatus>()(
   z
     .strictObject({
       state: z.enum(statusStates).describe("the first of `states`"),
-      states: z.array(z.enum(statusStates)).describe("all that hold, the most important first; later releases may add states"),
+      states: z.array(z.enum(statusStates)).describe("all states that apply, most important first; later releases may add states"),
       power: z.enum(["on", "off", "unknown"]),
-      node: z.enum(nodeStates).describe("silent: its kubelet does not report; unknown: the cluster does not answer"),
-      left: z.array(obligation.shape.kind).describe("what runs have set on it and no run will undo"),
+      node: z.enum(nodeStates).describe("silent: the kubelet is not reporting; unknown: the cluster is not responding"),
+      left: z.array(obligation.shape.kind).describe("changes that runs left on the machine and that need manual cleanup"),
       diagnosis: diagnosis.exactOptional(),
     })
     .describe("the status of a machine, from the latest facts about it"),
@@ -82,9 +82,9 @@ const versions = component<MachineVersions>()(
   z
     .strictObject({
       talos: version,
-      kubernetes: version.describe("that of its kubelet"),
-      lastKnown: z.literal(true).exactOptional().describe("it does not serve now: `running` is what it ran when it was last seen"),
-      drift: text.describe("set only if it runs another version than the declared one; for people"),
+      kubernetes: version.describe("the kubelet version"),
+      lastKnown: z.literal(true).exactOptional().describe("the machine is not in service, so `running` is the last observed version"),
+      drift: text.describe("display text; set only if the running version differs from the declared version"),
     })
     .describe("what a machine runs, and what is declared for it"),
 );
@@ -104,16 +104,16 @@ export const machineRow = component<MachineRow>()(
       rack: text,
       node: z.string(),
       status,
-      ready: z.string().describe("the Node's Ready as last seen"),
+      ready: z.string().describe("the Node's last observed Ready condition"),
       bmc: z.string(),
       powerState: z.enum(["on", "off", "unknown"]),
       power: z.string().describe("the power state as the BMC last reported it, or why it is not known"),
       identity: z.enum(["agrees", "contradicts", "cannot-tell"]).describe("whether BMC, Node and inventory agree on which machine it is"),
-      agree: z.array(z.enum(["inventory", "BMC", "Node"])).describe("which of the three name the same machine"),
+      agree: z.array(z.enum(["inventory", "BMC", "Node"])).describe("which of the three sources identify the same machine"),
       identityDetail: z.string(),
       witnesses: z
         .strictObject({ inventory: text, bmc: text, node: text })
-        .describe("what each of them says, as uuid … or serial …; absent if it reports nothing"),
+        .describe("the identity from each source, as uuid … or serial …; absent if the source reports none"),
       canProveOff: z.boolean(),
       noLight: z.literal(true).exactOptional(),
       ways: z.array(way),
@@ -125,13 +125,13 @@ export const machineRow = component<MachineRow>()(
       queued: queued.exactOptional(),
       hardware: hardwareRow.exactOptional(),
       want: z.string().exactOptional(),
-      asleep: z.literal(true).exactOptional().describe("it is off, and whoever needs it may wake it"),
-      holds: z.array(z.string()).describe("all holds on it"),
+      asleep: z.literal(true).exactOptional().describe("the machine is off and can be woken on demand"),
+      holds: z.array(z.string()).describe("all holds on the machine"),
       quarantine: z.string().exactOptional(),
       incident: z.string().exactOptional(),
-      left: z.array(z.string()).describe("what runs have set on it and no run will undo"),
-      run: z.string().exactOptional().describe("the run that has claimed it"),
-      objections: z.array(objection).describe("the current objections of guards to acts on it"),
+      left: z.array(z.string()).describe("changes that runs left on the machine and that need manual cleanup"),
+      run: z.string().exactOptional().describe("the run that has claimed the machine"),
+      objections: z.array(objection).describe("why guards would currently block actions on the machine"),
       readiness: readiness.exactOptional(),
     })
     .describe("a machine as last seen"),
@@ -145,21 +145,21 @@ const desiredPower = component<DesiredPower>()(
   z
     .strictObject({
       want: want.exactOptional(),
-      asleep: z.literal(true).exactOptional().describe("it is off, and whoever needs it may wake it"),
+      asleep: z.literal(true).exactOptional().describe("the machine is off and can be woken on demand"),
       shed: z
         .lazy((): z.ZodType<DesiredPower> => desiredPower)
         .exactOptional()
-        .describe("set while it is off because of a battery: the desired power to restore afterwards"),
+        .describe("set while the machine is shut down to save battery: the desired power state to restore afterwards"),
       why: text,
       by: text,
       since: text,
       event: text,
       removed: z.literal(true).exactOptional().describe("set once `lightsout remove` has deleted its Node"),
-      partly: text.describe("set if it was carried out only in part: how its run ended"),
-      emitted: z.literal(true).exactOptional().describe("a run has set it, not a person"),
+      partly: text.describe("how the run ended, if the request was only partly carried out"),
+      emitted: z.literal(true).exactOptional().describe("set by a run, not by an operator"),
       before: z.lazy((): z.ZodType<DesiredPower> => desiredPower).exactOptional(),
     })
-    .describe("the power state that a machine should have; `before` is restored if the run for `event` does nothing"),
+    .describe("the desired power state of a machine; `before` is restored if the run for `event` does nothing"),
 );
 
 const ledgerEntry = component<LedgerEntry>()(
@@ -176,28 +176,28 @@ const ledgerEntry = component<LedgerEntry>()(
           after: z
             .enum(["guard", "os-restart"])
             .exactOptional()
-            .describe("a guard has asked for it, or a restart through the operating system has failed"),
-          failedCheck: z.literal(true).exactOptional().describe("it has failed its proof, so an order to check it passes"),
-          notBooted: z.literal(true).exactOptional().describe("the run has waited in vain for a boot, so a hard order passes"),
+            .describe("a guard requested the quarantine, or a restart through the operating system failed"),
+          failedCheck: z.literal(true).exactOptional().describe("the machine failed verification, so a request to check it is allowed"),
+          notBooted: z.literal(true).exactOptional().describe("the run timed out waiting for a boot, so a request with `hard` is allowed"),
         })
         .exactOptional(),
       oldEtcd: z
         .strictObject({ snapshot: z.string() })
         .exactOptional()
-        .describe("it was off when etcd was restored from this snapshot, and is kept off"),
+        .describe("the machine was off when etcd was restored from this snapshot, and is kept off"),
       revival: z
         .strictObject({ run: z.string(), at: z.string() })
         .exactOptional()
-        .describe("the run that cut its mains while its BMC was silent"),
+        .describe("the run that turned off the machine's outlets while its BMC was not responding"),
       turn: text,
       left: z
         .strictObject({ run: z.string(), obligations: z.array(obligation), before: z.array(z.string()).exactOptional() })
         .exactOptional()
-        .describe("what a run left set, for the next run on the machine"),
+        .describe("pending cleanup for the next run on the machine"),
       anew: z
         .strictObject({ run: z.string(), function: z.string(), position: z.number(), ended: z.number().exactOptional() })
         .exactOptional()
-        .describe("the run that last restarted it"),
+        .describe("the run that last restarted the machine"),
       cut: z
         .strictObject({
           run: z.string(),
@@ -205,14 +205,14 @@ const ledgerEntry = component<LedgerEntry>()(
           position: z.number(),
           at: z.string(),
           ended: runStatus,
-          over: z.literal(true).exactOptional().describe("it has been on since"),
+          over: z.literal(true).exactOptional().describe("the machine has been on since then"),
         })
         .exactOptional()
-        .describe("the run that last ended with the machine switched off"),
+        .describe("the last run that ended with the machine powered off"),
       switched: switched.exactOptional(),
       unsettled: z.strictObject({ run: z.string(), verb, settleMs: z.number(), inFlightMs: z.number().exactOptional() }).exactOptional(),
     })
-    .describe("the power state that a machine should have, and the reasons not to act on it"),
+    .describe("the desired power state of a machine, and the reasons not to act on it"),
 );
 
 const incident = component<Incident>()(
@@ -225,26 +225,26 @@ const incident = component<Incident>()(
       reason: z.string(),
       openedAt: z.number(),
       closedAt: z.number().exactOptional(),
-      silentSince: z.number().exactOptional().describe("its last sign of life, from which patience counts"),
+      silentSince: z.number().exactOptional().describe("the last sign of life, which starts the grace period"),
       announced: z.literal(true).exactOptional().describe("its Node had announced a shutdown"),
-      lastLease: text.describe("the last renewal of its lease, if it was proven off while its Node still said Ready"),
+      lastLease: text.describe("the last lease renewal, if the machine was confirmed off while its Node was still Ready"),
       round: z.int(),
       bootID: text,
-      doubt: text.describe("why a person is asked before anything is done about it"),
+      doubt: text.describe("why the recovery needs approval"),
       last: z
         .strictObject({ run: z.string(), why: z.string(), status: runStatus.exactOptional() })
         .exactOptional()
         .describe("the last recovery, if it did not succeed"),
-      ended: z.strictObject({ why: z.string(), at: z.number() }).exactOptional().describe("a person has ended its recovery"),
+      ended: z.strictObject({ why: z.string(), at: z.number() }).exactOptional().describe("an operator stopped the recovery"),
       position: z
         .int()
         .exactOptional()
-        .describe("the position in the events when it was opened, or when a person last ordered the machine back"),
+        .describe("the position in the event log when the incident was opened, or when an operator last requested the machine's return"),
       workloads: z.array(z.string()).exactOptional(),
-      suspects: z.array(z.string()).exactOptional().describe("workloads that could have taken it down"),
-      newcomers: z.array(z.string()).exactOptional().describe("workloads with a pod that had arrived only minutes before"),
+      suspects: z.array(z.string()).exactOptional().describe("workloads that could have caused the failure"),
+      newcomers: z.array(z.string()).exactOptional().describe("workloads with a pod that arrived minutes before the failure"),
     })
-    .describe("a lost machine, from leaving Ready until its verified return; times are milliseconds since 1970"),
+    .describe("an unresponsive machine, from leaving Ready until its verified return; times are Unix time in milliseconds"),
 );
 
 export const why = component<Why>()(
@@ -252,20 +252,20 @@ export const why = component<Why>()(
   z
     .strictObject({
       machine: z.string(),
-      now: timestamp.describe("when this was seen, by the server's clock"),
-      attention: z.array(attentionEntry).describe("what needs a person on this machine"),
+      now: timestamp.describe("when this was observed, in server time"),
+      attention: z.array(attentionEntry).describe("the machine's problems that need attention"),
       ledger: ledgerEntry,
       ways: z.array(way),
       incident: incident.exactOptional(),
       silence: z
-        .strictObject({ since: timestamp, until: timestamp.describe("when its recovery begins, if it stays silent") })
+        .strictObject({ since: timestamp, until: timestamp.describe("when recovery starts if the machine is still not responding") })
         .exactOptional()
-        .describe("set while Lightsout gives a silent machine time to come back by itself"),
+        .describe("set during the grace period of an unresponsive machine"),
       ...trusted,
       holds: z.array(z.string()),
       frozen: text,
-      attested: text.describe("who stated that it is off, if its BMC cannot report that"),
-      timedWakes: z.array(z.string()).exactOptional().describe("the wakes that were ordered for a time"),
+      attested: text.describe("who confirmed that the machine is off, if its BMC cannot report that"),
+      timedWakes: z.array(z.string()).exactOptional().describe("the machine's timed wakes"),
       drill: drill.exactOptional(),
       failover: z
         .strictObject({
@@ -281,9 +281,11 @@ export const why = component<Why>()(
       readiness: readiness.exactOptional(),
       versions: versions.exactOptional(),
       lastCrash: crashSummary.exactOptional().describe("its last unplanned outage"),
-      refusedBoots: z.array(refusedBoot).describe("who asked to boot as this machine when it was last armed, and was refused"),
-      left: z.array(z.string()).describe("what runs have set on it and no run will undo"),
-      silent: z.array(z.string()).describe("what did not answer in time and is missing here"),
+      refusedBoots: z
+        .array(refusedBoot)
+        .describe("clients that tried to boot as this machine and were refused when network boot was last enabled"),
+      left: z.array(z.string()).describe("changes that runs left on the machine and that need manual cleanup"),
+      silent: z.array(z.string()).describe("the sources that timed out and are missing from this response"),
       runs: z
         .array(
           z.strictObject({
@@ -294,8 +296,8 @@ export const why = component<Why>()(
             ended: text,
           }),
         )
-        .describe("the runs that have not ended and the newest of the others, with what the guards said last"),
-      answer: z.string().describe("the answer in one sentence"),
+        .describe("unfinished and recently finished runs, with the latest guard verdicts"),
+      answer: z.string().describe("a one-sentence summary"),
     })
     .describe("why something was or was not done to a machine"),
 );
@@ -310,16 +312,16 @@ export const plannedRun = component<PlannedRun>()(
           step: z.string(),
           what: z.string(),
           found: z.unknown().exactOptional().describe("what the step has read"),
-          says: z.string().exactOptional().describe("`found` in words; for people"),
+          says: z.string().exactOptional().describe("`found` as display text"),
           assumed: z.literal(true).exactOptional().describe("the step was not executed"),
           verdicts: z.array(verdict).exactOptional(),
         }),
       ),
       ways: z.array(way).exactOptional(),
       rollout: rolloutTable.exactOptional(),
-      stops: text.describe("where it would stop, and why; absent if it would complete"),
-      fails: text.describe("the part of `stops` that no guard has said"),
-      needless: text.describe("why it would have nothing to do"),
+      stops: text.describe("where the run would stop, and why; absent if it would complete"),
+      fails: text.describe("the part of `stops` that does not come from a guard"),
+      needless: text.describe("why the run would have nothing to do"),
     })
     .describe("what a function would do for this event now"),
 );

@@ -10,7 +10,7 @@ export const readiness = component<Readiness>()(
     .strictObject({
       state: z.enum(readinessStates),
       code: z.string().exactOptional().describe("the cause, such as identity or bmc-login; later releases may add codes"),
-      reason: z.string().exactOptional().describe("for people"),
+      reason: z.string().exactOptional().describe("display text"),
     })
     .describe("what Lightsout would do if the machine hung now"),
 );
@@ -22,16 +22,16 @@ export const siteStatus = component<SiteStatus>()(
   z
     .strictObject({
       site: z.string(),
-      now: timestamp.describe("by the server's clock"),
+      now: timestamp.describe("server time"),
       ok: z.boolean().describe("everything was verified, and nothing is wrong"),
-      summary: z.string().describe("the most important finding; for people"),
+      summary: z.string().describe("the most important finding, as display text"),
       machines: z.strictObject({ total: count, serving: count, notServing: count, off: count, unknown: count }),
       readiness: z.strictObject({ recover: count, ask: count, observe: count, blocked: count, unknown: count }),
       unprotected: rows({ ...readiness.shape, machines: z.array(z.string()) }).describe(
         "machines that would not be recovered automatically, by cause",
       ),
       problems: z.array(attentionEntry),
-      questions: count.exactOptional().describe("runs that wait for a person"),
+      questions: count.exactOptional().describe("runs that are waiting for an operator"),
       runs: z.array(runSummary).exactOptional().describe("runs that have not finished"),
       lightsout: z
         .strictObject({
@@ -43,7 +43,7 @@ export const siteStatus = component<SiteStatus>()(
             why: z.string().exactOptional(),
           }),
         })
-        .describe("the health of the instance that answers"),
+        .describe("the health of the responding instance"),
     })
     .describe("the whole site; a part that cannot be read is absent"),
 );

@@ -19,8 +19,8 @@ export const rolloutTable = component<RolloutTable>()(
         run: text.describe("the machine's own run"),
       }),
       done: z.int(),
-      total: z.int().describe("how many machines it changes"),
-      leftMs: z.number().exactOptional().describe("an estimate; absent once it has ended or a machine has failed"),
+      total: z.int().describe("how many machines the rollout changes"),
+      leftMs: z.number().exactOptional().describe("an estimate; absent after the rollout ends or a machine fails"),
       says: z.string(),
       changes: rows({ machines: z.array(z.string()), lines: z.array(z.string()) }).describe("what else changes, without secrets"),
     })
@@ -29,5 +29,5 @@ export const rolloutTable = component<RolloutTable>()(
 
 export const queued = component<Queued>()(
   "Queued",
-  z.strictObject({ run: z.string(), of, to: z.string() }).describe("the rollout in which a machine waits for its turn"),
+  z.strictObject({ run: z.string(), of, to: z.string() }).describe("the rollout in which a machine is queued"),
 );

@@ -17,7 +17,7 @@ export const verb = component<ActVerb>()(
       ...(["flash", "set-bios"] as const),
     ])
     .describe(
-      "power-off shuts down, force-off cuts the power; mains-… switch an outlet; os-… go to the operating system, and os-reset wipes it",
+      "power-off shuts down; force-off forces the power off; mains-… turn an outlet on or off; os-… go to the operating system, and os-reset wipes it",
     ),
 );
 
@@ -27,13 +27,13 @@ export const runStatus = z.enum(["ok", "failed", "refused", "observed", "denied"
 export const outcomeCode = z
   .enum(["unanswered", "needless", "unknown-gpu", "rolled-back", "not-booted", "check-failed", "rejected"])
   .exactOptional()
-  .describe("tells ends with the same status apart; later releases may add codes");
+  .describe("distinguishes outcomes with the same status; later releases may add codes");
 
-export const runResult = z.string().exactOptional().describe("what a successful run has changed or found; for people");
+export const runResult = z.string().exactOptional().describe("what a successful run changed or found, as display text");
 
 export const switched = component<Switched>()(
   "Switched",
-  z.strictObject({ to: z.enum(["on", "off", "unknown"]), at: timestamp }).describe("what a run has seen of the power after it switched it"),
+  z.strictObject({ to: z.enum(["on", "off", "unknown"]), at: timestamp }).describe("the power state that a run observed after changing it"),
 );
 
 /** The fields of a run's end that say how its function behaved. */
@@ -41,7 +41,7 @@ export const conduct = {
   fault: z
     .strictObject({ kind: z.enum(["error", "loop", "budget"]), functions: z.array(z.string()), sender: z.string().exactOptional() })
     .exactOptional()
-    .describe("the end points to these faulty functions, or to this program"),
+    .describe("the functions or the program that this outcome identifies as faulty"),
   idle: z.literal(true).exactOptional().describe("the function was not called, or it ignored the end of another run"),
 };
 
@@ -51,7 +51,7 @@ export const outcome = component<RunOutcome>()(
     .strictObject({
       status: runStatus,
       code: outcomeCode,
-      detail: z.string().exactOptional().describe("for people"),
+      detail: z.string().exactOptional().describe("display text"),
       result: runResult,
       ...conduct,
     })
@@ -73,12 +73,12 @@ export const obligation = component<Obligation>()(
         "no-gpu-pods",
       ]),
       machine: z.string(),
-      outlets: z.array(z.string()).readonly().exactOptional().describe("for no-mains: the outlets that were switched off"),
+      outlets: z.array(z.string()).readonly().exactOptional().describe("for no-mains: the outlets that were turned off"),
       bootId: z.string().exactOptional().describe("for pending-upgrade: the boot in which the system was installed"),
-      undo: z.string().describe("the command that undoes it by hand"),
+      undo: z.string().describe("the command for manual cleanup"),
       run: z.string().exactOptional().describe("the run that set it, if another run has since taken it over"),
     })
-    .describe("what a run has set and must undo"),
+    .describe("pending cleanup: a change that a run must undo"),
 );
 
 export const verdict = component<Verdict>()(
@@ -87,14 +87,14 @@ export const verdict = component<Verdict>()(
     .strictObject({
       guard: z.string(),
       says: z.enum(["allow", "wait", "ask", "refuse", "observe"]),
-      code: z.string().exactOptional().describe("tells the guard's reasons apart"),
+      code: z.string().exactOptional().describe("the guard's reason code"),
       reason: z.string(),
       quarantine: z.boolean().exactOptional(),
-      about: z.array(z.string()).exactOptional().describe("with `ask`: each thing that an approval covers; default the reason"),
-      behind: z.string().exactOptional().describe("with `wait`: the run whose end is waited for"),
-      outage: z.literal(true).exactOptional().describe("with `wait`: the guard needs the cluster's API, which does not answer"),
+      about: z.array(z.string()).exactOptional().describe("with `ask`: the items that an approval covers; defaults to the reason"),
+      behind: z.string().exactOptional().describe("with `wait`: the run that must finish first"),
+      outage: z.literal(true).exactOptional().describe("with `wait`: the guard needs the Kubernetes API, which is not responding"),
     })
-    .describe("one guard's answer, asked before an act"),
+    .describe("a guard's verdict before an action"),
 );
 
 export const runSummary = component<RunSummary>()(
@@ -103,7 +103,7 @@ export const runSummary = component<RunSummary>()(
     .strictObject({
       run: z.string(),
       function: z.string(),
-      key: z.string().describe("what it is about, usually a machine"),
+      key: z.string().describe("the run's subject, usually a machine"),
       subject: z.string(),
       event: z.strictObject({
         type: z.string(),
@@ -115,17 +115,17 @@ export const runSummary = component<RunSummary>()(
       status: z.enum(["queued", "running", "waiting", "asking", "parked", "finished"]),
       reason: z.string(),
       outcome: outcome.exactOptional(),
-      guard: z.string().exactOptional().describe("the guard that stops it"),
-      behind: z.string().exactOptional().describe("the run whose end it waits for"),
+      guard: z.string().exactOptional().describe("the guard that is blocking the run"),
+      behind: z.string().exactOptional().describe("the run that must finish first"),
       step: z.string().exactOptional(),
-      nextWake: timestamp.exactOptional().describe("when it checks again, at the latest"),
+      nextWake: timestamp.exactOptional().describe("the latest time of the run's next check"),
       startedAt: timestamp,
       updatedAt: timestamp,
       switched: switched.exactOptional(),
       obligations: z.array(obligation),
       entries: z.int().exactOptional(),
     })
-    .describe("one function's work on one event"),
+    .describe("one execution of a function for one event"),
 );
 
 const cause = component<RunCause>()(
@@ -133,10 +133,10 @@ const cause = component<RunCause>()(
   z
     .strictObject({
       is: z.enum(["person", "lightsout", "program", "run"]),
-      by: z.string().describe("who began it all, also if another run started this one"),
+      by: z.string().describe("the original requester, even if another run started this run"),
       reason: z.string().exactOptional().describe("the reason that was given with the event"),
-      parent: z.string().exactOptional().describe("the run that started it"),
-      text: z.string().describe("for people; with the cause of the parent"),
+      parent: z.string().exactOptional().describe("the parent run"),
+      text: z.string().describe("display text; includes the parent run's cause"),
     })
     .describe("who or what started a run"),
 );
@@ -144,5 +144,5 @@ const cause = component<RunCause>()(
 /** The fields that tell a run's story. */
 export const story = {
   cause: cause.exactOptional(),
-  says: z.string().exactOptional().describe("one sentence on what it does or how it ended"),
+  says: z.string().exactOptional().describe("one sentence on what the run is doing or how it ended"),
 };

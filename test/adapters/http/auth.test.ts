@@ -220,7 +220,7 @@ describe("tokens", () => {
       "The token viewer-name expired at 2026-01-01T00:01:00.000Z",
     ]);
     const stranger = await send("GET", "/v1/runs", undefined, { authorization: "Bearer guessed" });
-    expect([stranger.status, stranger.body.detail]).toEqual([401, "The token is not one of http.tokens"]);
+    expect([stranger.status, stranger.body.detail]).toEqual([401, "The token is not listed in http.tokens"]);
   });
 
   it("a new token has the role that is configured for its digest", async () => {

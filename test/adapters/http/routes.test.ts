@@ -142,7 +142,7 @@ describe("machines, holds, freeze", () => {
     ],
     ["/v1/trust", [], "body must be an object"],
     ["/v1/runs/run-1/cancel", "null", "body must be an object"],
-    ["/v1/events", { type: "" }, "type must be a text that is not empty"],
+    ["/v1/events", { type: "" }, "type must be a non-empty string"],
     ["/v1/events", undefined, "type is missing (a text)"],
     ["/v1/freeze", { reason: null }, "reason must be a text"],
   ])("%s with %o gets an error that names the problem", async (path, sent, detail) => {
