@@ -49,7 +49,7 @@ export const duration = (most: Duration) =>
       if (!time) return new Refused("is not a duration", 'Write it like "90s", "5m" or "2h"');
       const length = milliseconds(time);
       if (length > 0 && length <= milliseconds(most)) return time;
-      return new Refused("is not within bounds", `Write more than 0 and at most ${most}`);
+      return new Refused("is out of range", `Use a value above 0 and at most ${most}`);
     },
     like(durationSpelling, "90s", "5m", "2h"),
   );

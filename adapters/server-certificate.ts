@@ -28,7 +28,7 @@ export function fetchServerCertificate(at: ConnectionOptions & { readonly host: 
     socket.once("end", () => fail(new Error("it closed the connection")));
     socket.once("secureConnect", () => {
       const certificate = socket.getPeerX509Certificate();
-      if (!certificate) return fail(new Error("it showed no certificate"));
+      if (!certificate) return fail(new Error("it presented no certificate"));
       const { authorizationError, authorized } = socket;
       socket.destroy();
       resolve({ certificate, ...(!authorized && { untrusted: String(authorizationError) }) });

@@ -118,7 +118,7 @@ const readSecret = z.unknown().transform((input, context): Secret => {
   const how = `Write \${env:NAME} or \${file:path}`;
   context.addIssue({
     code: "custom",
-    message: input === undefined ? "This is missing" : "A secret is written in this file itself",
+    message: input === undefined ? "This is missing" : "A secret is stored directly in this file",
     params: { fix: input === undefined ? how : `${how} and put the secret there; change it on the device if this file was ever shared` },
     input: undefined,
   });

@@ -44,7 +44,7 @@ export function verifyWebhook(
   const [id, timestamp] = [header("id"), header("timestamp")];
   // Full stops separate the signed parts. With one in the id, a signature would fit another id, time and body.
   if (!/^[^.]{1,200}$/.test(id)) return { refused: "webhook-id must have 1 to 200 characters and no full stop" };
-  if (!/^\d{1,12}$/.test(timestamp)) return { refused: "webhook-timestamp must be the seconds since 1970" };
+  if (!/^\d{1,12}$/.test(timestamp)) return { refused: "webhook-timestamp must be a Unix time in seconds" };
   const expected = Buffer.from(signatureOf(secret, id, timestamp, request.body));
   // A sender that changes its secret sends a signature for each.
   const given = header("signature").split(" ");

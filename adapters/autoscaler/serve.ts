@@ -69,7 +69,7 @@ async function listenAt({ host, port }: Listen, first: MutualTls | undefined) {
   server.on("connection", (socket: Socket) => sockets.add(socket.once("close", () => sockets.delete(socket))));
   await once(server.listen(port, host), "listening").catch((error: NodeJS.ErrnoException) => {
     throw new LightsoutError("LO_AUTOSCALER", `cannot listen for cluster-autoscaler on ${host}:${port} (${error.code})`, {
-      hint: "In autoscaler.listen, write an address of this host and a free port",
+      hint: "Set autoscaler.listen to an address of this host and a free port",
     });
   });
   let used = first;

@@ -36,7 +36,7 @@ export function createService(port: NodeGroups, gpuLabel: string): Partial<Servi
     async nodeGroupTemplateNodeInfo({ id }) {
       const template = (await find(id)).next();
       // With this code cluster-autoscaler skips the group. Any other ends its loop for all groups.
-      if (!template) throw new ConnectError(`no machine of pool ${id} has been seen to serve`, Code.Unimplemented);
+      if (!template) throw new ConnectError(`no machine of pool ${id} has been seen in service yet`, Code.Unimplemented);
       const node = nodeOf(template, gpuLabel);
       return { oldNode: node, node };
     },

@@ -15,7 +15,7 @@ export interface SeenCluster {
 
 export function rememberCluster(cluster: Cluster): SeenCluster {
   const known = new Map<string, string>();
-  let last = { ok: false, detail: "the cluster's API has not answered yet" };
+  let last = { ok: false, detail: "the Kubernetes API has not responded yet" };
   const index = createNodeIndex();
   let isReachable = false;
   const remember = (nodes: readonly NodeView[]) => {
@@ -48,7 +48,7 @@ export function rememberCluster(cluster: Cluster): SeenCluster {
         cluster.watch((picture) => {
           last = picture.reachable
             ? { ok: true, detail: `${picture.nodes.length} nodes` }
-            : { ok: false, detail: "the cluster's API does not answer" };
+            : { ok: false, detail: "the Kubernetes API is not responding" };
           isReachable = picture.reachable;
           index.take(picture);
           remember(picture.changed);

@@ -5,7 +5,7 @@ import type { Cluster } from "./port.ts";
 /** Always throws `LO_CLUSTER_UNREACHABLE`, because no cluster is configured. */
 export const noCluster = async (target: string): Promise<never> => {
   throw new DeviceError("LO_CLUSTER_UNREACHABLE", { target, operation: "ask the cluster", effect: "none" }, "no cluster is configured", {
-    hint: "Write cluster.kubeconfig in lightsout.yaml",
+    hint: "Set cluster.kubeconfig in lightsout.yaml",
   });
 };
 

@@ -10,7 +10,7 @@ export function createKubeconfigFile(configured: string | undefined): Kubeconfig
   const where = () => {
     if (configured !== undefined) return configured;
     throw new LightsoutError("LO_NOT_CONFIGURED", "No file for the cluster's kubeconfig is configured", {
-      hint: "Write cluster.kubeconfig in lightsout.yaml: it is written there when the cluster is made",
+      hint: "Set cluster.kubeconfig in lightsout.yaml. Lightsout saves the kubeconfig there when it creates the cluster",
     });
   };
   return {

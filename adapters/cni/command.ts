@@ -38,9 +38,9 @@ export async function runCommand(
   try {
     const how = await new Promise<string>((resolve) => {
       child.once("error", (error) => resolve(`cannot be started: ${explain(error)}`));
-      child.once("close", (code, killed) => resolve(code === 0 ? "" : code === null ? `was ended by ${killed}` : `ended with ${code}`));
+      child.once("close", (code, killed) => resolve(code === 0 ? "" : code === null ? `was killed by ${killed}` : `exited with ${code}`));
     });
-    if (late.aborted) throw failed(program, `did not end within ${Math.round(timeoutMs / 1000)} s`, output);
+    if (late.aborted) throw failed(program, `timed out after ${Math.round(timeoutMs / 1000)} s`, output);
     signal?.throwIfAborted();
     if (how !== "") throw failed(program, how, output);
   } finally {

@@ -21,7 +21,7 @@ export interface CniOptions {
  */
 export function createCni({ by, apply, kubeconfig, timeoutMs = 600_000 }: CniOptions): Cni {
   if (by === undefined) {
-    const nothing = "nothing: Talos itself installs the network that its configuration names";
+    const nothing = "nothing: Talos installs the CNI that is set in its configuration";
     return { describe: () => nothing, install: async () => nothing };
   }
   if ("manifests" in by) {

@@ -11,8 +11,8 @@ function checkEmpty(db: DatabaseSync, path: string): void {
   const present = db.prepare("SELECT name FROM sqlite_schema WHERE type = 'table'").all();
   const used = present.some(({ name }) => TABLES.includes(String(name)) && db.prepare(`SELECT 1 FROM ${name} LIMIT 1`).get());
   if (!used) return;
-  throw new LightsoutError("LO_STORE_NOT_EMPTY", `${path} is not empty, and a restore replaces nothing`, {
-    hint: `Move ${path} away, with ${path}-wal if there is one, or name another file in store.embedded.path`,
+  throw new LightsoutError("LO_STORE_NOT_EMPTY", `${path} is not empty, and a restore never overwrites data`, {
+    hint: `Move ${path} away, with ${path}-wal if there is one, or set store.embedded.path to another file`,
   });
 }
 

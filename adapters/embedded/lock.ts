@@ -20,8 +20,8 @@ export function lockDatabase(db: DatabaseSync, path: string): void {
   } catch (error) {
     if ((error as { errcode?: number }).errcode !== SQLITE_BUSY) throw error;
     const pid = ownerOf(path);
-    throw new LightsoutError("LO_STORE_OWNED", `${path} belongs to another process${pid === undefined ? "" : ` (pid ${pid})`}`, {
-      hint: "Only one process can open an embedded store. Use the lightsout command, which talks to that process over HTTP, or stop the process first; for several workers use the nats store",
+    throw new LightsoutError("LO_STORE_OWNED", `${path} is locked by another process${pid === undefined ? "" : ` (pid ${pid})`}`, {
+      hint: "Only one process can open an embedded store. Use the lightsout command, which talks to that process over HTTP, or stop the process first. To run several instances, use the nats store",
       cause: error,
     });
   }

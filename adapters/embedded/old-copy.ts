@@ -19,10 +19,14 @@ export function copyBeforeMigration(db: DatabaseSync, path: string, format: numb
     return copy;
   } catch (cause) {
     rmSync(part, { force: true });
-    throw new LightsoutError("LO_STORE_COPY", `${path} is not migrated, because its copy ${copy} cannot be written: ${messageOf(cause)}`, {
-      hint: `Nothing was changed. Make room for a second file of that size in ${dirname(path)}, and start again`,
-      cause,
-    });
+    throw new LightsoutError(
+      "LO_STORE_COPY",
+      `${path} was not migrated, because its backup copy ${copy} cannot be written: ${messageOf(cause)}`,
+      {
+        hint: `Nothing was changed. Make room for a second file of that size in ${dirname(path)}, and start again`,
+        cause,
+      },
+    );
   }
 }
 

@@ -39,7 +39,7 @@ export function restrictAccess(path: string, note: (text: string) => void): void
       chmodSync(file, 0o600);
     } catch (cause) {
       throw new LightsoutError("LO_STORE_ACCESS", `${file} can be read by other users (mode ${mode}), and belongs to another user`, {
-        hint: `Give it to the user that runs Lightsout, and to nobody else: chown <user> ${shellWord(file, "path")}; chmod 600 ${shellWord(file, "path")}`,
+        hint: `Restrict it to the user that runs Lightsout: chown <user> ${shellWord(file, "path")}; chmod 600 ${shellWord(file, "path")}`,
         cause,
       });
     }

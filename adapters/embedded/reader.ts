@@ -44,7 +44,7 @@ export function createReader(db: DatabaseSync, path: string): StoreReader {
  */
 export function openEmbeddedReader(path: string, site: string): StoreReader & { close(): Promise<void> } {
   const absent = new LightsoutError("LO_STORE_ABSENT", `There is no store at ${path}`, {
-    hint: "Name the configuration with --config, and use the service's STATE_DIRECTORY",
+    hint: "Specify the configuration with --config, and use the service's STATE_DIRECTORY",
   });
   if (!existsSync(path)) throw absent;
   checkNotEmptied(path);

@@ -126,7 +126,7 @@ export function schemaOf(db: DatabaseSync, path: string): number {
   const tables = Number(db.prepare("SELECT count(*) AS n FROM sqlite_schema").get()?.n);
   if (tables > 0 && numberOf(db, "application_id") !== APPLICATION_ID) {
     throw new LightsoutError("LO_STORE_FOREIGN", `${path} is another program's SQLite database`, {
-      hint: "Name another file for the store",
+      hint: "Use a different file for the store",
     });
   }
   return version;
@@ -138,7 +138,9 @@ function migrate(db: DatabaseSync, path: string, format: number, note: (text: st
   const steps = MIGRATIONS.slice(format).join("\n");
   db.exec(`BEGIN; ${steps} PRAGMA application_id = ${APPLICATION_ID}; PRAGMA user_version = ${storeFormat}; COMMIT`);
   if (copy)
-    note(`${path} was migrated from format ${format} to ${storeFormat}. The old file is ${copy}: delete it when you will not go back`);
+    note(
+      `${path} was migrated from format ${format} to ${storeFormat}. The old file is ${copy}: delete it once you no longer need to roll back`,
+    );
 }
 
 function checkSite(db: DatabaseSync, path: string, site: string): void {
@@ -171,7 +173,7 @@ export function toStoreError(error: unknown, path: string): unknown {
   if (primary !== 8 && primary !== 14)
     return new LightsoutError("LO_STORE_OPEN", `${path} cannot be opened: ${error.message}`, { cause: error });
   return new LightsoutError("LO_STORE_ACCESS", `${path} cannot be written: ${error.message}`, {
-    hint: `Name a file, and give this user write access to it and to ${dirname(path)}`,
+    hint: `Specify a file, and give this user write access to it and to ${dirname(path)}`,
     cause: error,
   });
 }

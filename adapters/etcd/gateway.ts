@@ -44,7 +44,7 @@ export function createEtcdGateway(login: EtcdLogin, hostOf: (machine: string) =>
           const host = hostOf(machine);
           if (host === undefined) throw new Error("its address is not known");
           const { data } = form.safeParse(await post(`https://${hostInUrl(host)}:${login.port}${path}`, login, signal));
-          if (data === undefined) throw new Error("its answer is not one of etcd");
+          if (data === undefined) throw new Error("the response is not from etcd");
           return data;
         } catch (error) {
           throw new LightsoutError("LO_ETCD", `etcd on ${machine}: ${path}: ${explain(error)}`, {

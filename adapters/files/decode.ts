@@ -13,14 +13,14 @@ export interface Decoded {
 }
 
 const saveAsUtf8 = "Save it as UTF-8";
-const saveSheet = 'In the spreadsheet, save it as "CSV UTF-8", and name that file';
+const saveSheet = 'In the spreadsheet, save it as "CSV UTF-8", and use that file';
 
 /** Files that people take for text, by their first bytes. */
 const formats: readonly { readonly start: string; readonly is: string; readonly fix?: string; readonly only?: FileKind }[] = [
   { start: "PK\x03\x04", is: "a workbook (xlsx or ods) or another ZIP archive", fix: saveSheet, only: "inventory" },
-  { start: "\xd0\xcf\x11\xe0", is: "a workbook of Excel (xls)", fix: saveSheet, only: "inventory" },
+  { start: "\xd0\xcf\x11\xe0", is: "an Excel workbook (xls)", fix: saveSheet, only: "inventory" },
   { start: "PK\x03\x04", is: "a ZIP archive, such as an xlsx or a docx" },
-  { start: "\xd0\xcf\x11\xe0", is: "a document of Microsoft Office" },
+  { start: "\xd0\xcf\x11\xe0", is: "a Microsoft Office document" },
   { start: "\x1f\x8b", is: "compressed with gzip", fix: "Unpack it with gunzip" },
   { start: "%PDF-", is: "a PDF" },
   { start: "{\\rtf", is: "rich text (RTF)", fix: "Save it as plain text; in TextEdit: Format, Make Plain Text" },
@@ -119,7 +119,7 @@ function notText(file: string, bytes: Buffer, encoding: Encoding, fix: string): 
   const line = lines.findIndex((one) => one.includes("\0")) + 1;
   const rest = Buffer.from(lines[line - 1] ?? "", "latin1");
   if (line === 1 || rest.length < 4 || !utf16Of(rest)) return new FileError(file, "is not a text file", { hint: fix });
-  const hint = "Write those lines again in an editor, and save it as UTF-8; >> of Windows PowerShell appends UTF-16";
+  const hint = "Retype those lines in an editor, and save the file as UTF-8; >> in Windows PowerShell appends UTF-16";
   return new FileError(file, `changes to UTF-16 in line ${line}`, { hint, line });
 }
 

@@ -16,19 +16,22 @@ export const fileKinds = {
   // Enough for ten thousand machines. Parsing takes about a second for each MiB.
   configuration: {
     limit: 4 * MiB,
-    fix: "A configuration is a few lines for each machine; see config/example.yaml. Many machines fit into a CSV file",
+    fix: "A configuration needs only a few lines per machine; see config/example.yaml. For many machines, use a CSV file",
   },
   // Enough for fifty thousand machines.
-  inventory: { limit: 16 * MiB, fix: "Name a CSV file with one line for each machine", form: "table" },
-  secret: { limit: 64 * KiB, fix: "Name a file with the secret as its only content", form: "secret" },
-  login: { limit: 4 * MiB, fix: "Name a file with only the context that Lightsout needs" },
-  certificate: { limit: 4 * MiB, fix: "Name a file with only the certificates or the key, as text (PEM)" },
+  inventory: { limit: 16 * MiB, fix: "Specify a CSV file with one line for each machine", form: "table" },
+  secret: { limit: 64 * KiB, fix: "Specify a file with the secret as its only content", form: "secret" },
+  login: { limit: 4 * MiB, fix: "Specify a file with only the context that Lightsout needs" },
+  certificate: { limit: 4 * MiB, fix: "Specify a file with only the certificates or the key, as text (PEM)" },
   // One with inline manifests has some hundred KiB.
-  machineConfig: { limit: MiB, fix: "Check that the path names the right file. Large manifests belong in cni.manifests or extraManifests" },
-  imported: { limit: MiB, fix: "Check that the path names the right file" },
-  manifest: { limit: 8 * MiB, fix: "Check that the path names the right file" },
+  machineConfig: {
+    limit: MiB,
+    fix: "Check that the path points to the right file. Large manifests belong in cni.manifests or extraManifests",
+  },
+  imported: { limit: MiB, fix: "Check that the path points to the right file" },
+  manifest: { limit: 8 * MiB, fix: "Check that the path points to the right file" },
   code: { limit: 16 * MiB, fix: "Import large parts as packages" },
-  other: { limit: 4 * MiB, fix: "Check that the path names the right file" },
+  other: { limit: 4 * MiB, fix: "Check that the path points to the right file" },
 } as const satisfies Record<string, FileRules>;
 
 export type FileKind = keyof typeof fileKinds;

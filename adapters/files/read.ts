@@ -77,8 +77,8 @@ const nameOf = (file: Source): string => (file === 0 ? "Standard input" : file);
 
 const causes: Readonly<Record<string, readonly [cause: string, hint: string]>> = {
   ENOENT: [": it does not exist", "Correct the path"],
-  EISDIR: [": it is a folder", "Name a file in it"],
-  EACCES: [": this user may not read it", "Allow the user that runs Lightsout to read it"],
+  EISDIR: [": it is a folder", "Specify a file in it"],
+  EACCES: [": permission denied", "Allow the user that runs Lightsout to read it"],
 };
 
 function unreadable(file: string, error: unknown): FileError {

@@ -19,11 +19,11 @@ export function findPasted(text: string): Mistake | undefined {
   const offset = suspects.length === 0 ? undefined : firstUnquoted(text, suspects);
   if (offset === undefined) return undefined;
   if (/[`~]/.test(text.charAt(offset)))
-    return { offset, message: "This line is the fence of a code block in Markdown", fix: "Remove the fences, and any text outside them" };
+    return { offset, message: "This line is a Markdown code fence", fix: "Remove the fences, and any text outside them" };
   const code = text.charCodeAt(offset).toString(16).toUpperCase().padStart(4, "0");
   return {
     offset,
-    message: `A ${code === "00A0" ? "non-breaking" : "special"} space (U+${code}) stands where YAML needs an ordinary one`,
+    message: `Found a ${code === "00A0" ? "non-breaking" : "special"} space (U+${code}) where YAML needs an ordinary space`,
     fix: "Replace all of them with ordinary spaces. They come from copying out of a web page or a document",
   };
 }
@@ -60,7 +60,7 @@ const standard: Dialect = {
     try {
       return document.toJS();
     } catch {
-      throw refuse({ offset: document.range[0], message: "its aliases cannot be resolved", fix: "Write out what each * stands for" });
+      throw refuse({ offset: document.range[0], message: "its aliases cannot be resolved", fix: "Replace each alias (*) with its value" });
     }
   },
 };
@@ -74,7 +74,7 @@ export function parseOneDocument(text: string, file: string, dialect = standard)
   const pasted = findPasted(text);
   if (pasted) throw refuse(pasted);
   const [first, second] = documents.filter(({ value }) => value !== null);
-  if (second) throw refuse({ offset: second.offset, message: "A second document begins here", fix: "Give each its own file" });
+  if (second) throw refuse({ offset: second.offset, message: "A second document begins here", fix: "Put each document in its own file" });
   return first?.value;
 }
 

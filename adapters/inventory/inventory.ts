@@ -21,7 +21,7 @@ export function createInventory(options: {
     const found = byName.get(name);
     if (found) return found;
     const near = nearest(name, byName.keys());
-    throw new LightsoutError("LO_UNKNOWN_MACHINE", `No machine is called "${name}" in the inventory of site ${site}`, {
+    throw new LightsoutError("LO_UNKNOWN_MACHINE", `There is no machine named "${name}" in the inventory of site ${site}`, {
       hint: near.length > 0 ? `Did you mean ${near.join(" or ")}?` : known(machines),
     });
   };

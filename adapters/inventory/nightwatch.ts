@@ -42,7 +42,7 @@ export function importNightwatch(text: string, file: string): readonly ImportedN
     new LightsoutError("LO_NIGHTWATCH", `${file}:${lineOf(path)}: ${path.length > 0 ? `${path.join(".")} ` : ""}${message}`, { hint });
   const nodes = asMap(asMap(tree)?.nodes);
   if (!nodes || Object.keys(nodes).length === 0)
-    throw refuse([], "nodes is missing or empty", "Give Nightwatch's nodes.yml; from a ConfigMap, only the text under data");
+    throw refuse([], "nodes is missing or empty", "Specify Nightwatch's nodes.yml; from a ConfigMap, use only the text under data");
   return Object.entries(nodes).map(([name, node]) => readNode(name, node, lineOf(["nodes", name]), refuse));
 }
 
@@ -110,7 +110,7 @@ function readEndpoint(given: string): { address: string; port?: number; plain: b
 function readTree(text: string, file: string): { tree: Tree; lineOf(path: Path): number } {
   const lineCounter = new LineCounter();
   const refuse = (line: number, message: string) =>
-    new LightsoutError("LO_NIGHTWATCH", `${file}:${line}: ${message}`, { hint: "Give Nightwatch's nodes.yml, a YAML file" });
+    new LightsoutError("LO_NIGHTWATCH", `${file}:${line}: ${message}`, { hint: "Specify Nightwatch's nodes.yml, a YAML file" });
   let document: ReturnType<typeof parseDocument<ParsedNode>>;
   let tree: Tree;
   try {

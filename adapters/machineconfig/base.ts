@@ -13,7 +13,7 @@ export function parseBase(text: string, name: string): Document[] {
   const running = resources.filter((one) => at(one, "metadata", "id") === "v1alpha1");
   const [chosen, ...more] = running.length > 0 ? running : resources;
   if (more.length > 0) {
-    throw new LightsoutError("LO_MACHINE_CONFIG", `${name} has what talosctl get prints for ${more.length + 1} machines`, {
+    throw new LightsoutError("LO_MACHINE_CONFIG", `${name} contains talosctl get output for ${more.length + 1} machines`, {
       hint: `Save the configuration of one machine, or ${fromCluster}`,
     });
   }

@@ -47,7 +47,7 @@ function judge(documents: readonly Document[], release: Release, expected: Expec
   const type = at(main, "machine", "type");
   const worker = type === "worker";
   if (!worker && type !== "controlplane" && type !== "init") {
-    return [error("type", "machine.type", "This is neither controlplane nor worker", "Write one of the two")];
+    return [error("type", "machine.type", "This is neither controlplane nor worker", "Use controlplane or worker")];
   }
   const role = worker ? "worker" : "control-plane";
   const other = expected.role !== undefined && expected.role !== role;

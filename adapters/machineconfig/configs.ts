@@ -88,8 +88,8 @@ export function createMachineConfigs(
     const declaration = { ...of(machine), ...target };
     const { base, kubernetes, patches, role } = declaration;
     if (base === undefined) {
-      throw new LightsoutError("LO_MACHINE_CONFIG", `${machine} has no base for its configuration`, {
-        hint: `Write talos.base.${role === "worker" ? "worker" : "controlPlane"} in lightsout.yaml, or talos.config of the machine`,
+      throw new LightsoutError("LO_MACHINE_CONFIG", `${machine} has no base configuration`, {
+        hint: `Set talos.base.${role === "worker" ? "worker" : "controlPlane"} in lightsout.yaml, or the machine's talos.config`,
       });
     }
     const [text, ...changes] = await Promise.all([base, ...patches].map((file) => read(machine, file, writers)));
@@ -210,4 +210,4 @@ function inWords(difference: ConfigDifference): string {
 }
 
 const undeclared = (message: string, key: string) =>
-  new LightsoutError("LO_NOT_DECLARED", message, { hint: `Write ${key} in lightsout.yaml, for the machine, its pool or all` });
+  new LightsoutError("LO_NOT_DECLARED", message, { hint: `Set ${key} in lightsout.yaml, for the machine, its pool or all machines` });

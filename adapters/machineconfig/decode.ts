@@ -26,20 +26,20 @@ export function decodeDocuments(
     const shape = shapeOf(document, release);
     const id = identityOf(document);
     if (id !== "v1alpha1" && (document.apiVersion !== "v1alpha1" || typeof document.kind !== "string")) {
-      problems.push(error("document-form", id, "A document needs apiVersion: v1alpha1 and a kind", "Write both"));
+      problems.push(error("document-form", id, "A document needs apiVersion: v1alpha1 and a kind", "Set both"));
     } else if (!shape) problems.push(unknownKind(document, release));
     return shape ? (decode(document, shape, pathIn(document), { problems, patch }) as Document) : document;
   });
   return { documents, problems: softened(problems, release) };
 }
 
-const ifNew = "If a later patch release of Talos reads it, list it in talos.unchecked";
+const ifNew = "If a later patch release of Talos supports it, list it in talos.unchecked";
 
 function unknownKind(document: Document, { minor }: Release): ConfigProblem {
   const path = identityOf(document);
   for (let later = minor + 1; later <= tables.newest; later += 1) {
     if (!shapeOf(document, releaseOf(`v1.${later}`))) continue;
-    const message = `Talos reads this only from 1.${later} on, and the machine gets 1.${minor}`;
+    const message = `This needs Talos 1.${later} or later, but the machine's version is 1.${minor}`;
     return error("document-early", path, message, "Remove it, or install a newer version");
   }
   return error("document-unknown", path, "This kind of document is not known", `Correct its spelling. ${ifNew}`);
@@ -103,7 +103,7 @@ function decodeList(list: readonly unknown[], shape: Shape, path: string, readin
 
 function decodeItem(item: unknown, shape: Shape, path: string, reading: Reading): unknown {
   if (item !== null) return decode(item, shape, path, reading);
-  if (shape.pointer) reading.problems.push(error("wrong-type", path, "This has no value", "Give it one, or remove it"));
+  if (shape.pointer) reading.problems.push(error("wrong-type", path, "This has no value", "Set a value, or remove the key"));
   return shape.is === "string" || shape.is === "ArgValue" ? "" : null;
 }
 

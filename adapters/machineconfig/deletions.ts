@@ -43,7 +43,7 @@ export function remove(given: unknown, shape: Shape | undefined, deletion: Delet
   const value = given ?? (shape?.keys && !shape.pointer ? {} : undefined);
   const inner = shapeAt(shape, key);
   if (!isMap(value) || !(Object.hasOwn(value, key) || (shape?.keys && inner))) {
-    throw unpatchable(`${path.join(".")} cannot be deleted, because it is not there`, "Remove the deletion");
+    throw unpatchable(`${path.join(".")} cannot be deleted, because it does not exist`, "Remove the deletion");
   }
   return depth === path.length - 1 && !item ? without(value, key) : { ...value, [key]: remove(at(value, key), inner, deletion, depth + 1) };
 }
@@ -53,5 +53,5 @@ function removeItem(list: unknown, { item: [key, value] = ["", ""], path }: Dele
   const wanted = textOf(value);
   const index = wanted === undefined ? -1 : items.findIndex((one) => at(one, key) === wanted);
   if (index >= 0) return items.toSpliced(index, 1);
-  throw unpatchable(`${path.join(".")} has no item with this ${key} to delete`, "Name an item by a key whose value is a text");
+  throw unpatchable(`${path.join(".")} has no item with this ${key} to delete`, "Identify the item by a key with a string value");
 }

@@ -37,7 +37,7 @@ export const parseDocuments = (text: string, name = "the machine configuration")
 
 /** The values of a YAML text's documents, without the empty ones. No scalar loses its spelling. Throws `LO_MACHINE_CONFIG`. */
 export function parseYaml(text: string, name: string): unknown[] {
-  if (text.length > longest) throw wrong(name, `it has ${text.length} characters, and at most ${longest} are read`);
+  if (text.length > longest) throw wrong(name, `it has ${text.length} characters; the limit is ${longest}`);
   const lines = new LineCounter();
   const parsed = parseAllDocuments(text, {
     schema: "failsafe",
@@ -101,7 +101,11 @@ function asValue(document: Yaml, source: string, name: string): unknown {
   } catch (error) {
     throw error instanceof LightsoutError
       ? error
-      : wrong(name, "its aliases cannot be resolved", "Define each &anchor above its aliases, and write out aliases that multiply");
+      : wrong(
+          name,
+          "its aliases cannot be resolved",
+          "Define each &anchor above its aliases, and replace nested aliases with their values",
+        );
   }
 }
 
@@ -179,5 +183,5 @@ export const maps = (value: unknown): readonly Readonly<Record<string, unknown>>
 
 /** Messages never quote a value, because a configuration is full of secrets. */
 // No hint names talosctl, because files of talhelper are parsed here too.
-const wrong = (name: string, what: string, hint = "Correct that, or check that the path names the right file"): LightsoutError =>
+const wrong = (name: string, what: string, hint = "Fix the file, or check that the path points to the right file"): LightsoutError =>
   new LightsoutError("LO_MACHINE_CONFIG", `${name} cannot be read: ${what}`, { hint });

@@ -49,9 +49,9 @@ function leaf(given: unknown, indent: number): string {
 }
 
 function text(value: string, indent: number): string {
-  if (/[^\n -~\u00a1-\u2027\u2030-\ud7ff]/.test(value)) throw uncertain("a text with tabs, control characters or emoji");
+  if (/[^\n -~\u00a1-\u2027\u2030-\ud7ff]/.test(value)) throw uncertain("a string with tabs, control characters or emoji");
   if (value.includes("\n")) {
-    if (/^\s| \n| $|\n\n$/.test(value)) throw uncertain("a text of several lines with blanks at the end of one, or around all");
+    if (/^\s| \n| $|\n\n$/.test(value)) throw uncertain("a multi-line string with surrounding whitespace or trailing spaces on a line");
     return `|${value.endsWith("\n") ? "" : "-"}\n${value.replace(/\n$/, "").replace(/^(?=.)/gm, " ".repeat(indent))}`;
   }
   if (needsQuotes(value)) return `"${value}"`;
@@ -59,6 +59,10 @@ function text(value: string, indent: number): string {
 }
 
 const uncertain = (what: string) =>
-  new LightsoutError("LO_SCHEMATIC", `The schematic's id cannot be computed: it is not certain how the Factory writes ${what}`, {
-    hint: "Send the schematic to the Image Factory (POST /schematics) and use the id that it returns",
-  });
+  new LightsoutError(
+    "LO_SCHEMATIC",
+    `The schematic's id cannot be computed: Lightsout cannot predict how the Image Factory serializes ${what}`,
+    {
+      hint: "Send the schematic to the Image Factory (POST /schematics) and use the id that it returns",
+    },
+  );

@@ -54,7 +54,7 @@ export const forms = {
     "a port without quotes, or a range such as 80-90",
     (text) => /^\d+-\d+$/.test(text) && text.split("-").every((port) => Number(port) < 65_536),
   ],
-  Prefix: ["an address with its length, such as 10.0.0.0/24", isPrefix],
+  Prefix: ["an address with a prefix length, such as 10.0.0.0/24", isPrefix],
   Size: ["a size such as 10GiB or 50%", (text) => isSignedSize(text) || Number(/^-?([\d.]+)%$/.exec(text)?.[1]) <= 100],
   URL: ["a URL", isUrl],
 } as const satisfies Record<string, Form>;

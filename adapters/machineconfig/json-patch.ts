@@ -10,7 +10,10 @@ const maxValues = 100_000;
  */
 export function applyJsonPatch(documents: readonly Document[], operations: readonly unknown[]): Document[] {
   if (documents.length !== 1) {
-    throw unpatchable(`Talos takes a JSON patch only for one document, and there are ${documents.length}`, "Write a strategic merge patch");
+    throw unpatchable(
+      `Talos accepts a JSON patch only for a single document, and there are ${documents.length}`,
+      "Write a strategic merge patch",
+    );
   }
   const patched = operations.reduce((root, operation, index) => {
     const changed = perform(root, operation, (what) => unpatchable(`operation ${index + 1}: ${what}`));
@@ -38,7 +41,8 @@ function perform(root: unknown, operation: unknown, refusal: Refusal): unknown {
     return locate(op === "move" ? source.remove() : root, path, refusal, true).set(source.value);
   }
   if (op !== "test") throw refusal("op must be add, remove, replace, move, copy or test");
-  if (!isDeepStrictEqual(locate(root, path, refusal).value, value)) throw refusal(`${String(path)} has another value than the test wants`);
+  if (!isDeepStrictEqual(locate(root, path, refusal).value, value))
+    throw refusal(`${String(path)} does not match the value in the test operation`);
   return root;
 }
 
@@ -53,7 +57,7 @@ interface Place {
 function locate(root: unknown, pointer: unknown, refusal: Refusal, insert = false): Place {
   if (typeof pointer !== "string" || !(pointer.startsWith("/") || (pointer === "" && !insert))) throw refusal("a path must begin with /");
   const missing = () => {
-    throw refusal(`${pointer} is not there`);
+    throw refusal(`${pointer} does not exist`);
   };
   const [, ...keys] = pointer.split("/").map((key) => key.replaceAll("~1", "/").replaceAll("~0", "~"));
   return keys.reduce<Place>(

@@ -26,9 +26,13 @@ export async function readState(link: Link, site: string): Promise<StoredState> 
   if (isObject(state) && Number.isInteger(state.format))
     return { format: Number(state.format), restoring: state.restoring === true, revision: message.seq };
   const seen = JSON.stringify(message.string().slice(0, 60));
-  throw new LightsoutError("LO_STORE_CORRUPT", `${link.where}: the key format in the bucket ${bucket} is ${seen}, which names no format`, {
-    hint: `If no newer Lightsout has used this store: nats kv del ${shellWord(bucket)} format`,
-  });
+  throw new LightsoutError(
+    "LO_STORE_CORRUPT",
+    `${link.where}: the key format in the bucket ${bucket} is ${seen}, which is not a valid format`,
+    {
+      hint: `If no newer Lightsout has used this store: nats kv del ${shellWord(bucket)} format`,
+    },
+  );
 }
 
 /** Writes the record if it is still at `revision`, and returns the new revision. Otherwise returns `undefined`. */

@@ -29,7 +29,7 @@ export function createAccept({ ingress, machines, onUse, operator, tokens, worke
     if (!tokens?.length) throw forbidden("No tokens are configured", createOne);
     const who = await authenticate(authorization);
     if (!who.program) {
-      noteRefusal(who.name, `${event.type}: a person's token was sent over NATS. Others may have read it: replace it`);
+      noteRefusal(who.name, `${event.type}: a personal token was sent over NATS, where others may have read it. Replace the token`);
       throw forbidden("Only a program's token is accepted over NATS", createOne);
     }
     onUse(who.name, "nats");
@@ -67,7 +67,9 @@ export function createAccept({ ingress, machines, onUse, operator, tokens, worke
 
 function requireSameMachine(key: string, data: unknown): void {
   if (!isObject(data) || data.machine === key) return;
-  throw new LightsoutError("LO_EVENT_INVALID", `The subject names ${key}, but the data names another machine`, { hint: "Name only one" });
+  throw new LightsoutError("LO_EVENT_INVALID", `The subject names ${key}, but the data names another machine`, {
+    hint: "Specify only one machine",
+  });
 }
 
 /** Adds the machine from the subject if the body names none, as in `…in.node-lost.gpu-02` with an empty body. */

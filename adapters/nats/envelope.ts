@@ -54,7 +54,7 @@ function attributes(of: (name: string) => unknown, data: unknown): Parsed {
   const [version, type, subject, source, id] = ["specversion", "type", "subject", "source", "id"].map(of);
   if (version !== "1.0") return { why: `the CloudEvent's specversion is ${JSON.stringify(version ?? null)}, must be "1.0"` };
   if (typeof type !== "string" || type === "") return { why: "the CloudEvent has no type" };
-  if (subject !== undefined && typeof subject !== "string") return { why: "the CloudEvent's subject is not a text" };
+  if (subject !== undefined && typeof subject !== "string") return { why: "the CloudEvent's subject is not a string" };
   const envelope = { type, key: subject ?? "", body: data as Json };
   if (typeof source !== "string" || typeof id !== "string" || source === "" || id === "")
     return { why: "the CloudEvent has no source or no id" };

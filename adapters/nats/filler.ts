@@ -62,13 +62,13 @@ export function openNatsFiller(options: NatsStoreOptions): Promise<StoreFiller> 
 }
 
 const disturbed = (link: Link, seen: string): LightsoutError =>
-  new LightsoutError("LO_STORE_RESTORING", `${link.where}: something else writes to the store during the restore: ${seen}`, {
-    hint: "Stop all workers of this site and every other restore, and run the restore again",
+  new LightsoutError("LO_STORE_RESTORING", `${link.where}: another process wrote to the store during the restore: ${seen}`, {
+    hint: "Stop all Lightsout instances of this site and any other restore, then run the restore again",
   });
 
 /** Versions before format 3 do not know that a store is being restored. */
 async function checkNoWorker(link: Link, { kv }: EventStore): Promise<void> {
-  if ((await kv.list("leases")).length > 0) throw disturbed(link, "a worker has started");
+  if ((await kv.list("leases")).length > 0) throw disturbed(link, "a Lightsout instance has started");
 }
 
 async function checkEmpty(link: Link, site: string): Promise<void> {
@@ -81,9 +81,9 @@ async function checkEmpty(link: Link, site: string): Promise<void> {
     if (subjects.join() === `$KV.${settings}.${eventKeySetting}`) continue;
     throw new LightsoutError(
       "LO_STORE_NOT_EMPTY",
-      `${link.where}: the store of ${site} is not empty (${name}), and a restore replaces nothing`,
+      `${link.where}: the store of ${site} is not empty (${name}), and a restore never overwrites data`,
       {
-        hint: `Use another account or server, or stop all workers and delete the streams LIGHTSOUT_${site}_* and the buckets lightsout_${site}_*`,
+        hint: `Use another account or server, or stop all instances and delete the streams LIGHTSOUT_${site}_* and the buckets lightsout_${site}_*`,
       },
     );
   }
@@ -92,7 +92,7 @@ async function checkEmpty(link: Link, site: string): Promise<void> {
 /** Removes what an interrupted restore has left. Only a new stream begins at position 1 and has no consumers; it keeps the operator's limits. */
 async function clear(link: Link, site: string): Promise<void> {
   const look = (name: string): Promise<StreamInfo> =>
-    link.request(`look at ${name}`, () => link.jsm.streams.info(name), { repeatable: true });
+    link.request(`inspect ${name}`, () => link.jsm.streams.info(name), { repeatable: true });
   for (const stream of allStreams) {
     const { config, state } = await look(streamName(site, stream));
     if (state.last_seq === 0 && state.consumer_count === 0) continue;

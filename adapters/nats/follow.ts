@@ -49,7 +49,7 @@ export async function followStream(
     for await (const message of pulling) {
       if (ended()) return;
       reader.delivered += 1;
-      if (message.info.deliverySequence !== reader.delivered) throw new Error("a message was lost on its way");
+      if (message.info.deliverySequence !== reader.delivered) throw new Error("a message was lost in transit");
       cursor = message.seq;
       onMessage(message);
     }

@@ -55,7 +55,7 @@ export async function inspectNats(
   signal.addEventListener("abort", stop, { once: true });
   try {
     const { connect_urls: known = [], server_id: id = "", tls_required: encrypted = false, version = "" } = link.nc.info ?? {};
-    const account = await link.request("look at the account", () => link.jsm.getAccountInfo(), { repeatable: true });
+    const account = await link.request("inspect the account", () => link.jsm.getAccountInfo(), { repeatable: true });
     const limit = account.limits.max_storage;
     checkUsable(link.where, await readState(link, site));
     const streams = await inspectStreams(link, site, replicas);

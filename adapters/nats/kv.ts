@@ -166,7 +166,7 @@ export async function createKv(link: Link, site: string, replicas: number, note?
 export async function openBucket(link: Link, name: string, replicas: number, note?: (warning: string) => void): Promise<KV> {
   const options = { history: 1, replicas, allow_direct: false };
   const kv = await link.request(`open bucket ${name}`, () => new Kvm(link.js).create(name, { ...options }), { repeatable: true });
-  const { config } = await link.request(`look at bucket ${name}`, () => link.jsm.streams.info(`KV_${name}`), { repeatable: true });
+  const { config } = await link.request(`inspect bucket ${name}`, () => link.jsm.streams.info(`KV_${name}`), { repeatable: true });
   checkServer(link.where, link.nc.info?.version ?? "", config.num_replicas ?? 1);
   checkBucket(link.where, name, config, replicas);
   if (isInMemory(config)) note?.(`${link.where}: ${inMemory([name])}. ${moveToDisk}`);

@@ -180,7 +180,7 @@ function receivedByNobody(error: unknown): boolean {
 function refusal(where: string, what: string, error: JetStreamApiError): RefusedError {
   return new RefusedError(`${where}: ${what}: ${error.message} (JetStream error ${error.code})`, {
     code: "LO_STORE_REFUSED",
-    hint: "Look at the server's limits and disk: nats server report jetstream",
+    hint: "Check the server's limits and disk: nats server report jetstream",
     cause: error,
   });
 }

@@ -95,7 +95,7 @@ export function createLog(link: Link, site: string, ackWait: number): Log {
       return message ? recordOf(stream, message) : undefined;
     },
     async position(stream) {
-      const info = await link.request(`look at ${stream}`, () => link.jsm.streams.info(streamName(site, stream)), { repeatable: true });
+      const info = await link.request(`inspect ${stream}`, () => link.jsm.streams.info(streamName(site, stream)), { repeatable: true });
       return info.state.last_seq;
     },
     async subjects(stream, filter) {
@@ -122,7 +122,7 @@ export function createLog(link: Link, site: string, ackWait: number): Log {
     },
     async trim(stream, from) {
       const name = streamName(site, stream);
-      const { state } = await link.request(`look at ${stream}`, () => link.jsm.streams.info(name), { repeatable: true });
+      const { state } = await link.request(`inspect ${stream}`, () => link.jsm.streams.info(name), { repeatable: true });
       // If a purge goes beyond the last message, the server continues its sequence from there. It treats 0 as a purge of everything.
       const seq = Math.min(from, state.last_seq + 1);
       if (seq > 1) await link.request(`trim ${stream}`, () => link.jsm.streams.purge(name, { seq }), { repeatable: true });

@@ -23,7 +23,7 @@ export function createReader(link: Link, site: string, store: { log: Log; format
     journal: (subject) => log.read("journal", subject),
     async settled(name) {
       const look = () => consumerInfo(link, streamName(site, "events"), encodeToken(name));
-      const info = await link.request(`look at ${name}`, look, { repeatable: true });
+      const info = await link.request(`inspect ${name}`, look, { repeatable: true });
       return Math.max(info?.ack_floor.stream_seq ?? 0, (info?.config.opt_start_seq ?? 1) - 1);
     },
     async *entries(bucket) {

@@ -58,7 +58,7 @@ export async function ensureStream(link: Link, wanted: Partial<StreamConfig> & {
     }
     if (clock.mono() > until) {
       throw new LightsoutError("LO_STORE_REFUSED", `${where}: stream ${name} was created, but does not exist`, {
-        hint: "Look at the servers: nats server report jetstream",
+        hint: "Check the servers: nats server report jetstream",
       });
     }
     await link.request(`create stream ${name}`, () => jsm.streams.add({ ...wanted }), { repeatable: true });
@@ -69,7 +69,7 @@ export async function ensureStream(link: Link, wanted: Partial<StreamConfig> & {
 export function streamInfo(link: Link, name: string) {
   const options = { repeatable: true, expected: [JetStreamApiCodes.StreamNotFound] };
   return link
-    .request(`look at stream ${name}`, () => link.jsm.streams.info(name), options)
+    .request(`inspect stream ${name}`, () => link.jsm.streams.info(name), options)
     .catch((error: unknown) => {
       if (error instanceof JetStreamApiError) return undefined;
       throw error;

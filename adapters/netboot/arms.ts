@@ -99,7 +99,11 @@ export function createArms({ kv, clock }: { kv: Kv; clock: Clock }): Arms {
         if (!isOpen(now)) return { answer: undefined };
         if (against !== undefined) return refuse(now, address, against);
         if (now.client !== undefined && now.client !== address) {
-          return refuse(now, address, `${now.client} already got the boot script of ${machine}: one of them is not ${machine}`);
+          return refuse(
+            now,
+            address,
+            `${now.client} already fetched the boot script of ${machine}, so one of the two clients is not ${machine}`,
+          );
         }
         const { talos: _, ...rest } = now;
         const given = { ...rest, client: address, digest: digestOf(token) };
@@ -162,19 +166,22 @@ const opens = ({ digest }: Stored, token: string): boolean =>
 
 function armedByAnother(now: Stored): RefusedError {
   const until = new Date(now.expires).toISOString();
-  return new RefusedError(`${now.machine} is already armed, by run ${now.run} for ${now.profile.kernel}, until ${until}`, {
-    code: "LO_ARMED",
-    hint: "Wait until that run ends, or disarm the machine",
-  });
+  return new RefusedError(
+    `Network boot is already enabled for ${now.machine}, by run ${now.run} for ${now.profile.kernel}, until ${until}`,
+    {
+      code: "LO_ARMED",
+      hint: "Wait until that run ends, or disable network boot for the machine",
+    },
+  );
 }
 
 function spent(now: Stored): RefusedError {
   const last = now.evidence.at(-1);
   return new RefusedError(
-    `Run ${now.run} has armed ${now.machine} before, and that permission is ${now.state} (${last?.detail ?? "no reason stored"})`,
+    `Run ${now.run} already enabled network boot for ${now.machine}, and that permission is ${now.state} (${last?.detail ?? "no reason stored"})`,
     {
       code: "LO_ARM_SPENT",
-      hint: "A run arms a machine once; look at the machine, then start a new run",
+      hint: "A run can enable network boot only once. Check the machine, then start a new run",
     },
   );
 }

@@ -169,7 +169,7 @@ async function download(url: string, path: string, part: string, signal: AbortSi
   } catch (error) {
     throw failed(
       path,
-      `the transfer from ${url} broke off (${reason(error)})`,
+      `the transfer from ${url} was interrupted (${reason(error)})`,
       "Try again: the download continues where it stopped",
       error,
     );

@@ -36,10 +36,10 @@ export function createClientCheck(options: { leases?: string; neighbours?: strin
     }
     const own = machine.address === undefined ? [] : await addressesOf(machine.address, isIP(address));
     if (own.includes(address)) return undefined;
-    if (card !== undefined && own.length === 0) return `no macs of ${name} are declared: if this is ${name}, write ${card}`;
+    if (card !== undefined && own.length === 0) return `no macs of ${name} are declared: if this is ${name}, add ${card}`;
     return own.length > 0
-      ? `${name} has the address ${own.join(", ")}; where DHCP gives it another one, reserve this one for it`
-      : `Lightsout cannot tell whether this is ${name}: it is behind a router. Reserve an address for ${name} in DHCP, and write it as its address`;
+      ? `${name} has the address ${own.join(", ")}; if DHCP assigns a different address, add a reservation`
+      : `Lightsout cannot verify that this is ${name}, because it is behind a router. Reserve an address for ${name} in DHCP, and set it as the machine's address`;
   };
 }
 

@@ -129,7 +129,7 @@ function hostsOf(options: DnsmasqOptions): string[] {
     const cards = macs.map((mac) => normaliseMac(mac) ?? fail(`${name}: ${JSON.stringify(mac)} is not a MAC address`));
     const lease = options.mode === "dhcp" && address !== undefined && isIPv4(address) ? address : undefined;
     const other = lease === undefined ? undefined : addresses.get(lease);
-    if (other !== undefined) throw refused(`${name} and ${other} have the same address ${lease}`, "Give each its own");
+    if (other !== undefined) throw refused(`${name} and ${other} have the same address ${lease}`, "Give each machine its own address");
     if (lease === undefined) return `dhcp-host=${cards.join(",")},set:inventory`;
     addresses.set(lease, name);
     return `dhcp-host=${cards.join(",")},set:inventory,${lease},infinite`;
@@ -149,7 +149,8 @@ function check(options: DnsmasqOptions): void {
 }
 
 function fail(what: string): never {
-  throw refused(what, "Write what dnsmasq can read: plain names, absolute paths, IPv4 addresses");
+  throw refused(what, "Use values that dnsmasq accepts: plain names, absolute paths and IPv4 addresses");
 }
 
-const refused = (what: string, hint: string) => new LightsoutError("LO_DNSMASQ", `No dnsmasq configuration can be made: ${what}`, { hint });
+const refused = (what: string, hint: string) =>
+  new LightsoutError("LO_DNSMASQ", `Cannot generate the dnsmasq configuration: ${what}`, { hint });

@@ -99,7 +99,7 @@ export function createNetboot(options: NetbootOptions): BootServer {
     if (offer && "why" in offer) refused(c, offer);
     if (!offer || "why" in offer) {
       notice("script-disk", c, offer ? "refused" : "not armed", { machine: name });
-      return diskScript(diskBootOf(name), `${name} is not armed, booting its disk`);
+      return diskScript(diskBootOf(name), `network boot is not enabled for ${name}, booting from disk`);
     }
     notice("script-armed", c, offer.arm.wiping ? "to wipe" : "to install", { machine: name, run: offer.arm.run });
     return bootScript(url, offer, diskBootOf(name));
@@ -179,7 +179,7 @@ function baseOf(url: string): string {
   const plain = url.replace(/\/+$/, "");
   if (/^https?:\/\/[A-Za-z0-9.:[\]-]+(\/[A-Za-z0-9._/-]+)?$/.test(plain) && URL.canParse(plain)) return plain;
   throw new LightsoutError("LO_NETBOOT_URL", `"${url}" cannot be the address of the boot server`, {
-    hint: "Write it as machines reach it, such as http://10.0.10.2:7481",
+    hint: "Use a URL that the machines can reach, such as http://10.0.10.2:7481",
   });
 }
 

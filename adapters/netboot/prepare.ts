@@ -58,8 +58,8 @@ export const imageOf = ({ arch, schematic, secureBoot, version }: BootDeclaratio
   `${schematic}/${version}/metal-${arch}${secureBoot ? "-secureboot" : ""}.iso`;
 
 const undeclared = (machine: string, fact: string, key: string) =>
-  new RefusedError(`${machine} ${fact}, and could not start what its BMC would be given`, {
-    hint: `Write talos.${key} for it in lightsout.yaml. Nothing was done`,
+  new RefusedError(`${machine} ${fact}, and could not boot the image that its BMC would be given`, {
+    hint: `Set talos.${key} for the machine in lightsout.yaml. Nothing was done`,
   });
 
 const missingProgram = (machine: string, name: string): RefusedError =>

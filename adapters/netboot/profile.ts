@@ -25,7 +25,7 @@ export function checkProfile(machine: string, { kernel, initramfs, args }: BootP
 const keyOf = (arg: string) => arg.slice(0, arg.indexOf("="));
 
 const refused = (machine: string, what: string) =>
-  new LightsoutError("LO_BOOT_PROFILE", `${machine} cannot be armed: ${what}`, {
+  new LightsoutError("LO_BOOT_PROFILE", `Cannot enable network boot for ${machine}: ${what}`, {
     hint: "Change extraKernelArgs of its schematic; in a URL, write the braces of a variable as %7B and %7D",
   });
 

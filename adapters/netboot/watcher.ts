@@ -47,7 +47,7 @@ export function armsController(options: {
   const disarm = (machine: string, run: string): Promise<unknown> => arms.disarm(machine, { run, why: "its run has ended" });
   return {
     name: "netboot",
-    task: "disarm network boots whose runs have ended",
+    task: "disable network boot after its run has ended",
     runsOn: "all",
     everyMs,
     watch: async ({ track }) =>

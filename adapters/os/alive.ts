@@ -27,7 +27,7 @@ export const probeAlive: Os["probe"] = async (sign, signal) => {
     const { code = "" } = error as NodeJS.ErrnoException;
     if (silences.includes(code)) return { answered: false, seen: code };
     throw new LightsoutError("LO_ALIVE", `${sign} cannot be tried: ${explain(error)}`, {
-      hint: `${probe === ping ? "Check that this user can run ping" : "Check the host name and the certificate"}, or name another sign, such as alive: tcp:22`,
+      hint: `${probe === ping ? "Check that this user can run ping" : "Check the host name and the certificate"}, or use another probe, such as alive: tcp:22`,
     });
   }
 };

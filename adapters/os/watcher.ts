@@ -55,7 +55,7 @@ export function talosController(options: {
       presence.is === "maintenance" ? { ...before, presence: "maintenance" as const } : await running(machine, os, before, signal);
     await publishChanges(machine, before, now, runtime);
     await seen.keep(machine, now);
-    if (failing.delete(machine)) log.note("info", `Talos on ${machine} answers again`);
+    if (failing.delete(machine)) log.note("info", `Talos on ${machine} is responding again`);
   };
 
   const running = async (machine: string, os: Talos, before: Seen | undefined, signal: AbortSignal): Promise<Seen> => {

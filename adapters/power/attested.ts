@@ -12,7 +12,7 @@ export interface AttestedOptions {
   readonly end: (machine: string, why: string) => Promise<void>;
 }
 
-const textOf = ({ by, reason, until }: Attestation) => `off, attested by ${by} until ${until}: ${reason}`;
+const textOf = ({ by, reason, until }: Attestation) => `off, confirmed by ${by} until ${until}: ${reason}`;
 
 /**
  * Uses a person's attestation where the BMC has no answer. A machine whose BMC is missing, does not respond or cannot prove off reads off
@@ -27,7 +27,7 @@ export function attestedPowers({ powers, attestation, life, end }: AttestedOptio
     if (!given) throw bmcError;
     const sign = await life(machine, signal);
     if (sign === undefined) return textOf(given);
-    await end(machine, `something on it responds: ${sign}`);
+    await end(machine, `the machine still responds: ${sign}`);
     throw bmcError;
   };
 
@@ -35,7 +35,7 @@ export function attestedPowers({ powers, attestation, life, end }: AttestedOptio
     async state(signal) {
       try {
         const status = await real().state(signal);
-        if (status.state === "on" && (await attestation(machine))) await end(machine, `its BMC reads ${status.raw}`);
+        if (status.state === "on" && (await attestation(machine))) await end(machine, `its BMC reports ${status.raw}`);
         // That reading has already checked for signs of life. Checking again would take longer than the gate of the taint allows.
         const given = status.seems && (await attestation(machine));
         return given ? { state: "off", attested: true, raw: textOf(given) } : status;

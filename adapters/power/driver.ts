@@ -126,21 +126,21 @@ export const powerDriver = <Keys extends BmcKeys>(driver: PowerDriver<Keys>) => 
 /** Keys of every BMC that is reached over the network. */
 export const network = {
   address: host.describe(
-    "Host name or IP address of the BMC, without scheme and port; for wol a broadcast address; for amt by default the machine's.",
+    "Host name or IP address of the BMC, without scheme or port. For wol, a broadcast address. For amt, defaults to the machine's address.",
   ),
-  port: whole(1, 65_535).optional().describe("Its port; default the usual one."),
-  spacing: duration("1m").optional().describe("Least time between two requests; default none, for amt 1s."),
+  port: whole(1, 65_535).optional().describe("Port of the BMC; defaults to the protocol's standard port."),
+  spacing: duration("1m").optional().describe("Minimum time between requests; default none, or 1s for amt."),
 };
 
 /** Keys of every BMC that needs a user name and a password. */
 export const login = {
-  user: user.describe("The user's name, itself or a reference; the operator role is enough for power."),
+  user: user.describe("User name, or a reference to it. The operator role is enough for power control."),
   password: secret.describe("Reference to the user's password."),
 };
 
 /** The key of BMCs that can restart themselves, which most allow only to an administrator. */
 export const admin = section({
-  user: user.describe("The administrator's name, itself or a reference."),
+  user: user.describe("Administrator's user name, or a reference to it."),
   password: secret.describe("Reference to the administrator's password."),
 })
   .optional()

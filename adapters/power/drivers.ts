@@ -35,7 +35,7 @@ export function portOf(bmc: AnyBmc): number {
 export function renewalOf(kind: BmcKind, certificate: ShownCertificate): { readonly seen: string; readonly todo: string } | undefined {
   const { insteadOfPin }: PowerDriver = drivers[kind];
   const { issuer = "an authority", isTrusted } = certificate;
-  const todo = isTrusted ? "Write bmc.tls: { trustOnFirstUse: false }" : insteadOfPin?.(certificate);
-  const seen = `its certificate is issued by ${issuer}, and a pin stops all power control when it is renewed`;
+  const todo = isTrusted ? "Set bmc.tls: { trustOnFirstUse: false }" : insteadOfPin?.(certificate);
+  const seen = `its certificate is issued by ${issuer}, and pinning it would break power control at the next renewal`;
   return todo === undefined ? undefined : { seen, todo };
 }

@@ -37,9 +37,14 @@ export function createGovernor(options: { machine: string; clock: Clock; spacing
   const run = async <T>(operation: string, work: () => Promise<T>): Promise<T> => {
     locked &&= !password?.mayRetry();
     if (locked) {
-      throw new DeviceError("LO_BMC_LOCKED", { target: machine, operation, effect: "none" }, "the BMC rejected these credentials before", {
-        hint: password?.hint() ?? "Correct the user or password in lightsout.yaml and reload; no login is tried until then",
-      });
+      throw new DeviceError(
+        "LO_BMC_LOCKED",
+        { target: machine, operation, effect: "none" },
+        "the BMC previously rejected these credentials",
+        {
+          hint: password?.hint() ?? "Correct the user or password in lightsout.yaml and reload; no login is tried until then",
+        },
+      );
     }
     try {
       return await work();

@@ -151,7 +151,7 @@ export function createConnection(options: {
       // Sockets run in real time, so this timeout does not use the Clock.
       const timeout = upload && signal ? signal : AbortSignal.timeout(requestMs);
       const bound = signal ? AbortSignal.any([signal, timeout]) : timeout;
-      if (bound.aborted) throw new DeviceError("LO_BMC_TIMEOUT", about(false), "the time ran out before the request was sent");
+      if (bound.aborted) throw new DeviceError("LO_BMC_TIMEOUT", about(false), "timed out before the request was sent");
       const mine = { reached: true };
       current = mine;
       const payload = body === undefined ? undefined : Buffer.from(body);
@@ -231,10 +231,10 @@ function judge(error: unknown, reached: boolean, whenSilent: string): { code: De
   if (error instanceof TooLongError)
     return { code: "LO_BMC_PROTOCOL", message: detail, hint: "Clear the BMC's log, or update its firmware" };
   if (code.startsWith("Z_") || code === "ERR_BUFFER_TOO_LARGE") {
-    return { code: "LO_BMC_PROTOCOL", message: `the answer cannot be decompressed: ${detail}` };
+    return { code: "LO_BMC_PROTOCOL", message: `the response cannot be decompressed: ${detail}` };
   }
   if (code.startsWith("HPE_") || code.startsWith("UND_ERR_HEADERS")) {
-    return { code: "LO_BMC_PROTOCOL", message: `the answer is not valid HTTP: ${detail}` };
+    return { code: "LO_BMC_PROTOCOL", message: `the response is not valid HTTP: ${detail}` };
   }
   return { code: "LO_BMC_UNREACHABLE", message: detail || code || "no answer", hint: whenSilent };
 }

@@ -25,9 +25,7 @@ export const pin = value(
 export const tls = section({
   ca: path.optional().describe("PEM file with the certificate authority that signs the BMC's certificate."),
   pin: pin.optional().describe("SHA-256 fingerprint of the only certificate to accept."),
-  trustOnFirstUse: flag
-    .optional()
-    .describe("Accepts the first certificate that the BMC shows, and no other afterwards; the default if no other check is set."),
+  trustOnFirstUse: flag.optional().describe("Pins the first certificate that the BMC presents; the default if no other check is set."),
   legacy: flag.optional().describe("Also accepts TLS 1.0 and old renegotiation, which old iDRAC and iLO need; default false."),
   plain: flag.optional().describe("Uses HTTP without TLS: anyone on the network can read the password; default false."),
 })
@@ -41,7 +39,7 @@ export const serverTls = section({
   pin: pin.optional().describe("SHA-256 fingerprint of the only certificate to accept."),
   trustOnFirstUse: flag
     .optional()
-    .describe("Accepts only the first certificate that is seen; the default. With false, a public authority must sign it."),
+    .describe("Pins the first certificate that the server presents; the default. If false, a public CA must sign the certificate."),
 })
   .transform(chooseCheck)
   .prefault({})
@@ -49,11 +47,11 @@ export const serverTls = section({
 
 /** The key `tls` of a server whose certificate is renewed often, so that the first one cannot be pinned. */
 export const verifiedTls = section({
-  ca: path.optional().describe("PEM file with the certificate authority that signs the server's certificate; default the public ones."),
+  ca: path.optional().describe("PEM file with the certificate authority that signs the server's certificate; defaults to the public CAs."),
   pin: pin.optional().describe("SHA-256 fingerprint of the only certificate to accept."),
   plain: flag
     .optional()
-    .describe("Uses HTTP without TLS: anyone on the network can read the token; default false, for a Shelly without tls true."),
+    .describe("Uses HTTP without TLS: anyone on the network can read the token; default false, or true for a Shelly without tls."),
 })
   .transform((written, context) => chooseCheck({ ...written, trustOnFirstUse: false }, context))
   .prefault({})
@@ -187,7 +185,7 @@ export function createConnector(options: { machine: string; tls: TlsCheck; conne
 
   return checkedConnector({ ...common, ...old }, async (shown) => {
     const seen = shown?.fingerprint256;
-    if (seen === undefined) throw wrong(machine, "the BMC showed no certificate");
+    if (seen === undefined) throw wrong(machine, "the BMC presented no certificate");
     const pinned = "pin" in tls ? tls.pin : await tls.pins.get(machine);
     if (pinned === undefined && "pins" in tls) await tls.pins.set(machine, fingerprintOf(seen));
     else if (pinned === undefined || fingerprintOf(pinned) !== fingerprintOf(seen)) {
@@ -198,6 +196,6 @@ export function createConnector(options: { machine: string; tls: TlsCheck; conne
 
 function wrong(machine: string, why: string): DeviceError {
   return new DeviceError("LO_BMC_CERTIFICATE", { target: machine, operation: "connect", effect: "none" }, why, {
-    hint: "If this device got a new certificate, pin its new fingerprint, or name its issuer in tls.ca; if not, somebody intercepts the connection",
+    hint: "If the device has a new certificate, pin its new fingerprint or set tls.ca to its issuer. Otherwise, someone may be intercepting the connection",
   });
 }

@@ -9,7 +9,7 @@ type Essentials = Pick<Power, "machine" | "capabilities" | "state" | "identity" 
 export function basicPower(own: Essentials & Partial<Power & SelfDescribing>): Power & SelfDescribing {
   const { machine } = own;
   return limitReads({
-    ...unsupportedPower(machine, (capability) => new UnsupportedError(machine, capability, "its device cannot do this")),
+    ...unsupportedPower(machine, (capability) => new UnsupportedError(machine, capability, "the device does not support this")),
     // A recovery treats a failure of `activity` as a silent BMC, so it must fail only if the device does not answer.
     activity: async (signal) => ({ firmwareUpdate: false, raw: `power ${(await own.state(signal)).raw}` }),
     lastReset: async () => undefined,

@@ -177,7 +177,7 @@ export function powerController(options: {
     if (was !== undefined) await bus.publish(powerChanged, { machine, state, raw }, { id, source });
     if (state === "on" || unproven || (await isOurs(machine, Date.parse(since)))) return;
     await bus.publish(machineFoundOff, { machine, evidence: `power ${raw}` }, { id: `${id}-off`, source });
-    log.note("warn", `${machine} is off, and nobody requested it: somebody may be working on it`);
+    log.note("warn", `${machine} powered off unexpectedly; someone may be working on it`);
   };
 
   /** Whether the machine is meant to be off, a run switched it off, or a run holds it and may have switched it off. */

@@ -66,17 +66,17 @@ function folderStorage(folder: string): SnapshotStorage {
     const { code, message, syscall } = error as NodeJS.ErrnoException;
     if (code === undefined || syscall === undefined) return error;
     const free = code === "ENOSPC" || code === "EDQUOT" ? `; ${await freeSpace(folder)}` : "";
-    return failed(storage, message + free, hints[code] ?? "Look at the disk and the kernel log", error);
+    return failed(storage, message + free, hints[code] ?? "Check the disk and the kernel log", error);
   };
   return storage;
 }
 
 const hints: Readonly<Record<string, string>> = {
-  ENOSPC: "Make room, or keep fewer (snapshots.keep)",
-  EDQUOT: "Make room, or keep fewer (snapshots.keep)",
-  EACCES: "Let the account that runs Lightsout write there",
-  EPERM: "Let the account that runs Lightsout write there",
-  EROFS: "The file system is read-only: look at the disk and the kernel log",
+  ENOSPC: "Free up space, or keep fewer snapshots (snapshots.keep)",
+  EDQUOT: "Free up space, or keep fewer snapshots (snapshots.keep)",
+  EACCES: "Give the user that runs Lightsout write access to the folder",
+  EPERM: "Give the user that runs Lightsout write access to the folder",
+  EROFS: "The file system is read-only: check the disk and the kernel log",
   ENOENT: "It was removed meanwhile",
 };
 

@@ -93,7 +93,7 @@ function s3Storage({ endpoint, bucket, region, accessKey, secretKey, prefix, idl
         const abortSignal = within(signal, timeoutFactors.request);
         for await (const page of paginateListObjectsV2({ client }, { Bucket: bucket, Prefix: base }, { abortSignal })) {
           // An HTML page would be parsed as an empty bucket.
-          if (page.Name === undefined) throw new Error("the answer is not a list of a bucket");
+          if (page.Name === undefined) throw new Error("the response is not a bucket listing");
           for (const { Key = "", Size = 0, LastModified } of page.Contents ?? []) {
             const name = Key.slice(base.length);
             if (name !== "" && !name.includes("/")) found.push({ name, bytes: Size, at: LastModified?.getTime() ?? 0 });

@@ -56,7 +56,7 @@ export function createSnapshots(
       yield* limitBytes(maxBytes, bytes);
     } catch (error) {
       if (!(error instanceof TooLongError)) throw error;
-      throw failed(storage, `${name}: ${error.message}`, "Look at the size of etcd's database: talosctl etcd status");
+      throw failed(storage, `${name}: ${error.message}`, "Check the size of the etcd database: talosctl etcd status");
     }
   }
 
@@ -113,8 +113,8 @@ export function createSnapshots(
         await storage.remove(name, signal).catch(() => undefined);
         throw failed(
           storage,
-          `${name} was not kept: ${wrong}`,
-          "Take another from a healthy member: talosctl -n <control plane> etcd snapshot",
+          `${name} was not saved: ${wrong}`,
+          "Take another snapshot from a healthy member: talosctl -n <control plane> etcd snapshot",
         );
       }
       await storage.write(name + checksumSuffix, once(`${stored.sha256}  ${name}\n`));
@@ -126,7 +126,7 @@ export function createSnapshots(
       const verifier = createVerifier();
       yield* tee(limited(name, follow(storage.read(name, signal), signal).bytes), verifier.push);
       const { sha256, wrong } = verifier.verdict();
-      const why = wrong ?? (sha256 === expected ? undefined : "it is not the same as when it was stored");
+      const why = wrong ?? (sha256 === expected ? undefined : "it has changed since it was stored");
       if (why !== undefined) throw failed(storage, `${name} cannot be restored: ${why}`, "Use another snapshot");
     },
     async prune(signal) {

@@ -61,7 +61,7 @@ export async function clientsOf(machine: string, { host, names }: KnownAs): Prom
   const found = host === undefined ? [] : await lookup(host, { all: true });
   const clients = [...new Set([...names, ...found.map(({ address }) => address)].map(clientOf))];
   if (clients.some((client) => isIP(client) > 0)) return clients;
-  throw new LightsoutError("LO_STORAGE", `no IP address of ${machine} is known`, { hint: `Write it in storage.addresses.${machine}` });
+  throw new LightsoutError("LO_STORAGE", `no IP address of ${machine} is known`, { hint: `Add it to storage.addresses.${machine}` });
 }
 
 const indexUses = (uses: readonly Use[]) => ({
@@ -94,7 +94,7 @@ export function createGates(options: {
         if (withoutAddress && !clients.some(isInitiator)) {
           const why = `${name} knows ${withoutAddress.what} only by its initiator ${withoutAddress.client}, which is not an IP address`;
           throw new LightsoutError("LO_STORAGE", `${why}, and the IQN of ${machine} is not known`, {
-            hint: `Write the name in its /etc/iscsi/initiatorname.iscsi in storage.addresses.${machine}`,
+            hint: `Add the name from the machine's /etc/iscsi/initiatorname.iscsi to storage.addresses.${machine}`,
           });
         }
         return clients

@@ -21,7 +21,7 @@ export function readHttpGate(server: GateServer, { token, url }: { url: string; 
     const { body, statusCode } = await request(url, { dispatcher, headers });
     const { data } = answer.safeParse(jsonOf(await body.text()));
     if (statusCode !== 200) throw badAnswer(`it answered ${statusCode}`, [401, 403].includes(statusCode) ? "Check its token" : hint);
-    if (!data) throw badAnswer("its answer is not a list of clients", hint);
+    if (!data) throw badAnswer("its response is not a list of clients", hint);
     return data.attached;
   });
 }

@@ -30,7 +30,7 @@ const forCeph: Readonly<Record<string, string>> = {
   POOL_TOO_FEW_PGS: "`ceph osd pool set <pool> pg_autoscale_mode on`",
   POOL_APP_NOT_ENABLED: "`ceph osd pool application enable <pool> <rbd, cephfs or rgw>`",
   POOL_NO_REDUNDANCY: "`ceph osd pool set <pool> size 3`, or `ceph config set global mon_warn_on_pool_no_redundancy false`",
-  MON_DOWN: "start the monitors that `ceph mon stat` lacks in its quorum",
+  MON_DOWN: "start the monitors that are missing from the quorum in `ceph mon stat`",
   MON_CLOCK_SKEW: "set the clocks that `ceph time-sync-status` names (`talosctl get timestatus`)",
   MON_DISK_LOW: "free space under /var on the monitor's machine",
   MON_DISK_BIG: "`ceph tell mon.<id> compact`",

@@ -50,7 +50,7 @@ export async function readFrom<Result>({ clock, connect, name }: GateServer, rea
     const known = error instanceof LightsoutError ? error : undefined;
     const hint =
       known?.code === "LO_BMC_CERTIFICATE"
-        ? "If the server got a new certificate, write its fingerprint in tls.pin; if not, somebody intercepts the connection"
+        ? "If the server has a new certificate, set tls.pin to its fingerprint. Otherwise, someone may be intercepting the connection"
         : (known?.hint ?? "Check its address, its port and its tls under `storage`");
     const why = known?.message.replace(`${name}: connect: `, "") ?? explain(error);
     throw new DeviceError("LO_STORAGE", { target: name, operation: "list its clients", effect: "none" }, why, { hint });

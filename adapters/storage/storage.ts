@@ -96,12 +96,12 @@ function cephTrouble(cluster: unknown, now: number): string | undefined {
       .map(([code, check]) => [code, textAt(check, "message")] as const);
     const remedy = cephRemedy(checks, textAt(cluster, "metadata", "namespace") || "rook-ceph");
     const why = checks.length > 0 ? ` (${checks.map(([code]) => code).join(", ")}). ${remedy}` : "";
-    return `Ceph ${name} reads ${word(field(status, "health"))}${why}`;
+    return `Ceph ${name} reports ${word(field(status, "health"))}${why}`;
   }
   const checked = word(field(status, "lastChecked"));
   const age = now - Date.parse(checked);
   if (Math.abs(age) <= staleMs) return undefined;
-  return `Ceph ${name} was HEALTH_OK when Rook last checked it, at ${checked}: look at the pod rook-ceph-operator`;
+  return `Ceph ${name} was HEALTH_OK when Rook last checked it, at ${checked}: check the pod rook-ceph-operator`;
 }
 
 /**
@@ -186,11 +186,11 @@ async function lostByLonghorn(readObjects: ReadObjects, node: string, signal?: A
   try {
     const record = (await readObjects("/apis/longhorn.io/v1beta2/nodes", signal))?.find((one) => field(one, "metadata", "name") === node);
     return record && field(record, "spec", "allowScheduling") !== true
-      ? "Longhorn would forget that scheduling is switched off for it"
+      ? "Longhorn would forget that scheduling is disabled for it"
       : undefined;
   } catch (error) {
     if (refusal(error)?.status !== 403) throw error;
-    return "Longhorn may forget its settings, which Lightsout may not read: kubectl apply -f deploy/kubernetes/rbac-scale.yaml";
+    return "Longhorn may lose its settings, and Lightsout lacks permission to read them: kubectl apply -f deploy/kubernetes/rbac-scale.yaml";
   }
 }
 

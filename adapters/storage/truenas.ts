@@ -50,7 +50,7 @@ function addressOf(from: string, what: string): string {
 
 function iscsiUses(answer: unknown): Use[] {
   const listed = iscsiSessions.safeParse(answer);
-  if (!listed.success) throw badAnswer("its answer is not a list of sessions", version);
+  if (!listed.success) throw badAnswer("its response is not a list of sessions", version);
   return listed.data.map(({ initiator: name = "", initiator_addr: from, target }) => {
     const what = `an iSCSI session to ${target}`;
     const initiator = name.toLowerCase();
@@ -61,7 +61,7 @@ function iscsiUses(answer: unknown): Use[] {
 
 function nvmeUses(answer: unknown): Use[] {
   const listed = nvmeSessions.safeParse(answer);
-  if (!listed.success) throw badAnswer("its answer is not a list of NVMe-oF sessions", version);
+  if (!listed.success) throw badAnswer("its response is not a list of NVMe-oF sessions", version);
   return listed.data.map(({ host_traddr: from, subsys_id: subsystem }) => {
     const what = `an NVMe-oF session to subsystem ${subsystem}`;
     return { client: addressOf(from, what), what };

@@ -27,7 +27,11 @@ const ownSilences = z.array(
 );
 
 const checkLogin = "Check alertmanager.token, or user and password";
-const hints: Readonly<Record<number, string>> = { 400: "Its log says why; it may limit its silences", 401: checkLogin, 403: checkLogin };
+const hints: Readonly<Record<number, string>> = {
+  400: "Check Alertmanager's log; it may have reached its limit for silences",
+  401: checkLogin,
+  403: checkLogin,
+};
 
 /** A client for the silences of Alertmanager 0.22 and later. It follows no redirect. */
 export function createSilences(server: Server, site: string, clock: Pick<Clock, "now">): Silences & { close: Stop } {
@@ -37,7 +41,7 @@ export function createSilences(server: Server, site: string, clock: Pick<Clock, 
   /** How far Alertmanager's clock is ahead of ours. Silences end by its clock. */
   let aheadMs = 0;
   const timeIn = (ms: number) => new Date(clock.now() + aheadMs + ms).toISOString();
-  const failed = (why: string, hint = "Check that it runs, and alertmanager.url and alertmanager.tls") =>
+  const failed = (why: string, hint = "Check that Alertmanager is running, and check alertmanager.url and alertmanager.tls") =>
     new LightsoutError("LO_ALERTMANAGER", `Alertmanager at ${server.url} ${why}`, { hint });
 
   const exchange = async (method: string, path: string, stop: AbortSignal, sent?: object) => {
@@ -62,7 +66,8 @@ export function createSilences(server: Server, site: string, clock: Pick<Clock, 
     async list(signal) {
       const { data: all } = anySilences.safeParse(jsonOf((await call("GET", "silences", signal)).text));
       const { data: own } = ownSilences.safeParse(all?.filter((one) => one.createdBy === createdBy && one.status.state !== "expired"));
-      if (!own) throw failed("sends no list of silences", "alertmanager.url must name Alertmanager 0.22 or later, without /api/v2");
+      if (!own)
+        throw failed("did not return a list of silences", "alertmanager.url must point to Alertmanager 0.22 or later, without /api/v2");
       return own
         .filter(({ endsAt, updatedAt }) => Date.parse(endsAt) - Date.parse(updatedAt) < 1.5 * silenceMs)
         .map(({ id, matchers, startsAt }) => ({ id, matchers, startsAt }));

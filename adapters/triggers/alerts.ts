@@ -43,12 +43,12 @@ export function createAlertReceiver(
   /** @param lost the machines that other alerts of the group have reported as lost */
   const handle = async ({ labels, startsAt, status }: Alert, lost: Set<unknown>): Promise<Handled> => {
     if (status === "resolved") return ignored("it is resolved");
-    if (!isMatch(config.match, labels)) return ignored("it does not fit alertmanager.match");
+    if (!isMatch(config.match, labels)) return ignored("it does not match alertmanager.match");
     const rule = rules.find(({ match }) => isMatch(match, labels));
     if (!rule) return ignored("no rule matches it");
     const data = rule.dataOf(labels);
     if (builtinTypeOf(rule.event) === nodeLost.type) {
-      if (lost.has(data.machine)) return ignored("another alert of the group reports the same loss");
+      if (lost.has(data.machine)) return ignored("another alert in the group reports the same failure");
       lost.add(data.machine);
     }
     const since = Date.parse(startsAt);
@@ -58,7 +58,7 @@ export function createAlertReceiver(
   return async ({ alerts, truncatedAlerts = 0 }) => {
     const results: Handled[] = [];
     const problems = new Map<string, string | undefined>();
-    if (truncatedAlerts > 0) problems.set("truncated", "The sender leaves alerts out: set its max_alerts to 0");
+    if (truncatedAlerts > 0) problems.set("truncated", "The sender truncates its list of alerts: set its max_alerts to 0");
     const lost = new Set();
     const pause = createPause();
     await forEachConcurrently([...alerts.entries()], atOnce, async ([index, alert]) => {

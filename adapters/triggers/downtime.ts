@@ -40,7 +40,7 @@ function lastingCut(entry: LedgerEntry, power: PowerSeen | undefined, now: numbe
 function whyOff(entry: LedgerEntry, power: PowerSeen | undefined, now: number): string | undefined {
   if (isAsleep(entry)) return "it is asleep";
   if (entry.want !== "off" || entry.shed) return undefined;
-  return lastingCut(entry, power, now)?.ended === "ok" ? `${entry.by} has switched it off` : undefined;
+  return lastingCut(entry, power, now)?.ended === "ok" ? `${entry.by} powered it off` : undefined;
 }
 
 /** Returns a function that tells when the last disruptive act of each run was over. It reads only the journals of runs that have changed. */
@@ -83,7 +83,7 @@ export function createDowntimeFinder(
       if (entry?.quarantine || incidents.get(key)?.value.state === "open" || run?.status === "parked") return undefined;
       if (run?.actedAt === undefined) return entry && readinessOf(machine) !== "true" ? whyOff(entry, power, clock.now()) : undefined;
       const goesWell = run.status !== "asking" && clock.now() - run.actedAt < longestMs;
-      return planned.has(run.function) && goesWell ? `${run.function} works on it (lightsout show ${run.run})` : undefined;
+      return planned.has(run.function) && goesWell ? `${run.function} is in progress (lightsout show ${run.run})` : undefined;
     };
     const away = new Map<string, string>();
     for (const { name } of inventory.machines()) {

@@ -26,13 +26,16 @@ export function createHintSender(options: { worker: Worker; inventory: Inventory
   /** A needless recovery would not act, but it would claim its machine, and use up the waiting time of a real loss. */
   const explainLoss = async (machine: string, since = Number.POSITIVE_INFINITY): Promise<Handled | undefined> => {
     const [incident, holder] = await Promise.all([incidents.of(machine), claims.holder(machine)]);
-    if (incident?.state === "open") return { result: "joined", why: `${machine} is known to be lost: incident ${incident.id}` };
-    if (since < (incident?.closedAt ?? 0)) return ignored(`${machine} has come back since`);
-    if (holder) return ignored(`${holder.function} (run ${holder.run}) works on ${machine}`);
+    if (incident?.state === "open")
+      return { result: "joined", why: `${machine} is already known to be unresponsive: incident ${incident.id}` };
+    if (since < (incident?.closedAt ?? 0)) return ignored(`${machine} has since recovered`);
+    if (holder) return ignored(`${holder.function} (run ${holder.run}) is in progress on ${machine}`);
     const ready = readinessOf(machine);
-    if (ready === undefined) return ignored("no machine counts as lost while Lightsout does not see the cluster");
+    if (ready === undefined) return ignored("no machine is treated as unresponsive while Lightsout cannot reach the cluster");
     if (ready === "missing") return ignored(`${machine} has no Node that has reported`);
-    return ready === "unknown" ? undefined : ignored(`the Node of ${machine} is ${ready === "true" ? "Ready" : "sick, but not lost"}`);
+    return ready === "unknown"
+      ? undefined
+      : ignored(`the Node of ${machine} is ${ready === "true" ? "Ready" : "unhealthy, but still responding"}`);
   };
 
   const explain = async ({ data: { machine }, since, type: name }: Hint): Promise<Handled | undefined> => {
@@ -43,7 +46,7 @@ export function createHintSender(options: { worker: Worker; inventory: Inventory
     if (entry.want === "off") return ignored(`${machine} is meant to be off`);
     // Guards would refuse the run, and a repetition after the release could not start another.
     if (entry.quarantine) return ignored(`${machine} is quarantined`);
-    if (await settings.holdOn(inventory.machine(machine), clock.now())) return ignored(`${machine} is held`);
+    if (await settings.holdOn(inventory.machine(machine), clock.now())) return ignored(`${machine} is on hold`);
     return type === nodeLost.type ? explainLoss(machine, since) : undefined;
   };
 

@@ -48,10 +48,10 @@ export function createMachineLabels(inventory: Inventory, options: { machineLabe
       const label = order.find((name) => labelOf(labels, name) !== "");
       if (label === undefined) return { why: `it has none of the labels ${machineLabels.join(", ")}` };
       const [value, job] = [labelOf(labels, label), labelOf(labels, "job")];
-      if (label === "instance" && isReporter.test(job)) return { why: `its instance only says where ${shown(job)} runs` };
+      if (label === "instance" && isReporter.test(job)) return { why: `its instance label only identifies where ${shown(job)} runs` };
       const [first, second] = owners.get(normaliseHost(value) ?? normaliseHost(value.replace(/:\d+$/, "")) ?? "") ?? [];
       if (!first) return { why: `no machine has the name, Node or address in ${label}=${shown(value)}` };
-      return second ? { why: `${label}=${shown(value)} fits both ${first.machine} and ${second.machine}` } : { machine: first.machine };
+      return second ? { why: `${label}=${shown(value)} matches both ${first.machine} and ${second.machine}` } : { machine: first.machine };
     },
     silencesOf(machine) {
       const hosts = namesOf(inventory.machine(machine)).filter((host) => owners.get(host)?.length === 1);

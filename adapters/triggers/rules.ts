@@ -58,6 +58,6 @@ export function createDataOf(rule: Rule, event: EventDefinition, machines: Machi
     const fill = (_: string, name: string) => labelOf(labels, name) || unusable(`it has no label ${name}`);
     const own = Object.fromEntries(Object.entries(rule.data).map(([key, text]) => [key, text.replace(placeholder, fill)]));
     const known = { ...found, ...(event === gpuFault && ofDcgm(labels)) };
-    return typed({ ...known, ...(reason && { reason: `the alert ${shown(labelOf(labels, "alertname"))} fires` }), ...own }, event);
+    return typed({ ...known, ...(reason && { reason: `the alert ${shown(labelOf(labels, "alertname"))} is firing` }), ...own }, event);
   };
 }

@@ -41,7 +41,9 @@ export function createSilencer({ away, machines, silences }: Options, clock: Pic
   let listedAt = Number.NEGATIVE_INFINITY;
 
   const wantedFor = (machine: string) =>
-    machines.silencesOf(machine).map((matchers) => ({ matchers, comment: `${machine} is away as planned: ${silenced.get(machine)?.why}` }));
+    machines
+      .silencesOf(machine)
+      .map((matchers) => ({ matchers, comment: `${machine} is in planned downtime: ${silenced.get(machine)?.why}` }));
 
   const renewAll = async (signal: AbortSignal) => {
     // Of two equal silences, every worker keeps the same one.
@@ -83,7 +85,7 @@ export function silencesController({ clock }: Pick<RuntimeContext, "clock">, opt
   let update: ReturnType<typeof createSilencer> | undefined;
   return {
     name: "silences",
-    task: "keep silences in Alertmanager",
+    task: "maintain silences in Alertmanager",
     listedAs: { kind: "alertmanager" },
     runsOn: "leader",
     everyMs: lookMs,

@@ -25,12 +25,12 @@ export function createNut(options: { name: string; server: string; port: number;
     // Leaving the loop closes the socket.
     for await (const chunk of socket) {
       text += chunk;
-      if (text.length > maxCharacters) throw new Error("the answer is too long");
+      if (text.length > maxCharacters) throw new Error("the response is too long");
       const [, first] = /^(.*)\r?\n/.exec(text) ?? [];
       if (first !== undefined && !first.startsWith("BEGIN LIST VAR ")) throw new Error(harmless(first.slice(0, 80)));
       if (text.includes("\nEND LIST VAR ")) return text;
     }
-    throw new Error("the connection was closed before the answer was complete");
+    throw new Error("the connection was closed before the response was complete");
   };
 
   return {
@@ -42,7 +42,7 @@ export function createNut(options: { name: string; server: string; port: number;
         const seen = late.aborted ? `no answer in ${timeoutMs} ms` : cause instanceof Error ? cause.message : explain(cause);
         const hint = Object.hasOwn(hints, seen) ? hints[seen] : undefined;
         throw new LightsoutError("LO_UPS", `UPS ${name} at ${server}:${port} cannot be read: ${seen}`, {
-          hint: hint ?? "Check that upsd runs there, and that LISTEN in upsd.conf names this address",
+          hint: hint ?? "Check that upsd is running there, and that LISTEN in upsd.conf includes this address",
         });
       }
     },

@@ -71,7 +71,7 @@ export function account(runs: readonly Told[], machines: ReadonlyMap<string, Hap
   const { rounds, events, say } = asked;
   const known = new Set(runs.map(({ run }) => run));
   const lost = [...asked.runs].filter((run) => !known.has(run));
-  for (const run of lost) say(`lost: run ${run} was promised and is not there`);
+  for (const run of lost) say(`lost: run ${run} was promised and does not exist`);
 
   let doubled = 0;
   for (const [name, happened] of machines) {

@@ -263,7 +263,7 @@ describe("secrets", () => {
     ]) {
       const found = problems(text);
       expect(found[0]).toMatch(
-        /machines\.a\.bmc\.password: A secret is written in this file itself → Write \$\{env:NAME\} or \$\{file:path\}/,
+        /machines\.a\.bmc\.password: A secret is stored directly in this file → Write \$\{env:NAME\} or \$\{file:path\}/,
       );
       expect(found.join()).not.toContain("hunter2");
     }

@@ -66,8 +66,8 @@ it("refuses two machines on one outlet, however it is written", () => {
 it.each([
   ["{ kind: apc, address: pdu }", "mains: The key outlet is missing"],
   ["{ address: pdu }", "mains: The key kind is missing"],
-  ["{ kind: tasmota, address: plug, outlet: 0 }", "mains.outlet: This device counts its outlets from 1"],
-  ["{ kind: shelly, address: plug, password: hunter2 }", "mains.password: A secret is written in this file itself"],
+  ["{ kind: tasmota, address: plug, outlet: 0 }", "mains.outlet: Outlet numbers on this device start at 1"],
+  ["{ kind: shelly, address: plug, password: hunter2 }", "mains.password: A secret is stored directly in this file"],
   ["[{ kind: shelly, address: plug, pasword: x }]", 'mains.0.pasword: "pasword" is not a known key'],
   ["{ kind: shelly, address: plug, entity: switch.a }", "mains.entity: Shelly has no entity"],
   [`{ kind: raritan, address: pdu, outlet: 1, user: u, password: ${ref("SHORT")} }`, "mains.password: SNMP v3 needs at least 8 characters"],

@@ -39,7 +39,7 @@ async function listening(more: Record<string, unknown> = {}) {
 it("a prepared and armed machine loads its own kernel, and the boot server sends no secrets", async () => {
   const { get, notes, port, script, url } = await listening();
   const profile = await port.prepare("gpu-01", { wipe: false });
-  expect(await script("3c-ec-ef-00-00-02")).toContain("gpu-01 is not armed, booting its disk");
+  expect(await script("3c-ec-ef-00-00-02")).toContain("gpu-01 , booting from disk");
   await port.arms.arm("gpu-01", { run: "run-1", profile, within: "1h" });
   const booted = await script("3c-ec-ef-00-00-02");
   expect(booted).toContain("talos.platform=metal");
@@ -62,7 +62,7 @@ it("a device that impersonates an armed machine is reported by the log and by an
   });
   await port.arms.arm("gpu-01", { run: "run-1", profile: { kernel: "a", initramfs: "b", args: [] }, within: "1h" });
   for (const _ of [1, 2]) expect(await script("3c-ec-ef-00-00-02")).not.toContain("kernel ");
-  const why = "gpu-01 has the address 10.0.20.11; where DHCP gives it another one, reserve this one for it";
+  const why = "gpu-01 has the address 10.0.20.11; if DHCP assigns a different address, add a reservation";
   expect(notes).toEqual([`warn netboot: 127.0.0.1 asked to boot as gpu-01, which is armed, and was refused: ${why}`]);
   expect(refused).toEqual([{ machine: "gpu-01", run: "run-1", address: "127.0.0.1", why }]);
 });

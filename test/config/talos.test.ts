@@ -292,7 +292,7 @@ describe("a wrong setting of the boot server, snapshots or policies is refused",
     ],
     [
       "snapshots: {to: {s3: {endpoint: http://x, bucket: etcd, accessKey: k, secretKey: s3-s3cret}}}",
-      `1:82 snapshots.to.s3.secretKey: A secret is written in this file itself → Write \${env:NAME} or \${file:path} and put the secret there; change it on the device if this file was ever shared`,
+      `1:82 snapshots.to.s3.secretKey: A secret is stored directly in this file → Write \${env:NAME} or \${file:path} and put the secret there; change it on the device if this file was ever shared`,
     ],
     [
       'snapshots: {to: ./x, schedule: "0 0 31 2 *"}',

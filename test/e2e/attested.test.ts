@@ -36,11 +36,11 @@ it("a machine without a BMC reads off while a person attests it, until something
     expect(reply.status).toBe(202);
     return reply.json();
   };
-  expect(await attest()).toMatchObject({ counts: true, power: expect.stringMatching(/^off, attested by local/) });
+  expect(await attest()).toMatchObject({ counts: true, power: expect.stringMatching(/^off, confirmed by local/) });
   expect((await lightsout.machines()).find(({ name }) => name === "desk-01")).toMatchObject({ powerState: "off", canProveOff: false });
   expect(await power()).toMatchObject({
     state: "off",
-    raw: expect.stringMatching(/^off, attested by local until .*: its cord is pulled$/),
+    raw: expect.stringMatching(/^off, confirmed by local until .*: its cord is pulled$/),
   });
 
   await new Promise<void>((resolve) => server.listen(port, "127.0.0.1", resolve));

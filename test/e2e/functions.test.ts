@@ -35,7 +35,7 @@ const walk = defineFunction(
   },
 );
 
-if (typeof testRun !== "function" || typeof createFakeWorld !== "function") throw new Error("lightsout/testing is not there");
+if (typeof testRun !== "function" || typeof createFakeWorld !== "function") throw new Error("lightsout/testing does not exist");
 export default walk;
 `;
 

@@ -117,7 +117,7 @@ describe("etcd-restore", () => {
       "It is unknown whether etcd still runs: cp-03 does not report whether etcd runs (no answer in 5s). Switch that machine off first",
     ],
     [
-      "a snapshot that is not there",
+      "a snapshot that does not exist",
       () => undefined,
       { machine: "cp-02", snapshot: "old.db" },
       "There is no snapshot called old.db. The newest snapshots: test-old.db",

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { Contender, Entry } from "#events";
 import { precedence } from "#functions/rules/precedence.ts";
 
-const waiting = (step: string): Entry => ({ is: "waiting", step, reason: "it is not there yet" }) as unknown as Entry;
+const waiting = (step: string): Entry => ({ is: "waiting", step, reason: "it does not exist yet" }) as unknown as Entry;
 
 const run = (name: string, entries: readonly Entry[] = [], event: object = { data: { machine: "worker-1" } }): Contender => ({
   function: name,

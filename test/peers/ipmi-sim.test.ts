@@ -65,7 +65,7 @@ describe.skipIf(!ipmiSim)("our client drives OpenIPMI's ipmi_sim", () => {
     await first.type(Buffer.from(long));
     await eventually(() => expect(first.shown()).toBe(long));
     expect((await rig.power.state()).state).toBe("on");
-    await expect(watch(rig.client())).rejects.toThrow("somebody else has the console open");
+    await expect(watch(rig.client())).rejects.toThrow("the console is already in use");
     await (await watch(rig.client(), true)).close();
     await (await watch(rig.client())).close();
   });

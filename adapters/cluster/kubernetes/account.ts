@@ -19,9 +19,9 @@ export async function requestToken(client: KubeClient, seconds: number): Promise
   throw new DeviceError(
     "LO_CLUSTER_PROTOCOL",
     { target: call.target, operation: call.operation, effect: "none" },
-    "the answer has no token",
+    "the response has no token",
     {
-      hint: "Check that the server in the kubeconfig is a Kubernetes API and no proxy answers for it",
+      hint: "Check that the server in the kubeconfig is a Kubernetes API, and that no proxy intercepts the request",
     },
   );
 }

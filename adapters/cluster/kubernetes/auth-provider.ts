@@ -57,7 +57,7 @@ async function renewed(settings: Settings, context: KubeContext, closed: AbortSi
     });
     // The answer may hold secrets, so the error quotes none of it.
     const answer = schema.safeParse(jsonOf(String(await readAll(maxBytes, body)))).data;
-    if (statusCode !== 200 || !answer) throw failed(statusCode === 200 ? "its answer is not one of OpenID Connect" : `HTTP ${statusCode}`);
+    if (statusCode !== 200 || !answer) throw failed(statusCode === 200 ? "its response is not valid OpenID Connect" : `HTTP ${statusCode}`);
     return answer;
   };
   try {

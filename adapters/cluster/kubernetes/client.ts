@@ -135,7 +135,7 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
   const list: KubeClient["list"] = async (call) => {
     const wrong = (what: string) =>
       new DeviceError("LO_CLUSTER_PROTOCOL", { target: call.target, operation: call.operation, effect: "none" }, `${call.path}: ${what}`, {
-        hint: "Check that the server in the kubeconfig is a Kubernetes API and no proxy answers for it",
+        hint: "Check that the server in the kubeconfig is a Kubernetes API, and that no proxy intercepts the request",
       });
     const found: unknown[] = [];
     let next: string | undefined;
@@ -158,7 +158,7 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
     for (let pages = 1; ; pages += 1) {
       const body = await read();
       const listed = field(body, "items");
-      if (!Array.isArray(listed)) throw wrong("the answer has no items");
+      if (!Array.isArray(listed)) throw wrong("the response has no items");
       for (const object of listed) found.push(call.convert ? call.convert(object) : object);
       version = textOf(field(body, "metadata", "resourceVersion"));
       next = textOf(field(body, "metadata", "continue"));

@@ -15,9 +15,9 @@ export async function readVersion(client: KubeClient, signal?: AbortSignal): Pro
   throw new DeviceError(
     "LO_CLUSTER_PROTOCOL",
     { target: "the API server", operation: "read version", effect: "none" },
-    "the answer has no version",
+    "the response has no version",
     {
-      hint: "Check that the server in the kubeconfig is a Kubernetes API and no proxy answers for it",
+      hint: "Check that the server in the kubeconfig is a Kubernetes API, and that no proxy intercepts the request",
     },
   );
 }

@@ -27,7 +27,7 @@ const usualMs = 30_000;
 const firstPauseMs = 250;
 /** The last check is at the deadline, and a pod that has just arrived is still evicted then. */
 const lastRoundMs = 15_000;
-const notAsked: Blocked = { why: "the deadline passed before its turn", isUndecided: true };
+const notAsked: Blocked = { why: "the drain timed out before evicting it", isUndecided: true };
 
 /** `namespace/name`. */
 export const nameOf = (pod: PodRead) => `${pod.namespace}/${pod.name}`;
@@ -101,9 +101,9 @@ export async function drain(access: NodeAccess, machine: string, options: DrainO
 
 /** What a pod that is marked for deletion still waits for. */
 function whyNotGone({ finalizers, finished, graceSeconds }: PodRead): string {
-  if (graceSeconds === 0 && finalizers.length > 0) return `still terminating; it waits for its finalizers: ${finalizers.join(", ")}`;
+  if (graceSeconds === 0 && finalizers.length > 0) return `still terminating; waiting for finalizers: ${finalizers.join(", ")}`;
   if (finished) return "still terminating; its containers have ended, but its node has not confirmed that its volumes are unmounted";
-  return `still terminating; its grace period is ${graceSeconds}s and its node has not confirmed the end`;
+  return `still terminating; its grace period is ${graceSeconds}s and its node has not confirmed that it stopped`;
 }
 
 const keptFor = {

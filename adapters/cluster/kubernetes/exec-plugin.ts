@@ -20,8 +20,8 @@ const pluginMs = 60_000;
 const maxOutputBytes = 1024 * 1024;
 
 export const unanswered = (command: string): LightsoutError =>
-  new LightsoutError("LO_CONFIG", `the kubeconfig's exec plugin ${command} has not answered: it may wait for a login in a browser`, {
-    hint: "Log in as the user that runs Lightsout: kubectl get nodes. A service needs a login without a person: the account in deploy/kubernetes/rbac.yaml",
+  new LightsoutError("LO_CONFIG", `the kubeconfig's exec plugin ${command} has not responded: it may be waiting for a browser login`, {
+    hint: "Log in as the user that runs Lightsout: kubectl get nodes. For a service, use the non-interactive account in deploy/kubernetes/rbac.yaml",
   });
 
 /** Runs the exec plugin of a kubeconfig. Its messages go only to a terminal, because they may hold secrets. Throws `LO_CONFIG`. */
@@ -52,10 +52,10 @@ export async function runPlugin(
     // A child of the plugin may keep the pipe open.
     child.stdout.destroy();
     // The error has the arguments, which may hold secrets.
-    throw timeout?.aborted ? unanswered(command) : failed(`has failed (${code ?? name})`);
+    throw timeout?.aborted ? unanswered(command) : failed(`failed (${code ?? name})`);
   });
-  if (status !== 0) throw failed(`has failed (${status ?? signal})`);
+  if (status !== 0) throw failed(`failed (${status ?? signal})`);
   const issued = execCredential.safeParse(jsonOf(output.toString("utf8"))).data?.status;
-  if (!issued) throw failed("has printed no token and no certificate");
+  if (!issued) throw failed("returned no token or certificate");
   return issued;
 }

@@ -36,10 +36,10 @@ export function refusal(error: unknown): Refusal | undefined {
 }
 
 const hints: Readonly<Record<number, string>> = {
-  401: "The API does not know these credentials: renew the kubeconfig",
+  401: "The API rejected these credentials: renew the kubeconfig",
   403: "Grant the user of the kubeconfig this permission (lightsout doctor names it and the file that grants it)",
   404: "Check the name: a Node's name must be the same as in the inventory",
-  409: "Somebody changed it at the same time: read it again",
+  409: "The object was modified concurrently: read it again",
   429: "Try again later",
 };
 
@@ -73,8 +73,8 @@ export function refusedError(call: ApiCall, status: number, body: unknown, raw: 
 export function protocolError(call: ApiCall, raw: string): DeviceError {
   const effect: Effect = call.method === "GET" ? "none" : "unknown";
   const about = { target: call.target, operation: call.operation, effect };
-  return new DeviceError("LO_CLUSTER_PROTOCOL", about, `the answer is not JSON: ${raw.slice(0, 80)}`, {
-    hint: "Check that the server in the kubeconfig is a Kubernetes API and no proxy answers for it",
+  return new DeviceError("LO_CLUSTER_PROTOCOL", about, `the response is not JSON: ${raw.slice(0, 80)}`, {
+    hint: "Check that the server in the kubeconfig is a Kubernetes API, and that no proxy intercepts the request",
   });
 }
 
@@ -85,7 +85,7 @@ export function transportError(call: ApiCall, error: unknown, sent: boolean): De
   if (error instanceof LightsoutError && error.code === "LO_CONFIG")
     return new DeviceError("LO_CLUSTER_UNREACHABLE", about, error.message, { ...(error.hint && { hint: error.hint }), cause: error });
   if (error instanceof TooLongError) {
-    const hint = "Find out what makes it so long: kubectl get, with -o json and --chunk-size";
+    const hint = "Find out why the response is so large: kubectl get, with -o json and --chunk-size";
     return new DeviceError("LO_CLUSTER_PROTOCOL", about, `${call.path}: ${error.message}`, { hint, cause: error });
   }
   return new DeviceError("LO_CLUSTER_UNREACHABLE", about, `the Kubernetes API did not answer: ${seen(error)}`, {

@@ -31,7 +31,7 @@ export function mergeKubeconfigs(files: readonly string[], context: string | und
   if (!chosen) {
     const known = read.flatMap(({ document }) => items(field(document, "contexts")).map((entry) => field(entry, "name")));
     throw new LightsoutError("LO_CONFIG", `${files.join(delimiter)}: has no ${name ? `context ${name}` : "current context"}`, {
-      hint: known.length > 0 ? `Name one with --context: ${[...new Set(known)].join(", ")}` : "Name a kubeconfig with --kubeconfig",
+      hint: known.length > 0 ? `Specify one with --context: ${[...new Set(known)].join(", ")}` : "Specify a kubeconfig with --kubeconfig",
     });
   }
   const [cluster, user] = [find("cluster", field(chosen.value, "cluster")), find("user", field(chosen.value, "user"))];

@@ -85,8 +85,7 @@ export function loadKubeconfig(source: KubeconfigSource): KubeContext {
     return entry && (entry[key] ?? {});
   };
   const name = source.context ?? document["current-context"];
-  if (!name)
-    throw unusable(source, "has no current context", "Write cluster.context in lightsout.yaml, or run: kubectl config use-context");
+  if (!name) throw unusable(source, "has no current context", "Set cluster.context in lightsout.yaml, or run: kubectl config use-context");
   const context = contextKeys.safeParse(find("context", name)).data;
   if (!context) throw unusable(source, `has no context ${name}`);
   const [itsCluster, itsUser] = [find("cluster", context.cluster), find("user", context.user)];
@@ -117,9 +116,9 @@ function mistakeIn(cluster: KubeContext["cluster"], user: User, hasTerminal: boo
   if (cluster["insecure-skip-tls-verify"] && (cluster["certificate-authority"] || cluster["certificate-authority-data"]))
     return ["has both a certificate authority and insecure-skip-tls-verify", "Remove insecure-skip-tls-verify"];
   if (hasCertificate(user) && !user["client-key"] && !user["client-key-data"])
-    return ["has no client key for its client certificate", "Write client-key or client-key-data"];
+    return ["has no client key for its client certificate", "Set client-key or client-key-data"];
   if (!user.as && (user["as-uid"] || user["as-groups"]?.length || Object.keys(user["as-user-extra"] ?? {}).length > 0))
-    return ["its impersonation needs `as`", "Write the name of the user to act as"];
+    return ["its impersonation needs `as`", "Set `as` to the user to impersonate"];
   const provider = user["auth-provider"];
   if (provider && !["id-token", "access-token", "refresh-token"].some((key) => provider.config?.[key]) && !hasOwnCredential(user))
     return ["its auth-provider has no id-token", `${useAccount}, or an exec plugin such as kubelogin`];
@@ -140,7 +139,7 @@ export function readDocument(source: KubeconfigSource): unknown {
   const { file = "" } = source;
   const document = orFileError(() => parseKubeconfig(source.text ?? readTextSync(file, "login"), file));
   if (document instanceof FileError) throw unusable(source, document.reason, document.hint);
-  if (document === undefined) throw unusable(source, "is empty", "Run the command that wrote it again, and read its error");
+  if (document === undefined) throw unusable(source, "is empty", "Rerun the command that created the file, and check for errors");
   return document;
 }
 
@@ -155,7 +154,7 @@ export function readNamedFile({ folder }: KubeContext, name: string, kind: "cert
   const file = resolve(folder, name);
   const content = orFileError(() => readTextSync(file, kind));
   if (typeof content === "string") return content;
-  throw new LightsoutError("LO_CONFIG", `${file}, which the kubeconfig names, ${content.reason}`, { hint: content.hint });
+  throw new LightsoutError("LO_CONFIG", `${file}, referenced by the kubeconfig, ${content.reason}`, { hint: content.hint });
 }
 
 /** Reads the certificates and the key of a context. Their files may be replaced at any time. Throws `LO_CONFIG`. */

@@ -44,7 +44,7 @@ export function createLogins(source: KubeconfigSource): { now(): Login; close():
       refresh();
       if (login) return login;
       throw new LightsoutError("LO_CONFIG", `${source.file} does not exist yet`, {
-        hint: "Make the cluster first, or copy its kubeconfig there",
+        hint: "Create the cluster first, or copy its kubeconfig there",
       });
     },
     close: async () => login?.credentials.close(),

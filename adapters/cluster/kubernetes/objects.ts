@@ -22,7 +22,7 @@ export async function readObjects(client: KubeClient, path: string, signal?: Abo
     path,
     "list",
     `the cluster has ${group}, but not under this path`,
-    "Lightsout does not know this version of it: check it by hand",
+    "Lightsout does not support this API version: check it manually",
   );
 }
 

@@ -57,7 +57,7 @@ function readDocument(document: Document.Parsed, source: string, isText: (path: 
     const node = isAlias(written) ? targets.get(written) : written;
     left -= 1;
     if (node === undefined) throw refused("This alias has no anchor above it", "Put the value in quotes if it begins with *");
-    if (left < 0 || depth > maxDepth) throw refused("Values are nested or repeated too often", "Write out what each * stands for");
+    if (left < 0 || depth > maxDepth) throw refused("Values are nested or repeated too often", "Replace each alias (*) with its value");
     if (isScalar(node)) {
       const text = scalarText(node, source);
       const value = resolve(node, text);
@@ -67,7 +67,7 @@ function readDocument(document: Document.Parsed, source: string, isText: (path: 
     if (!isMap(node)) return null;
     const entries = node.items.flatMap((pair): [string, unknown][] => {
       const key = isAlias(pair.key) ? targets.get(pair.key) : pair.key;
-      if (!isScalar(key)) throw refused("A key is not text", "Put values with {{ }} in quotes, or render the template first");
+      if (!isScalar(key)) throw refused("A key is not a string", "Put values with {{ }} in quotes, or render the template first");
       if (key.value !== "<<" || key.type !== "PLAIN") {
         const text = scalarText(key, source);
         const name = String(resolve(key, text) ?? "");

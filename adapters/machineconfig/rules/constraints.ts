@@ -39,7 +39,7 @@ export const needs =
   (value, path) =>
     !isMap(value) || keys.some((key) => isSet(at(value, ...key.split("."))))
       ? []
-      : [error("value-missing", path, `Talos needs ${keys.join(" or ")} here`, "Write it")];
+      : [error("value-missing", path, `Talos needs ${keys.join(" or ")} here`, "Add the missing key")];
 
 /** The scalar has this form. */
 export const is =

@@ -9,12 +9,13 @@ export const documentRule: Rule = ({ documents, release, worker }) => {
   return documents.flatMap((document) => {
     const { controlPlanesOnly, excludes = [], keys } = shapeOf(document, release) ?? {};
     const path = identityOf(document);
-    if (keys?.name && !document.name) return [error("value-missing", pathIn(document, "name"), "This is missing", "Name the document")];
+    if (keys?.name && !document.name)
+      return [error("value-missing", pathIn(document, "name"), "This is missing", "Set the document's name")];
     if (controlPlanesOnly && worker)
-      return [error("document-foreign", path, "Talos refuses this on a worker", "Give it to control planes only")];
+      return [error("document-foreign", path, "Talos refuses this on a worker", "Apply it to control planes only")];
     return excludes
       .filter((kind) => ids.has(identityOf({ kind, name: document.name })))
-      .map((kind) => error("document-twice", path, `A ${kind} has the same name, and Talos refuses to have both`, "Keep one"));
+      .map((kind) => error("document-twice", path, `A ${kind} has the same name, and Talos does not allow both`, "Keep one"));
   });
 };
 
@@ -30,7 +31,7 @@ export const clusterRule: Rule = ({ documents, main }) => {
 export const versionRule: Rule = ({ documents, expected: { version }, release: { minor, newer } }) => {
   if (version === undefined) return [];
   if (newer) {
-    const message = `Lightsout knows Talos up to 1.${tables.newest}: it cannot tell which keys and which Kubernetes ${version} takes`;
+    const message = `Lightsout knows Talos up to 1.${tables.newest}, so it cannot check which keys and Kubernetes versions ${version} supports`;
     return [warning("talos-newer", "", message, "Update Lightsout, or check the configuration with talosctl validate of that version")];
   }
   // Every release from 1.6 to the newest table runs six minor versions. Talos: pkg/machinery/compatibility.
@@ -39,7 +40,7 @@ export const versionRule: Rule = ({ documents, expected: { version }, release: {
     const given = /:v1\.(\d+)\.\d+[^:/@]*(@|$)/.exec(image)?.[1];
     if (Number(given) >= oldest && Number(given) <= newest) return [];
     const message = `Talos 1.${minor} runs Kubernetes 1.${oldest} to 1.${newest}, and this image has ${given ? `1.${given}` : "no version in its tag"}`;
-    return [error("kubernetes-version", path, message, "Set talos.kubernetes to one of these, or choose another Talos")];
+    return [error("kubernetes-version", path, message, "Set talos.kubernetes to a supported version, or choose another Talos version")];
   });
 };
 
@@ -97,7 +98,7 @@ export const conflictRule: Rule = ({ documents, main }) =>
       const value = at(main, ...path.split(".")) ?? null;
       if (key === path ? value === null : !isSet(value)) return [];
       const id = identityOf(document);
-      return [error("set-twice", path, `${id} replaces this, and Talos refuses to have both`, `Move it into ${id}`)];
+      return [error("set-twice", path, `${id} replaces this, and Talos does not allow both`, `Move it into ${id}`)];
     }),
   );
 

@@ -11,7 +11,7 @@ export const installRule: Rule = (subject) => {
     const both =
       install === undefined
         ? []
-        : [error("install-twice", "machine.install", "UnattendedInstallConfig sets this too, and Talos refuses to have both", "Keep one")];
+        : [error("install-twice", "machine.install", "UnattendedInstallConfig sets this too, and Talos does not allow both", "Keep one")];
     const match = at(unattended, "provisioning", "diskSelector", "match");
     return [
       ...both,
@@ -21,12 +21,12 @@ export const installRule: Rule = (subject) => {
         : [noDisk()]),
     ];
   }
-  if (install === undefined) return [error("install-missing", "machine.install", "No disk to install to is set", byDisk)];
+  if (install === undefined) return [error("install-missing", "machine.install", "No install disk is set", byDisk)];
   return [...imageProblems(subject, "machine.install.image", at(install, "image")), ...diskProblems(install), ...argumentProblems(install)];
 };
 
 const byDisk = "Select the disk by its serial or wwid, with diskSelector (talosctl get disks -o yaml)";
-const noDisk = () => error("disk-missing", "machine.install.disk", "No disk to install to is set", byDisk);
+const noDisk = () => error("disk-missing", "machine.install.disk", "No install disk is set", byDisk);
 
 const namedDisk = (path: string, text: string): ConfigProblem[] =>
   /\/dev\/(sd[a-z]+|nvme\d+n\d+|vd[a-z]+|hd[a-z]+)\b/.test(text)

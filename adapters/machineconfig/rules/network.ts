@@ -15,7 +15,7 @@ export const hostnameRule: Rule = ({ documents, expected, main }) => {
       error(
         "hostname-twice",
         "machine.network.hostname",
-        "HostnameConfig sets the name too, and Talos refuses to have both",
+        "HostnameConfig sets the name too, and Talos does not allow both",
         "Keep HostnameConfig",
       ),
     );
@@ -25,7 +25,7 @@ export const hostnameRule: Rule = ({ documents, expected, main }) => {
       error(
         "hostname-auto",
         "HostnameConfig.auto",
-        `A hostname is set together with auto: ${String(auto)}, and Talos refuses to have both`,
+        `A hostname is set together with auto: ${String(auto)}, and Talos does not allow both`,
         "Set auto: off",
       ),
     );
@@ -115,7 +115,7 @@ export const nodeRule: Rule = ({ documents, main, worker }) => {
   const twice = config && (at(main, "machine", "nodeLabels") !== undefined || at(main, "machine", "nodeTaints") !== undefined);
   return [
     ...(twice
-      ? [error("node-twice", "machine.nodeLabels", "KubeNodeConfig sets this too, and Talos refuses to have both", "Keep KubeNodeConfig")]
+      ? [error("node-twice", "machine.nodeLabels", "KubeNodeConfig sets this too, and Talos does not allow both", "Keep KubeNodeConfig")]
       : []),
     ...labels
       .filter(([key]) => worker && isProtectedLabel(key))

@@ -18,8 +18,8 @@ export function replacementProblems(given: string | undefined, declared: string,
         ].filter(Boolean)
       : [`installer: "${repositoryOf(given)}:${versionPlaceholder}"`];
   if (keys.length === 0) return [];
-  const message = `The base or a patch names ${given}, and a blank machine would get another installer: ${declared}`;
-  return [warning("installer-changed", "machine.install.image", message, `To keep it, write under talos: ${keys.join(", ")}`)];
+  const message = `The base or a patch specifies ${given}, but a blank machine would get a different installer: ${declared}`;
+  return [warning("installer-changed", "machine.install.image", message, `To keep it, set under talos: ${keys.join(", ")}`)];
 }
 
 /** Whether `talosctl gen config` writes this installer, whatever a machine runs. From 1.14 on that is the one of the empty schematic. */

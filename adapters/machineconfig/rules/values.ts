@@ -25,7 +25,7 @@ function portsOverlap({ ports }: Document): boolean {
 
 const network = {
   [card]: [notBoth("bond", "bridge"), notBoth("cidr", "addresses")],
-  [`${card}.deviceSelector`]: [refuses("an empty selector", "Write hardwareAddr", (map) => !isSet(map) && map.physical !== false)],
+  [`${card}.deviceSelector`]: [refuses("an empty selector", "Set hardwareAddr", (map) => !isSet(map) && map.physical !== false)],
   [`${card}.cidr ${card}.addresses.* ${card}.vlans.*.cidr ${card}.vlans.*.addresses.*`]: [subnet],
   [`${card}.vip`]: [needs("ip")],
   [`${card}.vip.ip ${card}.routes.*.gateway ${card}.routes.*.source Layer2VIPConfig.name StaticHostConfig.name`]: [address],
@@ -34,8 +34,8 @@ const network = {
   [`${card}.bond.mode`]: [oneOf("balance-rr", "active-backup", "balance-xor", "broadcast", "802.3ad", "balance-tlb", "balance-alb")],
   [`${card}.bond`]: [
     notBoth("interfaces", "deviceSelectors"),
-    refuses("lacpRate in this mode", "Remove it, or write mode: 802.3ad", ({ lacpRate, mode }) => lacpRate && mode !== "802.3ad"),
-    refuses("a delay that is no multiple of miimon", "Correct updelay, downdelay or miimon", ({ downdelay, miimon, updelay }) =>
+    refuses("lacpRate in this mode", "Remove it, or set mode: 802.3ad", ({ lacpRate, mode }) => lacpRate && mode !== "802.3ad"),
+    refuses("a delay that is not a multiple of miimon", "Correct updelay, downdelay or miimon", ({ downdelay, miimon, updelay }) =>
       [updelay, downdelay].some((delay) => delay && Number(delay) % Number(miimon) !== 0),
     ),
   ],
@@ -53,18 +53,20 @@ const network = {
   RoutingRuleConfig: [needs("table", "action")],
   "BlackholeRouteConfig.name": [is(...forms.Prefix)],
   "DHCPv4Config DHCPv6Config": [
-    refuses("duidRaw for this identifier", "Write clientIdentifier: duid", (dhcp) => dhcp.duidRaw && dhcp.clientIdentifier !== "duid"),
+    refuses("duidRaw for this identifier", "Set clientIdentifier: duid", (dhcp) => dhcp.duidRaw && dhcp.clientIdentifier !== "duid"),
   ],
   "KubeSpanConfig.mtu": [is("1280 or more", (text) => (Number(text) || 1280) >= 1280)],
   LinkAliasConfig: [needs("selector.match")],
   "HostnameConfig.auto": [is("stable or off", (text) => text !== "talos-addr")],
   NetworkRuleConfig: [needs("portSelector.ports")],
-  "NetworkRuleConfig.portSelector": [refuses("ports that overlap or descend", "Name each port once, and ranges like 80-90", portsOverlap)],
+  "NetworkRuleConfig.portSelector": [
+    refuses("ports that overlap or descend", "List each port once, and write ranges like 80-90", portsOverlap),
+  ],
   "NetworkRuleConfig.ingress.*": [needs("subnet")],
 };
 
 /** Only the syntax is checked: the names in an expression differ by release. */
-const expression = is("an expression of CEL, such as disk.transport == 'nvme'", (text) => {
+const expression = is("a CEL expression, such as disk.transport == 'nvme'", (text) => {
   const { parse } = createRequire(import.meta.url)("@marcbachmann/cel-js") as { parse(text: string): unknown };
   try {
     parse(text);
@@ -96,7 +98,7 @@ const storage = {
   [inEach(volumes, "provisioning")]: [
     refuses(
       "a minSize above maxSize",
-      "Correct one",
+      "Correct minSize or maxSize",
       ({ maxSize, minSize }) => Number(bytesOf(String(minSize))) > Number(bytesOf(String(maxSize))),
     ),
   ],
@@ -148,18 +150,18 @@ const kubernetes = {
   ],
   "machine.kubelet.nodeIP.validSubnets.* KubeNodeConfig.nodeIP.validSubnets.*": [filter],
   "cluster.etcd.advertisedSubnets.* cluster.etcd.listenSubnets.*": [filter],
-  "cluster.etcd": [refuses("etcd on a worker", "Give it to control planes only", (_, { worker }) => worker)],
+  "cluster.etcd": [refuses("etcd on a worker", "Apply it to control planes only", (_, { worker }) => worker)],
   "cluster.inlineManifests": [unique("name")],
   "cluster.inlineManifests.*": [needs("name")],
   "cluster.network.cni.name": [when((_, { worker }) => !worker, oneOf("flannel", "custom", "none"))],
   "cluster.network.cni": [
     refuses(
       "urls for this CNI",
-      "Remove them, or write name: custom",
+      "Remove them, or set name: custom",
       ({ name, urls }, { worker }) => !worker && name !== "custom" && isSet(urls),
     ),
   ],
-  [apiAccess.join(".")]: [refuses("this on a worker", "Give it to control planes only", ({ enabled }, { worker }) => enabled && worker)],
+  [apiAccess.join(".")]: [refuses("this on a worker", "Apply it to control planes only", ({ enabled }, { worker }) => enabled && worker)],
   [`${apiAccess.join(".")}.allowedRoles.*`]: [when((_, { main }) => at(main, ...apiAccess, "enabled"), oneOf(...roles))],
   "KubeTalosAPIAccessConfig.allowedRoles.*": [oneOf(...roles)],
   "KubeletConfig KubeAPIServerConfig ContainerConfig": [needs("image")],

@@ -62,7 +62,7 @@ export function importTalhelper(text: string, around: Around = {}): ImportedClus
 }
 
 function noFiles(file: string): never {
-  throw new LightsoutError("LO_TALHELPER", `${file} is not read`, { hint: "Import the file where its patches are" });
+  throw new LightsoutError("LO_TALHELPER", `${file} is not read`, { hint: "Import the file from the folder that contains its patches" });
 }
 
 /** A group's selectors may list the cards of all its machines. */
@@ -76,7 +76,7 @@ function withOwnMacs(machines: readonly ImportedMachine[]): ImportedMachine[] {
 
 /** A note for the keys of the file that nothing took, and one for each set of nodes with the same such keys. */
 function leftOut(config: Keys, nodes: readonly Keys[]): string[] {
-  const words = "not carried over, and in effect only as far as talhelper writes them into its files";
+  const words = "not carried over, and apply only through the files that talhelper generates";
   const ofNodes = [...Map.groupBy(nodes, (node) => node.left().join(", "))].map(
     ([keys, alike]) => [alike.map((node) => shown(node.in("hostname").written ?? "")).join(", "), keys] as const,
   );

@@ -43,7 +43,7 @@ export function installerOf(sources: Sources): ImportedInstaller {
   const tag = image.slice(repository.length).slice(0, 256);
   const [, before, tagged, after] = /^(:[\w.-]*?)(\{version\}|v\d+\.\d+\.\d+(?:-(?:alpha|beta|rc)\.\d+)?)([\w.-]*)$/.exec(tag) ?? [];
   if (tagged !== undefined && tagged !== versionPlaceholder && tagged !== version)
-    note(`its installer has the version ${tagged}; Lightsout installs that of talos.version`);
+    note(`its installer has the version ${tagged}; Lightsout installs the version in talos.version`);
   const named = factoryInstallerIn(repository.replace(/(?<=\/)[^/]*$/, (last) => (isKnown(last) ? last : noId)));
   const spec = of("machineSpec");
   const secureBoot = named?.secureBoot ?? (image.includes("secureboot") || flagOf(spec.in("secureboot").value) === true);
@@ -55,7 +55,7 @@ export function installerOf(sources: Sources): ImportedInstaller {
     return { ...boot, installer: `${repository}${before}${versionPlaceholder}${after}` };
   const registry = named && isKnown(named.registry) ? named.registry : undefined;
   if (!named || named.schematic === noId || registry === undefined) {
-    note(`its installer ${shown(image)} is not carried over: write talos.schematic, or talos.installer with {version} in its tag`);
+    note(`its installer ${shown(image)} is not carried over: set talos.schematic, or talos.installer with {version} in its tag`);
     return { ...boot, ...present({ registry }) };
   }
   if (tag.includes("@")) note("the digest of its installer is not carried over");

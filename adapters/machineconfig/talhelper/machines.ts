@@ -35,7 +35,7 @@ export interface Shared {
 
 export const notTalconfig = (what: string): LightsoutError =>
   new LightsoutError("LO_TALHELPER", `This is not a talconfig.yaml: ${what}`, {
-    hint: `Give the file that \`talhelper genconfig\` reads, or ${fromCluster}`,
+    hint: `Specify the file that \`talhelper genconfig\` reads, or ${fromCluster}`,
   });
 
 /** The machines of one of `nodes`. There are several if it has `ignoreHostname` and several addresses. */
@@ -62,7 +62,7 @@ export function machinesOf(node: Keys, index: number, { config, notes, readPatch
     IPAddress: ipAddress,
     Role: controls ? "controlplane" : "worker",
   });
-  if (!isKnown(file)) note(`write talos.config: the name of its file, ${shown(file)}, does not follow from filenameTmpl and the variables`);
+  if (!isKnown(file)) note(`set talos.config: its file name, ${shown(file)}, cannot be derived from filenameTmpl and the variables`);
   const arch = of("machineSpec").in("arch");
   if (arch.written === "arm64" || arch.written === "amd64") arch.take();
   const alike = {
@@ -79,7 +79,9 @@ export function machinesOf(node: Keys, index: number, { config, notes, readPatch
   if (further.length > 0) note(`a machine has one address, so these are not carried over: ${shown(further.join(", "))}`);
   const patchedName = lastSet(patches, ["machine", "network", "hostname"], ["HostnameConfig", "hostname"]) || undefined;
   if (patchedName === undefined ? isUnnamed : !isKnown(patchedName))
-    note("hostname does not name its Node (ignoreHostname, or a patch). Write node: as kubectl get nodes shows it, or it is renamed");
+    note(
+      "hostname is not the Node's name (ignoreHostname, or a patch). Set node: to the name in kubectl get nodes, or the Node will be renamed",
+    );
   const addressOf = (address = unknown) => (isKnown(address) ? { address: address.replace(/\/\d+$/, "") } : {});
   // What several machines share identifies none of them.
   if (own.length > 1) return own.map((address, place) => ({ ...alike, ...addressOf(address), name: `${name}-${place + 1}`, macs: [] }));

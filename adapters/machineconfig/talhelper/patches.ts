@@ -28,7 +28,9 @@ export function createPatchReader(
       if (!isKnown(file ?? "")) return unread(`The patch ${file} is not known`);
       const text = file === undefined ? withoutTemplates(patch) : variables.fill(withoutTemplates(read(file)), file);
       const values = parseYaml(text, file ?? `A patch in ${where}`);
-      return values.every((one) => isMap(one) || Array.isArray(one)) ? values.flatMap(settingsOf) : unread(`A patch in ${where} is no map`);
+      return values.every((one) => isMap(one) || Array.isArray(one))
+        ? values.flatMap(settingsOf)
+        : unread(`A patch in ${where} is not a map`);
     } catch (error) {
       if (error instanceof LightsoutError) return unread(error.message);
       throw error;
@@ -36,7 +38,7 @@ export function createPatchReader(
   };
   return (patches, where) =>
     [patches ?? []].flat().flatMap((patch: unknown) => {
-      if (typeof patch !== "string") return unread(`A patch in ${where} is not a text`);
+      if (typeof patch !== "string") return unread(`A patch in ${where} is not a string`);
       const settings = known.get(patch) ?? readPatch(patch, where);
       known.set(patch, settings);
       return settings;

@@ -72,11 +72,11 @@ export function createVariables(talenv: readonly string[], env: Readonly<Record<
     notes: () => [
       ...Array.from(lacking, ([name, file]) => {
         const todo = ofFiles.has(name)
-          ? "if it is encrypted, run the import in sops exec-env; or write it out"
-          : "set it here or in talenv.yaml, or write it out";
-        return `\${${name}} comes from the environment and has no value, so what ${file} makes of it is left out: ${todo}`;
+          ? "if it is encrypted, run the import in sops exec-env; or replace it with its value"
+          : "set it here or in talenv.yaml, or replace it with its value";
+        return `\${${name}} comes from the environment and has no value, so the settings in ${file} that use it are skipped: ${todo}`;
       }),
-      ...(defaulted.size > 0 ? [`Not set, so their defaults are taken: ${[...defaulted].join(", ")}`] : []),
+      ...(defaulted.size > 0 ? [`Not set, so their defaults are used: ${[...defaulted].join(", ")}`] : []),
       ...(inherited.size > 0 ? [`Taken from the environment of this command: ${[...inherited].join(", ")}`] : []),
     ],
   };

@@ -103,7 +103,7 @@ export function createClient(options: {
       return talosError(attempt, "LO_TALOS_TIMEOUT", `no answer within ${state.missedMs} ms`);
     }
     if (call.signal?.aborted && !state.acting) return call.signal.reason;
-    if (call.signal?.aborted) return talosError(attempt, "LO_TALOS_TIMEOUT", "the act's time ran out before the answer");
+    if (call.signal?.aborted) return talosError(attempt, "LO_TALOS_TIMEOUT", "the action timed out before Talos responded");
     return asTalosError(attempt, error);
   };
 

@@ -62,8 +62,8 @@ export function asTalosError(attempt: Attempt, error: unknown): Error {
     return talosError(
       attempt,
       "LO_TALOS_PROTOCOL",
-      `the answer is not valid: ${shorten(error.rawMessage)}`,
-      "Check that Talos listens on this port and no proxy answers for it",
+      `the response is not valid: ${shorten(error.rawMessage)}`,
+      "Check that Talos listens on this port, and that no proxy intercepts the request",
       error,
     );
   }
@@ -113,7 +113,7 @@ function brokenError(attempt: Attempt, error: unknown): DeviceError {
   return talosError(
     attempt,
     "LO_TALOS_UNREACHABLE",
-    attempt.sent ? `the connection ended before the answer: ${detail}` : detail,
+    attempt.sent ? `the connection closed before Talos responded: ${detail}` : detail,
     undefined,
     error,
   );

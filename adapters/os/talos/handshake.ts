@@ -61,7 +61,7 @@ export async function tlsHandshake(
       done.signal.addEventListener("abort", () => limits.signal?.removeEventListener("abort", stop), { once: true });
       socket.once("secureConnect", resolve);
       socket.on("error", reject);
-      socket.once("close", () => reject(Object.assign(new Error("closed before the handshake was over"), { code: "ECONNRESET" })));
+      socket.once("close", () => reject(Object.assign(new Error("closed during the handshake"), { code: "ECONNRESET" })));
       const late = Object.assign(new Error(`no TLS handshake within ${limits.timeoutMs} ms`), { code: "ETIMEDOUT" });
       void limits.clock.sleep(limits.timeoutMs, done.signal).then(
         () => reject(late),

@@ -196,7 +196,7 @@ function checkIdentity(machine: string, inventory: Identity, reported: Identity)
   throw new DeviceError(
     "LO_TALOS_IDENTITY",
     { target: machine, operation: "identity", effect: "none" },
-    `the machine that answers has ${differs}`,
+    `the machine at this address has ${differs}`,
     { hint: "Check the address, uuid and serial of this machine in lightsout.yaml: another machine may have the address now" },
   );
 }

@@ -21,7 +21,7 @@ export function verifyOurs(handshake: Handshake): void {
       "Apply its configuration first, or find out why the configuration is gone",
     );
   if (is === "foreign")
-    throw new PeerError(`it showed ${seen}`, "Check that the address belongs to this machine and the talosconfig to its cluster");
+    throw new PeerError(`it presented ${seen}`, "Check that the address belongs to this machine and the talosconfig to its cluster");
 }
 
 /** Throws unless the peer presents itself as Talos without a configuration. If a fingerprint is given, the peer's key must match it. */
@@ -29,7 +29,7 @@ export function verifyMaintenance(handshake: Handshake, fingerprint: string | un
   const { is, seen } = judgePeer(handshake);
   if (is !== "maintenance") {
     throw new PeerError(
-      `it is not in maintenance mode: it showed ${seen}`,
+      `it is not in maintenance mode: it presented ${seen}`,
       "It already has a configuration; to install another one, wipe the machine first",
     );
   }
@@ -37,7 +37,7 @@ export function verifyMaintenance(handshake: Handshake, fingerprint: string | un
   if (shown !== fingerprint) {
     throw new PeerError(
       `its key has the fingerprint ${shown}, expected ${fingerprint}`,
-      "The machine makes a new key at every boot: read the fingerprint again",
+      "The machine generates a new key at every boot: read the fingerprint again",
     );
   }
 }

@@ -47,7 +47,7 @@ export function loadTalosconfig(source: TalosconfigSource): Talosconfig {
   const contexts = record(config.contexts) ?? fail("is not a talosconfig: it holds no contexts");
   const names = Object.keys(contexts);
   const name = source.context ?? text(config.context) ?? "";
-  if (name === "") fail("names no current context", `Choose one of ${names.join(", ")} with: ${command} context <name>`);
+  if (name === "") fail("has no current context", `Choose one of ${names.join(", ")} with: ${command} context <name>`);
   const context = Object.hasOwn(contexts, name) ? record(contexts[name]) : undefined;
   if (!context) return fail(`has no context ${name}`, `It has ${names.join(", ") || "none"}: choose one with: ${command} context <name>`);
 
@@ -75,7 +75,7 @@ export function loadTalosconfig(source: TalosconfigSource): Talosconfig {
   return { context: name, endpoints, ca, cert, key, roles, validFrom: validFromDate.getTime(), expiresAt: validToDate.getTime() };
 }
 
-const renew = (command: string) => `Make a new one on a control plane with: ${command} new <file>`;
+const renew = (command: string) => `Generate a new talosconfig on a control plane with: ${command} new <file>`;
 
 function read({ file, text: given }: TalosconfigSource, fail: (why: string, hint?: string) => never): unknown {
   if (file === undefined && given === undefined) return fail("no file and no text is given");

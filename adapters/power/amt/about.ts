@@ -49,7 +49,7 @@ function checkPort(wired: Element | undefined, host: string, mac: string): BmcCh
     : {
         name,
         result: "failure",
-        seen: `its link policy (${policy.join(", ") || "none"}) lacks ${linkWhileOff}: a machine that is off cannot be switched on`,
+        seen: `its link policy (${policy.join(", ") || "none"}) lacks ${linkWhileOff}, so the machine cannot be powered on`,
         todo: wakePolicy,
       };
   return [link, checkAddress(wired, host, mac)];
@@ -59,7 +59,7 @@ function checkAddress(wired: Element, host: string, mac: string): BmcCheck {
   const name = "address while off";
   const own = text(wired, "IPAddress");
   if (own !== undefined && isIPv4(host) && own !== host) {
-    const todo = `Unless a router forwards ${host} to it, give AMT that address, or write bmc.address: ${own}`;
+    const todo = `Unless a router forwards ${host} to AMT, give AMT that address, or set bmc.address: ${own}`;
     return { name, result: "warning", seen: `AMT says that its address is ${own}, not ${host}`, todo };
   }
   return text(wired, "DHCPEnabled") === "true"
@@ -83,7 +83,7 @@ async function readPowerPolicy(reader: Reader): Promise<string | undefined> {
 function checkPowerPolicy(policy: string | undefined, idleMinutes: number): BmcCheck {
   const name = "power policy";
   if (policy === undefined) return { name, result: "warning", seen: "AMT does not show it", todo: wakePolicy };
-  if (!/S4-5|S5/.test(policy)) return { name, result: "failure", seen: `"${policy}": AMT goes off with the machine`, todo: wakePolicy };
+  if (!/S4-5|S5/.test(policy)) return { name, result: "failure", seen: `"${policy}": AMT powers off with the machine`, todo: wakePolicy };
   if (/Wake/i.test(policy) && idleMinutes < leastIdleMinutes) {
     const seen = `"${policy}", but AMT sleeps after ${idleMinutes} min and then misses the first requests`;
     return { name, result: "warning", seen, todo: "In MEBx, under Power Control, set Idle Timeout to 65535" };
@@ -103,6 +103,6 @@ function checkConsent(required: string | undefined): BmcCheck[] {
   const name = "user consent";
   if (required === undefined) return [];
   if (required === "0" || required === "1") return [{ name, result: "ok", seen: required === "0" ? "not required" : "only for KVM" }];
-  const seen = "somebody at the screen must agree to every boot override";
+  const seen = "every boot override needs consent at the machine's screen";
   return [{ name, result: "warning", seen, todo: "In MEBx, under User Consent, set User Opt-in to None or KVM" }];
 }

@@ -11,7 +11,7 @@ export const requests = { on: 2, cut: 8, reset: 10, shutDown: 12 } as const;
 const fullPower = 2;
 
 /** Intel's guide, "Change System Power State". */
-const whenRefused = "Try again in ten seconds. Close every KVM, serial and storage session first: AMT refuses to switch off during one";
+const whenRefused = "Close all KVM, serial and storage sessions, which block a power-off over AMT, and try again in ten seconds";
 
 const isAwake = ({ status }: AmtPower) => status.state === "on" && !status.suspended;
 const isOff = ({ status }: AmtPower) => status.state === "off";
@@ -50,7 +50,7 @@ export async function switchOff(writer: Writer, how: "graceful" | "hard"): Promi
   if (how === "hard") return await request(writer, requests.cut, isOff);
   if (before.offered.includes(requests.shutDown)) return await request(writer, requests.shutDown, isOff);
   throw new UnsupportedError(writer.machine, "graceful-off", "AMT cannot ask an operating system without Intel's agent to shut down", {
-    hint: `Shut it down through Talos or by hand, or cut its power: lightsout power off ${writer.machine} --hard`,
+    hint: `Shut it down through Talos or manually, or force it off: lightsout power off ${writer.machine} --hard`,
   });
 }
 

@@ -57,7 +57,7 @@ export async function whyNoOverride(reader: Reader): Promise<{ readonly why: str
     return { why, hint: "Set AMT up in the firmware's MEBx menu, which gives Admin Control Mode" };
   }
   if (text(await optional(get(reader, "AMT_BootCapabilities")), "ForcePXEBoot") !== "false") return undefined;
-  return { why: "the machine's firmware does not let AMT choose the network", hint: "Turn on network boot in the firmware" };
+  return { why: "the machine's firmware does not let AMT select network boot", hint: "Turn on network boot in the firmware" };
 }
 
 /**
@@ -69,7 +69,7 @@ export async function setOverride(writer: Writer, target: BootTarget, uri: strin
   const { amt, cim } = writer.messages;
   if (target === "http" || (target === "cd" && uri !== undefined)) {
     const capability = target === "http" ? "boot-http" : "virtual-media";
-    throw new UnsupportedError(machine, capability, "Lightsout does not do this over AMT", { hint: "Use netboot: pxe" });
+    throw new UnsupportedError(machine, capability, "Lightsout does not support this over AMT", { hint: "Use netboot: pxe" });
   }
   const obstacle = target === "none" ? undefined : await whyNoOverride(writer);
   if (obstacle) throw new UnsupportedError(machine, "boot-once", obstacle.why, { hint: obstacle.hint });

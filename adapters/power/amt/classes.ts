@@ -30,7 +30,7 @@ export async function list(reader: Reader, className: ClassName): Promise<Elemen
     if (child(page, "EndOfSequence")) return items;
     context = text(page, "EnumerationContext") ?? context;
   }
-  throw unexpected(reader, operation, "the list has no end");
+  throw unexpected(reader, operation, "the list has too many pages");
 }
 
 /** `undefined` if this firmware lacks the class or does not show it to this user. */

@@ -137,7 +137,7 @@ async function logIn(options: HttpDevice, socket: Socket, messages: AsyncGenerat
       machine,
       "LO_BMC_REFUSED",
       `AMT refused ${what}`,
-      "Use AMT's admin, and run lightsout doctor: AMT may want consent at the screen",
+      "Use AMT's admin account, and run lightsout doctor: AMT may require user consent",
     );
 
   const { status } = await ask(Buffer.from([sent.start, 0, 0, 0, ...Buffer.from("SOL ")]), received.start);
@@ -145,8 +145,8 @@ async function logIn(options: HttpDevice, socket: Socket, messages: AsyncGenerat
     throw failure(
       machine,
       "LO_BMC_BUSY",
-      "somebody else has the console",
-      "Ask them to close it. --take-over works only for a console that this worker has opened",
+      "the console is already in use",
+      "Ask the other user to close it. --take-over works only for a console that this instance opened",
     );
   if (status !== 0) throw refused(`the session (status ${status})`);
   // The other kinds of login send the password itself, or have no nonce of ours.

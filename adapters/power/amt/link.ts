@@ -37,7 +37,7 @@ export const wsmanPath = "/wsman";
 const retry = { everyMs: 1000, forMs: 10_000, codes: new Set<string>(["LO_BMC_UNREACHABLE", "LO_BMC_TIMEOUT", "LO_BMC_BUSY"]) };
 
 const whenSilent =
-  "Check the address and the network. If AMT is silent only while the machine is off, run lightsout doctor while it is on. If it is always silent, unplug the machine for 30 s";
+  "Check the address and the network. If AMT is unreachable only while the machine is off, run lightsout doctor while it is on. If AMT never responds, unplug the machine for 30 s";
 
 /** Sends nothing before the first read or act. By default it pauses a second between requests: the firmware is slow (MAAS, amt.py). */
 export function createLink(options: HttpDevice): Link {
@@ -159,7 +159,7 @@ export function bodyOf(
     return fail("LO_BMC_BUSY", "none", "AMT asked for a new login", "Try again");
   if (status >= 500) return fail("LO_BMC_BUSY", unclearEffect, seen, "Try again later");
   if (status === 403 || subcode === "AccessDenied")
-    return fail("LO_BMC_REFUSED", "none", seen, "Use AMT's admin, or give this user the realm");
+    return fail("LO_BMC_REFUSED", "none", seen, "Use AMT's admin account, or grant this user the required realm");
   if (status === 400 || status === 404) return fail("LO_BMC_REFUSED", "none", seen, "Check that AMT answers here, and update the firmware");
   const effect = status < 300 ? unclearEffect : "none";
   return fail("LO_BMC_PROTOCOL", effect, `${seen}, which is not WS-Management`, "Check that AMT answers at this address and port");

@@ -32,14 +32,14 @@ export function createAmtPower(options: HttpDevice & { readonly expect: Identity
     if (differs === undefined) return;
     const about = { target: machine, operation, effect: "none" } as const;
     throw new DeviceError("LO_BMC_IDENTITY", about, `this AMT belongs to another machine: it reports ${differs}`, {
-      hint: "Check the address, uuid and serial of this machine in lightsout.yaml, and what DHCP has given out",
+      hint: "Check the address, uuid and serial of this machine in lightsout.yaml, and the DHCP leases",
     });
   };
 
   const act = async (permit: Permit, verb: ActVerb, work: (writer: Writer) => Promise<Receipt>): Promise<Receipt> => {
     admit(permit, machine, verb);
     // Otherwise a console that somebody has left open would keep a lost machine from being fenced.
-    if (verb === "force-off") await serial?.end("Lightsout cuts the power, which AMT refuses while a console is open");
+    if (verb === "force-off") await serial?.end("Lightsout is forcing the machine off, which AMT refuses while a console is open");
     return await link.act(permit, async (writer) => {
       await checkIdentity(writer, verb);
       return await work(writer);
@@ -78,7 +78,7 @@ export function createAmtPower(options: HttpDevice & { readonly expect: Identity
       const reader = await link.reader(signal);
       await checkIdentity(reader, "open the console");
       await requireConsole(reader);
-      if (takeOver) await serial?.end("somebody has taken it over");
+      if (takeOver) await serial?.end("another user took it over");
       serial = await openConsole({ ...options, password: link.password() }, listener, signal);
       return serial;
     },

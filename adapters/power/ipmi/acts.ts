@@ -24,7 +24,7 @@ export async function switchPower(bmc: Conversation, permit: Permit, what: "on" 
     "LO_BMC_REFUSED",
     "none",
     `${answer}, but chassis status ${after.raw} still reads ${after.on ? "on" : "off"}`,
-    "Check the machine itself: its BMC contradicts itself",
+    "Check the machine directly, because its BMC reports conflicting states",
   );
 }
 
@@ -32,7 +32,7 @@ export async function switchPower(bmc: Conversation, permit: Permit, what: "on" 
 export async function resetOnce(bmc: Conversation, permit: Permit, check: Check): Promise<Receipt> {
   const before = await bmc.need(getChassisStatus);
   const refused = (answer: string) =>
-    bmc.fail("LO_BMC_REFUSED", "none", `${answer}: only a machine that is on can be reset`, "Turn it on instead");
+    bmc.fail("LO_BMC_REFUSED", "none", `${answer}: only a machine that is on can be reset`, "Power it on instead");
   if (!before.on) throw refused(`chassis status ${before.raw} reads off`);
   await check(bmc);
   const { wrongState, answer } = await bmc.write(chassisControl("reset"), permit);

@@ -74,7 +74,7 @@ export function createConversation(options: {
       throw fail(
         "LO_BMC_PROTOCOL",
         hasWritten ? "unknown" : "none",
-        `the answer to ${command.name} is not valid: ${response.data.toString("hex")}`,
+        `the response to ${command.name} is not valid: ${response.data.toString("hex")}`,
         "Update the BMC's firmware, or use Redfish",
       );
     }
@@ -118,7 +118,7 @@ export function createConversation(options: {
           throw fail("LO_BMC_TIMEOUT", "unknown", `${command.name} was not sent, but the commands before it were`, undefined, error);
         throw error instanceof DeviceError
           ? error
-          : new GateClosedError(machine, operation, "the act's time ran out before anything was sent");
+          : new GateClosedError(machine, operation, "the action timed out before anything was sent");
       });
       if (!response) {
         if (optional && !signal.aborted) return { wrongState: false, answer: `${command.name}: no answer` };

@@ -22,10 +22,10 @@ export const ipmi = powerDriver({
     ...login,
     admin,
     kg: secret.optional().describe("Reference to the BMC-wide second key of IPMI (K_g), as text or as 0x followed by hexadecimal digits."),
-    cipherSuite: cipherSuite.optional().describe("Cipher suite of IPMI; default the best that the BMC lists."),
-    bootMode: choice(["uefi", "legacy"], { efi: "Write uefi", bios: "Write legacy" })
+    cipherSuite: cipherSuite.optional().describe("IPMI cipher suite; defaults to the strongest that the BMC supports."),
+    bootMode: choice(["uefi", "legacy"], { efi: "Use uefi", bios: "Use legacy" })
       .optional()
-      .describe("How the machine's firmware boots, which IPMI names with every boot override; default uefi."),
+      .describe("Firmware boot mode, which IPMI sends with every boot override; default uefi."),
   },
   misfits({ admin, kg, password, user }): Misfit[] {
     // IPMI 2.0, 22.28 to 22.30: user names have 16 bytes; passwords and keys 20.

@@ -50,7 +50,7 @@ async function walk(bmc: Conversation, limit: number): Promise<SelRecord[]> {
     if (record.next === lastRecord || record.next === firstRecord) break;
     id = record.next;
     if (seen.has(id)) throw endless(bmc, `record ${id} appears again after ${found.length} records`);
-    if (found.length === maxRecords) throw endless(bmc, `it has more than ${maxRecords} records, and Lightsout reads no more`);
+    if (found.length === maxRecords) throw endless(bmc, `it exceeds the limit of ${maxRecords} records`);
   }
   return found.slice(-limit);
 }
@@ -59,7 +59,7 @@ const endless = (bmc: Conversation, why: string) =>
   bmc.fail(
     "LO_BMC_PROTOCOL",
     "none",
-    `its event log has no end: ${why}`,
+    `its event log cannot be read to the end: ${why}`,
     "Clear the log (ipmitool sel clear), or update the BMC's firmware",
   );
 

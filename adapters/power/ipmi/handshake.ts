@@ -111,7 +111,7 @@ export async function handshake(options: {
     // Tells the BMC to free the slot of the half-open session.
     line.send(encodeSetup(payloadTypes.rakp3, encodeRakp(lastTag + 1, 0x0f, bmcId)));
     // Some BMCs, such as go-ipmi's, do not reveal whether the user name exists.
-    const hint = "Correct the BMC password or the user name: some BMCs give the same answer to an unknown name";
+    const hint = "Correct the BMC password or the user name: some BMCs report an unknown user as a wrong password";
     return { failed: "auth", why: "the password is wrong", hint };
   }
 

@@ -50,7 +50,7 @@ export function createSol(options: SolOptions): Required<Pick<Power, "openConsol
       const hint = "Check the network to the BMC for packet loss";
       throw new DeviceError("LO_BMC_TIMEOUT", { target: machine, operation, effect: "none" }, "no answer in time", { hint });
     },
-    close: async () => void (await Promise.all([...open].map((end) => end("Lightsout stops or reloads")))),
+    close: async () => void (await Promise.all([...open].map((end) => end("Lightsout is stopping or reloading")))),
   };
 }
 
@@ -68,8 +68,8 @@ async function activate(
   if (!response || (response.completion === alreadyActive && sent > 1)) throw new SessionLost();
   const { completion, data } = response;
   if (completion === alreadyActive || completion === limitReached) {
-    const hint = `To disconnect them: lightsout console ${machine} --take-over`;
-    throw bmc.fail("LO_BMC_BUSY", "none", "somebody else has the console open", hint);
+    const hint = `To disconnect the other user: lightsout console ${machine} --take-over`;
+    throw bmc.fail("LO_BMC_BUSY", "none", "the console is already in use", hint);
   }
   if (completion === insufficientPrivilege && session.level < administrator) return "raise";
   if (completion === turnedOff || isUnavailable(completion)) {
@@ -126,7 +126,7 @@ function run(session: Session, { clock, machine, timeouts }: SolOptions, listene
     if (!(flags & solFlags.deactivated) || !isActive) return;
     // Deactivating it now would disconnect whoever has taken it over.
     isActive = false;
-    void end("the BMC has closed it, or somebody has taken it over");
+    void end("the BMC closed it, or another user took it over");
   });
 
   const failed = (message: string) => new DeviceError("LO_BMC_TIMEOUT", { target: machine, operation: "type", effect: "unknown" }, message);
@@ -156,7 +156,7 @@ function run(session: Session, { clock, machine, timeouts }: SolOptions, listene
       const taken = await offer(keys.subarray(at, at + size));
       at += taken;
       refusals = taken === 0 ? refusals + 1 : 0;
-      if (refusals >= timeouts.tries) throw failed(`the machine has taken ${at} of ${keys.length} characters; it may be off`);
+      if (refusals >= timeouts.tries) throw failed(`the machine accepted ${at} of ${keys.length} characters; it may be off`);
       if (taken === 0) await clock.sleep(timeouts.packetMs);
     }
   };

@@ -40,7 +40,7 @@ export function readStatus(status: number): Refused | { failed: "silent"; phase:
     case 0x0d:
       return {
         failed: "auth",
-        why: `it does not know the user (${code(status)})`,
+        why: `the user is unknown (${code(status)})`,
         hint: "Correct the BMC user name, or enable it for IPMI",
       };
     case 0x0f:

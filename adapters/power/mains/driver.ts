@@ -77,8 +77,8 @@ export const device = {
   address: host.describe("Host name or IP address of the plug, the PDU or Home Assistant, without scheme and port."),
   port: whole(1, 65_535)
     .optional()
-    .describe("Its port; default 80 for plugs (443 for a Shelly with tls), 161 for PDUs, 8123 for Home Assistant."),
-  spacing: duration("1m").optional().describe("Least time between two readings or acts on this device; default none."),
+    .describe("Port of the device; default 80 for plugs (443 for a Shelly with tls), 161 for PDUs, 8123 for Home Assistant."),
+  spacing: duration("1m").optional().describe("Minimum time between readings or actions on this device; default none."),
 };
 
 /** Keys of plugs and PDUs, which are reached directly. */
@@ -86,17 +86,17 @@ export const direct = {
   ...device,
   outlet: whole(0, 999)
     .optional()
-    .describe("Its number, as the device counts: a Shelly from 0, all others from 1; for a plug default the first."),
+    .describe("Outlet number, starting at 0 on a Shelly and at 1 on other devices. For a plug, defaults to the first outlet."),
   id: text("the MAC address or serial number")
     .optional()
-    .describe("MAC address of the plug or serial number of the PDU; another device at its address is not switched."),
-  user: user.optional().describe("The user's name; for a plug default admin. A PDU with a user is asked over SNMP v3."),
-  password: secret.optional().describe("Reference to the password; over SNMP v3, the one for authentication."),
+    .describe("MAC address of the plug or serial number of the PDU. Lightsout refuses to control a different device at the same address."),
+  user: user.optional().describe("User name; default admin for a plug. For a PDU, setting a user selects SNMP v3."),
+  password: secret.optional().describe("Reference to the password; for SNMP v3, the authentication password."),
 };
 
 /** Refuses outlet 0 for a device that counts from 1. To Tasmota, 0 means all outlets. */
 export const countedFromOne = (outlet: number | undefined): Misfit[] =>
-  outlet === 0 ? [{ key: "outlet", message: "This device counts its outlets from 1", fix: "Write the number that it shows" }] : [];
+  outlet === 0 ? [{ key: "outlet", message: "Outlet numbers on this device start at 1", fix: "Use the number shown on the device" }] : [];
 
 /** Converts the value that a device has reported. Every value except `on` and `off` is `unknown`. */
 export const statusOf = <Value>(value: Value, on: Value, off: Value, raw: string): PowerStatus => ({
@@ -107,5 +107,5 @@ export const statusOf = <Value>(value: Value, on: Value, off: Value, raw: string
 /** The error for a device that has rejected the login, and so has done nothing. */
 export const wrongLogin = (target: string, operation: string, why: string) =>
   new DeviceError("LO_BMC_AUTH", { target, operation, effect: "none" }, why, {
-    hint: "Correct the login in mains in lightsout.yaml, and reload",
+    hint: "Correct the credentials under mains in lightsout.yaml, and reload",
   });

@@ -16,9 +16,10 @@ const templates = "/api/template";
 
 const whenSilent = `${checkNetwork}, and mains.port: newer installations of Home Assistant OS listen on 80`;
 
-const oldOff = "An old off frees no storage. If the plug is in reach, it reports only changes, or the token is no administrator's";
+const oldOff =
+  "A stale off reading is not enough to release storage. If the plug is reachable, either it reports only changes or the token is not an administrator's";
 const needsAdmin =
-  "Only an administrator may ask when the plug last reported, and Home Assistant counts the try as a failed login: use an administrator's token, or write mains.admin: false";
+  "Use an administrator's token, or set mains.admin: false. Only an administrator can read when the plug last reported, and Home Assistant counts other attempts as failed logins";
 
 const perUnit: Readonly<Record<string, number>> = { W: 1, kW: 1000 };
 
@@ -36,7 +37,9 @@ export const homeAssistant = outletDriver({
     ...device,
     token: secret.describe("Reference to a long-lived access token of Home Assistant."),
     entity: entityOf("switch", "switch.rack_plug").describe("The plug's switch in Home Assistant."),
-    meter: entityOf("sensor", "sensor.rack_plug_power").optional().describe("The sensor in Home Assistant with the plug's watts."),
+    meter: entityOf("sensor", "sensor.rack_plug_power")
+      .optional()
+      .describe("The Home Assistant sensor that reports the plug's power draw in watts."),
     admin: flag.optional().describe("Whether the token's user is an administrator of Home Assistant; default true."),
     tls: verifiedTls,
   },
@@ -97,7 +100,7 @@ export const homeAssistant = outletDriver({
         return Number.isNaN(watts) ? undefined : watts;
       },
       deviceId: async () => undefined,
-      about: async () => ({ timers: [], ...(tls.verify === "plain" && { unprotected: "its token crosses the network without TLS" }) }),
+      about: async () => ({ timers: [], ...(tls.verify === "plain" && { unprotected: "its token is sent without TLS" }) }),
     };
   },
 });

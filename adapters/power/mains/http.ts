@@ -95,7 +95,7 @@ function failed(
     const hint = "Set mains.tls.ca to the CA that signed it, or mains.tls.pin to its fingerprint";
     return new DeviceError("LO_BMC_CERTIFICATE", about, `its certificate is not trusted: ${code}`, { hint });
   }
-  const hint = code.startsWith("ERR_SSL_") ? "If it has no TLS, write mains.tls.plain: true" : whenSilent;
+  const hint = code.startsWith("ERR_SSL_") ? "If the device does not use TLS, set mains.tls.plain: true" : whenSilent;
   const isLate = /Timeout|Abort|TIMEOUT/.test(`${error.name} ${code}`);
   return new DeviceError(isLate ? "LO_BMC_TIMEOUT" : "LO_BMC_UNREACHABLE", about, isLate ? `${what} in time` : `${what}: ${code}`, {
     hint,
@@ -118,13 +118,13 @@ export function accepted(answer: Answer, target: string, { operation, permit }: 
   if (status === 429 || status === 503) throw new DeviceError("LO_BMC_BUSY", about, `the device is busy: HTTP ${status}`);
   if (httpsTarget(answer)) {
     const hint =
-      "Write mains.tls with its pin or its CA, and its HTTPS port unless that is the usual one. `lightsout init <address> --add` shows a Shelly's fingerprint";
+      "Set mains.tls with the device's pin or CA, and set the HTTPS port if it is not the default. `lightsout init <address> --add` shows a Shelly's fingerprint";
     throw new DeviceError("LO_BMC_PROTOCOL", about, `the device redirects to HTTPS (HTTP ${status})`, { hint });
   }
   if (status === 403)
-    throw new DeviceError("LO_BMC_REFUSED", about, "the device answers HTTP 403", { hint: "Check that it has not banned this host" });
-  if (status >= 400) throw new DeviceError("LO_BMC_REFUSED", about, `the device answers HTTP ${status}`, { hint: unknown });
-  throw new DeviceError("LO_BMC_PROTOCOL", about, `the answer (HTTP ${status}) is not JSON`, {
+    throw new DeviceError("LO_BMC_REFUSED", about, "the device returned HTTP 403", { hint: "Check that it has not banned this host" });
+  if (status >= 400) throw new DeviceError("LO_BMC_REFUSED", about, `the device returned HTTP ${status}`, { hint: unknown });
+  throw new DeviceError("LO_BMC_PROTOCOL", about, `the response (HTTP ${status}) is not JSON`, {
     hint: "Check mains.kind, address and port",
   });
 }

@@ -62,7 +62,7 @@ function openOutlet(machine: string, settings: AnyOutlet, device: Device, timeou
 
   const turn = <Result>(operation: string, work: () => Promise<Result>) =>
     device.governor.turn(operation, async () => {
-      if (login.is === "rejected") throw wrongLogin(target, operation, "the device has rejected this login before");
+      if (login.is === "rejected") throw wrongLogin(target, operation, "the device previously rejected this login");
       try {
         return await work();
       } catch (error) {

@@ -25,9 +25,9 @@ const factoryCommunity = "private";
 
 const keys = {
   ...direct,
-  outlet: direct.outlet.unwrap().describe("Its number on the PDU."),
-  community: secret.optional().describe("Reference to the community of SNMP v2c that may write; default private."),
-  privacy: secret.optional().describe("Reference to the password for the encryption (AES-128) of SNMP v3; default: password."),
+  outlet: direct.outlet.unwrap().describe("Outlet number on the PDU."),
+  community: secret.optional().describe("Reference to the SNMP v2c write community; default private."),
+  privacy: secret.optional().describe("Reference to the SNMP v3 privacy password (AES-128); default: password."),
   auth: choice(["sha", "sha256", "md5"]).optional().describe("The authentication protocol of SNMP v3; default sha."),
 };
 
@@ -42,7 +42,7 @@ const pduDriver = (mib: Mib) =>
       return [
         ...countedFromOne(outlet),
         ...short.map(([key]) => ({ key, message: "SNMP v3 needs at least 8 characters", fix: "Set a longer one on the PDU" })),
-        ...(user !== undefined && !password ? [{ key: "user", message: "SNMP v3 needs a password too", fix: "Write mains.password" }] : []),
+        ...(user !== undefined && !password ? [{ key: "user", message: "SNMP v3 needs a password too", fix: "Set mains.password" }] : []),
       ];
     },
     which: ({ outlet }) => `outlet ${outlet}`,
@@ -82,7 +82,7 @@ const pduDriver = (mib: Mib) =>
           const isOpen = "community" in login && [factoryCommunity, "public"].includes(login.community);
           const does = delay === -1 ? "off" : "on";
           return {
-            ...(isOpen && { unprotected: "it has the community that it was delivered with" }),
+            ...(isOpen && { unprotected: "it uses the factory default community" }),
             ...(delay !== undefined && { afterOutage: { does, setting: `power-on delay ${delay}`, todo: "Give it a power-on delay" } }),
             timers: [],
           };

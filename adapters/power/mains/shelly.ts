@@ -75,13 +75,13 @@ export const shelly = outletDriver({
     tls: verifiedTls
       .unwrap()
       .optional()
-      .describe("How to check the certificate of Home Assistant or a Shelly; without it a Shelly gets plain HTTP."),
+      .describe("How to verify the certificate of Home Assistant or a Shelly. If unset, a Shelly is accessed over plain HTTP."),
   },
   which: ({ outlet }) => (outlet ? `outlet ${outlet}` : ""),
   probe,
   open({ outlet = 0, password, tls, user = "admin", ...where }, options) {
     const { target } = options;
-    const whenSilent = `${checkNetwork}${tls ? "" : ". If it speaks HTTPS at this port, write mains.tls.pin"}`;
+    const whenSilent = `${checkNetwork}${tls ? "" : ". If it uses HTTPS on this port, set mains.tls.pin"}`;
     const send = createCaller({ ...options, whenSilent }, where, tls && tlsCheck(tls, noPins));
     const digest = password && createDigest({ user, password: password.reveal() });
     const unknown = `Check that it has outlet ${outlet}: a Shelly counts from 0`;
@@ -110,7 +110,7 @@ export const shelly = outletDriver({
       if (status === 429) digest?.learn(undefined);
       if (status !== 401 || !digest) return undefined;
       const challenge = digest.learn(headers["www-authenticate"]);
-      if ((known?.generation === 1) === (challenge !== undefined)) throw busy(call, "it asks for another kind of login than before");
+      if ((known?.generation === 1) === (challenge !== undefined)) throw busy(call, "the device's authentication method has changed");
       return challenge;
     };
     const ask = async (call: Call): Promise<unknown> => {

@@ -45,7 +45,7 @@ export const set = (
   });
 
 /** The library asks again by itself when an agent reports an error. The socket refuses that after a SET. */
-const resent = new Error("the agent reports an error of SNMP v3");
+const resent = new Error("the agent reports an SNMP v3 error");
 
 /** Opens a socket for `work` alone, so that no late answer to an earlier request can be taken for a new one. */
 async function inSession<Result>(
@@ -131,7 +131,7 @@ function createSession(login: SnmpLogin, options: object): Session {
   const inner = session as unknown as { onSimpleGetResponse: Handler };
   const accept = inner.onSimpleGetResponse;
   inner.onSimpleGetResponse = (request, answer) =>
-    answer.hasAuthentication() ? accept(request, answer) : request.responseCb(new Error("the answer is not signed"));
+    answer.hasAuthentication() ? accept(request, answer) : request.responseCb(new Error("the response is not signed"));
   return session;
 }
 
@@ -142,8 +142,8 @@ const refusals = /^(NoAccess|NotWritable|ReadOnly|NoSuchName|NoCreation|BadValue
 function failed(error: NodeJS.ErrnoException, { sent, ...what }: { target: string; operation: string; sent: boolean }): DeviceError {
   const about = { ...what, effect: sent ? "unknown" : "none" } as const;
   if (error.name === "RequestFailedError") {
-    const message = `the PDU answers ${error.message}`;
-    const hint = "Check the number of the outlet, and that this login may write";
+    const message = `the PDU returned ${error.message}`;
+    const hint = "Check the outlet number, and that this login has write access";
     return new DeviceError("LO_BMC_REFUSED", refusals.test(error.message) ? { ...what, effect: "none" } : about, message, { hint });
   }
   if (/TimedOut|Timeout|Abort/.test(error.name)) {
@@ -159,5 +159,5 @@ function failed(error: NodeJS.ErrnoException, { sent, ...what }: { target: strin
     const hint = "Correct user, password, auth and privacy in mains in lightsout.yaml, and reload";
     return new DeviceError("LO_BMC_AUTH", about, `the PDU rejects the login: ${report}`, { hint });
   }
-  return new DeviceError("LO_BMC_PROTOCOL", about, error.name === "Error" ? error.message : "the answer is not valid SNMP");
+  return new DeviceError("LO_BMC_PROTOCOL", about, error.name === "Error" ? error.message : "the response is not valid SNMP");
 }

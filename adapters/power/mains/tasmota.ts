@@ -52,7 +52,7 @@ export const tasmota = outletDriver({
       const word = text(json, `POWER${outlet}`) ?? (outlet === 1 ? text(json, "POWER") : undefined);
       if (word !== undefined) return word;
       const about = { target, operation: command, effect: how.permit ? "unknown" : "none" } as const;
-      throw new DeviceError("LO_BMC_REFUSED", about, "the answer has no state", { hint: `Check that it has outlet ${outlet}` });
+      throw new DeviceError("LO_BMC_REFUSED", about, "the response has no state", { hint: `Check that it has outlet ${outlet}` });
     };
 
     return {

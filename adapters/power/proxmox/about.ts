@@ -21,8 +21,8 @@ export function aboutVm(vm: { vmid: number; rights: readonly string[]; config: u
   const checks: BmcCheck[] = [];
   const { raw, target } = overrideOf(config);
   if (target !== "none") {
-    const todo = "If no installation is running, set the order that the VM's notes name, and delete that line";
-    checks.push({ name: "boot order", result: "warning", seen: `${raw}; Lightsout has changed it, and not set it back yet`, todo });
+    const todo = "If no installation is running, restore the boot order recorded in the VM's notes, and delete that line";
+    checks.push({ name: "boot order", result: "warning", seen: `${raw}; changed by Lightsout and not restored yet`, todo });
   } else if (!maySetBoot(rights)) {
     checks.push({ name: "boot order", result: "ok", seen: `the token cannot change it; installing needs ${forBoot.join(" and ")}` });
   }

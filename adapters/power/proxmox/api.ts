@@ -64,7 +64,8 @@ export const changedNothing = (message: string): boolean =>
 
 function judge(status: number, message: string): { code: DeviceErrorCode; hint?: string } {
   if (status === 401) return { code: "LO_BMC_AUTH", hint: "Check the token's id in bmc.user, its secret in bmc.password, and its expiry" };
-  if (status === 403) return { code: "LO_BMC_REFUSED", hint: "Give the token that right; `lightsout doctor` lists what it lacks" };
+  if (status === 403)
+    return { code: "LO_BMC_REFUSED", hint: "Grant the token that privilege; `lightsout doctor` lists the missing privileges" };
   if (status === 200) return { code: "LO_BMC_PROTOCOL", hint: "Check that Proxmox VE answers at this address and port" };
   // pveproxy answers 595 to 599 if it cannot pass a request on.
   if (status >= 595) return { code: "LO_BMC_UNREACHABLE", hint: "The VM's node does not answer, and the VM may still run there" };

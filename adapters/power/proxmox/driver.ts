@@ -11,7 +11,7 @@ export const proxmox = powerDriver({
   name: "Proxmox VE",
   products: ["pve"],
   port: 8006,
-  keys: { ...network, ...login, tls, vmid: whole(100, 999_999_999).describe("The number of the VM in Proxmox.") },
+  keys: { ...network, ...login, tls, vmid: whole(100, 999_999_999).describe("The VM's id in Proxmox.") },
   usualLogin: { user: "lightsout@pve!power", variable: "PROXMOX_TOKEN" },
   misfits({ user }): Misfit[] {
     if (/^[^\s!=]+@[^\s!=]+![\w.-]+$/.test(user)) return [];
@@ -24,8 +24,8 @@ export const proxmox = powerDriver({
   insteadOfPin({ issuer }) {
     if (issuer === undefined) return undefined;
     return issuer.includes("PVE Cluster Manager CA")
-      ? "Copy /etc/pve/pve-root-ca.pem from a node, and write bmc.tls: { ca: pve-root-ca.pem }"
-      : "Write the certificate's host name in bmc.address, and bmc.tls: { trustOnFirstUse: false }; for an authority of your own, bmc.tls: { ca: <file> }";
+      ? "Copy /etc/pve/pve-root-ca.pem from a node, and set bmc.tls: { ca: pve-root-ca.pem }"
+      : "Set bmc.address to the certificate's host name, and bmc.tls: { trustOnFirstUse: false }; for a private CA, set bmc.tls: { ca: <file> }";
   },
   async probe({ host, port, signal }) {
     const certificate = await fetchBmcCertificate({ target: host, host, port, signal });

@@ -69,7 +69,7 @@ export function createNodes(clock: Clock): Nodes {
       const about = { target: machine, operation: `find VM ${vmid}`, effect: "none" } as const;
       const relist = () =>
         list(api, signal).catch((cause: unknown) => {
-          if (!(cause instanceof DeviceError)) throw new DeviceError("LO_BMC_TIMEOUT", about, "the time ran out", { cause });
+          if (!(cause instanceof DeviceError)) throw new DeviceError("LO_BMC_TIMEOUT", about, "timed out", { cause });
           if (cause.target === machine) throw cause;
           // The list was another machine's request, and its error names that machine.
           const details = { cause, ...(cause.hint !== undefined && { hint: cause.hint }) };

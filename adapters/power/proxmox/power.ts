@@ -89,7 +89,7 @@ export function createProxmoxPower(options: ProxmoxOptions): Power & SelfDescrib
     const now = effect === "none" ? await status(signal).catch(() => undefined) : undefined;
     if (until !== undefined && powerOf(now).state === until) return { did: "already", answer };
     throw new DeviceError(isLocked(ended) ? "LO_BMC_BUSY" : "LO_BMC_REFUSED", { target: machine, operation: verb, effect }, answer, {
-      hint: `Proxmox has the log of the task ${task}`,
+      hint: `See the log of task ${task} in Proxmox`,
     });
   };
 

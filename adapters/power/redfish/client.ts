@@ -125,7 +125,7 @@ function redirect(reply: Reply, origin: string, machine: string, operation: stri
     { target: machine, operation, effect: "none" },
     `the BMC redirects to ${target.slice(0, 200) || "no address"}`,
     {
-      hint: "Lightsout follows no redirects to another host; set the BMC's address to one that does not redirect",
+      hint: "Lightsout does not follow redirects to another host; use a BMC address that does not redirect",
     },
   );
 }

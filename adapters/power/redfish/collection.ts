@@ -48,7 +48,7 @@ export async function* pagesOf(
   /** The collection says that all its members have been read. */
   let isCounted = false;
   for (let page: string | undefined = collection; page !== undefined; ) {
-    if (read.has(page)) throw endless(`its pages form a loop: after ${read.size} of them, ${page} comes again`);
+    if (read.has(page)) throw endless(`its pages form a loop: ${page} repeats after ${read.size} pages`);
     if (read.size === maxPages) throw endless(`it has more than ${maxPages} pages; ${members} members were read until then`);
     read.add(page);
     let body: Fields;

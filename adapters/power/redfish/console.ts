@@ -21,7 +21,7 @@ export function createConsole(
     async openConsole(listener, how) {
       const { service, system } = await session.system(reads, how.signal);
       if (service.quirks.frontPanel) {
-        const hint = "Use its web page, which shows the machine's screen";
+        const hint = "Use the remote screen in its web interface";
         throw new UnsupportedError(machine, "console", `${service.quirks.vendor} offers no serial console over Redfish`, { hint });
       }
       const read = optional(reads, how.signal).one;
@@ -44,7 +44,7 @@ export function createConsole(
       try {
         const power = byPort.get(ipmi) ?? overIpmi(ipmi);
         byPort.set(ipmi, power);
-        if (!power.openConsole) throw new UnsupportedError(machine, "console", "IPMI has none");
+        if (!power.openConsole) throw new UnsupportedError(machine, "console", "not available over IPMI");
         return await power.openConsole(listener, how);
       } catch (error) {
         if (error instanceof DeviceError && ["LO_BMC_BUSY", "LO_BMC_IDENTITY"].includes(error.code)) throw error;

@@ -56,7 +56,7 @@ function requireAccepted(reply: Reply, target: string, operation: string): void 
   if (reply.status !== 403) return void accepted(reply, { target, operation, changes: true });
   // OpenBMC also answers 403 when it has no room (github.com/openbmc/bmcweb/issues/150).
   throw new DeviceError("LO_BMC_REFUSED", { target, operation, effect: "none" }, `the BMC answered ${reply.summary}`, {
-    hint: "Allow its user to manage event subscriptions, and check that it has room for one more",
+    hint: "Allow the BMC user to manage event subscriptions, and check that the BMC's subscription limit is not reached",
   });
 }
 

@@ -9,7 +9,7 @@ import { statusOf } from "./readings.ts";
 
 // Source: kvmd/plugins/atx of github.com/pikvm/kvmd and of github.com/gl-inet/glkvm.
 
-const checkWire = "Check the wire from the power LED to the ATX board: while it reads dark, the power cannot be cut";
+const checkWire = "Check the wire from the power LED to the ATX board: while the LED reads as off, the machine cannot be forced off";
 
 /** The power of a system. Where only its LED can be read, a dark one proves nothing, and any sign of life overrules it. */
 export async function readPower(
@@ -33,7 +33,7 @@ export async function readPower(
   const isBlind = at(board, "enabled") === false || ![undefined, false, "off"].some((dark) => dark === power);
   const [why, todo] = isBlind
     ? ["its ATX board gives no reading", "Connect the ATX board to the KVM, and turn ATX on there"]
-    : ["its power LED reads dark: check that wire", checkWire];
+    : ["its power LED reads as off: check the LED's wire", checkWire];
   if (sign?.answered) return { state: "on", raw: `on (${sign.seen}, but ${why})`, todo };
   if (isBlind) return { state: "unknown", raw: `unknown (${why})`, todo };
   return { state: "unknown", seems: "off", raw: "unknown (its power LED is dark)", todo: `Is the machine on? ${checkWire}` };

@@ -50,7 +50,7 @@ export async function readLog(
   if (refusals.length > 0 && logs.every(({ length }) => length === 0)) throw refusals[0];
   if (logs.length === 0 && service.isPartial) {
     const about = { target: machine, operation: "read event log", effect: "none" } as const;
-    throw new DeviceError("LO_BMC_BUSY", about, "the part of the BMC that has its logs failed", { hint: "Try again in five minutes" });
+    throw new DeviceError("LO_BMC_BUSY", about, "the BMC's log service failed", { hint: "Try again in five minutes" });
   }
   if (logs.length === 0) throw new UnsupportedError(machine, "event-log", "the BMC reports no event log");
   return newestOf(logs, limit);

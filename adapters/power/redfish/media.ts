@@ -52,7 +52,7 @@ export async function requireFreeDrive(context: MediaContext, uri: string, signa
   const drive = await driveOf(context, signal);
   if (drive.image === undefined || drive.image === uri || isSameCache(drive.image, uri)) return drive;
   throw new DeviceError("LO_BMC_REFUSED", about(context, "none"), `its virtual drive already holds ${drive.image}`, {
-    hint: "Somebody may be installing by hand; if not, eject it in the BMC's web interface",
+    hint: "Someone may be installing manually. If not, eject the image in the BMC's web interface",
   });
 }
 

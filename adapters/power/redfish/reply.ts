@@ -95,7 +95,7 @@ export function accepted(reply: Reply, about: About): Reply {
     throw error;
   };
   if (status >= 300 && status < 400) {
-    const what = about.changes ? "Lightsout follows no redirect of a request that changes the machine" : "too many redirects";
+    const what = about.changes ? "Lightsout does not follow redirects for requests that change the machine" : "too many redirects";
     return fail(
       "LO_BMC_REFUSED",
       `the BMC answered ${status}, a redirect to ${reply.header("location") ?? "no address"}: ${what}`,
@@ -108,7 +108,7 @@ export function accepted(reply: Reply, about: About): Reply {
   if (isPassing(reply)) return fail("LO_BMC_BUSY", `the BMC is busy: ${reply.summary}`, "Try again later");
   if (isUnauthorized(reply))
     return fail("LO_BMC_AUTH", "the BMC did not accept the login", "Check the user and password of this machine's BMC");
-  const hint = status === 403 ? "Give this BMC user the Operator role. A PiKVM also answers so to a wrong password" : undefined;
+  const hint = status === 403 ? "Give this BMC user the Operator role. On a PiKVM, this error can also mean a wrong password" : undefined;
   return fail("LO_BMC_REFUSED", `the BMC answered ${reply.summary}`, hint);
 }
 
@@ -139,7 +139,7 @@ export async function waitIfAsked(reply: Reply, clock: Clock, about: Omit<About,
   const ms = isPassing(reply) ? retryAfter(reply, clock) : undefined;
   if (ms === undefined) return false;
   await clock.sleep(ms, signal).catch((cause: unknown) => {
-    throw new DeviceError("LO_BMC_TIMEOUT", { ...about, effect: "none" }, "the BMC was busy until the time ran out", { cause });
+    throw new DeviceError("LO_BMC_TIMEOUT", { ...about, effect: "none" }, "timed out while the BMC was busy", { cause });
   });
   return true;
 }

@@ -51,8 +51,8 @@ export async function pickSystem(client: Client, paths: readonly string[], expec
       await readAll(paths.slice(0, fewSystems));
       const machines = paths.filter(isMachine);
       if (machines.length === 1 && machines[0] !== undefined) return machines[0];
-      const hint = `Name one of ${idsOf(machines.length > 0 ? machines : paths)}: with lightsout init --system, or in bmc.system`;
-      throw refuse(`the BMC has ${paths.length} systems, and nothing says which one is meant`, hint);
+      const hint = `Specify one of ${idsOf(machines.length > 0 ? machines : paths)} with lightsout init --system, or in bmc.system`;
+      throw refuse(`the BMC has ${paths.length} systems, and none is selected`, hint);
     }
     await readAll(paths);
     const matching = paths.filter((path) => {

@@ -12,7 +12,8 @@ export const wol = powerDriver({
     secureOn: secret.optional().describe("Reference to the SecureOn password of Wake-on-LAN: 01:23:45:67:89:ab, or 1.2.3.4."),
   },
   misfits({ secureOn }, { macs }): Misfit[] {
-    if (macs.length === 0) return [{ key: "kind", message: "Wake-on-LAN needs the MAC address of the machine", fix: "Write its macs" }];
+    if (macs.length === 0)
+      return [{ key: "kind", message: "Wake-on-LAN needs the MAC address of the machine", fix: "Set macs for this machine" }];
     if (!secureOn || secureOnBytes(secureOn.reveal())) return [];
     return [
       { key: "secureOn", message: "This is not a SecureOn password", fix: "Use six bytes like 01:23:45:67:89:ab, or four like 1.2.3.4" },

@@ -40,7 +40,7 @@ export function createWolPower(options: WolOptions): Power & SelfDescribing {
     });
     if (!sign) {
       throw new DeviceError("LO_BMC_UNREACHABLE", about, "its address is not known, and Wake-on-LAN cannot read its power", {
-        hint: "Write the machine's address in lightsout.yaml",
+        hint: "Set the machine's address in lightsout.yaml",
       });
     }
     return sign.answered ? { state: "on", raw: `on (${sign.seen})` } : { state: "unknown", seems: "off", raw: `unknown (${sign.seen})` };
@@ -56,11 +56,11 @@ export function createWolPower(options: WolOptions): Power & SelfDescribing {
       const now = await state(permit.signal);
       if (now.state === "on") return { did: "already", answer: `power ${now.raw}` };
       await wake(options, permit);
-      return { did: "sent", answer: `magic packets for ${macs.join(", ")} were sent to ${options.address}; nothing acknowledges them` };
+      return { did: "sent", answer: `magic packets for ${macs.join(", ")} were sent to ${options.address}; delivery cannot be confirmed` };
     },
     async off(_, how) {
-      throw new UnsupportedError(machine, how === "hard" ? "off" : "graceful-off", "Wake-on-LAN can only switch on", {
-        hint: "Only its Talos can shut it down. If that does not answer, switch it off by hand, or plug it into an outlet under mains:",
+      throw new UnsupportedError(machine, how === "hard" ? "off" : "graceful-off", "Wake-on-LAN can only power a machine on", {
+        hint: "Only Talos can shut this machine down. If Talos is not responding, power it off manually, or configure a switched outlet under mains:",
       });
     },
     about: async () => ({ macs: [], checks: [checkTarget(options)] }),
@@ -101,7 +101,7 @@ export const limitedBroadcast = "255.255.255.255";
 function checkTarget({ address, port }: WolOptions): BmcCheck {
   const name = "magic packets";
   const seen = `they go to ${address} port ${port}`;
-  if (address !== limitedBroadcast) return { name, result: "ok", seen: `${seen}; only a drill shows that they wake the machine` };
+  if (address !== limitedBroadcast) return { name, result: "ok", seen: `${seen}; run a drill to verify that they wake the machine` };
   return {
     name,
     result: "warning",

@@ -53,7 +53,7 @@ export function subscriptionsController(options: KeeperOptions): Controller {
     for (const { machine } of await allSubscribed(runtime)) {
       if (able.get(machine) || !isAgreed || !isMine(machine)) continue;
       await recordOf(machine, runtime).remove();
-      log.note("warn", `${machine} or its BMC has left the inventory. Delete its event subscription at the BMC`);
+      log.note("warn", `${machine} or its BMC was removed from the inventory. Delete its event subscription on the BMC`);
     }
     const look = async ([machine, events]: [string, BmcEvents | undefined]) => {
       const read = seen.get(powerKey(machine))?.value;
@@ -112,7 +112,7 @@ async function check(machine: string, events: BmcEvents, options: KeeperOptions,
 /** Why no event will arrive although the subscription exists. */
 export const undeliverable = (machine: string, { verifies }: Subscription, selfSigned: boolean): string | undefined =>
   verifies && selfSigned
-    ? `the BMC of ${machine} verifies the receiver's certificate, so bmcEvents.tls must name one that it trusts`
+    ? `the BMC of ${machine} verifies the receiver's certificate, so set bmcEvents.tls to a certificate that it trusts`
     : undefined;
 
 const failure = (message: string, hint: string) => new LightsoutError("LO_BMC_EVENTS", message, { hint });
@@ -129,7 +129,7 @@ async function correct(machine: string, events: BmcEvents, { destinations, isLef
   for (const { active, id } of surplus) {
     if (await isLeftAlone(machine)) return "later";
     await events.unsubscribe(id, signal);
-    if (active) runtime.log.note("info", `an event subscription of ${machine} is removed`);
+    if (active) runtime.log.note("info", `removing an event subscription of ${machine}`);
     else runtime.log.note("warn", `the BMC of ${machine} had stopped sending events: check that it can reach bmcEvents.url`);
   }
   if (surplus.length > 0 && (await list()).surplus.length > 0)
@@ -145,8 +145,8 @@ async function correct(machine: string, events: BmcEvents, { destinations, isLef
 
 const notListed = (machine: string) =>
   failure(
-    `the BMC of ${machine} does not list the subscription that it was asked for`,
-    "Check its subscriptions and update its firmware. Lightsout asks twice, and again when bmcEvents.key changes",
+    `the BMC of ${machine} does not list the requested subscription`,
+    "Check the BMC's subscriptions and update its firmware. Lightsout tries twice, and again when bmcEvents.key changes",
   );
 
 /** Counts the request before it is sent, so that the limit also holds over crashes and lost answers. */

@@ -198,7 +198,7 @@ function createReport({ attention, broker, clock, log }: BridgeOptions) {
       const why = explain(error);
       mayBeListed = true;
       if (clock.mono() - workedAt < reportAfterMs) return;
-      const what = "Home Assistant gets no states from Lightsout, and its buttons may not work";
+      const what = "Home Assistant is not receiving updates from Lightsout, and its buttons may not work";
       const problem = { kind: "mqtt", severity: "normal", what, why, machines: [], commands: [lightsout("doctor")] } as const;
       await attention.sync("mqtt", [renderProblem(problem)]);
     },

@@ -87,10 +87,10 @@ describe("config", () => {
     });
     expect((await run("config", "check", "r740-01")).exit).toBe(0);
     operator.set({
-      problems: [{ code: "unreadable", level: "error", path: "", message: "./base.yaml is not there", fix: "Correct the path" }],
+      problems: [{ code: "unreadable", level: "error", path: "", message: "./base.yaml does not exist", fix: "Correct the path" }],
     });
     const { exit, out } = await run("config", "check");
-    expect([exit, out.split("\n")]).toEqual([1, ["r740-01:", "  error  ./base.yaml is not there", "         Correct the path"]]);
+    expect([exit, out.split("\n")]).toEqual([1, ["r740-01:", "  error  ./base.yaml does not exist", "         Correct the path"]]);
     expect(JSON.parse((await run("config", "check", "--json")).out)).toMatchObject({ machines: [{ machine: "r740-01" }] });
     operator.set({ refused: "lightsout.yaml can be changed by every user of this host\n    → chmod o-w lightsout.yaml" });
     expect(await run("config", "check")).toMatchObject({
@@ -252,9 +252,9 @@ describe("import talhelper", () => {
               gpu: :NoSchedule"
     `);
     expect(err.replaceAll(folder, "FOLDER")).toMatchInlineSnapshot(`
-      "# Keys of the cluster that are not carried over, and in effect only as far as talhelper writes them into its files: endpoint
-      # Keys of cp-01 that are not carried over, and in effect only as far as talhelper writes them into its files: networkInterfaces, patches
-      # Keys of gpu-01 that are not carried over, and in effect only as far as talhelper writes them into its files: installDisk
+      "# Keys of the cluster that are not carried over, and apply only through the files that talhelper generates: endpoint
+      # Keys of cp-01 that are not carried over, and apply only through the files that talhelper generates: networkInterfaces, patches
+      # Keys of gpu-01 that are not carried over, and apply only through the files that talhelper generates: installDisk
       # Run talhelper genconfig again after each change: machines are installed from FOLDER/clusterconfig
       # gpu-01: write talos.disk with the serial or wwid of its disk (talosctl get disks -o yaml)
       # talhelper knows no bmc, uuid and serial, and often no macs. When this section is in lightsout.yaml, run: lightsout init --add"

@@ -104,6 +104,6 @@ test("a program that does not end is stopped, with everything that it started", 
 test("a program fails if it ends after its deadline", async () => {
   await expect(cni({ by: node("setInterval(() => undefined, 1000)"), timeoutMs: 300 }).install()).rejects.toMatchObject({
     code: "LO_CNI",
-    message: expect.stringContaining("did not end within"),
+    message: expect.stringContaining("timed out after"),
   });
 });

@@ -54,7 +54,7 @@ test("a second process is refused with the owner's pid and what to do, and can o
   const open = () => createEmbeddedStore({ path, site: "test", diskSpace: { reserve: 65_536 } });
   const refusal = await open().catch((error: unknown) => error);
   expect(refusal).toMatchObject({ code: "LO_STORE_OWNED", hint: expect.stringContaining("HTTP") });
-  expect(String(refusal)).toContain(`${path} belongs to another process`);
+  expect(String(refusal)).toContain(`${path} is locked by another process`);
   if (process.platform === "linux") expect(String(refusal)).toContain(`pid ${writer.pid}`);
   await writer.kill();
   const store = await open();

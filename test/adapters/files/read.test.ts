@@ -71,7 +71,7 @@ test("only a table may be in Windows-1252, and it keeps its line ends", () => {
 
 test.each([
   ["inventory", latin1("PK\x03\x04\x14\0"), "a workbook (xlsx or ods)"],
-  ["inventory", latin1("\xd0\xcf\x11\xe0\xa1\xb1"), "a workbook of Excel (xls)"],
+  ["inventory", latin1("\xd0\xcf\x11\xe0\xa1\xb1"), "an Excel workbook (xls)"],
   ["inventory", latin1("name\nZ\xc3\xbcrich\nK\xf6ln\n"), "is not UTF-8"],
   ["inventory", latin1("name\nZ\x81rich\n"), "is not UTF-8"],
   ["configuration", gzipSync("site: a"), "gzip"],
@@ -80,7 +80,7 @@ test.each([
   ["configuration", Buffer.concat([latin1("site: a\n"), utf16("keep: 1d\r\n")]), "changes to UTF-16 in line 2"],
   ["configuration", utf16("\uFEFFsite: a").subarray(0, -1), "cut off"],
   ["configuration", Buffer.concat([utf16("\uFEFFsite: a\n"), latin1("keep: 10d\n")]), "ends in another encoding"],
-  ["configuration", Buffer.alloc(100), "is not a text file"],
+  ["configuration", Buffer.alloc(100), "is not a string file"],
   ["certificate", latin1("0\x82\x01\x0a"), "DER"],
   ["secret", utf16("hunter2"), "UTF-16 without a byte order mark"],
   ["secret", latin1("hunter2\xe4"), "is not UTF-8"],

@@ -45,7 +45,7 @@ describe("a declaration", () => {
 
   it("is warned of if a patch has an installer with more than is declared", async () => {
     const patches = [file("signed.yaml", `machine: {install: {image: "f.example/metal-installer-secureboot/${schematic}:v1.13.9"}}`)];
-    const fix = "To keep it, write under talos: secureBoot: true, registry: f.example";
+    const fix = "To keep it, set under talos: secureBoot: true, registry: f.example";
     expect(await configs({ patches }).problems("gpu-01")).toMatchObject([{ level: "warning", fix }]);
     expect(await configs({ patches, secureBoot: true, registry: "f.example" }).problems("gpu-01")).toEqual([]);
   });
@@ -64,7 +64,7 @@ describe("a declaration", () => {
   ])("is compared with the installer %s of its base", async (image, declared, keys) => {
     const base = file("installer.yaml", generated("worker").replace("ghcr.io/siderolabs/installer:v1.13.9", image));
     const fixes = (await configs({ ...declared, base }).problems("gpu-01")).map(({ fix }) => fix);
-    expect(fixes).toEqual(keys ? [`To keep it, write under talos: ${keys}`] : []);
+    expect(fixes).toEqual(keys ? [`To keep it, set under talos: ${keys}`] : []);
   });
 
   it("takes the labels and taints that Kubernetes sets out of a worker's configuration, and no others", async () => {

@@ -19,9 +19,9 @@ it.each([
   ["a Jinja template", `machine: {network: {hostname: "n-{{ item.name | lower }}"}}`],
   ["a Jinja template", `clusterName: a\nnodes:\n  #% for item in nodes %#\n  - hostname: "#{ item.name }#"\n  #% endfor %#\n`],
   ["a Go template", "machine:\n  network:\n    hostname: {{ .Node.Host }}\n"],
-  ["a file of the tool topf", "clusterName: a\nclusterEndpoint: https://a:6443\nnodes: []"],
-  ["a file of the tool topf", "clusterName: a\nnodes: [{host: a, role: worker}]"],
-  ["a cluster template of Omni", "kind: Cluster\nname: a\ntalos: {version: v1.13.9}\n---\nkind: Workers\n---\nkind: Workers\n"],
+  ["a topf file", "clusterName: a\nclusterEndpoint: https://a:6443\nnodes: []"],
+  ["a topf file", "clusterName: a\nnodes: [{host: a, role: worker}]"],
+  ["an Omni cluster template", "kind: Cluster\nname: a\ntalos: {version: v1.13.9}\n---\nkind: Workers\n---\nkind: Workers\n"],
 ])("says that a file is %s, wherever it is given (%#)", (is, text) => {
   const refusal = expect.objectContaining({ message: expect.stringContaining(is), hint: expect.stringContaining("init --cluster") });
   expect(() => composeMachineConfig({ base: text, facts })).toThrow(refusal);
@@ -30,7 +30,7 @@ it.each([
 });
 
 it("tells a talconfig.yaml from a base, and a template by its name", () => {
-  expect(foreignIn("clusterName: a\nnodes: []", "a.yaml")?.is).toBe("the input of talhelper");
+  expect(foreignIn("clusterName: a\nnodes: []", "a.yaml")?.is).toBe("a talhelper input file");
   expect(foreignIn(`machine: {token: "{{ lookup('env', 'A') }}"}`, "a.yaml.j2")?.is).toBe("a Jinja template");
 });
 

@@ -208,7 +208,7 @@ it.each([
 });
 
 it("notes a version that is not pinned, and a patch that it cannot read", () => {
-  expect(imported({ patches: [{ a: 1 }] }, { talosVersion: undefined }).notes).toMatch(/not pinned.*\n.*patches of owl is not a text/);
+  expect(imported({ patches: [{ a: 1 }] }, { talosVersion: undefined }).notes).toMatch(/not pinned.*\n.*patches of owl is not a string/);
 });
 
 it("imports any file or refuses it with a reason", () => {

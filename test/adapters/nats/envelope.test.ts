@@ -46,7 +46,7 @@ describe("CloudEvents", () => {
     [{ specversion: "0.3" }, /specversion is "0.3"/],
     [{ type: "" }, /no type/],
     [{ source: undefined }, /no source or no id/],
-    [{ subject: 4 }, /subject is not a text/],
+    [{ subject: 4 }, /subject is not a string/],
   ])("are refused with %j", (change, why) => {
     expect(parse(prefix, { ...event, ...change }, { "content-type": "application/cloudevents+json" })).toEqual({
       why: expect.stringMatching(why),

@@ -170,7 +170,7 @@ describe("another client", () => {
     const { arms, arm, script } = rig();
     await arm();
     const first = (await script("10.0.0.7")) ?? "";
-    const why = "10.0.0.7 already got the boot script of gpu-02: one of them is not gpu-02";
+    const why = "10.0.0.7 already fetched the boot script of gpu-02, so one of the two clients is not gpu-02";
     const asked = await Promise.all(Array.from({ length: 5 }, () => arms.script("gpu-02", "10.0.0.66", fine)));
     expect(asked.map((one) => one && "why" in one && one.why)).toEqual(Array(5).fill(why));
     expect(asked.filter((one) => one && "why" in one && one.first)).toHaveLength(1);

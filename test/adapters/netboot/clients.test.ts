@@ -28,7 +28,7 @@ async function checking() {
 
 const fine = undefined;
 const unknown =
-  "Lightsout cannot tell whether this is gpu-02: it is behind a router. Reserve an address for gpu-02 in DHCP, and write it as its address";
+  "Lightsout cannot verify that this is gpu-02, because it is behind a router. Reserve an address for gpu-02 in DHCP, and set it as the machine's address";
 
 test.each<[string, Partial<Bootable>, string, string | undefined]>([
   ["accepts the machine's network card, whatever its address", { address: "10.0.20.99" }, "10.0.20.12", fine],
@@ -46,7 +46,7 @@ test.each<[string, Partial<Bootable>, string, string | undefined]>([
     "refuses another address",
     { address: "10.0.40.12" },
     "10.0.40.66",
-    "gpu-02 has the address 10.0.40.12; where DHCP gives it another one, reserve this one for it",
+    "gpu-02 has the address 10.0.40.12; if DHCP assigns a different address, add a reservation",
   ],
   ["ignores a neighbour without a network card", {}, "10.0.20.13", unknown],
   ["refuses an unknown client", {}, "10.0.50.1", unknown],

@@ -104,7 +104,7 @@ test("logs that the store does not answer, and tries again", async () => {
     },
   );
   await clock.sleep(1000);
-  expect(notes).toEqual(["cannot disarm network boots whose runs have ended: no answer"]);
+  expect(notes).toEqual(["cannot disable network boot after its run has ended: no answer"]);
   broken = false;
   await clock.sleep(600_000);
   expect(await states()).toEqual({ "on-over": "disarmed" });

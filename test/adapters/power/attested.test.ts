@@ -48,7 +48,7 @@ test("a machine reads off while it is attested off, its BMC is silent and nothin
   expect(await power.state()).toEqual({
     state: "off",
     attested: true,
-    raw: `off, attested by alice until ${word.until}: its cord is pulled`,
+    raw: `off, confirmed by alice until ${word.until}: its cord is pulled`,
   });
   expect((await power.activity()).booting).toBe(false);
 });
@@ -71,7 +71,7 @@ test("any sign of life ends the attestation, and the BMC's error is thrown", asy
   const { machine, power, ended } = scene();
   machine.bmc.silent = true;
   await expect(power.state()).rejects.toThrow("no answer");
-  expect(ended).toEqual(["something on it responds: TLS, CN=gpu-01"]);
+  expect(ended).toEqual(["the machine still responds: TLS, CN=gpu-01"]);
   machine.press("off");
   await expect(power.state()).rejects.toThrow("no answer");
 });

@@ -58,7 +58,7 @@ test("publishes once that a machine is off although nobody requested it", async 
   world.machine("gpu-02").press("off");
   await clock.sleep(1_200_000);
   expect(await told()).toEqual(["power-changed gpu-02 off", "machine-found-off gpu-02"]);
-  expect(notes).toEqual(["gpu-02 is off, and nobody requested it: somebody may be working on it"]);
+  expect(notes).toEqual(["gpu-02 powered off unexpectedly; someone may be working on it"]);
   world.machine("gpu-02").press("on");
   await clock.sleep(300_000);
   expect((await told()).slice(2)).toEqual(["power-changed gpu-02 on"]);

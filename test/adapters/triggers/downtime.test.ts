@@ -70,7 +70,7 @@ test("a machine that a person has switched off is silenced until it runs again",
   const { away } = await watch(rig);
   await rig.ended(await rig.say("power-off-requested", { machine }));
   await rig.clock.sleep(minutes);
-  expect([...(await away())]).toEqual([[machine, "alice has switched it off"]]);
+  expect([...(await away())]).toEqual([[machine, "alice powered it off"]]);
   rig.world.machine(machine).press("on");
   await rig.clock.sleep(2 * minutes);
   expect((await away()).size).toBe(0);

@@ -75,7 +75,7 @@ describe("an alert about a lost machine", () => {
     await rig.until("an incident", () => rig.runtime.incidents.of("gpu-02"));
     expect(await fire(down())).toMatchObject([{ result: "joined" }]);
     for (let times = 0; times < 30; times += 1) await fire(down()).then(() => rig.clock.sleep(10_000));
-    expect(await fire(down())).toEqual([{ result: "ignored", why: "gpu-02 has come back since" }]);
+    expect(await fire(down())).toEqual([{ result: "ignored", why: "gpu-02 has since recovered" }]);
     expect(await rig.runsOf("gpu-02")).toHaveLength(1);
     expect(rig.world.machine("gpu-02").did).toMatchObject({ off: 1, on: 1 });
   });
@@ -172,7 +172,7 @@ describe("a rule for a site's own event", () => {
     expect(await seen()).toHaveLength(1);
     expect(await findUnusable(rig.runtime)).toMatchObject([{ why: expect.stringMatching(/no label gpu.*Hostname="gpu-99"/) }]);
     await post({ alerts: bad.map((alert) => ({ ...alert, status: "resolved" })), truncatedAlerts: 3 });
-    expect(await findUnusable(rig.runtime)).toMatchObject([{ why: "The sender leaves alerts out: set its max_alerts to 0" }]);
+    expect(await findUnusable(rig.runtime)).toMatchObject([{ why: "The sender truncates its list of alerts: set its max_alerts to 0" }]);
     rig.clock.set(25 * 60 * minutes);
     expect(await findUnusable(rig.runtime)).toEqual([]);
   });

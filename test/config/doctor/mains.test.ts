@@ -50,7 +50,7 @@ it("tells which outlets are open, switch by themselves, stay off, do not answer,
     "failure cut/mains: all its outlets are off, but its BMC answers and reports power on",
     "warning half/mains: 1 of its 2 outlets is off",
     "failure silent/outlet: homeassistant switch.outlet_1: read switch.outlet_1: no answer: ECONNRESET",
-    "warning factory/outlet login: others on the network can switch apc outlet 1: it has the community that it was delivered with",
+    "warning factory/outlet login: others on the network can switch apc outlet 1: it uses the factory default community",
     "warning factory/outlet after outage: after a power failure apc outlet 1 stays off (power-on delay -1)",
   ]);
   expect(one(checks, "good", "outlet").seen).toContain(`180 W; with id: "${devices.good.id}"`);

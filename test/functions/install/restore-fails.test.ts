@@ -20,7 +20,7 @@ test("after a failed restore, a person can start the machines that may have the 
   await rig.until("it asks", async () => (await rig.summary(run))?.status === "asking");
   Object.assign(rig.world.snapshots, {
     read() {
-      throw new Error("test-old.db cannot be restored: it is not the same as when it was stored");
+      throw new Error("test-old.db cannot be restored: it has changed since it was stored");
     },
   });
   await rig.answer(run, true);

@@ -111,7 +111,7 @@ test("below Talos 1.13 a hang after the installer is ended without a question", 
 });
 
 test.each([
-  ["somebody has switched it off", { off: true }],
+  ["somebody powered it off", { off: true }],
   ["its firmware is being updated", { bmc: { activity: { firmwareUpdate: true, raw: "flashing" } } }],
   ["its BMC is silent", { bmc: { silent: true } }],
 ])("nothing is switched if %s", async (_, state) => {

@@ -85,7 +85,7 @@ export function createJobs({ client, nodeOf, site }: NodeAccess): Omit<ClusterCh
         operation: "read Job",
         signal,
       });
-      if (job === undefined) return { is: "failed", seen: `somebody has removed the Job ${namespace}/${name}`, interrupted: true };
+      if (job === undefined) return { is: "failed", seen: `the Job ${namespace}/${name} was deleted`, interrupted: true };
       if (conditionOf(job, "Complete", "True")) return { is: "passed", seen: "its Job succeeded" };
       const query = new URLSearchParams({ labelSelector: `job-name=${name}` });
       const path = `/api/v1/namespaces/${encodeURIComponent(namespace)}/pods?${query}`;

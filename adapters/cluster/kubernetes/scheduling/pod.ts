@@ -86,11 +86,11 @@ function whyNotWaiting(pod: unknown, { daemonSet, deleting, ofMachine }: PodRead
   const gates = items(field(pod, "spec", "schedulingGates")).map((gate) => textAt(gate, "name"));
   if (gates.length > 0) return `it has scheduling gates: ${gates.join(", ")}`;
   const nominated = textAt(pod, "status", "nominatedNodeName");
-  if (nominated) return `the scheduler makes room for it on ${nominated}`;
+  if (nominated) return `the scheduler is making room for it on ${nominated}`;
   const scheduled = items(field(pod, "status", "conditions")).find((one) => field(one, "type") === "PodScheduled");
   // Volcano calls those members of a waiting gang "Schedulable" that would fit. They need their room too.
   const waits = field(scheduled, "status") === "False" && ["Unschedulable", "Schedulable"].includes(textAt(scheduled, "reason"));
-  return waits ? undefined : "the scheduler has not found it unschedulable";
+  return waits ? undefined : "the scheduler has not marked it unschedulable";
 }
 
 export const localStorage = "it has local storage";

@@ -60,7 +60,7 @@ export async function restoreNode(access: NodeAccess, machine: string, saved: Sa
   const decide = (node: unknown) => {
     if (textAt(node, "metadata", "deletionTimestamp")) {
       throw new DeviceError("LO_CLUSTER_REFUSED", { ...about, effect: "none" }, `the Node ${name} is still being deleted`, {
-        hint: `Find the finalizer that keeps it: kubectl get node ${name} -o yaml`,
+        hint: `Find the finalizer that blocks the deletion: kubectl get node ${name} -o yaml`,
       });
     }
     // If a Node that was never deleted lacks something, somebody has removed it.

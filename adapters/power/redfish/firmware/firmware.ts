@@ -46,7 +46,7 @@ export function createFirmware({ address, clock, downloads, expect, machine }: R
       return act(permit, async (acting) => {
         const request = await planRequest(acting, declared, image.bytes, network());
         if (request.plan.needsHostOff && text(acting.system, "PowerState") !== "Off") {
-          throw new RefusedError(`${machine}: its BMC takes this image only while the machine is off`, { hint: "Power it off first" });
+          throw new RefusedError(`${machine}: its BMC accepts this image only while the machine is off`, { hint: "Power it off first" });
         }
         const before = await readTasks(acting);
         assertIdle(machine, permit.verb, before);

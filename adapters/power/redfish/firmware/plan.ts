@@ -47,12 +47,12 @@ export async function planRequest(reading: Reading, image: FirmwareImage, bytes:
   const recipe = service.quirks.firmware?.recipes.find(
     (one) => (one.model?.test(model) ?? true) && at(updates, ...(one.needs ?? [])) !== undefined,
   );
-  if (!recipe) refuse(`Lightsout does not know how the BMC of a ${model} takes updates`);
+  if (!recipe) refuse(`Lightsout does not know the update method for the BMC of a ${model}`);
   const component = recipe[image.component];
   if (typeof component === "string") refuse(component);
   const limit = numeric(updates, "MaxImageSizeBytes") ?? 0;
   if (limit > 0 && bytes > limit) {
-    const problem = `has ${bytes} bytes, but the BMC of ${client.machine} takes at most ${limit}`;
+    const problem = `has ${bytes} bytes, but the BMC of ${client.machine} accepts at most ${limit}`;
     throw imageError(image.file, problem, "Use the image of this component alone, not a bundle");
   }
 

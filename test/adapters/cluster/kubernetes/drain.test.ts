@@ -203,7 +203,7 @@ test("names the finalizers that keep a pod", async () => {
   api.addPod({ name: "db-0", node: "w1", owner: "StatefulSet", finalizers: ["example.com/backup"] });
   await until(async () =>
     expect((await cluster.drain("m1", { deadlineMs: 5000 })).left).toEqual([
-      { pod: "default/db-0", why: "still terminating; it waits for its finalizers: example.com/backup" },
+      { pod: "default/db-0", why: "still terminating; waiting for finalizers: example.com/backup" },
     ]),
   );
 });

@@ -152,7 +152,7 @@ const mistakes: [string, object, object, object, string][] = [
   ],
   ["a wrong address as the server name", token, { "tls-server-name": "10.0.0.1" }, {}, "ALTNAME"],
   ["a certificate without its key", { "client-certificate": "cert" }, {}, {}, "has no client key"],
-  ["a missing token file", { tokenFile: "gone" }, {}, {}, "gone, which the kubeconfig names, cannot be read (ENOENT)"],
+  ["a missing token file", { tokenFile: "gone" }, {}, {}, "gone, referenced by the kubeconfig, cannot be read (ENOENT)"],
   ["groups to act as, but no user", { ...token, "as-groups": ["a"] }, {}, {}, "needs `as`"],
   ["a plugin that needs a person", { exec: { ...exec, interactiveMode: "Always" } }, {}, {}, "needs a terminal"],
   ["a user that does not exist", token, {}, { users: [] }, "has no user me"],
@@ -257,7 +257,7 @@ describe("an exec plugin", () => {
     write("plugin", "#!/bin/sh\nexec sleep 60\n");
     const client = createKubeClient({ kubeconfig: { file }, clock: systemClock, timeoutMs: 20 });
     onTestFinished(() => client.close());
-    const cause = "exec plugin ./plugin has not answered: it may wait for a login in a browser";
+    const cause = "exec plugin ./plugin has not responded: it may be waiting for a browser login";
     await expect(client.now()).rejects.toThrow(cause);
     await expect(client.stream("/", new AbortController().signal)).rejects.toThrow(cause);
   });
@@ -281,7 +281,7 @@ describe("an exec plugin", () => {
 
   test.each([
     ["echo s3cret >&2; exit 3", "./plugin has failed (3)"],
-    ["echo s3cret", "./plugin has printed no token and no certificate"],
+    ["echo s3cret", "./plugin returned no token or certificate"],
   ])("that fails is named, without its output: %s", async (script, message) => {
     const { ask, write } = await start({ exec });
     write("plugin", `#!/bin/sh\n${script}\n`);

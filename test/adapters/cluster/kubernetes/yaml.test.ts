@@ -29,7 +29,7 @@ test.each([
   ["a: *b", "This alias has no anchor"],
   ["a: &a [*a]", "Values are nested or repeated too often"],
   ["<<: 1", "Only maps can be merged"],
-  ["a: {{ b }}", "A key is not text"],
+  ["a: {{ b }}", "A key is not a string"],
 ])("%j is refused with its place", (text, message) => {
   expect(() => parseManifests(`a: 1\n---\n${text}`, "cni.yaml")).toThrow(`document 2, line 3: ${message}`);
 });

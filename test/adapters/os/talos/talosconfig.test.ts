@@ -44,7 +44,7 @@ describe("an error names the problem and the fix, and shows no secret", () => {
   test.each([
     ["nothing", "", "is not a talosconfig"],
     ["a list", "- a\n- b\n", "is not a talosconfig"],
-    ["no current context", good.replace("context: lab", "context: ''"), "names no current context"],
+    ["no current context", good.replace("context: lab", "context: ''"), "has no current context"],
     ["an unknown context", good.replace("context: lab", "context: prod"), "has no context prod"],
     ["no endpoints", good.replace(/endpoints:\n.*\n/, "endpoints: []\n"), "its context lab has no endpoints"],
     ["no key", good.replace(/ {8}key: .*\n/, ""), "the key of its context lab is not a base64-encoded PEM"],

@@ -238,7 +238,7 @@ describe("the serial console", () => {
     expect(await failure(open(power))).toMatchObject({ code: "LO_BMC_BUSY" });
     expect(await failure(open(client(), true))).toMatchObject({ code: "LO_BMC_BUSY" });
     await open(power, true);
-    expect(first.seen.ended).toEqual(["somebody has taken it over"]);
+    expect(first.seen.ended).toEqual(["another user took it over"]);
   });
 
   test("is refused for another machine, and if it is turned off; and ends when AMT goes away", async () => {

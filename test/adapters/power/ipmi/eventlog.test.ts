@@ -18,11 +18,11 @@ const talkWith = (recordOf: (id: number) => Pick<SelRecord, "id" | "next">) =>
 
 test.each([
   ["returns to the same record", () => ({ id: 7, next: 7 }), "record 7 appears again after 2 records"],
-  ["never ends", (id: number) => ({ id: 7, next: (id + 1) % 65_534 }), "it has more than 4096 records, and Lightsout reads no more"],
+  ["never ends", (id: number) => ({ id: 7, next: (id + 1) % 65_534 }), "it exceeds the limit of 4096 records"],
 ])("a log that %s causes an error with what was read", async (_, recordOf, why) => {
   await expect(readNewest(talkWith(recordOf), 8)).rejects.toMatchObject({
     code: "LO_BMC_PROTOCOL",
     effect: "none",
-    message: `m1: read event log: its event log has no end: ${why}`,
+    message: `m1: read event log: its event log cannot be read to the end: ${why}`,
   });
 });

@@ -18,7 +18,7 @@ it("shows a machine start while its power is switched, and leaves nothing open",
   await power.on(permit("power-on"));
   await eventually(() => expect(serial.shown()).toBe("ACME Box1: POST\r\nm1 is up\r\n"));
   await power.close();
-  expect([bmc.serial.isOpen(), bmc.sessions(), serial.ends]).toEqual([false, 0, ["Lightsout stops or reloads"]]);
+  expect([bmc.serial.isOpen(), bmc.sessions(), serial.ends]).toEqual([false, 0, ["Lightsout is stopping or reloading"]]);
 });
 
 it("stops only when a console that was just left is closed at the BMC", async () => {

@@ -76,7 +76,7 @@ describe("discovery", () => {
     expect(await rejection(rig.power().state())).toMatchObject({
       code: "LO_BMC_PROTOCOL",
       effect: "none",
-      message: "w1: GET /redfish/v1/Systems: its pages form a loop: after 1 of them, /redfish/v1/Systems comes again",
+      message: "w1: GET /redfish/v1/Systems: its pages form a loop: /redfish/v1/Systems repeats after 1 pages",
     });
   });
 

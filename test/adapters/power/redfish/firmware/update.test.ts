@@ -124,7 +124,7 @@ test("a wrong image is refused by the plan and by the update", async () => {
     [{ ...bios, file: `${bios.file}/inside` }, "cannot be read"],
     [{ ...bios, file: dirname(bios.file) }, "is not a regular file"],
     [await image("bios", { bytes: 0 }), "is empty"],
-    [bios, "takes at most 1000"],
+    [bios, "accepts at most 1000"],
   ] as const) {
     const error = { code: "LO_FIRMWARE_IMAGE", message: expect.stringContaining(message) };
     await expect(firmware.planUpdate(wrong)).rejects.toMatchObject(error);
