@@ -26,6 +26,10 @@ export const overtaken = "nobody: the question no longer matters";
 
 /** Whether a person has answered, as opposed to a question that has ended by itself. */
 export const isDecidedByPerson = ({ who }: { readonly who: string }): boolean => who !== noAnswer && who !== overtaken;
+export function denialText({ note, who }: Pick<Decided, "note" | "who">): string {
+  if (who === noAnswer) return "the approval request timed out";
+  return `declined by ${who}${note ? `: ${note}` : ""}`;
+}
 
 /** How often `needless` is called, and how long it may take. */
 const needlessMs = 15_000;
@@ -82,8 +86,7 @@ export async function approveStep(memory: StepMemory, step: string, approval: Ap
     throw new RefusedError(
       `${step}: ${needless ? "the approval request was withdrawn" : `${context.spec.overtakenBy?.type} arrived`} before anyone responded`,
     );
-  if (!decided.approved && decided.who !== overtaken)
-    throw new DeniedError(`${step}: refused by ${decided.who}${decided.note ? `: ${decided.note}` : ""}`);
+  if (!decided.approved && decided.who !== overtaken) throw new DeniedError(`${step}: ${denialText(decided)}`);
   await memory.record(step, { by: decided.who });
   return { by: decided.who };
 }

@@ -7,7 +7,7 @@ import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
 import type { Act, ActIntent, Guard, Observation } from "../function.ts";
 import { switchesOn } from "../permit.ts";
-import { decide, overtaken } from "./approve.ts";
+import { decide, denialText, overtaken } from "./approve.ts";
 import { isOutage, pauseOf, unlessEnded } from "./waits.ts";
 
 /** A guard's question is asked in a step whose name is this prefix and the guard's name. */
@@ -134,7 +134,7 @@ export async function judge(
     const asker = runtime.guards.find(({ name, withdrawsQuestions }) => withdrawsQuestions && name === held.guard);
     const needless = asker && (async () => (await asker.check(intent)).says === "allow");
     const answer = await decide(context, `${asks}${held.guard}`, { ask, plan, wipes, needless, withinMs: askMs });
-    if (!answer.approved && answer.who !== overtaken) throw new DeniedError(`${act.verb} on ${act.machine}: refused by ${answer.who}`);
+    if (!answer.approved && answer.who !== overtaken) throw new DeniedError(`${act.verb} on ${act.machine}: ${denialText(answer)}`);
     return undefined;
   }
   const { behind, guard } = held;

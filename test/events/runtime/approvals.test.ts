@@ -65,7 +65,7 @@ test("step.approve: a decision for another run, step, nonce or plan is ignored",
   await rig.clock.sleep(60_000);
   expect((await rig.lines(spec, id)).at(-1)).toBe('asked "wipe": Wipe sda?');
   await decide(rig, question, { approve: false, note: "not on Fridays" });
-  await rig.untilLine(spec, id, "finished denied: wipe: refused by ana: not on Fridays");
+  await rig.untilLine(spec, id, "finished denied: wipe: declined by ana: not on Fridays");
 });
 
 test("step.approve: a question that an event has made pointless ends, and is asked again if it arises again", async () => {
@@ -123,7 +123,7 @@ test("step.approve: the first decision stands", async () => {
   const question = await asked(rig);
   await decide(rig, question, { approve: false }, "ana");
   await decide(rig, question, { approve: true }, "ben");
-  await rig.untilLine(spec, id, "finished denied: wipe: refused by ana");
+  await rig.untilLine(spec, id, "finished denied: wipe: declined by ana");
 });
 
 test("step.approve: no answer before the deadline counts as a refusal", async () => {
@@ -133,7 +133,7 @@ test("step.approve: no answer before the deadline counts as a refusal", async ()
   const id = await rig.send(pressed, { machine: "box" });
   await asked(rig);
   const from = rig.clock.mono();
-  await rig.untilLine(spec, id, "finished denied: wipe: refused by nobody: no answer in time");
+  await rig.untilLine(spec, id, "finished denied: wipe: the approval request timed out");
   expect(rig.clock.mono() - from).toBeGreaterThanOrEqual(7_190_000);
 });
 
@@ -148,7 +148,7 @@ test("step.approve: an answer after the deadline is ignored, even if no worker r
   await rig.clock.sleep(3 * 3_600_000);
   await decide(rig, question);
   await rig.spawn({ functions: [spec] });
-  await rig.untilLine(spec, id, "finished denied: wipe: refused by nobody: no answer in time");
+  await rig.untilLine(spec, id, "finished denied: wipe: the approval request timed out");
 });
 
 test("step.approve: an answer in time counts, whichever worker reads it and when, and the question keeps its nonce", async () => {
@@ -223,7 +223,7 @@ test("a second person must agree: the person who ordered the run may still refus
   await rig.spawn({ functions: [spec], approvals: twoPeople });
   const id = await rig.send(pressed, { machine: "box" }, { actor: "ana" });
   await decide(rig, await asked(rig), { approve: false }, "ana");
-  await rig.untilLine(spec, id, "finished denied: wipe: refused by ana");
+  await rig.untilLine(spec, id, "finished denied: wipe: declined by ana");
 });
 
 test("a second person must agree: a run that no person ordered may be approved by anybody", async () => {

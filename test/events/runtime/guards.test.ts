@@ -135,7 +135,7 @@ test("promise 14: a person who refuses ends the run as denied", async () => {
   await rig.spawn({ functions: [off], guards: [says("trust", async () => ({ says: "ask", reason: "trust is ask" }))] });
   const id = await rig.send(pressed, { machine: "box" });
   await answer(rig, false);
-  await rig.untilLine(off, id, "finished denied: force-off on box: refused by ana");
+  await rig.untilLine(off, id, "finished denied: force-off on box: declined by ana");
   expect(rig.box.writes).toEqual([]);
 });
 

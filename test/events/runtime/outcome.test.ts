@@ -34,7 +34,7 @@ test.each([
   [
     "gets no answer",
     async ({ step }) => void (await step.approve("agree", { ask: "May it?", plan: {}, within: "1m" })),
-    { status: "denied", code: "unanswered", detail: "agree: refused by nobody: no answer in time" },
+    { status: "denied", code: "unanswered", detail: "agree: the approval request timed out" },
   ],
 ])("the outcome of a run that %s is in the index, and can be rebuilt from its journal", async (_, handler, outcome) => {
   const rig = createRig();

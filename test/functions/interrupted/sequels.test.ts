@@ -59,7 +59,7 @@ describe("a run that has not acted", () => {
     const { box, first, verbs } = await hit(story, once("decided"));
     const { entries, lines, reason } = await first();
     expect(lines).toContainEqual(expect.stringMatching(/^interrupted/));
-    expect([questions(entries).length, reason]).toEqual([1, expect.stringMatching(/^denied: .*refused by/)]);
+    expect([questions(entries).length, reason]).toEqual([1, expect.stringMatching(/^denied: .*declined by/)]);
     expect([box.node.unschedulable, verbs().filter((verb) => verb !== "cordon")]).toEqual([false, []]);
   });
 
@@ -70,7 +70,7 @@ describe("a run that has not acted", () => {
     };
     const { first, verbs } = await hit(stories.rebuild, at(/^after events\.append approval-requested/), { meanwhile });
     const { entries, reason } = await first();
-    expect([questions(entries).length, reason, verbs()]).toEqual([1, expect.stringMatching(/^denied: .*refused by/), []]);
+    expect([questions(entries).length, reason, verbs()]).toEqual([1, expect.stringMatching(/^denied: .*declined by/), []]);
   });
 
   test("does not keep an approval, and its machine serves while it asks again", async () => {
