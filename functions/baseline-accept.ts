@@ -23,7 +23,7 @@ export default defineFunction(
     if (isChecked) await step.emit("check it again", checkRequested, { machine });
 
     const results = [
-      losses.length > 0 ? `accepted: ${listed(losses)}` : "no loss was found",
+      losses.length > 0 ? `accepted: ${listed(losses)}` : "nothing is missing",
       ignore && `ignored: ${listed(ignore) || "nothing"}`,
       unknown.length > 0 && `unknown, and therefore unchanged: ${listed(unknown)}`,
       isChecked && "it returns to service when it passes its checks",

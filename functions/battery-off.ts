@@ -61,7 +61,7 @@ export default defineFunction(
       if (result !== "done") result = cut.result;
     }
     if (result === "left-undone")
-      throw new RefusedError(`${machine} could not be switched off through Talos or a BMC`, { hint: "Shut it down by hand" });
+      throw new RefusedError(`${machine} could not be powered off through Talos or a BMC`, { hint: "Shut it down by hand" });
     // The previous run on this machine may have switched it off already, or may only just have removed its own order from the ledger.
     await step.run("note why it is off", async (signal) => {
       if (result === "done" || (await ports.shed.wasLeftOff(machine))) await ports.shed.begin(event.data);
@@ -79,10 +79,11 @@ function throughTalos(machine: string, ports: Pick<Ports, "os" | "power" | "talo
       return await gracefulOff(machine, ports, "3m").observe(withTimeout(signal, 10_000));
     } catch {
       return (await answers(signal))
-        ? { is: "cannot-tell", seen: "it still answers, and no BMC does" }
-        : { is: "done", seen: "it has stopped answering; no BMC confirms that it is off" };
+        ? { is: "cannot-tell", seen: "it still responds, and no BMC is reachable" }
+        : { is: "done", seen: "it stopped responding, but no BMC confirms that it is off" };
     }
   };
-  const before: Act["observe"] = async (signal) => ((await answers(signal)) ? { is: "not-done", seen: "it answers" } : observe(signal));
+  const before: Act["observe"] = async (signal) =>
+    (await answers(signal)) ? { is: "not-done", seen: "it is responding" } : observe(signal);
   return { ...shutdownOs(machine, ports), before, observe, settle: "3m" };
 }

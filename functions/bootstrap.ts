@@ -27,7 +27,7 @@ export default defineFunction(
     const plan = await step.read("look at every machine", look, { timeout: "2m" });
     const controlPlanes = plan.machines.filter(({ role }) => role === "control-plane");
     const [first] = controlPlanes;
-    if (!first) throw new TerminalError("The plan names no control plane");
+    if (!first) throw new TerminalError("The plan has no control plane");
     await step.approve(agreement.asked, { ask: questionOf(plan), plan, within: "24h", kinds: ["wipes", "fleet"] });
 
     for (const { machine, found } of controlPlanes)

@@ -47,9 +47,9 @@ async function checksOf(
   const { checks = [], pool } = inventory.machine(machine);
   const names = checks.map(({ name }) => name);
   if (checks.length === 0 && (!wasOut || only !== undefined))
-    throw new RefusedError(`${machine} has no checks`, { hint: `Write checks: in the pool ${pool} of lightsout.yaml` });
+    throw new RefusedError(`${machine} has no checks`, { hint: `Add checks: to the pool ${pool} in lightsout.yaml` });
   if (only !== undefined && !names.includes(only))
-    throw new RefusedError(`${machine} has no check ${only}`, { hint: `It has: ${names.join(", ")}` });
+    throw new RefusedError(`${machine} has no check ${only}`, { hint: `Available checks: ${names.join(", ")}` });
   if ((await cluster.node(machine, signal))?.ready !== "true")
     throw new RefusedError(`${machine} cannot be checked, because its Node is not Ready`, { hint: `lightsout why ${machine}` });
   return checks.filter(({ name }) => name === (only ?? name));

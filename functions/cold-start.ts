@@ -17,8 +17,9 @@ export default defineFunction(
     const plan = await step.read("who is to come back", (signal) => planColdStart(ports, signal), { timeout: "2m" });
     const count = plan.stages.flatMap(({ machines }) => machines).length;
     const { asleep = [] } = plan;
-    const wakes = asleep.length === 0 ? "" : ` Then ${asleep.length} sleepers are woken and checked, although they may have lost mains.`;
-    const ask = `Switch ${count} machines on, ${ports.policy.coldStart.stagger} apart, in this order?${wakes}`;
+    const wakes =
+      asleep.length === 0 ? "" : ` Then ${asleep.length} sleeping machines are woken and checked, although they may have lost power.`;
+    const ask = `Power on ${count} machines, ${ports.policy.coldStart.stagger} apart, in this order?${wakes}`;
     await step.approve(agreement.asked, { ask, plan, within: "24h", kinds: ["fleet"] });
 
     const started: string[] = [];

@@ -43,9 +43,10 @@ export default defineFunction(
       step.endsAs("needless");
       return alreadyConfigured;
     }
-    const refuse = (why: string, hint: string) => new RefusedError(`${machine} does not get its declared configuration: ${why}`, { hint });
+    const refuse = (why: string, hint: string) =>
+      new RefusedError(`Cannot apply the declared configuration to ${machine}: ${why}`, { hint });
     if (digestOf(change) !== digest || (change.needsReboot && !reboots))
-      throw refuse("the difference is no longer the one that was approved", `lightsout config apply ${machine} --plan`);
+      throw refuse("the diff has changed since it was approved", `lightsout config apply ${machine} --plan`);
     if (!isCorrection) {
       const flaw = await step.read("see that it serves", (signal) => flawOf(machine, change.from, ports, signal));
       if (flaw !== null) throw refuse(flaw, `This has changed since the plan. To plan again: lightsout config apply ${machine}`);

@@ -183,13 +183,13 @@ export function defineFunction<Data, const Use extends keyof GivenPorts = never>
 ): FunctionSpec {
   const { acts = [], apiVersion, certain = [], keeps = [], recovery = false, revision = 0 } = options;
   if (!Number.isSafeInteger(revision) || revision < 0) {
-    throw new LightsoutError("LO_FUNCTION", `the revision of ${options.id} is ${JSON.stringify(revision)}, not a whole number from 0 on`, {
-      hint: "Write revision: 1, and raise it with every change of the function's steps",
+    throw new LightsoutError("LO_FUNCTION", `the revision of ${options.id} is ${JSON.stringify(revision)}, not a non-negative integer`, {
+      hint: "Set revision: 1, and increase it whenever the function's steps change",
     });
   }
   if (apiVersion !== undefined && apiVersion !== 1 && apiVersion !== 2) {
     throw new LightsoutError("LO_FUNCTION", `the apiVersion of ${options.id} is ${JSON.stringify(apiVersion)}, not 1 or 2`, {
-      hint: "Write apiVersion: 2, or upgrade Lightsout if the function needs a newer API",
+      hint: "Set apiVersion: 2, or upgrade Lightsout if the function needs a newer API",
     });
   }
   return {

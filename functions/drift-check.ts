@@ -52,7 +52,7 @@ export default defineFunction(
       const failures = Object.entries(found.unread).map(([of, why]) => `${of}: ${why}`);
       if (failures.length > 0) unread[machine] = failures.join("; ");
       if (only !== undefined && found.unread.version !== undefined)
-        throw new TerminalError(`${machine} could not be asked: ${found.unread.version}`);
+        throw new TerminalError(`${machine} could not be queried: ${found.unread.version}`);
     }
     await step.read("what could not be read", () => unread);
     step.endsAs(undefined, driftResult(compared, Object.keys(unread), machines.length - compared.size));

@@ -53,7 +53,7 @@ async function agreeToRepeat(machine: string, what: Aspects, step: Step, ports: 
     const found = await Promise.all(what.map((one) => ports.cluster.writersOf(machine, one, signal)));
     return [...new Set(found.flat())];
   });
-  const others = writers.length === 0 ? "" : `. Others that write them: ${writers.join(", ")}`;
-  const ask = `The ${what.join(" and ")} of ${machine} were put right ${times} times in a day, and differ again${others}. Put them right once more?`;
+  const others = writers.length === 0 ? "" : `. Other writers: ${writers.join(", ")}`;
+  const ask = `The ${what.join(" and ")} of ${machine} were corrected ${times} times in a day, and have drifted again${others}. Correct them again?`;
   await step.approve("put it right again", { ask, plan: { machine, times, writers }, within: "24h" });
 }

@@ -51,6 +51,6 @@ export default defineFunction(
       if (ended.status !== "ok") stop(`${ended.status}: ${ended.reason}`, `lightsout show ${ended.run}`);
       passed.push(machine);
     }
-    step.endsAs(undefined, `Passed: ${listed(passed) || "none"}${left.length === 0 ? "" : `. Left out: ${listed(left)}`}`);
+    step.endsAs(undefined, `Passed: ${listed(passed) || "none"}${left.length === 0 ? "" : `. Skipped: ${listed(left)}`}`);
   },
 );

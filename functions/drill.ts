@@ -27,7 +27,7 @@ export default defineFunction(
       after: takingDown,
       async finish(run) {
         await finishRestart({ ...run, entries: withoutUnsentReboot(run.entries, run.acts) });
-        throw new RefusedError(`The drill was interrupted, so it has measured nothing. ${run.machine} serves again`, {
+        throw new RefusedError(`The drill was interrupted, so it has no result. ${run.machine} is in service again`, {
           hint: `lightsout drill ${run.machine}`,
         });
       },
@@ -39,7 +39,7 @@ export default defineFunction(
     ],
     acts: ["cordon", "os-shutdown", "power-off", "mains-off", "mains-on", "boot-once", "power-on", "os-reboot"],
     aim: "on",
-    question: (machine) => `May Lightsout switch ${machine} off and on, as a drill?`,
+    question: (machine) => `May Lightsout power-cycle ${machine} as a drill?`,
     timeout: "3h",
   },
   async ({ event, step: first, ports }) => {
@@ -47,7 +47,7 @@ export default defineFunction(
     const hardware = await first.read("what it is", (signal) => hardwareOf(machine, ports, signal));
     await requireSignOfLife(machine, first, ports);
     await requireWayToSwitchOff(machine, false, first, ports);
-    const ask = `Drain ${machine}, switch it off and on again, and measure how long that takes? If its BMC has a boot signal, it is also rebooted once.`;
+    const ask = `Drain ${machine}, power-cycle it, and measure how long that takes? If its BMC has a boot signal, it is also rebooted once.`;
     const outlets = await agreeToDrill(event, { ask, plan: { machine, hardware }, within: "24h" }, first, ports);
     const sleep = await noteSleep(machine, first, ports);
     const step = await wakeFirst(event, sleep, first, ports);

@@ -10,7 +10,7 @@ export default defineFunction(
   async ({ event, step, ports }) => {
     const { machine } = event.data;
     if (ports.inventory.machine(machine).gpus === 0)
-      throw new RefusedError(`${machine} has no GPUs in the inventory`, { hint: "Write gpus for it in lightsout.yaml" });
+      throw new RefusedError(`${machine} has no GPUs in the inventory`, { hint: "Set gpus for it in lightsout.yaml" });
     const look = async (signal: AbortSignal) =>
       (await ports.gpus.inspect(machine, signal, event.data)).faults.map(
         ({ gpu = "a GPU", verdict }) => `${gpu}: ${verdict.cause}, ${verdict.why}`,

@@ -36,6 +36,6 @@ export default defineFunction(
     };
     const wasRepaired = step.self.marks.includes("no-gpu-pods");
     if (wasRepaired && (await step.read("see whether it serves", mayServe))) await uncordon(machine, step, ports);
-    return "GPU pods may go to it again";
+    return "GPU pods can be scheduled on it again";
   },
 );

@@ -23,8 +23,8 @@ export default defineFunction(
     const { machine } = event.data;
     await step.read("see that no GPU is set aside", async () => {
       const [aside] = setAside(await ports.gpus.of(machine));
-      const hint = `When it is fit for work again: lightsout gpus release ${machine}`;
-      if (aside) throw new RefusedError(`GPU ${aside.address} of ${machine} is set aside: ${aside.lemon?.why}`, { hint });
+      const hint = `When the GPU is fixed: lightsout gpus release ${machine}`;
+      if (aside) throw new RefusedError(`GPU ${aside.address} of ${machine} is out of service: ${aside.lemon?.why}`, { hint });
     });
     return await gpuRepair.handler({ event, step, ports: ports as never });
   },

@@ -47,10 +47,10 @@ export default defineFunction(
       if (await ports.restrictions.isMeantToBeOff(machine))
         throw new RefusedError(`${machine} is meant to be off or asleep`, { hint: "Its GPUs are checked when it is on again" });
       if ((await ports.cluster.node(machine, signal))?.ready === "unknown")
-        throw new RefusedError(`${machine} is lost, so its GPUs cannot be read`, { hint: `lightsout recover ${machine}` });
+        throw new RefusedError(`${machine} is not responding, so its GPUs cannot be read`, { hint: `lightsout recover ${machine}` });
       const { gpuFaults } = ports.inventory.machine(machine);
       if (gpuFaults) return { ...gpuFaults };
-      throw new RefusedError(`Faults of the GPUs of ${machine} are only reported`, { hint: "Write gpuFaults: cold-cycle in its pool" });
+      throw new RefusedError(`GPU faults on ${machine} are only reported`, { hint: "Set gpuFaults: cold-cycle in its pool" });
     });
     const repair = { ...allowed, machine, isOrdered: orderedBy(event) !== undefined };
 
@@ -72,7 +72,12 @@ export default defineFunction(
       if (state.next !== level) continue;
       const its = prefixed(step, `${level}: `);
       if (level === "mains" && !(await mayCutMains(machine, state.why, its, ports)))
-        return conclude(repair, { ...state, next: "set-aside", why: `${state.why}, and nobody agreed to cut its mains` }, step, ports);
+        return conclude(
+          repair,
+          { ...state, next: "set-aside", why: `${state.why}, and an outlet power cycle was not approved` },
+          step,
+          ports,
+        );
       await restart(level, { machine, ...state, note: notedOn(machine, state, level, step, ports) }, its, ports);
       state = await prove(repair, state, state.bootId, its, ports);
     }

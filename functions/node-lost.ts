@@ -16,9 +16,9 @@ import { askIfFoundOff, collectEvidence } from "./recovery/steps/lost.ts";
 import { verifyLoss } from "./recovery/steps/silence.ts";
 
 const results = {
-  cut: "its power was cycled",
-  "found-off": "it was found off, and was switched on",
-  started: "it was found off, and somebody else switched it on",
+  cut: "it was power-cycled",
+  "found-off": "it was found off, and was powered on",
+  started: "it was found off, and somebody else powered it on",
 } as const;
 
 /**
@@ -53,14 +53,14 @@ export default defineFunction(
     recovery: true,
     cancelOn: nodeRetired,
     overtakenBy: nodeReady,
-    question: (machine) => `${machine} is lost. May Lightsout switch it off and on?`,
+    question: (machine) => `${machine} stopped responding. May Lightsout power-cycle it?`,
     timeout: "2h",
     limit: { perMachine: ["2/6h", "3/24h", "5/7d"], fleet: "4/24h" },
   },
   async ({ event, step, ports }) => {
     const { incident, machine, openedAt } = event.data;
     if (await noteSleep(machine, step, ports))
-      throw new RefusedError(`${machine} is not lost: it is asleep`, { hint: `To wake it: lightsout wake ${machine}` });
+      throw new RefusedError(`${machine} is asleep, so it needs no recovery`, { hint: `To wake it: lightsout wake ${machine}` });
     const loss = await verifyLoss(machine, incident, step, ports);
     if (loss === "returned") return returnToService(machine, step, ports);
     if (await wakeLost(machine, step, ports)) return;

@@ -44,7 +44,7 @@ export default defineFunction(
     ],
     acts: ["cordon", "os-shutdown", "power-off", "force-off", "mains-off", "mains-on", "boot-once", "power-on"],
     aim: "on",
-    question: (machine) => `May Lightsout switch ${machine} off and on?`,
+    question: (machine) => `May Lightsout power-cycle ${machine}?`,
     timeout: "2h",
     notes: { step: "note its boot id", read: lookAtBoot },
   },

@@ -21,7 +21,7 @@ export default defineFunction(
     acts: ["cordon", "os-shutdown", "power-off", "force-off", "mains-off", "mains-on"],
     aim: "off",
     keeps: ["cordon", "no-mains"],
-    question: (machine) => `May Lightsout switch ${machine} off?`,
+    question: (machine) => `May Lightsout power off ${machine}?`,
     timeout: "1h",
   },
   async ({ event, step, ports }) => {

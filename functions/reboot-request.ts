@@ -39,7 +39,7 @@ export default defineFunction(
     aim: "on",
     recovery: true,
     cancelOn: nodeRetired,
-    question: (machine) => `NVSentinel asks for a reboot of ${machine}. May Lightsout drain and reboot it?`,
+    question: (machine) => `NVSentinel requested a reboot of ${machine}. May Lightsout drain and reboot it?`,
     timeout: "3h",
     limit: gpuRepair.limit ?? {},
   },
@@ -47,11 +47,10 @@ export default defineFunction(
     const { machine } = event.data;
     const { bootId, label, ways } = await step.read("read the request", async () => {
       const [request, label] = [await ports.gpuRepairs.request(machine), ports.policy.rebootLabel];
-      if (!request || label === undefined) throw new RefusedError(`NVSentinel does not ask for a reboot of ${machine}`);
+      if (!request || label === undefined) throw new RefusedError(`NVSentinel has not requested a reboot of ${machine}`);
       const facts = ports.inventory.machine(machine);
       const ways = allowedLevels(facts, facts.gpuFaults?.upTo ?? "reboot", !ports.talos.absent).filter((how) => how !== "mains");
-      if (ways.length === 0)
-        throw new RefusedError(`Without Talos, ${machine} cannot be rebooted`, { hint: "Write gpuFaults: cold-cycle" });
+      if (ways.length === 0) throw new RefusedError(`Without Talos, ${machine} cannot be rebooted`, { hint: "Set gpuFaults: cold-cycle" });
       return { bootId: request.bootId, label, ways };
     });
     const whyNot = async (signal: AbortSignal) => {
@@ -77,7 +76,9 @@ export default defineFunction(
       }
       if (!isBack) {
         step.endsAs("not-booted");
-        throw new TerminalError(`${machine} is not back with a new boot id, and is not restarted again`, { hint: "Look at its console" });
+        throw new TerminalError(`${machine} did not come back with a new boot id, and will not be restarted again`, {
+          hint: "Check its console",
+        });
       }
     }
     await step.run("remove the label", (signal) => ports.cluster.unlabel(machine, label, signal), { attempts: outageAttempts });

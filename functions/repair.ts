@@ -29,7 +29,7 @@ export default defineFunction(
     recovery: true,
     cancelOn: nodeRetired,
     overtakenBy: nodeReady,
-    question: (machine) => `${machine} is sick. May Lightsout repair it?`,
+    question: (machine) => `${machine} is unhealthy. May Lightsout repair it?`,
     timeout: "12h",
     limit: nodeLost.limit ?? {},
   },
@@ -54,8 +54,8 @@ export default defineFunction(
         if (isBack && (await verifyRepair(machine, course, its, ports)))
           return await finishRepaired(machine, `repaired by ${levelText(course)}: ${why}`, step, ports);
         if (!isBack && level === "power-cycle")
-          throw new TerminalError(`${machine} has not come back from its power cycle, and is not cycled again`, {
-            hint: `Look at its console; \`lightsout why ${machine}\` shows the evidence`,
+          throw new TerminalError(`${machine} has not come back from its power cycle, and will not be power-cycled again`, {
+            hint: `Check its console, and run \`lightsout why ${machine}\` for details`,
           });
       }
       found = await examineWhenSure(repair, its, ports);

@@ -24,13 +24,13 @@ export default defineFunction(
       async () => (await ports.restrictions.recentBmcRestart?.(machine)) ?? null,
     );
     if (earlier !== null && confirm !== machine) {
-      throw new RefusedError(`Run ${earlier} has asked the BMC of ${machine} to restart within the last hour`, {
+      throw new RefusedError(`Run ${earlier} already requested a BMC restart for ${machine} within the last hour`, {
         hint: `To restart it again: lightsout restart-bmc ${machine} --confirm ${machine}`,
       });
     }
 
     const { bmc, mains } = ports.inventory.machine(machine);
-    const hint = `If the BMC hangs, ${mains ? `cut its outlets: lightsout revive ${machine}` : "shut the machine down and unplug it for 30 seconds"}`;
+    const hint = `If the BMC hangs, ${mains ? `turn its outlets off and on: lightsout revive ${machine}` : "shut the machine down and unplug it for 30 seconds"}`;
     const before = await checkBmc(machine, step, ports);
     if (typeof before === "string") {
       const fallback = bmc?.kind === "redfish" ? "IPMI is tried only if bmc.ipmiPort is set. " : "";

@@ -28,7 +28,7 @@ export default defineFunction(
         const staysOff = await step.read("see whether it is meant to be off", () => ports.restrictions.isMeantToBeOff(machine));
         await (staysOff ? noteRevival(run) : finishRestart({ ...run, isRevival: true }));
         const answers = await (staysOff ? restoreMainsAndLeaveOff : untilBmcAnswers)(machine, step, ports);
-        if (answers) return { is: "done", reason: "its BMC answers again" };
+        if (answers) return { is: "done", reason: "its BMC responds again" };
         throw stillSilent(machine, step);
       },
     },
@@ -39,7 +39,7 @@ export default defineFunction(
     ],
     acts: ["cordon", "os-shutdown", "power-off", "mains-off", "mains-on", "power-on", "reset-controller"],
     keeps: ["cordon"],
-    question: (machine) => `May Lightsout cut the mains of ${machine}, to revive its BMC?`,
+    question: (machine) => `May Lightsout turn the outlets of ${machine} off and on, to revive its BMC?`,
     timeout: "3h",
     limit: { perMachine: ["2/6h", "3/24h", "5/7d"], fleet: "4/24h" },
   },
@@ -49,7 +49,7 @@ export default defineFunction(
     if (restart.isOk) return restart.text;
     const revivable = (signal: AbortSignal) => requireRevivable(machine, ports, signal, restart.text);
     const silence = await step.read("see that its BMC is silent", revivable);
-    const ask = `The BMC of ${machine} does not answer (${silence}; ${restart.text}). Cut the machine's mains once, to revive it? If it runs, it is drained and shut down first.`;
+    const ask = `The BMC of ${machine} does not answer (${silence}; ${restart.text}). Turn the machine's outlets off and on once, to revive it? A running machine is drained and shut down first.`;
     const whileSilent = whileBmcIsSilent(machine, step, ports);
     await agreeToCut(machine, ask, whileSilent, ports);
     await step.read("see that its BMC is still silent", revivable);
@@ -58,7 +58,7 @@ export default defineFunction(
     // A machine that runs cannot be drained without the cluster.
     const before = await noteBefore(machine, step, ports, { unlessAway: condition !== "runs" });
     if (condition === "runs") {
-      if (hard) throw new RefusedError(`${machine} runs, so it must be drained and shut down first`, { hint: "Leave out --hard" });
+      if (hard) throw new RefusedError(`${machine} is running, so it must be drained and shut down first`, { hint: "Omit --hard" });
       if (before.bootId !== null) await cordonAndDrain(machine, whileSilent, ports);
       await detachedOrAgreed(machine, whileSilent, ports);
     } else if (condition === "hangs") await cordon(machine, whileSilent, ports, { unlessAway: hard });
@@ -80,7 +80,7 @@ export default defineFunction(
       await uncordon(machine, step, ports);
       answers = await untilBmcAnswers(machine, step, ports);
     }
-    if (answers) return "its BMC answers again";
+    if (answers) return "its BMC responds again";
     throw stillSilent(machine, step);
   },
 );

@@ -40,8 +40,8 @@ export default defineFunction(
     const planned = { isMet: preview?.lacks === undefined, text: preview?.lacks ?? "planned" };
     const outcome = await step.until("the machines serve", () => capacity.outcomeOf(requested), { every: "5s", within: "3h", planned });
     if (outcome?.isMet) return outcome.text;
-    throw new RefusedError(outcome?.text ?? "the machines do not serve yet", {
-      hint: "The request stays in force: `lightsout capacity` shows it",
+    throw new RefusedError(outcome?.text ?? "the machines are not in service yet", {
+      hint: "The request stays active. Run `lightsout capacity` to see it",
     });
   },
 );

@@ -69,7 +69,7 @@ export default defineFunction(
     const { machine, drain, reason: why = "on request" } = event.data;
     if (await step.read("see whether it sleeps", async () => (await ports.capacity.of(machine)).entry.asleep === true)) {
       await step.run("finish its sleep", (signal) => finishSleep(machine, ports, signal));
-      return "it sleeps already";
+      return "it is already asleep";
     }
     const began = await step.read("see that it may sleep", (signal) => requireMaySleep(event.data, step.self.marks, ports, signal));
     const unneeded = (signal: AbortSignal) => requireUnneeded(event.data, began, ports, signal);

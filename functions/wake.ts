@@ -48,7 +48,7 @@ export default defineFunction(
       await keepAwake();
       if (step.self.marks.includes("cordon")) await requireTalosRunning(machine, step, ports);
       await uncordon(machine, step, ports);
-      return "it is awake already";
+      return "it is already awake";
     }
     const isCold = !planned && (await step.read("see whether an agreed cold start asks for it", () => isColdStart(machine, event, ports)));
     if (!(await wakeSleeper(event.data, { sleep, why, by, isCold }, step, ports))) {

@@ -95,7 +95,7 @@ export function whyNotWoken(member: Member, now: number): string | undefined {
   const { learned, node, observed, power, restricted, run } = member;
   if (restricted !== undefined) return restricted;
   if (observed) return "trust is observe";
-  if (run && (!isSleep(run) || waitsForPerson(run))) return `${run.function} (run ${run.run}) holds it: ${run.reason}`;
+  if (run && (!isSleep(run) || waitsForPerson(run))) return `${run.function} (run ${run.run}) is working on it: ${run.reason}`;
   if (member.poolStopped && !node?.ready) return member.poolStopped;
   // A sleep is called off without the BMC.
   if (power?.silent && member.state !== "leaving") return `${bmcFailureText(power.silent)}: ${power.silent.why}`;
@@ -105,14 +105,14 @@ export function whyNotWoken(member: Member, now: number): string | undefined {
 
 /** Why a machine never sleeps, according to its configuration. */
 export function neverSleeps({ bmc, carriesLightsout, mains, pet, pool, role }: Machine, scale: Scale | undefined): string | undefined {
-  if (!scale) return `its pool ${pool} has no scale: in lightsout.yaml`;
+  if (!scale) return `its pool ${pool} has no scale section in lightsout.yaml`;
   if (role === "control-plane") return "it is a control plane";
   if (pet) return "it is marked as a pet";
   if (carriesLightsout) return "it runs Lightsout";
   return bmc || mains ? undefined : "it has no BMC that could wake it";
 }
 
-const otherScalers = { autoscaler: "cluster-autoscaler scales its pool", orders: "its pool wakes and sleeps only on orders" };
+const otherScalers = { autoscaler: "cluster-autoscaler scales its pool", orders: "its pool wakes and sleeps only on request" };
 
 /** Says who decides about a machine of this pool, unless Lightsout does. */
 export const otherScaler = (scale: Scale | undefined): string | undefined =>

@@ -210,5 +210,5 @@ function whyPoolStops(members: readonly Member[]): string | undefined {
     ({ entry: { asleep, quarantine }, machine }) =>
       asleep && quarantine && Date.parse(quarantine.since) - milliseconds(machine.bootTime) - returnMs > wokeAt,
   );
-  return failed.length < maxFailures ? undefined : `the last wakes in the pool have failed: ${listed(failed.map(({ name }) => name))}`;
+  return failed.length < maxFailures ? undefined : `the most recent wakes in the pool failed: ${listed(failed.map(({ name }) => name))}`;
 }

@@ -12,8 +12,9 @@ export type WhileOff = { readonly gone: boolean; readonly seen: string } | null;
 /** A sign is gone after this many tries without an answer, because a single packet may be lost. */
 const tries = 3;
 
-const nameOne = "Name a sign of life in lightsout.yaml, such as alive: tcp:22";
-const nameAnother = "Check that its BMC and its address belong to the same machine, and name a sign that only its operating system gives";
+const nameOne = "Set a liveness check in lightsout.yaml, such as alive: tcp:22";
+const nameAnother =
+  "Check that its BMC and its address belong to the same machine, and set alive to a service that only its operating system provides";
 
 const signOf = (machine: string, { cluster, inventory }: Probing) => (cluster.absent ? inventory.machine(machine).alive : undefined);
 
@@ -33,9 +34,10 @@ export async function requireSignOfLife(machine: string, step: Step, ports: Prob
   await step.read("see that it gives its sign of life", async (signal) => {
     const sign = signOf(machine, ports);
     if (sign === undefined)
-      throw new RefusedError(`No cluster is configured, so nothing could prove that ${machine} is back`, { hint: nameOne });
+      throw new RefusedError(`No cluster is configured, so Lightsout could not verify that ${machine} is back`, { hint: nameOne });
     const { gone, seen } = await look(sign, ports, signal);
-    if (gone) throw new RefusedError(`${machine} gives no sign of life now: ${seen}`, { hint: "Switch it on, or correct its key alive" });
+    if (gone)
+      throw new RefusedError(`${machine} is failing its liveness check: ${seen}`, { hint: "Power it on, or correct its alive setting" });
     return seen;
   });
 }
@@ -64,9 +66,9 @@ export async function proveGone(machine: string, step: Step, ports: Probing): Pr
 /** Waits for the sign of a machine that is on, and returns what is proven. Fails if it does not come, or if it never went away. */
 export async function proveAlive(machine: string, whileOff: WhileOff, step: Step, ports: Probing): Promise<string> {
   const sign = signOf(machine, ports);
-  if (sign === undefined) return `${machine} is on. No cluster is configured, so nothing proves that it has booted. ${nameOne}`;
+  if (sign === undefined) return `${machine} is on. No cluster is configured, so its boot cannot be verified. ${nameOne}`;
   if (whileOff?.gone === false) {
-    const what = `${machine} is on, but its sign of life proves nothing, because it was not seen to go away: ${whileOff.seen}`;
+    const what = `${machine} is on, but its boot cannot be verified, because its liveness check was never seen to fail: ${whileOff.seen}`;
     throw new TerminalError(what, { hint: nameAnother });
   }
   const answers = async (signal: AbortSignal) => {
@@ -75,16 +77,18 @@ export async function proveAlive(machine: string, whileOff: WhileOff, step: Step
   };
   if (!(await step.until("its sign of life", answers, { every: "2s", within: bootTimeout(machine, ports), planned: sign }))) {
     step.endsAs("not-booted");
-    throw new TerminalError(`${machine} is on, but ${sign} has not answered in time. It is not cycled again`, {
-      hint: "Look at its console",
+    throw new TerminalError(`${machine} is on, but ${sign} did not respond in time. It will not be power-cycled again`, {
+      hint: "Check its console",
     });
   }
-  return whileOff ? `${sign} was silent while ${machine} was off, and answers now` : `${sign} answers; this run did not start ${machine}`;
+  return whileOff
+    ? `${sign} did not respond while ${machine} was off, and responds now`
+    : `${sign} responds; this run did not start ${machine}`;
 }
 
 async function look(sign: string, { os }: Probing, signal: AbortSignal): Promise<NonNullable<WhileOff>> {
   for (let tried = 1; ; tried += 1) {
     const { answered, seen } = await os.probe(sign, signal);
-    if (answered || tried === tries) return { gone: !answered, seen: `${sign} ${answered ? "answers" : "is silent"} (${seen})` };
+    if (answered || tried === tries) return { gone: !answered, seen: `${sign} ${answered ? "responds" : "is not responding"} (${seen})` };
   }
 }

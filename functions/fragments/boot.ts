@@ -40,8 +40,8 @@ export async function requireBootOnce(machine: string, ports: Power & Pick<Ports
     throw isFinal ? new RefusedError(error.message, present({ hint: error.hint, cause: error })) : error;
   });
   if (way.by === "http" && check?.needsDhcp && !way.isInDhcp) {
-    throw new RefusedError(`${machine}: its BMC cannot be given the URL for ${name}`, {
-      hint: `Let your DHCP server name ${way.uri} and set netboot.httpBootInDhcp: true, or set talos.netboot: pxe`,
+    throw new RefusedError(`${machine}: its BMC does not accept a URL for ${name}`, {
+      hint: `Configure your DHCP server to offer ${way.uri} and set netboot.httpBootInDhcp: true, or set talos.netboot: pxe`,
     });
   }
 }

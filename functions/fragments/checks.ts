@@ -236,7 +236,7 @@ function fail(machine: string, failure: Failure, when: CheckOccasion | "order", 
   const { name, notStarted, seen } = failure;
   const hint = `When that is fixed: lightsout check ${machine}${when === "before" ? ` --only ${name}` : ""}`;
   if (when === "before")
-    throw new RefusedError(`${machine} is not changed, because the check ${name} ${notStarted ? "did not start" : "failed"}: ${seen}`, {
+    throw new RefusedError(`${machine} was not changed, because the check ${name} ${notStarted ? "did not start" : "failed"}: ${seen}`, {
       hint,
     });
   if (!notStarted || isCordoned) step.endsAs("check-failed");

@@ -62,7 +62,7 @@ async function stateOf(machine: string, ports: ColdStartPorts, signal: AbortSign
     const { raw, state } = await ports.power.of(machine).state(signal);
     return { is: state === "on" ? "on" : "off", why: `power ${raw}` };
   } catch (error) {
-    if (error instanceof UnsupportedError) return { is: "left", why: `${explain(error)}: switch it on by hand` };
+    if (error instanceof UnsupportedError) return { is: "left", why: `${explain(error)}: power it on manually` };
     // After a blackout the BMCs have to start too.
     if (error instanceof DeviceError) return { is: "off", why: explain(error) };
     throw error;
@@ -135,7 +135,7 @@ async function progressOf(machine: string, step: Step, ports: ColdStartPorts, si
   const answering = (await ports.os.signsOfLife(machine, signal)).find(({ answered }) => answered);
   if (answering) return { settled: true, seen: `${answering.service} answers` };
   const power = ports.power.of(machine).state(signal);
-  return { settled: false, seen: await power.then(({ raw }) => `power ${raw}, nothing answers`, explain) };
+  return { settled: false, seen: await power.then(({ raw }) => `power ${raw}, not responding`, explain) };
 }
 
 /**
@@ -159,11 +159,11 @@ export async function etcdServes(step: Step, ports: ColdStartPorts): Promise<voi
   if (await (isAsked ? serves("all etcd voters serve", ["whole"]) : serves("etcd serves the API", ["majority"]))) return;
   const { is, why } = await step.read("how etcd is", health);
   if (is !== "none") return;
-  const ask = `etcd has no majority: ${why}. No more machines are switched on. Repair the control planes first. Check etcd again now?`;
+  const ask = `etcd has no quorum: ${why}. No more machines will be powered on. Repair the control planes first. Check etcd again now?`;
   await step.approve("look at etcd again", { ask, plan: { why }, within: "24h" });
   if (await serves("a majority of etcd serves", ["whole", "majority"])) return;
-  throw new TerminalError(`etcd still has no majority: ${why}`, {
-    hint: "Repair the control planes, then start the cold start again: it continues from there",
+  throw new TerminalError(`etcd still has no quorum: ${why}`, {
+    hint: "Repair the control planes, then repeat the cold start. It continues where it stopped",
   });
 }
 
@@ -187,7 +187,7 @@ export async function allBack(started: readonly string[], woken: readonly string
   });
   if (missing.length === 0) return;
   throw new TerminalError(`${missing.length} of ${children.length} machines did not come back: ${missing.join("; ")}`, {
-    hint: "`lightsout why <machine>` shows for each what prevents its return",
+    hint: "Run `lightsout why <machine>` to see why each one is still down",
   });
 }
 

@@ -17,7 +17,7 @@ export async function cordonLost(machine: string, step: Step, ports: CordonPorts
   try {
     const why = failure ?? seen;
     if (!(await step.until("the cluster's API accepts writes", seesRenewal(machine, why, ports), { every: "5s", within: "10m" })))
-      throw new RefusedError(`${machine} cannot be cordoned, and no Node renews its lease: ${why}`, {
+      throw new RefusedError(`${machine} cannot be cordoned, and no Node is renewing its lease: ${why}`, {
         hint: "Check etcd: lightsout status",
       });
     await step.act("cordon again", act, { attempts: 1 });

@@ -42,7 +42,7 @@ export async function untilItsTurn(queue: Queue, step: Step, ports: Pick<Ports, 
   const isTurn = async () => (await ports.childRuns.isTurnOf(step.self.run, queue)) || undefined;
   const name = `no other ${queue} is under way`;
   if (await step.until(name, isTurn, { every: "30s", within: "30d", planned: true })) return;
-  throw new TerminalError(`another ${queue} has not ended in 30 days`, { hint: "`lightsout runs` shows it" });
+  throw new TerminalError(`another ${queue} is still running after 30 days`, { hint: "Run `lightsout runs` to find it" });
 }
 
 /** Waits for the end of a run that was already started. */
@@ -71,9 +71,9 @@ export async function untilEnded<Data>(child: ChildRun<Data>, step: Step, ports:
     firmwareUpdateRequested,
   ];
   if (untimely.some(({ type }) => type === event.type)) {
-    await step.emit(`${name}: end it`, runCancelRequested, { run: run(), reason: `it has not ended within ${within}` });
+    await step.emit(`${name}: end it`, runCancelRequested, { run: run(), reason: `it did not finish within ${within}` });
   }
-  throw new TerminalError(`${name}: it has not ended within ${within}`, { hint: "`lightsout runs` shows what it waits for" });
+  throw new TerminalError(`${name}: it did not finish within ${within}`, { hint: "Run `lightsout runs` to see what it is waiting for" });
 }
 
 /**

@@ -30,7 +30,7 @@ export async function takeOutOfService(
       const facts = ports.inventory.machine(machine);
       if (!(error instanceof DeviceError) || !facts.mains || isCutByOutlets(facts)) throw error;
       throw new TerminalError(error.message, {
-        hint: `If its BMC hangs, its outlets can restart it: lightsout revive ${machine}`,
+        hint: `If its BMC hangs, restart it through its outlets: lightsout revive ${machine}`,
         cause: error,
       });
     });
@@ -57,7 +57,7 @@ async function nodeNow(
     if (unlessAway) return { undone: `${machine} was not cordoned, because the cluster does not answer: ${explain(error)}` };
     if (error instanceof BusyError) throw error;
     throw new RefusedError(`${machine} cannot be drained, because the cluster does not answer: ${explain(error)}`, {
-      hint: `It was left on. To cut its power anyway: ${hardCommands(machine)}`,
+      hint: `It was left on. To force it off anyway: ${hardCommands(machine)}`,
       cause: error,
     });
   }
@@ -89,7 +89,11 @@ export async function drain(machine: string, step: Step, ports: Serving): Promis
     // Nobody can be asked about a pod until its budget has been. The step waits for the API, and drains again.
     if (undecided) {
       const about = { target: machine, operation: "drain", effect: "none" } as const;
-      throw new DeviceError("LO_CLUSTER_UNREACHABLE", about, `the API has not decided about evicting ${listed(undecided)}`);
+      throw new DeviceError(
+        "LO_CLUSTER_UNREACHABLE",
+        about,
+        `the API has neither allowed nor refused the eviction of ${listed(undecided)}`,
+      );
     }
     return {
       left: left.map(({ pod, why }) => `${pod} (${why})`),
@@ -119,9 +123,9 @@ export const budgetName = ({ budget }: BudgetRefusal): string => (budget ? `the 
 async function askAboutBudgets(machine: string, { budgets = [] }: Drained, step: Step): Promise<void> {
   if (budgets.length === 0) return;
   const refusals = [...Map.groupBy(budgets, (one) => `${budgetName(one)} protects ${one.protects}`)].map(
-    ([what, same]) => `${what}, and refuses to let ${listed(same.map(({ pod }) => pod))} go`,
+    ([what, same]) => `${what}, and blocks the eviction of ${listed(same.map(({ pod }) => pod))}`,
   );
-  const ask = `Taking ${machine} down risks an outage or the loss of data: ${refusals.join("; ")}. Break the budget?`;
+  const ask = `Taking ${machine} down risks an outage or data loss: ${refusals.join("; ")}. Override the budget?`;
   const plan = { machine, budgets, stops: budgets.map(({ pod }) => pod) };
   await step.approve("break a disruption budget", { ask, plan, within: "4h" });
 }

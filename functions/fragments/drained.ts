@@ -47,8 +47,8 @@ export async function actWhenDrained(
   for (let drains = 1; needsDrain(outcome); drains += 1) {
     if (drains > mostDrains) {
       const what = outcome.seen === takesPods ? "uncordons its Node" : "starts pods on it";
-      throw new RefusedError(`${machine} keeps running, because something ${what} again and again`, {
-        hint: "Stop that, and request it again",
+      throw new RefusedError(`${machine} was left running, because something repeatedly ${what}`, {
+        hint: "Stop whatever does that, then try again",
       });
     }
     const its = prefixed(step, `${name}, try ${drains + 1}: `);

@@ -48,7 +48,7 @@ export async function requireNoMember(machine: string, ports: Asking, signal: Ab
   const member = await findMember(machine, ports, signal);
   if (!member) return;
   throw new RefusedError(`${machine} has joined etcd as member ${member.id} while this run waited`, {
-    hint: "Nothing was wiped. Request it again",
+    hint: "Nothing was wiped. Repeat the command",
   });
 }
 
@@ -110,7 +110,7 @@ export async function etcdAnywhere(ports: Asking & Pick<Ports, "power">, signal?
   const answers = await Promise.all(controlPlanesOf(ports).map((machine) => etcdOn(machine, ports, signal)));
   return (
     answers.find(({ is }) => is === "somewhere") ??
-    answers.find(({ is }) => is === "cannot-tell") ?? { is: "nowhere", why: "etcd runs on no control plane" }
+    answers.find(({ is }) => is === "cannot-tell") ?? { is: "nowhere", why: "etcd is not running on any control plane" }
   );
 }
 
@@ -119,9 +119,9 @@ async function etcdOn(machine: string, ports: Asking & Pick<Ports, "power">, sig
   try {
     const talos = ports.talos.of(machine);
     const { is, seen } = await talos.presence(signal);
-    if (is === "ours" && (await talos.etcd.running(signal))) return { is: "somewhere", why: `etcd runs on ${machine}` };
-    if (is === "ours") return { is: "nowhere", why: `etcd does not run on ${machine}` };
-    if (is === "maintenance") return { is: "nowhere", why: `${machine} waits for a configuration` };
+    if (is === "ours" && (await talos.etcd.running(signal))) return { is: "somewhere", why: `etcd is running on ${machine}` };
+    if (is === "ours") return { is: "nowhere", why: `etcd is not running on ${machine}` };
+    if (is === "maintenance") return { is: "nowhere", why: `${machine} is waiting for a configuration` };
     const off = is === "silent" && (await ports.power.of(machine).state(signal)).state === "off";
     return off ? { is: "nowhere", why: `${machine} is off` } : cannotTell(seen);
   } catch (error) {

@@ -175,8 +175,8 @@ async function mayCutMains(machine: string, step: Step, ports: PowerCutPorts): P
   if (!found) return false;
   const isBack = async (signal: AbortSignal) => (await nodeIfReachable(machine, ports, signal))?.ready === "true";
   const needless = async (signal: AbortSignal) => (await isBack(signal)) || (found.isSilent && bmcAnswers(machine, ports, signal));
-  const fails = found.isSilent ? "does not answer" : "does not switch it off";
-  const ask = `${machine} is lost, and its BMC ${fails}. Cut its mains once, to recover the machine and revive the BMC?`;
+  const fails = found.isSilent ? "does not answer" : "cannot power it off";
+  const ask = `${machine} stopped responding, and its BMC ${fails}. Turn its outlets off and on once, to recover the machine and the BMC?`;
   const { by } = await agreeToCut(machine, ask, step, ports, { needless, doneWhenOvertaken: true });
   if (await step.read("see whether it is back", isBack)) throw new RefusedError(`${machine} is Ready: there is nothing to recover`);
   return isDecidedByPerson({ who: by });

@@ -22,7 +22,7 @@ export async function proveJoined(machine: string, step: Step, ports: Joining, b
   };
   if (!(await step.until("its Node has come", come, { every: "2s", within }))) {
     throw new TerminalError(`${machine} is installed, but has not registered its Node within ${within}`, {
-      hint: `Look at its kubelet: talosctl -n ${node} logs kubelet`,
+      hint: `Check its kubelet: talosctl -n ${node} logs kubelet`,
     });
   }
   await step.run(

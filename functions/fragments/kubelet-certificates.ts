@@ -31,7 +31,7 @@ export async function approveServing(
     if (approve && acts) await step.act(`approve ${name}`, approval(machine, uid, ports), { attempts: 5 });
   const left = requests.filter(({ approve }) => !approve || !acts);
   if (left.length === 0) return;
-  const message = left.map(({ approve, name, why }) => `${name}: ${approve ? "a person may approve it: " : ""}${why}`).join("; ");
+  const message = left.map(({ approve, name, why }) => `${name}: ${approve ? "safe to approve manually: " : ""}${why}`).join("; ");
   const warning = { reason: "LightsoutServingRequest", message, type: "Warning" as const };
   await step.run("report what was left alone", (signal) => ports.cluster.report(machine, warning, signal));
 }
@@ -77,9 +77,9 @@ function approval(machine: string, uid: string, ports: Approving): Act {
     verb: "approve-serving",
     async before(signal) {
       judged = await look(signal);
-      if (!judged) return { is: "done", seen: "it was decided by somebody else" };
+      if (!judged) return { is: "done", seen: "somebody else already approved or denied it" };
       const { approve, why } = (await judgeOf(machine, ports, signal))(judged);
-      return approve ? { is: "not-done", seen: why } : { is: "done", seen: `left alone: ${why}` };
+      return approve ? { is: "not-done", seen: why } : { is: "done", seen: `skipped: ${why}` };
     },
     async observe(signal) {
       return (await look(signal)) ? { is: "not-done", seen: "undecided" } : { is: "done", seen: "decided" };

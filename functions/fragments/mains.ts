@@ -25,8 +25,8 @@ export async function agreeToCut(machine: string, ask: string, step: Step, ports
     const staysOff = drill?.outlets !== undefined && !drill.startsWithMains;
     return { outlets, concerns: concernsOf(ports.inventory.machine(machine), drill, outlets), staysOff };
   });
-  const notes = [...concerns, ...(staysOff ? ["it does not start by itself when mains return"] : [])];
-  const text = `${ask} This switches ${Object.keys(outlets).join(" and ")} off${notes.length === 0 ? "" : `. Note that ${notes.join("; ")}`}`;
+  const notes = [...concerns, ...(staysOff ? ["it does not start automatically when power is restored"] : [])];
+  const text = `${ask} This turns off ${Object.keys(outlets).join(" and ")}${notes.length === 0 ? "" : `. Note that ${notes.join("; ")}`}`;
   const plan = { machine, outlets, settles: { mains: concerns } };
   return { outlets, ...(await step.approve(cutQuestion, { ask: text, plan, within: "24h", ...more })) };
 }
@@ -82,7 +82,9 @@ export async function cutMains(
   if (outcome.result === "already") return { ...outcome, isProof: false };
   if (outcome.result === "left-undone") {
     await restoreMains(machine, step, ports, { as: "back on" });
-    throw new TerminalError(`${machine} has kept its mains: ${outcome.seen}`, { hint: "`lightsout doctor` checks its outlets" });
+    throw new TerminalError(`${machine} was not disconnected from power: ${outcome.seen}`, {
+      hint: "Run `lightsout doctor` to check its outlets",
+    });
   }
   const hadBmc = !isRevival && !isCutByOutlets(ports.inventory.machine(machine));
   const checked = await checkCut(machine, seen, hadBmc, step, ports);
@@ -114,8 +116,8 @@ async function checkCut(machine: string, before: BeforeCut | null, hadBmc: boole
   };
   if (doubt !== null) {
     await disprove();
-    throw new TerminalError(`The outlets of ${machine} were switched off, but ${doubt}`, {
-      hint: `They are on again. Compare its cords with mains: in lightsout.yaml, then: lightsout drill ${machine}`,
+    throw new TerminalError(`The outlets of ${machine} were turned off, but ${doubt}`, {
+      hint: `They are on again. Check that its power cables match mains: in lightsout.yaml, then: lightsout drill ${machine}`,
     });
   }
   const isAlone = renewals !== null && (await onlyItWentSilent(machine, renewals, step, ports, disprove));

@@ -79,7 +79,7 @@ async function conclude(run: Run): Promise<Sequel> {
   const last = lastSwitch(acts);
   if (last?.outcome?.result === "done" && ["on", "off"].includes(leaves(last))) {
     const now = await step.read("see whether it is as it was left", (signal) => powerOf(machine, ports, signal));
-    if (now !== null && now !== leaves(last)) return { is: "park", why: `Somebody else has switched ${machine} ${now} since` };
+    if (now !== null && now !== leaves(last)) return { is: "park", why: `Somebody else has powered ${machine} ${now} in the meantime` };
   }
   // A question may be open for a day, and the machine serves meanwhile, as it does in any new run.
   const isOnlyCordoned = acts.at(-1)?.verb === "cordon" && (await step.read("see whose cordon it is", () => !step.left("cordon")?.run));
@@ -104,7 +104,7 @@ async function stateOf({ acts, machine, ports, step }: Run): Promise<{ readonly 
     const mayBeWiped = hasLoadedWiper || acts.some(({ verb }) => verb === "os-reset");
     return [
       ...(power ? [`${machine} is ${power}`] : []),
-      ...(isOurs ? ["It is disarmed"] : []),
+      ...(isOurs ? ["Network boot is disabled"] : []),
       ...(mayBeWiped ? ["Its old system may be wiped"] : []),
     ];
   });
@@ -138,7 +138,7 @@ async function concludeParent(run: Run): Promise<Sequel> {
   await step.sleep("let the last run that it ordered start", "15s");
   const haveEnded = async () => (await children("open")).length === 0;
   if (!(await step.until("the runs that it ordered have ended", haveEnded, { every: "15s", within: "20h" })))
-    return { is: "park", why: "A run that it ordered has not ended: `lightsout runs` shows it" };
+    return { is: "park", why: "A child run has not finished. Run `lightsout runs` to find it" };
   const { count, failed } = await step.read("see how they ended", async () => {
     const all = await children("all");
     const others = all.filter((child) => outcomeOfRun(child)?.status !== "ok");
@@ -147,7 +147,7 @@ async function concludeParent(run: Run): Promise<Sequel> {
       failed: others.length === 0 ? null : listed(others.map((one) => `${one.function} of ${one.key} (run ${one.run})`)),
     };
   });
-  if (failed !== null) return { is: "park", why: `Of the runs that it ordered, ${failed} did not end ok` };
+  if (failed !== null) return { is: "park", why: `${failed} of its child runs did not succeed` };
   return await ((count > 0 ? finish(run) : undefined) ?? { is: "anew" });
 }
 

@@ -10,7 +10,7 @@ export async function mustBeOff(machine: string, ports: Pick<Ports, "power" | "o
   const doubt = await offUnlessUnproven(machine, ports, signal);
   if (doubt === undefined) return;
   throw new RefusedError(`${machine} ${doubt}`, {
-    hint: `Its storage and its etcd member were left alone. If you see that it is off: lightsout attest ${machine} off --reason "I saw it off"`,
+    hint: `Its storage and its etcd member were not touched. If you can confirm that it is off: lightsout attest ${machine} off --reason "I saw it off"`,
   });
 }
 
@@ -25,7 +25,7 @@ export async function mustBeOffAndUnreported(
   await mustBeOff(machine, ports, signal);
   if (((await lease()) ?? before) === before) return;
   throw new RefusedError(`The BMC of ${machine} reports off, but its kubelet has just renewed its lease`, {
-    hint: "Its storage was left alone. Check that the BMC belongs to this machine",
+    hint: "Its storage was not touched. Check that the BMC belongs to this machine",
   });
 }
 
@@ -40,7 +40,7 @@ export async function offUnlessUnproven(
   const { state, seems = state, raw } = await ports.power.of(machine).state(signal);
   if (seems !== "off")
     throw new RefusedError(`The BMC of ${machine} reports ${raw}, not off`, {
-      hint: "Its storage and its etcd member were left alone. Check the machine",
+      hint: "Its storage and its etcd member were not touched. Check the machine",
     });
   if (signs.length === 0) throw nobodyToAsk(machine);
   const answering = signs.find((sign) => sign.answered);
@@ -48,11 +48,11 @@ export async function offUnlessUnproven(
     throw new RefusedError(
       `The BMC of ${machine} reports off, but its ${answering.service} answers (${answering.seen}): the BMC is wrong or belongs to another machine`,
       {
-        hint: "Its storage and its etcd member were left alone. Check that the BMC belongs to this machine",
+        hint: "Its storage and its etcd member were not touched. Check that the BMC belongs to this machine",
       },
     );
   }
-  return state === "off" ? undefined : `seems off, but nothing proves it: its power is ${raw}`;
+  return state === "off" ? undefined : `seems off, but this is not confirmed: its power is ${raw}`;
 }
 
 /**
@@ -70,6 +70,6 @@ export async function doubtThatOff(
     return typeof status !== "string" && status.seems ? status.raw : null;
   });
   if (unproven === null) return undefined;
-  const did = wasSent ? "The order to cut its power was sent" : "It was not seen to go off, so it may still run or hang";
-  return `${machine} seems off, but nothing proves it: its power is ${unproven}. ${did}. Look at it before you rely on that`;
+  const did = wasSent ? "The force-off command was sent" : "Lightsout did not see it power off, so it may still be running or hung";
+  return `${machine} seems off, but this is not confirmed: its power is ${unproven}. ${did}. Check the machine before you rely on it being off`;
 }

@@ -39,7 +39,7 @@ export async function onlyItWentSilent(
   if (!(await step.until("see that the cluster's API answers", answers, { every: "5s", within: "4m", countsOutages: true }))) return false;
   if (await renewed("every other node renews its lease again")) return true;
   if (!(await step.read("see whether it answers still", (signal) => answers(signal).catch(() => false)))) return false;
-  const reason = `${machine} reads Off, but another node stopped renewing its lease at the same time: the wrong machine may have lost its power`;
+  const reason = `${machine} reports Off, but another node stopped renewing its lease at the same time: the wrong machine may have lost power`;
   await undo?.();
   await step.emit("freeze everything", freezeRequested, { reason });
   throw new TerminalError(reason, {

@@ -97,7 +97,7 @@ export async function switchOutletsOff(
     const leaves = { kind: "no-mains", machine, outlets, undo: `lightsout power on ${machine}` } as const;
     const act: Act = { ...switchOutlet(machine, name, "off", ports), leaves, within: "1m" };
     const { result, seen } = await switchOff(`switch ${name} off`, act);
-    if (result === "left-undone") return { result, seen: `${name} could not be switched off` };
+    if (result === "left-undone") return { result, seen: `${name} could not be turned off` };
     if (isFulfilled(seen)) return { result, seen };
     if (result === "done") outcome = { result, seen: "no mains" };
   }
@@ -131,7 +131,8 @@ export async function restoreMains(
   }
   for (const name of failed) {
     const { result } = await step.act(`switch ${name} ${as}, once more`, actOn(name));
-    if (result === "left-undone") throw new TerminalError(`${name} could not be switched on`, { hint: "`lightsout doctor` checks it" });
+    if (result === "left-undone")
+      throw new TerminalError(`${name} could not be turned on`, { hint: "Run `lightsout doctor` to check the outlet" });
     isSwitched = true;
   }
   await step.run(`its outlets are ${as}`, () => undefined, { clears: "no-mains" });

@@ -46,7 +46,7 @@ const outlets =
 
 const rebooted: Observer = async ({ before, machine, ports, signal }) => {
   const boot = bootIdIn(before);
-  return boot === null ? { is: "cannot-tell", seen: "the run has noted no boot id" } : await leftBoot(machine, boot, ports, signal);
+  return boot === null ? { is: "cannot-tell", seen: "the run did not record a boot id" } : await leftBoot(machine, boot, ports, signal);
 };
 
 const observers: Partial<Record<ActVerb, Observer>> = {
@@ -97,13 +97,13 @@ const observers: Partial<Record<ActVerb, Observer>> = {
   },
   async "etcd-remove-member"({ machine, ports, signal }) {
     const member = await findMember(machine, ports, signal);
-    return shows(member === null, member ? `it is the etcd member ${member.id}` : "it is no member of etcd");
+    return shows(member === null, member ? `it is the etcd member ${member.id}` : "it is not an etcd member");
   },
 };
 
 /** Looks at the machine for the effect of an act. What an act has written to a Node or a configuration only its step could recognize. */
 export async function observePast(act: PastAct, before: readonly Entry[], ports: Ports, signal: AbortSignal): Promise<Observation> {
   const observe = observers[act.verb];
-  if (!observe) return { is: "cannot-tell", seen: "only the revision that sent it knows what it was to change" };
+  if (!observe) return { is: "cannot-tell", seen: "another revision of the function sent this request, so its effect cannot be checked" };
   return await observe({ machine: act.machine, before, ports, signal });
 }

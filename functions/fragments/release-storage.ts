@@ -85,7 +85,7 @@ async function removePods(machine: string, step: Step, ports: PowerCutPorts): Pr
  */
 async function takeTaintBack(machine: string, step: Step, ports: PowerCutPorts): Promise<never> {
   const { node } = ports.inventory.machine(machine);
-  const what = `${machine} is on although it should stay off: somebody else is switching its power`;
+  const what = `${machine} is on although it should stay off: somebody else is controlling its power`;
   try {
     await step.run("take the taint back at once", (signal) => ports.cluster.untaintOutOfService(machine, signal), {
       clears: "out-of-service-taint",

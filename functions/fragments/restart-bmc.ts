@@ -107,15 +107,15 @@ export async function restartBmc(
   const wasDown = before.isHung || (await step.until("its BMC goes down", isDown, { every: "2s", within: "90s", planned: true }));
   const power = await untilBmcIsSteady(machine, step, ports);
   const request = `restart request over ${before.protocol}`;
-  if (power === undefined) return { isOk: false, text: `its BMC does not answer 10 minutes after a ${request}` };
-  const restarted = { isOk: true, text: `its BMC answers again after a ${request}, and the power is ${power}` };
+  if (power === undefined) return { isOk: false, text: `its BMC is still not responding 10 minutes after a ${request}` };
+  const restarted = { isOk: true, text: `its BMC responds again after a ${request}, and the power is ${power}` };
   if (wasDown) return restarted;
 
   const now = await step.read("check when its BMC started", (signal) => routeOf(machine, ports, signal), { timeout: "3m" });
   const startedAt = typeof now === "string" ? undefined : now.startedAt;
   if (startedAt === undefined || before.startedAt === undefined) {
     const isOk = result === "done";
-    return { isOk, text: `its BMC ${isOk ? "accepted" : "did not confirm"} a ${request}. It answers, but was not seen to restart` };
+    return { isOk, text: `its BMC ${isOk ? "accepted" : "did not confirm"} a ${request}. It responds, but no restart was detected` };
   }
   return startedAt === before.startedAt
     ? { isOk: false, text: `its BMC did not restart after a ${request}. Check whether it is in lockdown mode` }

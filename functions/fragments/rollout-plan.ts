@@ -63,7 +63,7 @@ export async function planRollout(
     const why =
       scope.anySystem || (await runsTalos(name, ports))
         ? await restrictions.whyLeftAlone(name, { isCorrection: scope.mayCorrect })
-        : "its Talos is not declared";
+        : "it has no talos settings in lightsout.yaml";
     try {
       const found: MachinePlan = why === undefined ? await examine(name) : { is: "left", why };
       if (found.is === "due" && !found.planned.corrects) await tryJobs(name, ports, signal);
@@ -77,8 +77,8 @@ export async function planRollout(
   if (unfit.size > 0) {
     const reasons = new Set(machines.flatMap(({ name }) => unfit.get(name) ?? []));
     const more = reasons.size > maxReasons ? `; and ${reasons.size - maxReasons} more` : "";
-    throw new RefusedError(`the rollout does not start: ${[...reasons].slice(0, maxReasons).join("; ")}${more}`, {
-      hint: "Fix this, or leave the machine out with `lightsout hold`",
+    throw new RefusedError(`the rollout cannot start: ${[...reasons].slice(0, maxReasons).join("; ")}${more}`, {
+      hint: "Fix this, or skip the machine with `lightsout hold`",
     });
   }
   const all = <Is extends MachinePlan["is"]>(is: Is) =>
@@ -156,10 +156,12 @@ export function canariesText({ order }: RolloutPlan): string {
 /** What the question of every rollout says of its order. */
 export function paceText({ asleep, maxUnavailable = {}, order }: RolloutPlan): string {
   const sick = order.flatMap((one) => (one.sick === undefined || one.corrects ? [] : one.machine));
-  const warns = sick.length > 0 ? ` Sick already, and may stop the rollout unless held: ${listed(sick)}.` : "";
+  const warns = sick.length > 0 ? ` Already unhealthy, and may stop the rollout unless held: ${listed(sick)}.` : "";
   const most = Math.max(1, ...Object.values(maxUnavailable));
-  const wakes = asleep ? ` ${asleep.length} of them sleep, and are woken ${most > 1 ? "for their turn" : "one at a time"}.` : "";
-  return `${most > 1 ? ` After the canaries, up to ${most} workers go at a time.` : ""}${wakes}${warns}`;
+  const wakes = asleep
+    ? ` ${asleep.length} of them ${asleep.length === 1 ? "is" : "are"} asleep, and will be woken ${most > 1 ? "as needed" : "one at a time"}.`
+    : "";
+  return `${most > 1 ? ` After the canaries, up to ${most} workers are updated at a time.` : ""}${wakes}${warns}`;
 }
 
 /** The sentence by which a yes to a rollout covers the power cycle of a machine. */

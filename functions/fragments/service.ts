@@ -79,7 +79,7 @@ export function cordoning(machine: string, step: Step, ports: Serving, options: 
       const mine = found.unschedulable && ours.includes(found.cordonedBy ?? "");
       return {
         is: mine ? "done" : "not-done",
-        seen: found.unschedulable ? `cordoned by ${found.cordonedBy ?? "a person"}` : "schedulable",
+        seen: found.unschedulable ? `cordoned by ${found.cordonedBy ?? "an operator"}` : "schedulable",
       };
     },
     async observe(signal) {
@@ -100,7 +100,7 @@ export function cordoning(machine: string, step: Step, ports: Serving, options: 
     refusal: (why) =>
       new RefusedError(`${machine} cannot be cordoned: ${why}`, {
         code: "LO_REJECTED",
-        hint: options.instead ? `${admissionHint}. To cut its power without a drain: ${options.instead}` : admissionHint,
+        hint: options.instead ? `${admissionHint}. To force it off without a drain: ${options.instead}` : admissionHint,
       }),
     undo,
     leaves: { kind: "cordon", machine, undo },
@@ -179,7 +179,7 @@ export async function noteSystem(
 export async function untilTheClusterAnswers(step: Step, ports: Pick<Ports, "cluster">): Promise<void> {
   const answers = async (signal: AbortSignal) => (await ports.cluster.nodes(signal)).length >= 0;
   if (await step.until("the cluster's API answers", answers, { every: "5s", within: "2h" })) return;
-  throw new TerminalError("it was switched on, but the cluster's API has not answered since, so nobody can see whether it is back", {
+  throw new TerminalError("it was powered on, but the Kubernetes API has not responded since, so Lightsout cannot verify that it is back", {
     hint: "Bring the control planes back, for example with `lightsout cold-start`",
   });
 }
@@ -202,15 +202,17 @@ export async function proveReturned(
   systemBefore: string | null = null,
 ): Promise<void> {
   if (ports.cluster.absent)
-    throw new TerminalError(`No cluster is configured, so no Node can show that ${machine} is back`, { hint: "Write cluster.kubeconfig" });
+    throw new TerminalError(`No cluster is configured, so Lightsout cannot verify that ${machine} is back`, {
+      hint: "Set cluster.kubeconfig",
+    });
   const within = bootTimeout(machine, ports);
   const isNew = bootBefore === null ? renewing() : (node: NodeView) => node.bootID !== bootBefore;
   const booted = await step.until("a new boot id", (signal) => newBoot(machine, ports, isNew, signal), { every: "2s", within });
   if (!booted) {
     await failIfMisconfigured(machine, step, ports);
     step.endsAs("not-booted");
-    throw new TerminalError(`${machine} was powered on, but has not booted into the cluster in time. It is not cycled again`, {
-      hint: `Look at its console; \`lightsout why ${machine}\` shows the evidence`,
+    throw new TerminalError(`${machine} was powered on, but did not rejoin the cluster in time. It will not be power-cycled again`, {
+      hint: `Check its console, and run \`lightsout why ${machine}\` for details`,
     });
   }
   if (bootBefore !== null && step.self.marks.includes("pending-upgrade")) {
@@ -219,9 +221,12 @@ export async function proveReturned(
   await untaint(machine, step, ports);
   if (!(await untilItServes(machine, step, ports, "2s"))) {
     const { gpus } = ports.inventory.machine(machine);
-    throw new TerminalError(`${machine} booted, but is not Ready with ${gpus} GPUs in time. It stays cordoned and is not cycled again`, {
-      hint: `kubectl describe node ${ports.inventory.machine(machine).node}`,
-    });
+    throw new TerminalError(
+      `${machine} booted, but did not become Ready${gpus > 0 ? ` with ${gpus} GPUs` : ""} in time. It stays cordoned and will not be power-cycled again`,
+      {
+        hint: `kubectl describe node ${ports.inventory.machine(machine).node}`,
+      },
+    );
   }
   if (systemBefore !== null) await requireSameSystem(machine, step, ports, systemBefore);
   if (step.self.marks.includes("half-installed")) {

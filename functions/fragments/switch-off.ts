@@ -60,7 +60,7 @@ export async function halt(
   };
   let found = await step.read("see whether Talos can shut it down", look);
   if (found === "BMC") {
-    const ask = `Neither Talos nor a BMC can shut ${machine} down. Cut its mains anyway? Shut it down by hand first, if you can`;
+    const ask = `Neither Talos nor a BMC can shut ${machine} down. Turn its outlets off anyway? Shut it down by hand first, if you can`;
     await orBackInService(machine, step, ports, () => step.approve("cut it without a shutdown", { ask, plan: { machine }, within: "4h" }));
     found = await step.read("see whether Talos can shut it down by now", look);
   }
@@ -102,7 +102,7 @@ export async function shutdown(machine: string, step: Step, ports: Asking): Prom
 
 /** Asks a person before a machine is switched on that somebody else has switched off in the middle of a run. */
 export async function askIfSwitchedOff(machine: string, step: Step): Promise<void> {
-  const ask = `Somebody else switched ${machine} off in the meantime and may be working on it. Switch it on?`;
+  const ask = `Somebody else powered ${machine} off in the meantime and may be working on it. Power it on?`;
   await step.approve("switch it on again", { ask, plan: { machine }, within: "24h" });
 }
 
@@ -139,8 +139,8 @@ export async function requireShutdown(machine: string, step: Step, ports: Asking
   await step.read("see that it can be asked to shut down", async (signal) => {
     if ((await channelOf(machine, ports, signal)) === "Talos" || (await ports.power.of(machine).state(signal)).state === "off") return;
     if (!(await lacksAgent(machine, ports, signal))) return;
-    throw new RefusedError(`Talos cannot be asked to shut ${machine} down, and its BMC needs an agent in the operating system for that`, {
-      hint: `Shut it down by hand, or cut its power: lightsout power off ${machine} --hard, or lightsout power cycle ${machine} --hard`,
+    throw new RefusedError(`${machine} cannot be shut down through Talos, and its BMC needs an agent in the operating system for that`, {
+      hint: `Shut it down by hand, or force it off: lightsout power off ${machine} --hard, or lightsout power cycle ${machine} --hard`,
     });
   });
 }

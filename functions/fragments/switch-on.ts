@@ -42,7 +42,7 @@ export async function switchOn(machine: string, step: Step, ports: Starting, ada
   }
   if (!mains) await byHand(machine, "has no BMC:", step, ports);
   else if (!(await step.read("see whether it answers", async (signal) => (await whatAnswersOn(machine, ports, signal)) ?? null)))
-    await byHand(machine, `has mains, but does not answer. Use \`lightsout power cycle ${machine} --hard\`, or`, step, ports);
+    await byHand(machine, `has power, but is not responding. Use \`lightsout power cycle ${machine} --hard\`, or`, step, ports);
   return "already";
 }
 
@@ -61,7 +61,7 @@ async function startWithMains(machine: string, step: Step, ports: Starting): Pro
       "see whether it starts with mains",
       async (signal) => (await unprovenNow(machine, ports, signal)) ?? null,
     );
-    if (unproven !== null) await byHand(machine, `has mains again, but ${unproven}. If it does not start,`, step, ports);
+    if (unproven !== null) await byHand(machine, `has power again, but ${unproven}. If it does not start,`, step, ports);
     return;
   }
   const answering = async (signal: AbortSignal) => {
@@ -70,7 +70,7 @@ async function startWithMains(machine: string, step: Step, ports: Starting): Pro
   };
   let answered = await step.until("it or its BMC answers", answering, { every: "15s", within: bmcStart, planned: "its BMC" });
   if (answered === undefined) {
-    await byHand(machine, "has mains again, but has not started, and its BMC does not answer:", step, ports, answering);
+    await byHand(machine, "has power again, but has not started, and its BMC does not answer:", step, ports, answering);
     answered = await step.read("see what answers now", answering);
   }
   if (answered === "its BMC") await step.act("power on", powerOn(machine, ports));
@@ -79,7 +79,7 @@ async function startWithMains(machine: string, step: Step, ports: Starting): Pro
 /** Asks a person to switch the machine on. For a machine with outlets, the question ends by itself when the machine answers. */
 async function byHand(machine: string, why: string, step: Step, ports: Starting, answers?: (signal: AbortSignal) => Promise<unknown>) {
   const needless = answers ?? ((signal: AbortSignal) => whatAnswersOn(machine, ports, signal));
-  const ask = `${machine} ${why} switch it on by hand. Is it on now?`;
+  const ask = `${machine} ${why} power it on manually. Is it on now?`;
   const question = { ask, plan: { machine }, within: "24h", doneWhenOvertaken: true } as const;
   await step.approve("switch it on by hand", ports.inventory.machine(machine).mains ? { ...question, needless } : question);
 }

@@ -83,7 +83,7 @@ export function requireNoOtherChange(
 ): void {
   const news = beyond(changes, changesOf(running, target));
   if (news.length === 0) return;
-  throw new RefusedError(`${machine} does not run what this run has planned for, and nobody has agreed that ${news.join("; ")}`, {
-    hint: "Nothing was installed. Request it again",
+  throw new RefusedError(`The system on ${machine} has changed since the plan, and these effects were not approved: ${news.join("; ")}`, {
+    hint: "Nothing was installed. Repeat the command",
   });
 }

@@ -55,8 +55,8 @@ async function whyNoPods(machine: string, before: Agents, ports: Reading, signal
   const taint = startupTaint(node);
   const reasons = [
     node?.ready !== "true" && "its Node is not Ready",
-    taint !== undefined && `its Node keeps the startup taint ${taint}`,
-    names.length > 0 && `the ${names.length > 1 ? `DaemonSets ${listed(names)} are` : `DaemonSet ${names[0]} is`} not ready on it again`,
+    taint !== undefined && `its Node still has the startup taint ${taint}`,
+    names.length > 0 && `the ${names.length > 1 ? `DaemonSets ${listed(names)} are` : `DaemonSet ${names[0]} is`} not ready on it yet`,
   ];
   return reasons.filter(Boolean).join(", and ") || null;
 }
@@ -86,8 +86,8 @@ export async function requireTakingPods(
   if (why === null) return;
   step.endsAs("check-failed");
   const pods = `kubectl get pods -A --field-selector spec.nodeName=${ports.inventory.machine(machine).node}`;
-  throw new TerminalError(`${machine} is up, but takes no pods: ${why}${isCordoned ? ". It stays cordoned" : ""}`, {
-    hint: isCordoned ? `Look at \`${pods}\`. When that is mended: lightsout check ${machine}` : pods,
+  throw new TerminalError(`${machine} is up, but cannot run pods: ${why}${isCordoned ? ". It stays cordoned" : ""}`, {
+    hint: isCordoned ? `Check \`${pods}\`. When that is fixed: lightsout check ${machine}` : pods,
   });
 }
 

@@ -25,15 +25,15 @@ export async function requireWayToSwitchOff(
   const facts = ports.inventory.machine(machine);
   if (!wakesOnly(facts) || (hard && facts.mains)) return undefined;
   const hint = facts.mains
-    ? `Switch it off by hand, or cut its mains: lightsout power off ${machine} --hard`
-    : "Switch it off by hand, or plug it into an outlet under mains: in lightsout.yaml";
+    ? `Power it off manually, or turn its outlets off: lightsout power off ${machine} --hard`
+    : "Power it off manually, or plug it into an outlet listed under mains: in lightsout.yaml";
   const warning = await step.read("see that it can be switched off", async (signal) => {
     const { state } = await ports.power.of(machine).state(signal);
     if (state === "off") return null;
-    if (hard) throw new RefusedError(`Nothing can cut the power of ${machine}: Lightsout can only wake it`, { hint });
-    if (state === "unknown") return `${machine} gave no sign of life, so it was not shut down. It may be off, or hang`;
+    if (hard) throw new RefusedError(`${machine} cannot be forced off: Lightsout can only wake it`, { hint });
+    if (state === "unknown") return `${machine} did not respond, so it was not shut down. It may be off or hung`;
     if ((await channelOf(machine, ports, signal)) === "Talos") return null;
-    throw new RefusedError(`Only Talos can shut ${machine} down, and its Talos cannot be asked`, { hint });
+    throw new RefusedError(`Only Talos can shut ${machine} down, and its Talos API is unavailable`, { hint });
   });
   return warning ?? undefined;
 }
@@ -57,8 +57,8 @@ export async function wakeLost(machine: string, run: Step, ports: Pick<Ports, "i
   const unasked = { ...powerOn(machine, ports), within: "1m" } as const;
   if (facts.foundOff !== "power-on" || (await step.act("try to wake it", unasked, { attempts: 1 })).result === "left-undone") {
     const ask =
-      `${machine} is lost, and Lightsout can only wake it: silence does not prove that it is off, so its volumes stay attached. ` +
-      `If it hangs, switch it off by hand. If it is off, somebody may be working on it. Wake it now? To free its volumes instead: lightsout attest ${machine} off --reason "I saw it off"`;
+      `${machine} stopped responding. Lightsout can only wake it and cannot confirm that it is off, so its volumes stay attached. ` +
+      `If it is hung, power it off manually. If it is off, somebody may be working on it. Wake it now? To free its volumes instead: lightsout attest ${machine} off --reason "I saw it off"`;
     const question = { ask, plan: { machine }, within: "24h", needless: look, doneWhenOvertaken: true } as const;
     await orBackInService(machine, step, ports, () => step.approve("look at it", question));
     const found = await step.read("see what has become of it", look);

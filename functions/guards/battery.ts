@@ -32,24 +32,25 @@ export function batteryGuard(
     const { first, function: spec, machine, verb } = intent;
     // Every act of such a run waits, because its restarts flash too.
     const leadsToFlash = spec.acts.some(changesFirmware);
-    if (!leadsToFlash && !switchesOn(verb) && !(first && spec.acts.includes("power-on"))) return allow("nothing is switched on");
+    if (!leadsToFlash && !switchesOn(verb) && !(first && spec.acts.includes("power-on")))
+      return allow("this action does not power on a machine");
     const reason = (await onBattery(feeding(machine), store))(machine);
     if (reason === undefined) return allow("not on battery");
-    if (leadsToFlash) return wait(`${reason}, so no firmware is changed`);
-    if (isNameConfirmed(intent)) return allow(`${reason}, but a person has confirmed the machine's name`);
-    const text = `${reason}. To switch it on anyway: lightsout power on ${machine} --confirm ${machine}`;
+    if (leadsToFlash) return wait(`${reason}, so firmware changes are blocked`);
+    if (isNameConfirmed(intent)) return allow(`${reason}, but an operator confirmed the machine's name`);
+    const text = `${reason}. To power it on anyway: lightsout power on ${machine} --confirm ${machine}`;
     return spec.recovery || obeysQuietHours(intent.event) ? wait(text) : held(intent, text);
   };
   const byStore = async (intent: ActIntent): Promise<Answer> => {
     if (!isShedding(intent) && !isReturn(intent)) return ofOthers(intent);
-    if (endsShutdown(intent)) return allow("it is shut down already");
+    if (endsShutdown(intent)) return allow("it is already shut down");
     const [feeds, entry] = await Promise.all([upsSeen(feeding(intent.machine), store), ledger.of(intent.machine)]);
     if (isShedding(intent)) {
       const isDue = dueSince(inventory.machine(intent.machine), feeds, entry, clock.now()) !== undefined;
-      return isDue ? allow("its stage is reached") : refuse("the battery no longer needs it off");
+      return isDue ? allow("its shutdown stage has been reached") : refuse("it no longer needs to shut down to save battery");
     }
-    if (!entry.shed) return refuse("it is no longer off because of a battery");
-    return feeds.some(({ steady }) => steady) ? allow("mains is steady") : refuse("mains is not steady");
+    if (!entry.shed) return refuse("it is no longer shut down to save battery");
+    return feeds.some(({ steady }) => steady) ? allow("utility power is stable") : refuse("utility power is not stable");
   };
 
   return {
@@ -57,12 +58,12 @@ export function batteryGuard(
     atGate: byStore,
     async check(intent) {
       // Nothing will be sent, and the run must still record why the machine is off.
-      if (isShedding(intent) && intent.observed.is === "done") return allow("it is off already");
+      if (isShedding(intent) && intent.observed.is === "done") return allow("it is already off");
       const stored = await byStore(intent);
       if (stored.says !== "allow" || endsShutdown(intent) || !(isShedding(intent) || isReturn(intent))) return stored;
       // After a restart, the store may say what was true hours ago.
       const hasMains = (await Promise.all(feeding(intent.machine).map(({ now }) => now()))).includes("mains");
-      return hasMains === isReturn(intent) ? stored : refuse(hasMains ? "mains is back" : "its UPS does not report mains");
+      return hasMains === isReturn(intent) ? stored : refuse(hasMains ? "utility power is back" : "its UPS does not report utility power");
     },
   };
 }
@@ -76,9 +77,9 @@ export function obeyingBattery(guard: Guard): Guard {
     (judge: Guard["check"]): Guard["check"] =>
     async (intent) => {
       if (!isShedding(intent) && !isReturn(intent)) return judge(intent);
-      if (isShedding(intent) && !judgeShedding.includes(guard.name)) return allow("the battery does not wait");
+      if (isShedding(intent) && !judgeShedding.includes(guard.name)) return allow("skipped for a shutdown on battery");
       const answer = await judge(intent);
-      if (answer.says === "ask") return allow(`${answer.reason}; ups in the configuration orders it`);
+      if (answer.says === "ask") return allow(`${answer.reason}; allowed by the ups configuration`);
       // The run goes on as soon as the hold is released.
       return guard.name === "hold" && answer.says === "refuse" ? wait(answer.reason) : answer;
     };

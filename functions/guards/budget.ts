@@ -46,7 +46,7 @@ export function budgetGuard(options: { reservations: Reservations; now: () => nu
     const sooner = orderInstead(builtinTypeOf(intent.function.on), intent.machine);
     return holdBack(
       intent,
-      `${whose} is used up (${free.rate}, by runs ${by}); free again at ${new Date(free.at).toISOString()}. To do it now: ${sooner}`,
+      `${whose} is used up (${free.rate}, by runs ${by}); available again at ${new Date(free.at).toISOString()}. To do it now: ${sooner}`,
     );
   };
   const giveBack = async (machine: string, use: string): Promise<void> => {

@@ -65,14 +65,14 @@ export function burstGuard(options: {
     // A machine may have been lost long ago, have come back without its Node, and have been lost again with the others. Its incident is
     // the old one, but its recovery starts when theirs do.
     if (!summary || !(lostTogether || isNear(Date.parse(summary.startedAt), startedAt))) return undefined;
-    const about = `${summary.key}, lost at the same time,`;
+    const about = `${summary.key}, which failed at the same time,`;
     // While a person works on that machine, it does not show whether the others can come back.
     if (summary.status !== "finished" && summary.guard === "hold") return undefined;
     // Nor does a machine that was found off, and stays off until a person answers.
     if (summary.status === "asking" && summary.step === powerOnQuestion) return undefined;
     if (summary.status === "waiting" && summary.step?.endsWith(cephBlocklistStep)) return { lostTogether, is: "proven" };
     if (summary.status !== "finished")
-      return { lostTogether, is: "under-way", why: `${about} is recovered first (run ${run})`, behind: run };
+      return { lostTogether, is: "under-way", why: `${about} is being recovered first (run ${run})`, behind: run };
     const { entries } = await readJournal(store, summary.subject);
     const [start, end] = [entries[0], entries.at(-1)];
     // That run belongs to an earlier loss of the machine.
@@ -91,7 +91,7 @@ export function burstGuard(options: {
   const judge = async ({ machine, run }: ActIntent): Promise<{ readonly answer: Answer; readonly known: ReadonlySet<string> }> => {
     const uses = await reservations.uses(begun);
     const known = new Set(uses.map((use) => use.run));
-    if (known.has(run)) return { answer: allow("this recovery has already begun"), known };
+    if (known.has(run)) return { answer: allow("this recovery has already started"), known };
     const lostAt = (await incident(machine))?.openedAt ?? clock.now();
     // A recovery that began long before this loss belongs to another burst. A later one counts, however long ago it failed.
     const recent = uses.filter(({ at }) => at > lostAt - windowMs - beforeMs);
@@ -113,13 +113,13 @@ export function burstGuard(options: {
     name: "burst",
     reserves: true,
     concerns: begins,
-    preview: async (intent) => (begins(intent) ? (await judge(intent)).answer : allow("no new recovery")),
+    preview: async (intent) => (begins(intent) ? (await judge(intent)).answer : allow("this action does not start a recovery")),
     giveBack: ({ run }) => reservations.giveBack(begun, run),
     async check(intent) {
       if (intent.function.on === recoveryRequested && !options.cannotBeCut(intent.machine)) {
         await reservations.reserve(begun, intent.run, clock.now(), () => true, intent.machine);
       }
-      if (!begins(intent)) return allow("no new recovery");
+      if (!begins(intent)) return allow("this action does not start a recovery");
       const { answer, known } = await judge(intent);
       if (answer.says !== "allow") return answer;
       // If two recoveries begin at the same moment, only one may be the first.

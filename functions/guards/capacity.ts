@@ -16,7 +16,7 @@ export function capacityGuard({
   const { clock, ledger, reservations } = runtime;
   const recordOutcome = createOutcomeRecorder(runtime, ports);
   const listOf = (machine: string) => `sleep/${ports.inventory.machine(machine).pool}`;
-  const other = allow("it puts no machine to sleep");
+  const other = allow("this action does not put a machine to sleep");
   const isJudged = (intent: ActIntent) => sleeps(intent) && (intent.verb === "cordon" ? intent.first : intent.observed.is !== "done");
 
   const judge = async (intent: ActIntent): Promise<Answer> => {
@@ -34,7 +34,7 @@ export function capacityGuard({
     let staying = 0;
     while (staying < minimum && others.length > 0)
       staying += (await filterAsync(others.splice(0, Math.min(32, minimum - staying)), serves)).length;
-    const keeps = `pool ${pool} keeps ${minimum} awake`;
+    const keeps = `pool ${pool} must keep ${minimum} awake`;
     return staying >= minimum ? allow(keeps) : refuse(`${keeps}, and ${staying} would be left`);
   };
 

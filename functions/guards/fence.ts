@@ -22,7 +22,7 @@ export function fenceGuard(
     return [...open, ...(left?.obligations ?? [])].some(({ kind }) => kind === "out-of-service-taint");
   };
   const judge = async (intent: ActIntent, read: typeof nodeOf): Promise<Answer> => {
-    if (!concerns(intent)) return allow("no BMC is restarted");
+    if (!concerns(intent)) return allow("this action does not restart a BMC");
     const { machine } = intent;
     const why = await whyMustStayOff(machine, ports, {
       node: () => read(machine),

@@ -99,16 +99,16 @@ export function firmwareGuard(
       const { machine, observed, planned, verb } = intent;
       // An update may have been staged while the machine was off.
       if (verb === "power-on" && observed.is !== "done" && !planned && !intent.hasCut) await read(intent);
-      if (!concerns(intent)) return allow("this act interrupts no flash");
+      if (!concerns(intent)) return allow("this action cannot interrupt a flash");
       // Lists read no device. In a recovery, the guard `lost` has just read the BMC.
       const usesRecord = isPreflight(intent) || (recovers(intent) && (verb === "cordon" || switchesOff(verb)));
       return judge(intent, await recordOf(machine, usesRecord ? undefined : await read(intent)));
     },
     async atGate(intent) {
       const { machine, verb } = intent;
-      if (!interrupts(verb) && !startsBoot.includes(verb)) return allow("this act interrupts no flash");
+      if (!interrupts(verb) && !startsBoot.includes(verb)) return allow("this action cannot interrupt a flash");
       const record = await recordOf(machine);
-      const answer = interrupts(verb) ? judge(intent, record) : allow("this act interrupts no flash");
+      const answer = interrupts(verb) ? judge(intent, record) : allow("this action cannot interrupt a flash");
       if (answer.says === "allow" && startsBoot.includes(verb) && record.staged !== undefined) await protectBoot(intent, record.staged);
       if (answer.says === "allow" && startsFlash(intent)) await flashes.start(machine, { name: intent.step, run: intent.run });
       return answer;
@@ -137,7 +137,8 @@ function judge(intent: ActIntent, record: FlashRecord): Answer {
   const flash = flashOf(record);
   const isOwnBoot = !running && boot?.run === intent.run && boot.step === intent.step;
   const isOwnAct = running?.run === intent.run && running.name === intent.step;
-  if (!flash || isOwnBoot || isOwnAct) return allow(staged === undefined ? "no firmware flash is known" : `"${staged}" is only staged`);
+  if (!flash || isOwnBoot || isOwnAct)
+    return allow(staged === undefined ? "no known firmware flash is in progress" : `"${staged}" is only staged`);
   const person = byOperator(intent);
   if (person !== undefined && confirmedIn(intent.event) === flash.name) return allow(`${person} confirmed interrupting "${flash.name}"`);
   const reason = `${flashText(record)}. Interrupting it can destroy the board. If it is stuck: ${overrideFor(intent, flash.name)}`;

@@ -17,7 +17,7 @@ export function gpuStormGuard(ports: Pick<Ports, "inventory" | "gpus" | "gpuRepa
     const found = labelled.map(async ({ bootID, machine = "" }) => {
       const request = await gpuRepairs.request(machine);
       const openedAt = request?.at ?? clock.now();
-      return request && request.bootId !== bootID ? [] : [{ id: machine, machine, openedAt, cause: "a request of NVSentinel" }];
+      return request && request.bootId !== bootID ? [] : [{ id: machine, machine, openedAt, cause: "an NVSentinel request" }];
     });
     return (await Promise.all(found)).flat();
   };
@@ -33,10 +33,10 @@ export function gpuStormGuard(ports: Pick<Ports, "inventory" | "gpus" | "gpuRepa
     name: "gpu-storm",
     async check({ event, function: spec, machine, verb }) {
       if (!spec.recovery || !isGpuRepair(builtinTypeOf(event)) || !["settle-node", "cordon"].includes(verb))
-        return allow("no new repair of a GPU");
+        return allow("this action does not start a GPU repair");
       const { machines, text } = await stormNow();
       if (!machines.has(machine)) return allow("few other machines have GPU faults");
-      return wait(`${text}: suspect what they share. To repair machines anyway: lightsout gpus repair <machines>`);
+      return wait(`${text}. Check for a shared cause. To repair machines anyway: lightsout gpus repair <machines>`);
     },
   };
 }

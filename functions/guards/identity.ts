@@ -95,7 +95,7 @@ export function identityGuard(options: {
   const withoutBmc = async (machine: Machine, node: NodeView | undefined): Promise<Answer> => {
     const last = node && machine.mains && machine.uuid === undefined ? await options.lastReported(machine.name) : undefined;
     const then = last && judgeIdentity(machine, last, node);
-    return then?.says === "allow" ? allow(`${then.reason}, by the last answer of the BMC`) : judgeNode(machine, node);
+    return then?.says === "allow" ? allow(`${then.reason}, according to the BMC's last response`) : judgeNode(machine, node);
   };
   return {
     name: "identity",

@@ -22,7 +22,7 @@ import { allow, ask, refuse, wait } from "../rules/verdict.ts";
  */
 const endedBy = (loss: Incident | undefined, { function: spec, machine }: Pick<ActIntent, "function" | "machine">): string | undefined =>
   loss?.ended && spec.on !== recoveryRequested
-    ? `a person has ended its recovery (${loss.ended.why}). To recover it: lightsout recover ${machine}`
+    ? `an operator stopped its recovery (${loss.ended.why}). To recover it: lightsout recover ${machine}`
     : undefined;
 
 const hasNoMains = ({ machine, observed }: ActIntent, { inventory }: Pick<Ports, "inventory">): boolean =>
@@ -58,7 +58,7 @@ export function lostGuard(
     name: "lost",
     async check(intent) {
       if (!recovers(intent) || !(intent.verb === "cordon" || switchesOff(intent.verb)))
-        return allow("this act needs no proof that the machine is lost");
+        return allow("this action does not require an unresponsive machine");
       if (intent.function.on !== recoveryRequested && isOnTrial(await ports.restrictions.trials?.of(intent.machine), ports.history.now()))
         return wait("a configuration is on trial, and the machine may return when Talos reverts it");
       const loss = await incident(intent.machine);
@@ -77,11 +77,11 @@ export function lostGuard(
       if (intent.function.on === recoveryRequested) return allow(why);
       if (open && loss.doubt !== undefined) return { ...ask(`${why}, but ${loss.doubt}. Recover it?`), about: [loss.doubt] };
       if (open) return allow(why);
-      return wait(`${why}, but Lightsout itself has not seen it disappear yet: it fences only machines that it saw healthy before`);
+      return wait(`${why}, but Lightsout has not detected the failure itself yet. It fences only machines that it has seen healthy`);
     },
     /** Checks again whether the machine has come back: a slow BMC can delay the other guards by many seconds. */
     async atGate({ machine, verb, ...intent }) {
-      if (!recovers(intent) || !switchesOff(verb)) return allow("this act needs no proof that the machine is lost");
+      if (!recovers(intent) || !switchesOff(verb)) return allow("this action does not require an unresponsive machine");
       const ended = endedBy(await incident(machine), { machine, ...intent });
       if (ended !== undefined) return wait(ended);
       const node = await ports.cluster.node(machine, AbortSignal.timeout(gateMs)).catch(() => undefined);

@@ -15,7 +15,7 @@ import { type Answer, allow, ask, refuse } from "../rules/verdict.ts";
 export function mainsGuard(ports: Pick<Ports, "childRuns" | "drills" | "inventory" | "mains" | "power" | "restrictions">): Guard {
   const askAbout = async ({ event, function: { on }, machine }: ActIntent, about: readonly string[]): Promise<Answer> => {
     const agreed = on === drillRequested ? await agreedDrill(event, machine, ports.childRuns) : undefined;
-    if (about.every((one) => agreed?.concerns?.includes(one))) return allow("a person has agreed to it with the drills of others");
+    if (about.every((one) => agreed?.concerns?.includes(one))) return allow("approved as part of a drill of several machines");
     return { ...ask(`For ${machine}, ${about.join("; ")}`), about };
   };
   const judgeCut = async (intent: ActIntent, ids: OutletIds): Promise<Answer> => {
@@ -24,7 +24,7 @@ export function mainsGuard(ports: Pick<Ports, "childRuns" | "drills" | "inventor
     const tried = isCutByOutlets(machine) ? undefined : await ports.restrictions.failedRevivalOf(name);
     if (tried && !(await bmcAnswers(name, ports))) return refuse(revivalFailed(name, tried.run).message);
     const about = concernsOf(machine, await ports.drills.of(name), ids);
-    if (about.length === 0) return allow("its drill has verified its outlets");
+    if (about.length === 0) return allow("a drill verified its outlets");
     // A sleep is not urgent enough to ask a person.
     if (sleeps(intent)) return refuse(`${about.join("; ")}: lightsout drill ${name}`);
     return askAbout(intent, about);
@@ -38,10 +38,10 @@ export function mainsGuard(ports: Pick<Ports, "childRuns" | "drills" | "inventor
       if (beginsCut && verb === "cordon") return judgeCut(intent, await outletIds(machine, ports));
       // Lists ask about these acts for every machine, so no device is read.
       if (beginsCut && (verb === "force-off" || verb === "power-off")) return judgeCut(intent, {});
-      if (!verb.startsWith("mains-") || observed.is === "done") return allow("no outlet is switched");
+      if (!verb.startsWith("mains-") || observed.is === "done") return allow("this action does not change an outlet");
       if (verb === "mains-off") return judgeCut(intent, await outletIds(machine, ports));
       const replaced = replacedDevice(await ports.drills.of(machine), await outletIds(machine, ports));
-      return replaced === undefined ? allow("its outlets are switched on") : askAbout(intent, [replaced]);
+      return replaced === undefined ? allow("this action only turns its outlets on") : askAbout(intent, [replaced]);
     },
   };
 }

@@ -66,22 +66,23 @@ export function maintenanceGuard(
     concerns,
     withdrawsQuestions: true,
     async check(intent) {
-      if (!concerns(intent)) return allow("no automatic restart or repair");
+      if (!concerns(intent)) return allow("not an automatic restart or repair");
       const marks = await marksFor(intent, await nodeOf(intent.machine));
-      if (marks.length === 0) return allow("nobody else has marked its Node");
-      if (await onlyFreesPods(intent)) return allow("it is off already");
+      if (marks.length === 0) return allow("its Node is not marked for maintenance");
+      if (await onlyFreesPods(intent)) return allow("it is already off");
       const reason = `it may be in maintenance: ${marks.map(({ text }) => text).join(", and ")}`;
       if (sleeps(intent)) return refuse(reason);
       const run = isPreflight(intent) ? undefined : await runs.get(intent.run, intent.machine);
       if (run && Math.abs(clock.now() - Date.parse(run.startedAt)) < askAfterMinutes * 60_000)
-        return wait(`${reason}. You are asked if this lasts for ${askAfterMinutes} minutes`);
+        return wait(`${reason}. Lightsout asks for approval if this lasts for ${askAfterMinutes} minutes`);
       return { ...ask(`${reason}. A restart could interrupt that work`), about: marks.map(({ kind }) => kind) };
     },
     /** Other guards and a slow BMC can delay the act by many seconds. */
     async atGate(intent) {
-      if (!concerns(intent) || intent.verb === "cordon" || intent.approved.has("maintenance")) return allow("no new mark matters");
+      if (!concerns(intent) || intent.verb === "cordon" || intent.approved.has("maintenance"))
+        return allow("new maintenance marks do not affect this action");
       const [mark] = await marksFor(intent, await cluster.node(intent.machine, AbortSignal.timeout(gateMs)).catch(() => undefined));
-      return mark ? wait(mark.text) : allow("nobody else has marked its Node");
+      return mark ? wait(mark.text) : allow("its Node is not marked for maintenance");
     },
   };
 }

@@ -35,25 +35,25 @@ export function oldEtcdGuard(
   const byLedger = async (intent: ActIntent): Promise<Answer | undefined> => {
     const { event, function: spec, machine, verb } = intent;
     const { oldEtcd } = await ledger.of(machine);
-    if (!oldEtcd) return allow("it was not off during a restore of etcd");
+    if (!oldEtcd) return allow("it was not off during an etcd restore");
     // A rebuild also waits before its first act. If it waited only later, it would hold the control-plane slot and block the other rebuild.
     if (isEventOf(rebuildRequested, event) || isEventOf(installRequested, event))
       return intent.first || verb === "power-on" ? undefined : allow("it is being rebuilt");
-    if (isEventOf(powerOnRequested, event) && isNameConfirmed(intent)) return allow("a person has confirmed that it may start");
-    if (!spec.acts.includes("power-on") || wakesFirst(intent)) return allow("it is not switched on");
+    if (isEventOf(powerOnRequested, event) && isNameConfirmed(intent)) return allow("an operator confirmed that it may start");
+    if (!spec.acts.includes("power-on") || wakesFirst(intent)) return allow("this run does not power it on");
     // `--confirm` lets only `power on` pass, and that does nothing for a machine that is on and hangs.
-    const first = spec.acts.some(switchesOff) ? `switch it off if it is on (${cutCommand(machine)}), then ` : "";
+    const first = spec.acts.some(switchesOff) ? `power it off if it is on (${cutCommand(machine)}), then ` : "";
     const start = `${first}lightsout power on ${machine} --confirm ${machine}`;
     return refuse(`${oldEtcdText(oldEtcd)}. Rebuild it: lightsout rebuild ${machine}. If the restore has failed: ${start}`);
   };
   const mayRun = async (name: string) => (await ledger.of(name)).oldEtcd !== undefined && (await power.of(name).state()).state !== "off";
   const alone = async ({ machine, run }: ActIntent): Promise<Answer> => {
     const holder = await slot.take(run);
-    if (holder !== undefined) return wait(`run ${holder} rebuilds another control plane with old etcd data`, holder);
+    if (holder !== undefined) return wait(`run ${holder} is rebuilding another control plane with old etcd data`, holder);
     const [other] = await filterAsync(controlPlanesOf(options), async (name) => name !== machine && mayRun(name));
     if (other === undefined) return allow("no other control plane with old etcd data is on");
     await slot.giveBack(run);
-    return wait(`${other} is on, and has old etcd data too. Switch it off: ${cutCommand(other)}`);
+    return wait(`${other} is on, and has old etcd data too. Power it off: ${cutCommand(other)}`);
   };
   const preview = async (intent: ActIntent) => (await byLedger(intent)) ?? allow("it is being rebuilt");
 

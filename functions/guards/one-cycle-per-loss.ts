@@ -46,7 +46,8 @@ export function againGuard(options: {
     concerns: recovers,
     async check(intent) {
       const { machine, run, event } = intent;
-      if (!recovers(intent) || !(intent.verb === "cordon" || switchesOff(intent.verb))) return allow("no new recovery");
+      if (!recovers(intent) || !(intent.verb === "cordon" || switchesOff(intent.verb)))
+        return allow("this action does not start a recovery");
       const now = await options.incident(machine);
       const open = now?.state === "open" ? now : undefined;
       const ids = [incidentOf(event), open?.id].filter((id) => id !== undefined);
@@ -74,7 +75,10 @@ export function againGuard(options: {
           // decision.
           const until = at + milliseconds(bootTimeout(machine, options));
           if (options.now() < until)
-            return wait(`run ${other.run} switched its power: it has until ${new Date(until).toISOString()} to come back`, other.run);
+            return wait(
+              `run ${other.run} changed its power state, so it has until ${new Date(until).toISOString()} to come back`,
+              other.run,
+            );
           if (Date.parse((await options.runs.get(run, machine))?.startedAt ?? "") > at) continue;
         }
         const when = new Date(at).toISOString();
@@ -84,7 +88,7 @@ export function againGuard(options: {
             )
           : ask(`Run ${other.run} already power-cycled it for this incident at ${when}. Power-cycle it again?`);
       }
-      return allow("not switched for this incident before");
+      return allow("not power-cycled for this incident yet");
     },
   };
 }

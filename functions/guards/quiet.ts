@@ -11,10 +11,12 @@ export function quietGuard(policy: Pick<Policy, "quietUntil">, now: () => number
   return {
     name: "quiet",
     async check({ event, first }) {
-      if (!first || !obeysQuietHours(event)) return allow("it does not wait for the end of quiet hours");
+      if (!first || !obeysQuietHours(event)) return allow("quiet hours do not apply");
       const until = policy.quietUntil(now());
       if (until === undefined) return allow("outside quiet hours");
-      return wait(`it begins at ${new Date(until).toISOString()}, after the quiet hours. To begin at once, order it again with --now`);
+      return wait(
+        `it starts at ${new Date(until).toISOString()}, after the quiet hours. To start immediately, repeat the command with --now`,
+      );
     },
   };
 }

@@ -44,11 +44,11 @@ export function quorumGuard(options: QuorumOptions): Guard {
   const judged = async (intent: ActIntent): Promise<Answer> => {
     const answer = await (canAskEtcd(options) ? judgeByEtcd : judgeUnknownEtcd)(intent, options);
     if (answer.says === "allow") return answer;
-    const why = answer.says === "ask" ? "etcd cannot be asked" : answer.reason;
-    if (isNameConfirmed(intent) && isHardOrder(intent)) return allow(`${byOperator(intent)} has confirmed its name, although ${why}`);
+    const why = answer.says === "ask" ? "etcd cannot be queried" : answer.reason;
+    if (isNameConfirmed(intent) && isHardOrder(intent)) return allow(`${byOperator(intent)} confirmed the machine's name, although ${why}`);
     if (answer.says === "ask") return answer;
     // Refuse a person's request at once. An automatic run waits, because etcd may recover, and so does a run that has already acted.
-    const message = `etcd could lose its majority: ${why}${hardPowerHint(intent)}`;
+    const message = `etcd could lose quorum: ${why}${hardPowerHint(intent)}`;
     return intent.first && byOperator(intent) !== undefined ? refuse(message) : wait(isHardOrder(intent) ? message : why);
   };
 
@@ -87,7 +87,7 @@ export function quorumGuard(options: QuorumOptions): Guard {
     if (run?.status !== "parked" && run?.status !== "asking")
       return wait(`run ${holder} is working on a control plane, and only one may be down at a time`, holder);
     return wait(
-      `${run.function} of ${run.key} is working on a control plane and waits for a person, and only one may be down at a time. Answer it (lightsout show ${holder}), or end it (lightsout cancel ${holder})`,
+      `${run.function} of ${run.key} needs attention, and only one control plane may be down at a time. Review that run (lightsout show ${holder}), or cancel it (lightsout cancel ${holder})`,
       holder,
     );
   }
@@ -101,13 +101,13 @@ function hardPowerHint({ event, machine }: ActIntent): string {
   const command = { [powerCycle.type]: "power cycle", [powerOffRequested.type]: "power off", [reviveRequested.type]: "revive" }[
     builtinTypeOf(event)
   ];
-  return command === undefined ? "" : `. To cut its power anyway: lightsout ${command} ${machine} --hard --confirm ${machine}`;
+  return command === undefined ? "" : `. To force it off anyway: lightsout ${command} ${machine} --hard --confirm ${machine}`;
 }
 
 /** Answers a person who wants to cut the power of one control plane while another run holds the slot. */
 function answerWhileTaken(holder: string, intent: ActIntent): Answer {
   const why = `run ${holder} is working on a control plane`;
-  if (isNameConfirmed(intent)) return allow(`${byOperator(intent)} has confirmed its name, although ${why}`);
+  if (isNameConfirmed(intent)) return allow(`${byOperator(intent)} confirmed the machine's name, although ${why}`);
   return wait(`${why}, and only one may be down at a time${hardPowerHint(intent)}`, holder);
 }
 
@@ -118,13 +118,15 @@ function answerWhileTaken(holder: string, intent: ActIntent): Answer {
 async function exemption(intent: ActIntent, options: QuorumOptions): Promise<Answer | undefined> {
   const { inventory, node } = options;
   // This includes the out-of-service taint: the machine is already off, and the act itself proves that.
-  if (!mayStopWork(intent)) return allow("it takes no etcd member down");
+  if (!mayStopWork(intent)) return allow("this action does not stop an etcd member");
   const { role } = inventory.machine(intent.machine);
   if (role === "control-plane") {
     // Such a correction takes no slot: the run that has it may be waiting for the majority that this member restores.
     const isDown =
       isConfirmedCorrection(intent) && (await hasEtcdFailedToStart(intent.machine, options, AbortSignal.timeout(askMs)).catch(() => false));
-    return isDown ? allow(`its etcd member has not started in this boot, and ${byOperator(intent)} has confirmed its name`) : undefined;
+    return isDown
+      ? allow(`its etcd member has not started in this boot, and ${byOperator(intent)} confirmed the machine's name`)
+      : undefined;
   }
   const found = await node(intent.machine).catch((error: unknown) => {
     if (worksWithoutCluster(intent)) return undefined;
@@ -132,7 +134,7 @@ async function exemption(intent: ActIntent, options: QuorumOptions): Promise<Ans
   });
   if (!found?.controlPlane) return allow("not a control-plane machine");
   return refuse(
-    `the inventory says ${role}, but Node ${found.name} is a control-plane node: etcd could lose its majority. Correct its role in the inventory, or the Node's label`,
+    `the inventory says ${role}, but Node ${found.name} is a control-plane node: etcd could lose quorum. Correct its role in the inventory, or the Node's label`,
   );
 }
 

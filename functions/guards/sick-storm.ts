@@ -24,12 +24,12 @@ export function sickStormGuard(ports: Pick<Ports, "inventory" | "cluster" | "dia
     name: "sick-storm",
     concerns,
     async check(intent) {
-      if (!concerns(intent)) return allow("no new repair");
+      if (!concerns(intent)) return allow("this action does not start a repair");
       const mine = [fleet, ...ports.inventory.machine(intent.machine).domains];
       const storm = (await stormsNow()).find(({ group }) => mine.includes(group));
-      if (!storm) return allow("few other machines are sick");
+      if (!storm) return allow("few other machines are unhealthy");
       return wait(
-        `too many machines of ${storm.group} are sick for one cause, or were a moment ago: suspect what they share. To repair machines anyway: lightsout repair <machines>`,
+        `too many machines in ${storm.group} are, or recently were, unhealthy in the same way. Check for a shared cause. To repair machines anyway: lightsout repair <machines>`,
       );
     },
   };

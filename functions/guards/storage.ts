@@ -24,13 +24,13 @@ export function storageGuard(options: {
   const skipsStorage = (intent: ActIntent) =>
     recovers(intent) || isHardOrder(intent) || (intent.function.aim === "off" && !removes(intent));
   const isExempt = async (intent: ActIntent): Promise<string | undefined> => {
-    if (!mayStopWork(intent)) return "it takes no machine away";
-    if (skipsStorage(intent)) return "it does not wait for the storage";
+    if (!mayStopWork(intent)) return "this action does not take a machine down";
+    if (skipsStorage(intent)) return "this action does not wait for storage";
     const found = await node(intent.machine).catch((error: unknown) => {
       if (isConfirmedCorrection(intent)) return undefined;
       throw error;
     });
-    return found?.ready === "true" ? undefined : "its Node does not serve, so the storage loses nothing more";
+    return found?.ready === "true" ? undefined : "its Node is not Ready, so storage is not degraded any further";
   };
 
   const unhealthy = (machine: string, why: string) => wait(`the storage is not healthy, and may need ${machine}: ${why}`);
@@ -44,8 +44,8 @@ export function storageGuard(options: {
       .filter((other) => other.machine !== machine && other.ready !== "true" && Date.parse(other.readySince ?? "") >= began)
       .map(({ name }) => name)
       .toSorted();
-    if (gone.length === 0) return allow("no other machine has gone away since this run began, and no other run takes one down");
-    return { ...ask(`${gone.join(", ")} went away after this run began, and the storage may need ${machine}: ${why}`), about: gone };
+    if (gone.length === 0) return allow("no other machine has gone down since this run started, and no other run is taking one down");
+    return { ...ask(`${gone.join(", ")} went down after this run started, and the storage may need ${machine}: ${why}`), about: gone };
   };
 
   return {
@@ -68,7 +68,7 @@ export function storageGuard(options: {
       if (first.none) return allow(first.why);
       const holder = await slot.take(intent.run);
       if (holder !== undefined)
-        return wait(`run ${holder} takes another machine down, and the storage can do without one at a time`, holder);
+        return wait(`run ${holder} is taking another machine down, and storage tolerates only one at a time`, holder);
       if (!intent.first) return first.healthy ? allow(first.why) : afterDrain(intent, first.why);
       // Another run may have taken a machine down, and ended, since the storage was asked.
       const { healthy, why } = await storage.health();

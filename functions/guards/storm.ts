@@ -28,16 +28,16 @@ export function stormGuard(options: {
     name: "storm",
     concerns,
     async check(intent) {
-      if (!concerns(intent)) return allow("no new recovery");
+      if (!concerns(intent)) return allow("this action does not start a recovery");
       const machine = sources.inventory.machine(intent.machine);
-      if (cannotBeCut(machine)) return allow("Lightsout can only wake it, which does no harm in a storm");
+      if (cannotBeCut(machine)) return allow("Lightsout can only wake it, which is safe during a mass failure");
       const mine = [fleet, ...machine.domains];
-      const all = `To list the lost machines, or to recover them anyway: lightsout recover`;
+      const all = "To list the unresponsive machines, or to recover them anyway: lightsout recover";
       const storm = nextStorms(await storms(), [], clock.now(), limits.cooldownMs).find(({ group }) => mine.includes(group));
       // Read the cluster only if the store knows of no storm.
       const group = storm?.group ?? (await groupsNow()).find((one) => mine.includes(one));
-      if (group === undefined) return allow("no storm");
-      return wait(`too many machines of ${group} are lost at once, or were a moment ago: suspect the network. ${all}`);
+      if (group === undefined) return allow("no mass failure");
+      return wait(`too many machines in ${group} stopped responding at once. Check the network. ${all}`);
     },
   };
 }

@@ -39,7 +39,7 @@ export function repeatGuard(options: {
   replicas: (workloads: readonly string[]) => Promise<ReadonlyMap<string, number>>;
   now: () => number;
 }): Guard {
-  const nothingShared = allow("no workload in common with another lost machine");
+  const nothingShared = allow("no workload in common with another failed machine");
   const concerns = (intent: ActIntent) => intent.function.recovery && intent.first && !isRepair(builtinTypeOf(intent.function.on));
   /** A list asks about every machine with the same incidents, so they are indexed once. */
   const indexes = new WeakMap<readonly Loss[], ReadonlyMap<string, Loss>>();
@@ -51,7 +51,7 @@ export function repeatGuard(options: {
     name: "repeat",
     concerns,
     async check(intent) {
-      if (!concerns(intent)) return allow("not a first act of recovery");
+      if (!concerns(intent)) return allow("this action does not start a recovery");
       const all = await options.incidents();
       const since = options.now() - repeatMs;
       const mine = incidentOf(intent.machine, all);
@@ -74,7 +74,7 @@ export function repeatGuard(options: {
         const alone = moved(other).filter((workload) => replicas.get(workload) === 1);
         if (alone.length > 0) return asked(alone, other);
       }
-      return allow("nothing in common with another lost machine that could be the cause");
+      return allow("no suspect workload in common with another failed machine");
     },
   };
 }

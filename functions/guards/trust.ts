@@ -15,16 +15,19 @@ export function trustGuard(options: { settings: Settings; inventory: Inventory; 
       const { machine } = intent;
       const { set, inForce, why: less } = await trustNow(machine, options.settings, options.inventory, options.lapsed);
       if (inForce === "observe") {
-        return { says: "observe", reason: `trust is observe, so nothing is done. To be asked instead: lightsout trust ${machine} ask` };
+        return {
+          says: "observe",
+          reason: `trust is observe, so no action is taken. To get approval requests instead: lightsout trust ${machine} ask`,
+        };
       }
       const why = less === undefined ? `trust is ${set}` : `trust is ${set}, but ${less}`;
       if (inForce === "auto") return allow(why);
       const person = byOperator(intent);
-      if (person !== undefined) return allow(`${why}, and ${person} asked for it`);
-      if (sleeps(intent) || wakes(intent)) return allow(`${why}, and scale: in its pool is the order`);
+      if (person !== undefined) return allow(`${why}, and ${person} requested it`);
+      if (sleeps(intent) || wakes(intent)) return allow(`${why}, and its pool's scale section allows this`);
       if (returnsLate(intent)) return allow(`${why}, and it finishes a recovery that was allowed`);
       // A run that was allowed to power the machine off may power it on again.
-      if (!intent.first && !disrupts(intent)) return allow(`${why}, and its run is under way`);
+      if (!intent.first && !disrupts(intent)) return allow(`${why}, and the run is already in progress`);
       return ask(`For ${machine}, ${why}`);
     },
   };

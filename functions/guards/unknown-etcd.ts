@@ -15,7 +15,7 @@ export interface ControlPlaneSources extends Pick<Ports, "inventory" | "power"> 
 /** A member can fail while its Node stays Ready, so an approval expires. This is long enough for a drain. */
 const yesCountsMs = 30 * 60_000;
 
-const missing = "Lightsout cannot ask etcd: lightsout.yaml has neither talos.talosconfig nor etcd";
+const missing = "Lightsout cannot query etcd: lightsout.yaml has neither talos.talosconfig nor etcd";
 
 /**
  * Asks a person whether etcd can do without a control plane, because a Ready Node does not prove that its member is healthy. Nobody is
@@ -25,15 +25,15 @@ const missing = "Lightsout cannot ask etcd: lightsout.yaml has neither talos.tal
 export async function judgeUnknownEtcd(intent: ActIntent, sources: ControlPlaneSources): Promise<Answer> {
   const { machine } = intent;
   const all = controlPlanesOf(sources);
-  if (all.length === 1 && isNameConfirmed(intent)) return allow("it is the only control plane, and a person has confirmed its name");
+  if (all.length === 1 && isNameConfirmed(intent)) return allow("it is the only control plane, and an operator confirmed its name");
   const others = await Promise.all(all.filter((name) => name !== machine).map((name) => stateOf(name, sources)));
   const left = others.filter(({ down }) => !down).length;
   const states = listed(others.map(({ says }) => says)) || "there is no other";
   if (left * 2 <= all.length) return wait(`without ${machine}, ${left} of ${all.length} control planes are left (${states}). ${missing}`);
   const facts = renewed(others.map(({ changes, says }) => `${says} ${changes}`.trim()).join(", "), intent, sources.now());
   // The runtime would allow an approved question too, but by then the guard has given its slot back.
-  if (agreedAt(facts, intent) !== undefined) return allow(`a person says that etcd keeps its majority without ${machine}`);
-  const check = `Agree only if etcd keeps a healthy majority without ${machine} (etcdctl endpoint health --cluster)`;
+  if (agreedAt(facts, intent) !== undefined) return allow(`an operator confirmed that etcd keeps quorum without ${machine}`);
+  const check = `Approve only if etcd keeps quorum without ${machine} (etcdctl endpoint health --cluster)`;
   return { ...ask(`${missing}. ${states}. ${check}`), about: [facts] };
 }
 

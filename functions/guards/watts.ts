@@ -35,7 +35,7 @@ const askMs = 10_000;
 
 const cuts = (verb: ActVerb) => switchesOff(verb) || verb === "os-reset";
 const answer = (veto: string | undefined): Answer =>
-  veto === undefined ? allow("within the power cap") : wait(`${veto}. Switch another machine off, or raise the limit`);
+  veto === undefined ? allow("within the power cap") : wait(`${veto}. Power off another machine, or raise the limit`);
 
 /**
  * With a limit in `watts:`, a machine is switched on only if all machines that are on, each at the most that it has drawn, stay within the
@@ -130,7 +130,7 @@ export function wattsGuard(
     reserves: true,
     async preview({ function: spec, machine, observed, verb }) {
       const cycles = spec.acts.some(cuts) && !wakesFirst({ function: spec });
-      if (!switchesOn(verb) || observed.is === "done" || cycles) return allow("it needs no more watts");
+      if (!switchesOn(verb) || observed.is === "done" || cycles) return allow("it needs no additional power");
       const shares = await filterAsync(await stored(), async (share) => share.returns ?? isInUse(share));
       return answer(shares.some((share) => share.machine === machine) ? undefined : (await judgeOf(machine))(shares));
     },
@@ -139,11 +139,11 @@ export function wattsGuard(
       if (switchesOn(verb)) {
         await dropNeedless();
         const veto = await reserve(intent);
-        return veto !== undefined && (await isOn(machine)) ? allow("it is on already") : answer(veto);
+        return veto !== undefined && (await isOn(machine)) ? allow("it is already on") : answer(veto);
       }
       if (spec.aim === "off") await endReturn((share) => share.machine === machine);
       else if (cuts(verb) && observed.is !== "done") await change((shares) => including(shares, { machine, run, returns: true }));
-      return allow("it needs no more watts");
+      return allow("it needs no additional power");
     },
     async ended({ run }, entries) {
       const last = lastAct(entries, (verb) => cuts(verb) || switchesOn(verb));

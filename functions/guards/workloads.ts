@@ -14,7 +14,7 @@ export function selfProtectionGuard(inventory: Inventory): Guard {
       if (!concerns(intent)) return allow("it does not interrupt Lightsout");
       const { confirm } = intent.event.data as { confirm?: string };
       if (confirm === intent.machine && byOperator(intent) !== undefined)
-        return allow("the operator has confirmed its name, although it runs Lightsout");
+        return allow("an operator confirmed its name, although it runs Lightsout");
       return refuse(`it runs Lightsout or its event store. To do it anyway: --confirm ${intent.machine}`);
     },
   };
@@ -31,7 +31,7 @@ export function petGuard(options: { inventory: Inventory; pods: (machine: string
       const declared = options.inventory.machine(machine).pet ? [`${machine} is declared a pet`] : [];
       // The run drains the machine first, and asks about the pods that it cannot move. Others may start until the machine goes down.
       if (byOperator(intent) !== undefined && (!takesDown(intent) || recovers(intent)))
-        return declared[0] === undefined ? allow("a person asked for it") : ask(declared[0]);
+        return declared[0] === undefined ? allow("an operator requested it") : ask(declared[0]);
       const all = await options.pods(machine).catch((error: unknown) => {
         if (isConfirmedCorrection(intent)) return [];
         throw error;

@@ -35,7 +35,7 @@ export async function lookBeforeCut(machine: string, ports: Looking, signal: Abo
 /** Throws if something on a machine that was shut down answers. */
 export async function requireSilent(machine: string, ports: Pick<Ports, "inventory" | "os">, signal: AbortSignal): Promise<void> {
   const life = await whatAnswersOn(machine, ports, signal);
-  if (life !== undefined) throw new RefusedError(`${machine} has started meanwhile (its ${life} answers), so it keeps its mains`);
+  if (life !== undefined) throw new RefusedError(`${machine} has started in the meantime (its ${life} responds), so its outlets stay on`);
 }
 
 /** `doubt` is the evidence that the machine still has power. `mayLag`: it comes only from an outlet, whose readings may be delayed. */
@@ -53,10 +53,10 @@ export async function lookWithoutMains(machine: string, ports: Looking, signal: 
     isCutByOutlets(ports.inventory.machine(machine)) ? "no BMC" : askBmc(machine, ports, signal),
     ...ports.mains.outlets(machine).map((outlet) => ofOutlet(outlet).catch(explain)),
   ]);
-  const elsewhere = "it has another power supply, or they feed another machine";
+  const elsewhere = "it has another power supply, or the outlets feed another machine";
   const ofMachine = [
-    life && `its ${life} still answers: ${elsewhere}`,
-    typeof bmc !== "string" && bmc.state === "on" && `its BMC reads ${bmc.raw}: ${elsewhere}`,
+    life && `its ${life} still responds: ${elsewhere}`,
+    typeof bmc !== "string" && bmc.state === "on" && `its BMC reports ${bmc.raw}: ${elsewhere}`,
   ].find((one) => typeof one === "string");
   const doubt = outlets.find((one) => one !== undefined) ?? ofMachine ?? null;
   return {

@@ -22,7 +22,7 @@ export async function whyNotReturned(
   ports: Pick<Ports, "inventory" | "cluster">,
   signal?: AbortSignal,
 ): Promise<string | undefined> {
-  if (!isReporting(node)) return "its kubelet does not report";
+  if (!isReporting(node)) return "its kubelet is not reporting";
   const identity = judgeNode(ports.inventory.machine(machine), node);
   if (identity.says === "refuse") return identity.reason;
   if (node.bootID === bootBefore)

@@ -20,9 +20,9 @@ export type LossEvidence = {
 };
 
 const verdictTexts: Readonly<Record<Verdict, string>> = {
-  off: "its BMC reads Off",
+  off: "its BMC reports Off",
   hung: "its boot signal shows no restart",
-  restarting: "it is restarting, which cutRestarting allows to interrupt",
+  restarting: "it is restarting, and cutRestarting allows interrupting that",
 };
 
 /**
@@ -48,23 +48,31 @@ export async function confirmLost(machine: string, ports: ProbePorts, signal?: A
   const activity = await answerOrReason(() => ports.power.of(machine).activity(signal));
   // A machine without a BMC or outlets cannot be asked later either.
   const { bmc, mains } = ports.inventory.machine(machine);
-  if (typeof activity === "string" && !bmc && !mains) return { is: "lost", why: `${gone}; kubelet and Talos silent, and it has no BMC` };
+  if (typeof activity === "string" && !bmc && !mains)
+    return { is: "lost", why: `${gone}; kubelet and Talos not responding, and it has no BMC` };
   if (typeof activity === "string") return { is: "silent", why: activity };
   if (activity.firmwareUpdate) return { is: "alive", why: `a firmware update is running: ${activity.raw}` };
   if (activity.busy !== undefined) return { is: "alive", why: activity.busy };
   const early = activity.stagedUpdate === undefined ? ports.history?.evidence?.suspects.get(machine)?.verdict() : undefined;
   if (activity.booting && early !== "restarting") return { is: "alive", why: `it is booting: ${activity.raw}` };
   if (signs.some(({ refused }) => refused))
-    return { is: "lost", why: `${gone}; it refuses connections, but neither kubelet nor Talos runs (${activity.raw})`, isReachable: true };
-  if (early) return { is: "lost", why: `${gone}; kubelet and Talos silent, and ${verdictTexts[early]} (${activity.raw})`, early };
-  return { is: "lost", why: `${gone}; kubelet, Talos and firmware silent (${activity.raw})` };
+    return {
+      is: "lost",
+      why: `${gone}; it refuses connections, but neither kubelet nor Talos is running (${activity.raw})`,
+      isReachable: true,
+    };
+  if (early) return { is: "lost", why: `${gone}; kubelet and Talos not responding, and ${verdictTexts[early]} (${activity.raw})`, early };
+  return { is: "lost", why: `${gone}; kubelet and Talos not responding, no firmware activity (${activity.raw})` };
 }
 
 /** What a machine's Node alone shows; `undefined` if the machine may be lost. */
 export function findingOfNode(node: NodeView | undefined, seenToGo: boolean): LossEvidence | undefined {
   if (node?.ready === "true") return { is: "returned", why: `Node ${node.name} is Ready` };
   if (node?.ready === "false")
-    return { is: "alive", why: `Node ${node.name} reports itself not ready (${node.readyReason ?? "no reason"}): sick, not lost` };
+    return {
+      is: "alive",
+      why: `Node ${node.name} reports NotReady (${node.readyReason ?? "no reason"}), so it is unhealthy but still responding`,
+    };
   if (node?.ready === "missing") return { is: "alive", why: "its Node has not reported yet whether it is ready" };
   return node || seenToGo ? undefined : { is: "alive", why: "it has no Node, and Lightsout did not see it disappear" };
 }

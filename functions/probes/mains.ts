@@ -52,6 +52,6 @@ export async function whatAnswersOn(machine: string, { inventory, os }: Pick<Por
 
 /** The error for a BMC that has stayed silent although a run has cut its mains. */
 export const revivalFailed = (machine: string, run: string): RefusedError =>
-  new RefusedError(`The BMC of ${machine} has not answered since run ${run} cut its mains: it needs a person on site`, {
-    hint: "Lightsout does not cut them again until the BMC has answered. Check the BMC's cable, address and settings",
+  new RefusedError(`The BMC of ${machine} has not responded since run ${run} turned its outlets off. It needs manual work on site`, {
+    hint: "Lightsout will not turn them off again until the BMC responds. Check the BMC's cable, address and settings",
   });

@@ -12,11 +12,11 @@ export async function clusterDown(
   const unexplained: Problem = {
     kind: "cluster",
     severity: "urgent",
-    what: "The cluster's API does not answer: Lightsout cannot see whether machines are lost",
+    what: "The Kubernetes API is not responding, so Lightsout cannot detect failed machines",
     hands: "Check the control planes, and the network between them and Lightsout",
     ...(loss !== undefined && {
       why: loss,
-      hands: "Restore the quorum of etcd: bring back its missing members, and check the network between them",
+      hands: "Restore etcd quorum: bring back the missing members, and check the network between them",
     }),
     machines: [],
     commands: [lightsout("doctor")],
@@ -42,8 +42,8 @@ export async function clusterDown(
     // A subject of its own gives the API a new delay when the machines start again. The UPS has the urgent entry.
     subject: "shut-down",
     severity: "normal",
-    what: `The cluster's API is down because Lightsout shut down ${listed(shed)} during a power failure`,
-    why: "Lightsout starts the machines again when mains is stable and the battery has recharged",
+    what: `The Kubernetes API is down because Lightsout shut down ${listed(shed)} during a power failure`,
+    why: "Lightsout starts the machines again when utility power is stable and the battery has recharged",
     commands: [lightsout("why", shed[0])],
   };
 }

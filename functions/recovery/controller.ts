@@ -106,7 +106,7 @@ export function recoveryController(options: {
 
   const reachability = (next: Picture) => {
     seeingSince = undefined;
-    const detail = next.reachable ? "the cluster's API answers" : "the cluster's API does not answer: no Node counts as lost until it does";
+    const detail = next.reachable ? "the cluster's API answers" : "the Kubernetes API is not responding, so failure detection is paused";
     log.note(next.reachable ? "info" : "warn", detail);
     track(
       "reachability",
@@ -192,7 +192,7 @@ export function recoveryController(options: {
     } = await runtime.ledger.of(machine);
     if (want === "off") {
       // A machine that wakes counts as asleep until it serves, and nobody wants it off.
-      if (one.checkAt === 0 && !asleep) log.note("info", `${machine} is down, but not lost: ${by} wants it off (${why})`);
+      if (one.checkAt === 0 && !asleep) log.note("info", `${machine} is down on purpose: ${by} wants it off (${why})`);
       one.wasExcused = true;
       one.checkAt = clock.mono() + (underWay ? heldMs : wantedOffMs);
       // While a run is still switching the machine off, the request may be withdrawn, so store nothing yet.
@@ -258,7 +258,7 @@ export function recoveryController(options: {
 
   const neverHealthy = async (machine: string) => {
     if ((await runtime.incidents.of(machine))?.state === "open") return;
-    const reason = "it was lost before Lightsout saw it healthy: listed, but not recovered";
+    const reason = "it stopped responding before Lightsout ever saw it healthy, so it is not recovered automatically";
     await bus.publish(nodeLostBefore, { machine, reason }, { id: stableId("before", machine, runtime.worker()), source });
     log.note("warn", `${machine}: ${reason}`);
   };

@@ -9,7 +9,7 @@ export const shortGrace = (graceMs: number): { readonly seen: string; readonly t
     ? undefined
     : {
         seen: `grace is ${humanDuration(graceMs)}, less than a kubelet needs to renew its lease, so Lightsout uses ${humanDuration(leastGraceMs)}`,
-        todo: `Write grace: ${leastGraceMs / 1000}s or more, or remove it`,
+        todo: `Set grace: ${leastGraceMs / 1000}s or more, or remove it`,
       };
 
 /** A time in which no Node counts as lost, in milliseconds since the epoch. */

@@ -48,10 +48,10 @@ export function createLastHealthy(
   /** Why it is unclear how the machine was lost; `undefined` if it is clear. */
   const doubtOf = (machine: string): string | undefined => {
     if (healthyIn.get(machine) === offOnRequest)
-      return "it went down while it was meant to be off, and has not come back since somebody wanted it on again";
+      return "it went down while it was meant to be off, and has not come back since power-on was requested";
     if (!watch || healthyIn.get(machine) === watch.number) return undefined;
     const [from, to] = [watch.before ?? watch.since, watch.since].map((at) => new Date(at).toISOString());
-    return `Lightsout was not watching when it went down (from ${from} to ${to}): it may have been switched off on purpose`;
+    return `Lightsout was not watching when it went down (from ${from} to ${to}): it may have been powered off on purpose`;
   };
 
   return {

@@ -92,7 +92,7 @@ export function lateReturnsController(runtime: RuntimeContext, runs: Runs, ports
   ): Promise<string | undefined> => {
     const { machine } = timedOut;
     if (want === "off" || oldEtcd) return "it is meant to be off";
-    if (left?.obligations.some(({ kind }) => kind === "half-installed")) return "it is half installed";
+    if (left?.obligations.some(({ kind }) => kind === "half-installed")) return "it is only partly installed";
     const hold = await settings.holdOn(inventory.machine(machine), clock.now());
     const why = hold ? `it is ${holdText(hold)}` : (heldByNode(node, clock.now()) ?? (await whyNotReturned(timedOut, node, ports)));
     if (why !== undefined) return why;

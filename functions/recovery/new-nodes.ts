@@ -21,7 +21,7 @@ export function findNewNodes(nodes: readonly NodeView[], inventory: Pick<Invento
       kind: "new-nodes",
       severity: "news",
       what: `${who} not in lightsout.yaml`,
-      why: "Lightsout recovers only the machines that it knows. This ends after a week, or with cluster.newNodes: ignore",
+      why: "Lightsout recovers only machines in its inventory. This notice disappears after a week, or if you set cluster.newNodes: ignore",
       machines: [],
       commands: [lightsout("init", undefined, "--cluster")],
       // The old Node of a renamed machine stays Ready for a while.

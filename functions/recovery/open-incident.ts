@@ -33,7 +33,7 @@ export async function openIncident(
   const [now, silentMs] = [clock.now(), Math.round(clock.mono() - renewedAt)];
   const lastLease = node.ready === "unknown" ? undefined : node.leaseRenewed;
   const state = lastLease === undefined ? "Unknown" : "powered off";
-  const reason = `Node ${node.name} is ${state} and renewed no lease for ${Math.round(silentMs / 1000)} s`;
+  const reason = `Node ${node.name} is ${state} and has not renewed its lease for ${Math.round(silentMs / 1000)} s`;
   return incidents.open(machine, reason, now, {
     bootID: node.bootID,
     healthyAt,

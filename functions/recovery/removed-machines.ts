@@ -14,7 +14,7 @@ export function removedMachinesController(
       if (value.state === "closed" || inventory.has(value.machine)) continue;
       if (!(await shareOf(worker(), store)).isAgreed) return;
       await incidents.close(value.machine, clock.now());
-      log.note("info", `${value.machine} was lost, and is no longer in the inventory: its incident is closed`);
+      log.note("info", `${value.machine} is no longer in the inventory, so its incident was closed`);
     }
   };
   return {

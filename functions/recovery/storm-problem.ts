@@ -28,27 +28,31 @@ export async function stormProblem(
   } as const;
   if (calm !== undefined) {
     const until = new Date(Date.parse(calm) + cooldownMs).toISOString();
-    return { ...storm, severity: "normal", what: `Too many machines of ${group} were lost at once: no recovery begins until ${until}` };
+    return {
+      ...storm,
+      severity: "normal",
+      what: `Too many machines in ${group} stopped responding at once. Recovery is paused until ${until}`,
+    };
   }
 
-  const count = `${lost.length} of ${outage.meant.filter(within).length} machines of ${group}`;
+  const count = `${lost.length} of ${outage.meant.filter(within).length} machines in ${group}`;
   const seen = await picture.records<HealthRecord>("seen");
   const talosOf = (machine: string): string | undefined => seen.get(healthKey(machine))?.value.os?.talos;
   const examined = machines.filter((machine) => talosOf(machine) !== undefined);
   const answering = examined.filter((machine) => talosOf(machine) === "ours");
   if (2 * answering.length <= examined.length) {
     // The first notification may go out before any machine was examined.
-    const ifAlive = examined.length === 0 ? ". If the machines answer, check their kubelets and the kubelet certificates" : "";
+    const ifAlive = examined.length === 0 ? ". If the machines are reachable, check their kubelets and the kubelet certificates" : "";
     return {
       ...storm,
-      what: `${count} are lost at once: suspect the network, not the machines. No recovery begins`,
+      what: `${count} stopped responding at once, which suggests a network problem. Recovery is paused`,
       hands: `Check the switches and the power that these machines share${ifAlive}`,
     };
   }
   return {
     ...storm,
-    what: `${count} stopped reporting to the cluster at once, but Talos answers on ${answering.length} of them. No recovery begins`,
-    hands: "Check that their kubelets run and reach the cluster's API, that the kubelet certificates have not expired, and the clocks",
+    what: `${count} stopped reporting to the cluster at once, but Talos responds on ${answering.length} of them. Recovery is paused`,
+    hands: "Check that their kubelets are running and can reach the Kubernetes API, and check the kubelet certificates and the clocks",
     commands: [lightsout("why", answering[0]), lightsout("doctor")],
   };
 }

@@ -20,8 +20,8 @@ export function judgeEtcd({ members, statuses }: Pick<EtcdState, "members" | "st
     voters.filter(({ id, name }) => name !== "" && sound.some((one) => one.member === id && one.leader === leader));
   const [serving = []] = [...new Set(sound.flatMap(({ leader }) => leader ?? []))].map(following).sort((a, b) => b.length - a.length);
   const missing = voters.filter((voter) => !serving.includes(voter)).map(({ id, name }) => name || `${id}, which has not started`);
-  if (missing.length === 0) return { is: "whole", why: `all ${voters.length} etcd voters serve` };
-  const why = `${serving.length} of ${voters.length} etcd voters serve, without ${missing.join(", ")}`;
+  if (missing.length === 0) return { is: "whole", why: `all ${voters.length} etcd voters are healthy` };
+  const why = `${serving.length} of ${voters.length} etcd voters are healthy, missing ${missing.join(", ")}`;
   return { is: serving.length * 2 > voters.length ? "majority" : "none", why };
 }
 
@@ -89,7 +89,7 @@ export function judgeQuorum({ members, alarms, statuses }: EtcdState, self: stri
     for (const { errors, learner, leader } of told) {
       if (errors.length > 0) return no(`etcd member ${name} has errors: ${errors.join(", ")}`);
       if (learner) return no(`etcd member ${name} reports that it is a learner`);
-      if (leader === undefined) return no(`etcd member ${name} knows no leader`);
+      if (leader === undefined) return no(`etcd member ${name} has no leader`);
       leaders.add(leader);
     }
   }
@@ -102,11 +102,11 @@ export function judgeQuorum({ members, alarms, statuses }: EtcdState, self: stri
   if (others.length === 0) {
     if (!me || me.learner) return no("etcd has no voters");
     return consent
-      ? { safe: true, why: "it is the only etcd member, and a person has confirmed its name", leads: false }
-      : no(`${self} is the only etcd member: without it there is no cluster`);
+      ? { safe: true, why: "it is the only etcd member, and an operator confirmed its name", leads: false }
+      : no(`${self} is the only etcd member, so the cluster is down without it`);
   }
   if (ofTwo && voters.length === 2 && others.length === 1)
-    return { safe: true, why: "it is one of two etcd members, the other is healthy, and a person has confirmed its name", leads: false };
+    return { safe: true, why: "it is one of two etcd members, the other is healthy, and an operator confirmed its name", leads: false };
   if (others.length * 2 <= voters.length)
     return no(`without ${self}, ${others.length} of ${voters.length} etcd voters are left, which is not a majority`);
   const why = `without ${self}, ${others.length} of ${voters.length} etcd voters are left, all healthy`;

@@ -17,7 +17,7 @@ export function annotationText(hold: NodeHold | undefined, now: number): string 
   const text = `lightsout.dev/hold=${reason}`;
   if (until === undefined) return text;
   const end = moment.test(until) ? Date.parse(until) : Number.NaN;
-  if (Number.isNaN(end)) return `${text}, without an end: lightsout.dev/hold-until=${until} is not a time such as 2026-01-31T18:00:00Z`;
+  if (Number.isNaN(end)) return `${text}, with no expiry: lightsout.dev/hold-until=${until} is not a time such as 2026-01-31T18:00:00Z`;
   return end > now ? `${text} until ${until}` : undefined;
 }
 
@@ -66,7 +66,7 @@ export function judgeLedger(
     const { failedCheck, notBooted, reason, since } = quarantine;
     // The reason ends with the hint of the run that has failed.
     const offer = (aim: string, command: string) => (reason.includes(command) ? "" : `${aim}: ${command}. `);
-    const cut = notBooted ? offer("To cut its power", `lightsout power cycle ${intent.machine} --hard`) : "";
+    const cut = notBooted ? offer("To force a power cycle", `lightsout power cycle ${intent.machine} --hard`) : "";
     const check = failedCheck ? offer("To check it again", `lightsout check ${intent.machine}`) : "";
     return refuse(
       `quarantined since ${since}: ${reason}. ${cut}${check}When it is safe: lightsout release ${intent.machine}`,
@@ -74,15 +74,15 @@ export function judgeLedger(
     );
   }
   if (sleeps(intent) && !entry.asleep && (want === "off" || entry.before)) return refuse(`${personText(by)} wants it ${want} (${why})`);
-  if (sleeps(intent) || ((wakes(intent) || wakesFirst(intent)) && entry.asleep)) return allow("no person has ordered it on or off");
+  if (sleeps(intent) || ((wakes(intent) || wakesFirst(intent)) && entry.asleep)) return allow("no operator has requested a power state");
   if (wakesFirst(intent) && intent.verb !== undefined && switchesOn(intent.verb) && want === "off")
     return refuse(`${personText(by)} wants it off (${why})`);
   if (entry.asleep && want === "off" && intent.function.aim === "on")
     return refuse(`it is asleep. To wake it: lightsout wake ${intent.machine}`, "asleep");
   if (want !== undefined && intent.function.aim !== undefined && want !== intent.function.aim) {
     return refuse(
-      `${personText(by)} wants it ${want} (${why ?? "no reason given"}), so ${intent.function.id} may not switch it ${intent.function.aim}`,
+      `${personText(by)} wants it ${want} (${why ?? "no reason given"}), so ${intent.function.id} may not power it ${intent.function.aim}`,
     );
   }
-  return allow(want === undefined ? "nobody has said whether it should be on or off" : `meant to be ${want}`);
+  return allow(want === undefined ? "no desired power state is set" : `its desired power state is ${want}`);
 }

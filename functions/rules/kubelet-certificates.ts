@@ -28,18 +28,18 @@ export function judgeServing(request: ServingRequest, { node, names, addresses, 
   const no = (why: string): ServingAnswer => ({ approve: false, why });
   const { csr, groups, username } = request;
   const user = `system:node:${node}`;
-  if (username !== user) return no(`${username || "nobody"} asks for it, not ${user}`);
+  if (username !== user) return no(`it was requested by ${username || "an unknown user"}, not ${user}`);
   if (!groups.includes("system:nodes")) return no(`${username} is not in the group system:nodes`);
   const strange = request.usages.find((usage) => !usages.includes(usage));
-  if (strange !== undefined) return no(`it asks for the usage ${strange}`);
-  if (!request.usages.includes("server auth")) return no("it does not ask for the usage server auth");
+  if (strange !== undefined) return no(`it requests the usage ${strange}`);
+  if (!request.usages.includes("server auth")) return no("it does not request the usage server auth");
   if (!csr) return no("it cannot be read");
-  if (csr.commonName !== user) return no(`it is for ${csr.commonName || "nobody"}, and ${user} asks for it`);
+  if (csr.commonName !== user) return no(`it is for ${csr.commonName || "nobody"}, but was requested by ${user}`);
   const [organization, ...more] = csr.organizations;
   if (organization !== "system:nodes" || more.length > 0)
     return no(`its organizations are ${csr.organizations.join(", ") || "none"}, not system:nodes alone`);
-  if (csr.others > 0) return no("it names more than DNS names and addresses");
-  if (csr.dnsNames.length + csr.addresses.length === 0) return no("it names neither a DNS name nor an address");
+  if (csr.others > 0) return no("it contains names other than DNS names and addresses");
+  if (csr.dnsNames.length + csr.addresses.length === 0) return no("it contains neither a DNS name nor an address");
   const name = csr.dnsNames.find((one) => !names.includes(one));
   if (name !== undefined) return no(`Talos on the machine does not confirm the name ${name} (it says ${names.join(", ") || "none"})`);
   const confirmed = addresses.flatMap((one) => plainAddress(one) ?? []);
@@ -47,6 +47,6 @@ export function judgeServing(request: ServingRequest, { node, names, addresses, 
   if (address !== undefined)
     return no(`Talos on the machine does not confirm the address ${address} (it says ${addresses.join(", ") || "none"})`);
   const foreign = csr.addresses.find((one) => taken.some((other) => plainAddress(other) === plainAddress(one)));
-  if (foreign !== undefined) return no(`the inventory gives the address ${foreign} to another machine`);
+  if (foreign !== undefined) return no(`the inventory assigns the address ${foreign} to another machine`);
   return { approve: true, why: `${user} for ${[...csr.dnsNames, ...csr.addresses].join(", ")}, as Talos confirms` };
 }

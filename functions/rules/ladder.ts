@@ -9,8 +9,8 @@ export type RestartLevel = (typeof restartLevels)[number];
 
 export const levelNames: Readonly<Record<RestartLevel, string>> = {
   reboot: "a reboot through the firmware",
-  "cold-cycle": "a cold cycle",
-  mains: "a cut of the mains",
+  "cold-cycle": "a power cycle",
+  mains: "an outlet power cycle",
 };
 
 /** Whether the machine has a BMC that can switch it off. */

@@ -95,13 +95,13 @@ export function keptInstaller(running: Build | undefined, version: string): stri
 function refusalOf(running: Build | undefined, stated: Stated, target: SystemTarget, hasInstaller: boolean): SystemPlan["refusal"] {
   if (running?.schematic === null && !hasInstaller && stated.schematic === undefined) {
     return {
-      why: "it runs a Talos that is not from an Image Factory, and nothing says which installer keeps that",
-      hint: `Write talos.installer in lightsout.yaml, such as ghcr.io/you/installer:${versionPlaceholder}, or talos.schematic for a Factory's image`,
+      why: "its Talos is not from an Image Factory, and no matching installer is configured",
+      hint: `Set talos.installer in lightsout.yaml, such as ghcr.io/you/installer:${versionPlaceholder}, or talos.schematic for an Image Factory image`,
     };
   }
   if (!running || !hasSecureBoot(running) || target.secureBoot || stated.secureBoot === false) return undefined;
   return {
     why: `it is installed for Secure Boot, and ${target.image} is not known to be signed`,
-    hint: "Declare a signed installer, with talos.secureBoot: true in lightsout.yaml. To give Secure Boot up, write talos.secureBoot: false",
+    hint: "Declare a signed installer, with talos.secureBoot: true in lightsout.yaml. To stop using Secure Boot, set talos.secureBoot: false",
   };
 }

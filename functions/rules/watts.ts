@@ -54,8 +54,8 @@ export function createWattsBudget(limits: WattsLimits | undefined, machines: rea
     const limit = limits?.[key];
     if (limit === undefined || sum.watts + drawOf(machine) <= limit) return undefined;
     const guessed = machine.most === undefined ? [machine.name] : sum.guessed;
-    const hint = guessed.length === 0 ? "" : `. The draw of ${listed(guessed)} is a guess: declare it with the key watts`;
-    return `${machine.name} may draw ${drawOf(machine)} W and the machines that are on${where} ${sum.watts} W, but watts.${key} is ${limit} W${hint}`;
+    const hint = guessed.length === 0 ? "" : `. The draw of ${listed(guessed)} is an estimate. Set it with the watts key`;
+    return `${machine.name} may draw ${drawOf(machine)} W and the machines that are on${where} may draw ${sum.watts} W, but watts.${key} is ${limit} W${hint}`;
   };
   return (name) => {
     const machine = byName.get(name);

@@ -50,7 +50,7 @@ function bmcWay({ can: atMost = [], kind }: NonNullable<Machine["bmc"]>, told: W
     proves: those(cuts ? "on" : "on (by signs of life)", provesOff && "off", identifies && "identity"),
     limits: those(
       (!cuts || (has.has("needs-agent") && !has.has("graceful-off"))) && "only Talos can shut the machine down",
-      !provesOff && `${cuts ? "its reading" : "silence"} does not prove off, so it frees no storage`,
+      !provesOff && `${cuts ? "its reading" : "a lack of response"} cannot confirm that the machine is off, so volumes are not released`,
       !identifies && "only the configuration and a drill tie it to the machine",
     ),
   };
@@ -65,8 +65,8 @@ function mainsWay(mains: NonNullable<Machine["mains"]>, { outletsProven, startsW
     can: those(outletsProven && startsWithMains && "switch on", "cut power"),
     proves: those(outletsProven && "off"),
     limits: those(
-      !outletsProven && "no drill has shown that it feeds the machine, so a cut asks first",
-      outletsProven && !startsWithMains && "the machine does not start when mains return",
+      !outletsProven && "no drill has verified that it feeds the machine, so turning it off needs approval",
+      outletsProven && !startsWithMains && "the machine does not start when power is restored",
     ),
   };
 }

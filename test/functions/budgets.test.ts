@@ -124,6 +124,6 @@ test("budgets: of two that are used up, the one that is free again last is named
     function: { ...nodeLost, limit: { perMachine: ["2/6h"], fleet: "4/24h" } },
   });
   expect(reason).toContain(
-    `the fleet's budget is used up (4/24h, by runs a, b, c, d); free again at ${new Date(now + 19 * hour).toISOString()}`,
+    `the fleet's budget is used up (4/24h, by runs a, b, c, d); available again at ${new Date(now + 19 * hour).toISOString()}`,
   );
 });

@@ -36,7 +36,9 @@ describe("a machine is back when it takes pods", () => {
     const ended = rollOut();
     await rig.until("it reboots", () => canary.did.reboot > 0);
     canary.node.taints["node.cilium.io/agent-not-ready"] = ":NoSchedule";
-    expect(await ended).toEqual(failed("gpu-01 is up, but takes no pods: its Node keeps the startup taint node.cilium.io/agent-not-ready"));
+    expect(await ended).toEqual(
+      failed("gpu-01 is up, but cannot run pods: its Node still has the startup taint node.cilium.io/agent-not-ready"),
+    );
     expect([upgraded(), canary.node.unschedulable]).toEqual([["gpu-01"], true]);
   });
 
@@ -49,7 +51,7 @@ describe("a machine is back when it takes pods", () => {
     const ended = upgrade();
     await rig.until("it reboots", () => box.did.reboot > 0);
     box.pods = pods;
-    expect(await ended).toEqual(failed("the DaemonSet kube-system/cilium is not ready on it again"));
+    expect(await ended).toEqual(failed("the DaemonSet kube-system/cilium is not ready on it yet"));
     box.pods = [{ ...cilium, notReady: true }];
     expect(await order("check-requested")).toEqual(failed("kube-system/cilium"));
     box.pods = [cilium];
@@ -158,7 +160,7 @@ describe("the checks of a pool", () => {
     const { rig, checks } = await site({}, workers({ checks: [load] }));
     Object.assign(checks, { refusesJobs: true });
     const { reason, status } = await endOf(rig, await rig.say("rollout-requested", { version, pool: "gpu" }));
-    expect([status, reason]).toEqual(["refused", expect.stringContaining("the rollout does not start: The check load cannot run")]);
+    expect([status, reason]).toEqual(["refused", expect.stringContaining("the rollout cannot start: The check load cannot run")]);
   });
 
   test("a Job that fails before the upgrade leaves the machine as it was found", async () => {

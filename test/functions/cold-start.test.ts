@@ -129,7 +129,7 @@ test("without a majority of etcd nothing more is switched on until a person has 
   const run = await begin(rig);
   await rig.answer(run, true);
   await rig.until("it asks again", async () => (await rig.lines(run)).some((entry) => entry.startsWith('asked "look at etcd again"')));
-  expect((await lastOf(rig, run)) ?? "").toContain("etcd has no majority: no control plane reports the etcd members");
+  expect((await lastOf(rig, run)) ?? "").toContain("etcd has no quorum: no control plane reports the etcd members");
   expect(switched(rig).some(({ name }) => name.startsWith("gpu"))).toBe(false);
   for (const name of ["cp-02", "cp-03"]) {
     rig.world.machine(name).host.neverBoots = false;
@@ -278,7 +278,7 @@ describe("the health of etcd", () => {
   test("is a majority while more than half of the voters serve, and names the others", () => {
     expect(judgeEtcd({ members: three, statuses: [status("1"), status("2")] })).toEqual({
       is: "majority",
-      why: "2 of 3 etcd voters serve, without cp-3",
+      why: "2 of 3 etcd voters are healthy, missing cp-3",
     });
     expect(judgeEtcd({ members: [...three, member("4", { name: "" })], statuses: ["1", "2", "3"].map((id) => status(id)) }).why).toContain(
       "without 4, which has not started",

@@ -105,7 +105,7 @@ describe("etcd-restore", () => {
       "while etcd still runs",
       () => undefined,
       { machine: "cp-02", snapshot: "test-old.db" },
-      "etcd must be stopped everywhere first: etcd runs on cp-01",
+      "etcd must be stopped everywhere first: etcd is running on cp-01",
     ],
     [
       "while a control plane does not answer, because it may run etcd",
@@ -114,7 +114,7 @@ describe("etcd-restore", () => {
         world.machine("cp-03").hang();
       },
       { machine: "cp-02", snapshot: "test-old.db" },
-      "It is unknown whether etcd still runs: cp-03 does not report whether etcd runs (no answer in 5s). Switch that machine off first",
+      "It is unknown whether etcd still runs: cp-03 does not report whether etcd runs (no answer in 5s). Power that machine off first",
     ],
     [
       "a snapshot that does not exist",

@@ -37,7 +37,7 @@ function startWorld(options: FakeWorldOptions) {
       for (const end = clock.mono() + 600_000; !(await waits()); await clock.sleep(1000))
         if (clock.mono() > end) throw new Error(`${machine} does not wait for a configuration`);
       const talos = world.ports.talos.of(machine, await at());
-      await world.netboot.arms.consume(machine, "run-1", "it is given its configuration");
+      await world.netboot.arms.consume(machine, "run-1", "its configuration is being applied");
       await talos.maintenance.applyConfiguration(permit(machine, "configure"), world.configs.text(machine));
     },
     async upgrade(machine: string, version: string) {

@@ -23,7 +23,7 @@ test("node-lost: the machine is fenced, switched on and proven to be back", asyn
       "waiting "give it a chance to return"",
       "done "give it a chance to return"",
       "waiting "nothing on it answers"",
-      "done "nothing on it answers" {"is":"lost","why":"Node Unknown; kubelet, Talos and firmware silent (idle)"}",
+      "done "nothing on it answers" {"is":"lost","why":"Node Unknown; kubelet and Talos not responding, no firmware activity (idle)"}",
       "done "collect evidence" {"state":"On","firmware":"idle","watts":180,"log":[],"pods":["default/train-0"],"bootID":"gpu-02-boot-1"}",
       "done "note its boot id" "gpu-02-boot-1"",
       "done "note what it runs" "Talos (v1.13.9)"",

@@ -131,7 +131,7 @@ test("csr-approver: a request for too much is left alone and reported on the Nod
   expect(rig.world.api.approved).toEqual(["csr-2"]);
   expect(rig.world.api.requests.map(({ name }) => name)).toEqual(["csr-1"]);
   expect(rig.world.api.reports).toEqual([
-    { machine: "gpu-02", reason: "LightsoutServingRequest", message: "csr-1: it asks for the usage client auth" },
+    { machine: "gpu-02", reason: "LightsoutServingRequest", message: "csr-1: it requests the usage client auth" },
   ]);
 });
 

@@ -151,7 +151,7 @@ describe("a machine with a BMC and two outlets", () => {
   test.each([
     ["a supply that is not configured", { hasOtherSupply: true }, {}, "its BMC kept answering without them"],
     ["a welded relay", {}, { welded: true }, "its relay is stuck"],
-    ["an outlet that does not obey", {}, { ignores: 9 }, "could not be switched off"],
+    ["an outlet that does not obey", {}, { ignores: 9 }, "could not be turned off"],
   ])("fails its drill with %s, and serves again", async (_, host, outlet, why) => {
     const { agreed, box, order, ports } = await startFed(server);
     Object.assign(box.host, host);
@@ -217,7 +217,7 @@ describe("the revival of a BMC", () => {
     expect(plan?.steps.filter(({ verdicts }) => verdicts).map(({ what }) => what.split(" ")[0])).toEqual(
       "cordon os-shutdown mains-off mains-off mains-on mains-on power-on".split(" "),
     );
-    expect(await agreed(await order("revive-requested"))).toBe("ok: its BMC answers again");
+    expect(await agreed(await order("revive-requested"))).toBe("ok: its BMC responds again");
     expect([sent(), box.did.drain, serves(box)]).toEqual([["os-shutdown", "mains-off", "mains-off", "mains-on", "mains-on"], 1, true]);
   });
 

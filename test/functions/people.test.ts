@@ -21,7 +21,7 @@ test("a recovery does not switch on a machine that a person wants off", async ()
   await seenToGo(rig);
   const run = await rig.say("node-lost", { machine: "gpu-02" }, { origin: "external" });
   expect(await rig.ended(run)).toBe("refused");
-  expect(await lastOf(rig, run)).toContain("alice wants it off (new fans), so node-lost may not switch it on");
+  expect(await lastOf(rig, run)).toContain("alice wants it off (new fans), so node-lost may not power it on");
   expect(box.power()).toBe("off");
   expect(box.did.taint).toBe(0);
 });
@@ -74,7 +74,7 @@ test("a drain that a PodDisruptionBudget blocks names the budget and asks, and n
   const run = await rig.say("power-off-requested", { machine: "gpu-02" });
   await rig.until("it asks", async () => (await rig.summary(run))?.status === "asking");
   expect((await rig.summary(run))?.reason).toBe(
-    "Taking gpu-02 down risks an outage or the loss of data: the PodDisruptionBudget shop/db-pdb protects the availability of StatefulSet/db, and refuses to let shop/db-0 go. Break the budget?",
+    "Taking gpu-02 down risks an outage or data loss: the PodDisruptionBudget shop/db-pdb protects the availability of StatefulSet/db, and blocks the eviction of shop/db-0. Override the budget?",
   );
   expect(await rig.ended(run)).toBe("denied");
   expect(box.writes).toEqual([]);
@@ -265,7 +265,7 @@ test("a machine without a BMC that a person has attested to be off is switched o
   const run = await lost(rig, "pc-01");
   await shows(rig, run, "Bring it back?");
   await rig.answer(run, true);
-  await shows(rig, run, "pc-01 has no BMC: switch it on by hand");
+  await shows(rig, run, "pc-01 has no BMC: power it on manually");
   box.press("on", 0, true);
   await rig.answer(run, true);
   expect(await rig.ended(run)).toBe("ok");
@@ -275,7 +275,7 @@ test("a machine without a BMC that a person has attested to be off is switched o
 test("power-on of a machine without a BMC asks a person to switch it on", async () => {
   const rig = await startRig({ machines: [{ name: "pc-01", withoutBmc: true }] });
   const run = await rig.say("power-on-requested", { machine: "pc-01" });
-  await shows(rig, run, "pc-01 has no BMC: switch it on by hand");
+  await shows(rig, run, "pc-01 has no BMC: power it on manually");
   await rig.answer(run, true);
   expect(await rig.ended(run)).toBe("ok");
 });

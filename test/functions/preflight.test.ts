@@ -44,7 +44,7 @@ test.each<[string, (rig: Rig) => unknown, string[]]>([
   [
     "a person who wants it off",
     (rig) => rig.runtime.ledger.change("gpu-02", (now) => ({ ...now, want: "off", by: "alice", why: "new fans" })),
-    ["recovery refuse ledger: alice wants it off (new fans), so node-lost may not switch it on"],
+    ["recovery refuse ledger: alice wants it off (new fans), so node-lost may not power it on"],
   ],
   [
     "trust ask",

@@ -9,7 +9,7 @@ import { minutes } from "./scaling/site.ts";
 
 const restart = "bmc-restart-requested";
 const once = ["reset-controller"];
-const ok = expect.stringMatching(/^ok: its BMC answers again after a restart/);
+const ok = expect.stringMatching(/^ok: its BMC responds again after a restart/);
 
 describe.each([
   [restart, restartBmc],
@@ -98,7 +98,7 @@ test("revive offers the outlets after one restart that has not helped", async ()
   Object.assign(box.bmc, { hung: true, ignores: 1 });
   const run = await order("revive-requested");
   expect([await question(run), sent()]).toEqual([expect.stringMatching(/after a restart request.*Cut the machine's mains/), once]);
-  expect([await agreed(run), serves(box)]).toEqual(["ok: its BMC answers again", true]);
+  expect([await agreed(run), serves(box)]).toEqual(["ok: its BMC responds again", true]);
 });
 
 test("a BMC that answers nothing is refused, with the next step", async () => {
@@ -151,7 +151,7 @@ describe("while a taint relies on the machine being off", () => {
 
   test("revive goes straight to the outlets", async () => {
     const { agreed, box, order, sent } = await startFenced();
-    expect([await agreed(await order("revive-requested")), serves(box)]).toEqual(["ok: its BMC answers again", true]);
+    expect([await agreed(await order("revive-requested")), serves(box)]).toEqual(["ok: its BMC responds again", true]);
     expect(sent()).not.toContain("reset-controller");
   });
 

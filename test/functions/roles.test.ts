@@ -17,7 +17,7 @@ test("the only control plane goes down only for a person who confirms its name",
   ] as const) {
     const run = await rig.say(type, data);
     expect(await rig.ended(run)).toBe("refused");
-    expect(await lastOf(rig, run)).toContain("etcd could lose its majority: cp-01 is the only etcd member");
+    expect(await lastOf(rig, run)).toContain("etcd could lose quorum: cp-01 is the only etcd member");
   }
   expect(box.did).toEqual(untouched);
   expect(await rig.ended(await rig.say("power-off-requested", { machine: "cp-01", hard: true, confirm: "cp-01" }))).toBe("ok");

@@ -308,7 +308,7 @@ describe("a VM", () => {
     box.bmc.activity = { firmwareUpdate: false, busy: "Proxmox has halted it (paused)", raw: "running (paused)" };
     const run = await lost(rig, machine);
     await rig.ended(run);
-    expect(await lastOf(rig, run)).toContain("halted it (paused). Its power was not touched");
+    expect(await lastOf(rig, run)).toContain("halted it (paused). It was not power-cycled");
     expect(box.did).toEqual(untouched);
   });
 });
@@ -319,7 +319,7 @@ test("each way says what it can do and prove, and claims no proof that it has no
   const says = (...given: Parameters<typeof waysOf>) => waysOf(...given).map(wayText);
   expect(says({ bmc, mains }, { can: undefined, outletsProven: false })).toEqual([
     "can switch on, cut power; proves nothing; it has not been read yet",
-    "can cut power; proves nothing; no drill has shown that it feeds the machine, so a cut asks first",
+    "can cut power; proves nothing; no drill has verified that it feeds the machine, so turning it off needs approval",
   ]);
   expect(says({ bmc, mains }, { can: bmc.can, outletsProven: true, startsWithMains: true })).toEqual([
     "can switch on, cut power; proves on, off, identity",

@@ -28,7 +28,7 @@ async function start(facts: Omit<FakeMachineOptions, "name">) {
 
 test.each(["power-on-requested", "power-cycle"])("%s ends when the sign that was gone is back", async (type) => {
   const { box, order } = await start({ alive, off: type !== "power-cycle" });
-  expect(await order(type)).toMatch(/ok.*was silent while nas was off, and answers now/);
+  expect(await order(type)).toMatch(/ok.*did not respond while nas was off, and responds now/);
   expect(box.up()).toBe(true);
   expect(await order("power-on-requested")).toMatch(/ok.*this run did not start nas/);
   expect(await order("power-off-requested")).toBe("finished ok");
@@ -85,7 +85,7 @@ test("a cycle is done once and proven, wherever its worker is killed", async () 
   );
   expect(histories.length).toBeGreaterThan(20);
   for (const { reason, world } of histories) {
-    expect(reason).toContain("was silent while nas was off");
+    expect(reason).toContain("did not respond while nas was off");
     expect(world.machine(machine).writes.map(({ verb }) => verb)).toEqual(["force-off", "power-on"]);
   }
 });

@@ -108,7 +108,7 @@ describe.skipIf(!qemu || !(existsSync(ipxe) || process.env.PEERS_REQUIRED === "1
     const stages = async () => (await arms.of("gpu-02"))?.evidence.map(({ stage }) => stage);
     await expect.poll(stages).toEqual(["armed", "script-fetched", "kernel-sent", "initramfs-sent"]);
 
-    await arms.consume("gpu-02", "r1", "it is given its configuration");
+    await arms.consume("gpu-02", "r1", "its configuration is being applied");
     expect(await start("consumed")).toContain("LOCAL-DISK-BOOT");
   }, 60_000);
 });

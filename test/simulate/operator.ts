@@ -124,7 +124,7 @@ export function createOperator(scene: Scene, happenings: readonly Happening[], s
     ahead.set(box.name, turns);
     if (waited <= inVainMs || observed.except("repairs-in-turn", waited <= inVainMs + turns * turnMs)) return undefined;
     const offers = entries.map((entry) => `${entry.what} (${entry.commands[0]})`).join(" | ") || "nothing";
-    return `${box.name} does not serve after ${ago(waited)} of following the advice, and the list says: ${offers}`;
+    return `${box.name} is still unhealthy after ${ago(waited)} of following the advice, and the list says: ${offers}`;
   };
 
   return {

@@ -84,7 +84,7 @@ async function measure(
     const node = await nodeIfReachable(machine, ports, signal);
     if (!node || node.bootID === bootId) return undefined;
     const found = chooseSignal(before, samples);
-    return found ? { ...found, firmware: before.firmware } : { whyNot: "no boot signal was seen to move during its reboot" };
+    return found ? { ...found, firmware: before.firmware } : { whyNot: "no boot signal changed during its reboot" };
   };
   const notRebooted: Measured = { whyNot: "it did not reboot in time" };
   const withinMs = milliseconds(bootTimeout(machine, ports)) + (isManual ? manualMs : 0);

@@ -27,8 +27,8 @@ export async function planDrills(
     if (drill) passed.add(machine);
     if (!facts.mains) return void planned.set(machine, { machine });
     await requireOutlets(machine, ports, signal).catch((error: unknown) => {
-      throw new RefusedError(`No drill starts, because of the outlets of ${machine}: ${explain(error)}`, {
-        hint: `Fix this, or leave it out: lightsout hold ${machine} --reason "its outlets do not answer"`,
+      throw new RefusedError(`Cannot start the drills because of the outlets of ${machine}: ${explain(error)}`, {
+        hint: `Fix this, or skip the machine: lightsout hold ${machine} --reason "its outlets do not answer"`,
       });
     });
     const outlets = await outletIds(machine, ports, signal);
@@ -59,9 +59,9 @@ export function drillsQuestion({ left, order }: DrillPlan): string {
   const fed = order.filter(({ outlets }) => outlets).map(({ machine }) => machine);
   return [
     `Drill ${names.length} ${names.length === 1 ? "machine" : "machines"} (${listed(names)}), one after the other?`,
-    "Each is drained, and switched off and on again. The first failure ends it.",
+    "Each is drained and power-cycled. The drills stop at the first failure.",
     "A machine whose BMC has a boot signal is also rebooted once.",
-    ...(fed.length > 0 ? [`This also switches off the outlets of ${listed(fed)}, which the plan names.`] : []),
-    ...(Object.keys(left).length > 0 ? [`Left out: ${listed(Object.keys(left))}.`] : []),
+    ...(fed.length > 0 ? [`This also turns off the outlets of ${listed(fed)}, as listed in the plan.`] : []),
+    ...(Object.keys(left).length > 0 ? [`Skipped: ${listed(Object.keys(left))}.`] : []),
   ].join(" ");
 }

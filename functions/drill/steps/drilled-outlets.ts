@@ -82,17 +82,18 @@ export async function proveOutlets(
   await restoreMains(machine, step, ports, { as: "back on" });
   const failed = async (what: string, hint: string) => {
     await step.run("forget what an earlier drill has shown", () => ports.drills.forgetOutlets(machine));
-    return new TerminalError(`The drill has not verified the outlets of ${machine}: ${what}`, { hint });
+    return new TerminalError(`The drill could not verify the outlets of ${machine}: ${what}`, { hint });
   };
-  if (cut.result === "already") return failed("they were off before it went down", "Compare its cords with mains: in lightsout.yaml");
+  if (cut.result === "already")
+    return failed("they were off before it went down", "Check that its power cables match mains: in lightsout.yaml");
   if (whyUnproven(ports.inventory.machine(machine), { outlets }) !== undefined)
-    return failed("mains: has named other outlets since you agreed", `lightsout drill ${machine}`);
-  if (cut.lostCluster) return failed("the cluster stopped answering when they went off", "Check what else is plugged into them");
-  if (hasBmc && !(await untilBmcAnswers(machine, step, ports))) return failed("its BMC has not answered since", "Check its BMC");
+    return failed("the outlets under mains: have changed since the approval", `lightsout drill ${machine}`);
+  if (cut.lostCluster) return failed("the cluster stopped responding when they were turned off", "Check what else is plugged into them");
+  if (hasBmc && !(await untilBmcAnswers(machine, step, ports))) return failed("its BMC has not responded since", "Check its BMC");
   if (await startsByItself(machine, hasBmc, step, ports)) return { outlets, startsWithMains: true };
   if (wasSilent) return { outlets };
   return failed(
-    `${hasBmc ? "its BMC kept answering without them, and " : ""}it did not start when they came on`,
-    "Check that all its cords are in these outlets, and set its firmware to power on when mains return",
+    `${hasBmc ? "its BMC kept responding while they were off, and " : ""}it did not start when they came on`,
+    "Check that all its power cables use these outlets, and set its firmware to power on when power is restored",
   );
 }

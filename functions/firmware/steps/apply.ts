@@ -46,7 +46,7 @@ export async function applyImage(machine: string, update: Update, change: Firmwa
   if (down) await bootToApply(machine, name, down, step, ports);
   const probe = steadyFor(
     image.component === "bmc" ? bmcSteadyMs : 0,
-    "the BMC has not answered for a whole minute yet",
+    "the BMC has been responding for less than a minute",
     appliedProbe(request, difference),
     ports,
   );

@@ -65,7 +65,7 @@ async function validateImages(
     if (plan.needsHostOff && isIndispensable(machine, ports))
       throw unsupported(`${machine} must be off during its ${name} update, and the cluster is down without it`);
     if (plan.activation === "bmc-restart" && !(await ports.power.of(machine, "bmc-only").capabilities(signal)).has("reset-controller"))
-      throw unsupported(`The BMC of ${machine} needs a restart after its update, and offers none`);
+      throw unsupported(`The BMC of ${machine} needs a restart after its update, but does not support one`);
     updates.push({ ...plan, name, from, to: wanted.version, image });
   }
   return updates;
@@ -78,7 +78,7 @@ export async function requireIdle(
   firmware: Firmware,
   signal: AbortSignal,
 ): Promise<readonly FirmwareTask[]> {
-  const hint = `Lightsout deletes no jobs. Cancel this on the BMC, or apply it first: lightsout power cycle ${machine}`;
+  const hint = `Lightsout does not delete jobs. Cancel this on the BMC, or apply it first: lightsout power cycle ${machine}`;
   const tasks = await firmware.tasks(signal);
   const open = tasks.find(({ state }) => state === "running") ?? tasks.find(({ state }) => state === "staged");
   if (open)

@@ -38,7 +38,7 @@ export async function untilResult({ name, probe, within }: Wait, machine: string
 }
 
 export const failed = (machine: string, why: string): TerminalError =>
-  new TerminalError(`The firmware change of ${machine} did not succeed: ${why}. It stays cordoned, and nothing is sent again`, {
+  new TerminalError(`The firmware change of ${machine} did not succeed: ${why}. It stays cordoned, and the change will not be retried`, {
     hint: "Check the job on its BMC and its console, and leave the power on while an update makes progress",
   });
 

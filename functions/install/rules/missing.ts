@@ -21,8 +21,8 @@ export function missingSettings({ name, role }: Pick<Machine, "name" | "role">, 
   const fixes: Readonly<Record<Setting, string>> = {
     address: initCommand(name, "--address <address>"),
     netboot: "set up the boot server (docs/how-to/network-boot.md), or start the machine from a Talos ISO",
-    "talos.talosconfig": "name a talosconfig with the role os:admin",
-    "talos.version": "set the Talos version, for the machine, its pool or all",
+    "talos.talosconfig": "specify a talosconfig with the role os:admin",
+    "talos.version": "set the Talos version for the machine, for its pool or globally",
     "talos.base": `set ${base}, or copy the talos.config of a machine: ${initCommand(name, "--like <machine>")}`,
     "talos.disk": initCommand(name, "--disk <serial or WWID>"),
   };

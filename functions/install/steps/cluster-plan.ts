@@ -68,7 +68,7 @@ async function planMachine(
     const against = await ports.restrictions.whyLeftAlone(machine);
     if (against !== undefined) return `${machine}: ${against}`;
     const { is: found, seen } = await whatItDoes(machine, ports, signal);
-    if (found === "busy") return `${machine} is on and runs something: ${seen}`;
+    if (found === "busy") return `${machine} is on and may be in use: ${seen}`;
     const error = (await ports.configs.problems(machine)).find(({ level }) => level === "error");
     if (error) return `${machine}: ${error.path}: ${error.message}`;
     const { disk, version, kubernetes = "as configured" } = ports.configs.declared(machine);

@@ -99,8 +99,8 @@ export async function decommission(
     const node = await ports.cluster.node(machine, signal);
     if (!reports(node) || (isDrained && node?.unschedulable && !(await hasNewPods(signal)))) return;
     const changed = node?.unschedulable ? "runs pods that have started since its drain" : "is not cordoned, and may have new pods";
-    const why = isDrained ? changed : "was dead when a person agreed to wipe it, and serves again";
-    throw new RefusedError(`${machine} ${why}`, { hint: "Nothing was wiped. Request it again" });
+    const why = isDrained ? changed : "was down when the wipe was approved, but is in service again";
+    throw new RefusedError(`${machine} ${why}`, { hint: "Nothing was wiped. Repeat the command" });
   };
 
   const { isCordoned } = await takeOutOfService(machine, step, ports, !found.serves);

@@ -121,9 +121,9 @@ export async function requireAgreed(
     // Plans of earlier versions name neither the machine nor what is installed.
     const before: string | undefined = agreed[key];
     if (before === undefined || now[key] === before) continue;
-    throw refused(machine, `a person agreed to ${what} ${before}, but ${now[key]} is declared now`, "Request it again");
+    throw refused(machine, `the approval was to ${what} ${before}, but ${now[key]} is declared now`, "Repeat the command");
   }
-  if (agreed.disposable && !now.disposable) throw refused(machine, "it is no longer declared disposable", "Request it again");
+  if (agreed.disposable && !now.disposable) throw refused(machine, "it is no longer declared disposable", "Repeat the command");
   return now;
 }
 

@@ -33,9 +33,9 @@ export async function requireAccepted(machine: string, disks: DiskPlan, ports: A
     const answers = await Promise.all(judges.map((judge) => dryRun(judge, text, ports, signal)));
     const binding = answers.find((answer) => answer && holdsFor(version, answer));
     if (binding?.refusal !== undefined) {
-      throw new RefusedError(`The configuration of ${machine} is wrong. ${binding.refusal}`, {
+      throw new RefusedError(`The configuration of ${machine} is invalid. ${binding.refusal}`, {
         code: "LO_MACHINE_CONFIG",
-        hint: "Correct its base or its patches. Nothing was installed",
+        hint: "Fix its base configuration or patches. Nothing was installed",
       });
     }
     if (binding) return { digest };
@@ -57,7 +57,7 @@ export function requireNoNewRisk(machine: string, shown: Checked, now: Checked):
   const news = now.objection ?? "It has changed during this run";
   throw new RefusedError(`No machine with Talos ${now.unchecked} can check the configuration of ${machine}. ${news}`, {
     code: "LO_MACHINE_CONFIG",
-    hint: "Nothing was wiped. Request it again",
+    hint: "Nothing was wiped. Repeat the command",
   });
 }
 
@@ -76,7 +76,7 @@ async function dryRun(judge: string, config: string, ports: Asking, signal: Abor
     const talos = ports.talos.of(judge);
     const { tag } = await talos.version(signal);
     const why = await talos.judgeConfiguration(config, signal);
-    return { tag, refusal: why === undefined ? undefined : `Talos ${tag} on ${judge} refuses it: ${why}` };
+    return { tag, refusal: why === undefined ? undefined : `Talos ${tag} on ${judge} rejects it: ${why}` };
   } catch (error) {
     if (error instanceof DeviceError || error instanceof UnsupportedError) return undefined;
     throw error;

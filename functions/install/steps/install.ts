@@ -44,7 +44,7 @@ export async function requireValidConfig(
   const [first] = errors;
   if (!first) return;
   const more = errors.length > 1 ? ` (and ${errors.length - 1} more)` : "";
-  throw new RefusedError(`The configuration of ${machine} is wrong: ${first.path}: ${first.message}${more}`, {
+  throw new RefusedError(`The configuration of ${machine} is invalid: ${first.path}: ${first.message}${more}`, {
     code: "LO_MACHINE_CONFIG",
     hint: `${first.fix}. Nothing was installed`,
   });
@@ -135,8 +135,8 @@ export async function waitsInMaintenance(machine: string, at: string | undefined
     at === undefined
       ? ["was set to boot the image", "The image stops if Talos is already installed on a disk: then rebuild the machine over the network"]
       : [`has started Talos in memory at ${at}`, `Lightsout must reach port 50000 of ${at}`];
-  throw new TerminalError(`${machine} ${what}, but does not wait for a configuration after ${within}`, {
-    hint: `Look at its console. ${hint}`,
+  throw new TerminalError(`${machine} ${what}, but did not reach maintenance mode within ${within}`, {
+    hint: `Check its console. ${hint}`,
   });
 }
 
@@ -194,11 +194,11 @@ function firstConfiguration(machine: string, agreed: DiskPlan, at: string | unde
     observe: look,
     async perform(permit) {
       // From here on every start must boot from the disk, or the machine could be installed twice.
-      await ports.netboot.arms.consume(machine, permit.run, "it is given its configuration");
+      await ports.netboot.arms.consume(machine, permit.run, "its configuration is being applied");
       const arm = at === undefined ? undefined : await ports.netboot.arms.of(machine);
       if (arm && (arm.run !== permit.run || arm.state === "disarmed")) {
-        const hint = `Its configuration was not sent. The machine that waits at ${at} may be another one`;
-        throw new RefusedError(`${machine} was disarmed before it was given its configuration`, { hint });
+        const hint = `Its configuration was not sent. A different machine may be waiting at ${at}`;
+        throw new RefusedError(`Network boot was disabled for ${machine} before it received its configuration`, { hint });
       }
       try {
         // Only the mode is kept: the other details may quote secrets of the configuration.
@@ -226,9 +226,9 @@ async function answersAsOurs(machine: string, step: Step, ports: Installing): Pr
   };
   if (await step.until("it answers as ours", ours, { every: "5s", within: installTimeout })) return;
   throw new TerminalError(
-    `${machine} accepted its configuration, but has not answered as a member of the cluster within ${installTimeout}. It is left disarmed`,
+    `${machine} accepted its configuration, but did not respond as a member of the cluster within ${installTimeout}. Network boot is now disabled`,
     {
-      hint: "Look at its console: the configuration may not fit the machine, or its network may not work",
+      hint: "Check its console: the configuration may not fit the machine, or its network may not work",
     },
   );
 }
@@ -237,8 +237,8 @@ async function runsAsDeclared(machine: string, agreed: DiskPlan, step: Step, por
   const declared = (signal: AbortSignal) => asDeclared(machine, agreed, ports, signal);
   if (await step.until("it runs from its disk as declared", declared, { every: "10s", within: installTimeout })) return;
   const seen = await step.read("what it runs instead", (signal) => describeRunning(machine, ports, signal).catch(explain));
-  throw new TerminalError(`${machine} is not installed as declared within ${installTimeout}: ${seen}`, {
-    hint: `Look at its console; \`lightsout config diff ${machine}\` compares what is declared with what runs`,
+  throw new TerminalError(`${machine} was not installed as declared within ${installTimeout}: ${seen}`, {
+    hint: `Check its console, and compare the declared and running configurations: lightsout config diff ${machine}`,
   });
 }
 

@@ -65,8 +65,8 @@ export async function startFromNetwork(
   ports: Booting,
 ): Promise<void> {
   const startedByOthers = () =>
-    new RefusedError(`Somebody switched ${machine} on while this run waited, and it may be in use again`, {
-      hint: "Look at the machine, and request it again",
+    new RefusedError(`Somebody powered ${machine} on while this run waited, and it may be in use again`, {
+      hint: "Check the machine, then repeat the command",
     });
   const whileOff = async (signal: AbortSignal) => {
     if ((await ports.power.of(machine).state(signal)).state === "on") throw startedByOthers();
@@ -98,16 +98,16 @@ interface Stage {
 
 const stages = {
   asks: {
-    missing: "was set to boot from the network, but did not ask for its boot script",
-    hint: "Look at its console: does the firmware boot from the network, and does DHCP point it to the boot server?",
+    missing: "was set to boot from the network, but did not request its boot script",
+    hint: "Check on its console that the firmware boots from the network, and that DHCP points it to the boot server",
   },
   loads: {
     missing: "got its boot script, but did not load the kernel and initramfs",
-    hint: "Look at its console, and check the network between it and the boot server",
+    hint: "Check its console, and the network between the machine and the boot server",
   },
   starts: {
-    missing: "loaded its kernel, but its Talos did not ask for a configuration",
-    hint: "Look at its console. If there is still a configuration on its disk, Talos uses that one: then use lightsout rebuild",
+    missing: "loaded its kernel, but Talos did not request a configuration",
+    hint: "Check its console. If its disk still has a configuration, Talos uses that one, and you need lightsout rebuild",
   },
 } as const;
 
@@ -134,14 +134,14 @@ async function reach(machine: string, stage: Stage, step: Step, ports: Booting):
   };
   const reached = await step.until(name, look, { every: "2s", within });
   if (reached?.disarmed) {
-    throw new TerminalError(`Somebody else disarmed ${machine} during the step "${name}"`, {
-      hint: "When that is settled, request it again",
+    throw new TerminalError(`Somebody else disabled network boot for ${machine} during the step "${name}"`, {
+      hint: "Find out why, then repeat the command",
     });
   }
   if (!reached) {
     const refused = (await armOf(machine, step, ports))?.refused.at(-1);
     const hint = refused ? `${refused.address} asked to boot as ${machine} and was refused: ${refused.why}` : stage.hint;
-    throw new TerminalError(`${machine} ${stage.missing} within ${within}. It is left disarmed`, { hint });
+    throw new TerminalError(`${machine} ${stage.missing} within ${within}. Network boot is now disabled`, { hint });
   }
   return reached;
 }

@@ -27,7 +27,7 @@ export async function apiAnswers(machine: string, step: Step, ports: Pick<Ports,
   const within = "20m";
   const answers = (signal: AbortSignal) => ports.cluster.version(signal);
   if (await step.until("the cluster's API answers", answers, { every: "5s", within, countsOutages: true, planned: "answers" })) return;
-  throw new TerminalError(`etcd runs on ${machine}, but the cluster's API has not answered within ${within}`, {
+  throw new TerminalError(`etcd is running on ${machine}, but the Kubernetes API did not respond within ${within}`, {
     hint: `talosctl -n ${machine} logs kubelet, and check that the cluster's endpoint points to it`,
   });
 }
@@ -55,7 +55,7 @@ export async function installWorkers(
     }
   }
   if (failed.length === 0) return;
-  throw new TerminalError(`The cluster runs, but not every machine could be installed: ${failed.join("; ")}`, {
+  throw new TerminalError(`The cluster is running, but not every machine could be installed: ${failed.join("; ")}`, {
     hint: "Fix each of them, then: lightsout install <machine>",
   });
 }

@@ -26,11 +26,11 @@ export async function planRebuild(
   const plan = planSystem(running, declared);
   const [arch, stated] = [running?.arch, statedIn(declared).arch];
   const refuse = (why: string, hint: string) =>
-    new RefusedError(`${machine} is not rebuilt: ${why}`, { hint: `${hint}. Nothing was done` });
+    new RefusedError(`${machine} cannot be rebuilt: ${why}`, { hint: `${hint}. Nothing was done` });
   if (plan.refusal) throw refuse(plan.refusal.why, plan.refusal.hint);
   // A dead machine may have a new board.
   if (live && arch !== undefined && arch !== (stated ?? arch))
-    throw refuse(`it is ${arch}, and ${stated} is declared`, `Write talos.arch: ${arch}`);
+    throw refuse(`it is ${arch}, and ${stated} is declared`, `Set talos.arch: ${arch}`);
   return {
     target: plan.target,
     changes: toAgreeTo(plan),
@@ -63,7 +63,7 @@ export async function requireKept(
 /** What the question about a wipe says of the system. */
 export function systemSentences({ changes, isLastSeen, target }: RebuiltSystem): string[] {
   return [
-    ...(isLastSeen ? [`Its system could not be read, so ${target.image} is chosen by what was last seen of it.`] : []),
+    ...(isLastSeen ? [`Its system could not be read, so ${target.image} was chosen to match the system that was last seen.`] : []),
     ...changes.map((change) => `${change.replace(/^./, (first) => first.toUpperCase())}.`),
   ];
 }

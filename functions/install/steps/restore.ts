@@ -30,7 +30,7 @@ export async function planRestore(machine: string, snapshot: string, ports: Rest
   }
   const off = await requireDeadCluster(ports, signal);
   if (off.includes(machine))
-    throw new RefusedError(`${machine} is off`, { hint: "Restore etcd on a control plane that runs: docs/how-to/restore-etcd.md" });
+    throw new RefusedError(`${machine} is off`, { hint: "Restore etcd on a running control plane: docs/how-to/restore-etcd.md" });
   const { bytes, sha256, where, at } = found;
   const identity = identityOf(ports.inventory.machine(machine));
   return { machine, identity, snapshot, taken: new Date(at).toISOString(), bytes, sha256, where, off };
@@ -54,9 +54,9 @@ export async function requireDeadCluster(ports: Restoring, signal: AbortSignal):
       hint: "Nothing was done. To clear the control planes first: docs/how-to/restore-etcd.md",
     });
   if (is === "cannot-tell")
-    throw new RefusedError(`It is unknown whether etcd still runs: ${why}`, { hint: "Switch that machine off first" });
+    throw new RefusedError(`It is unknown whether etcd still runs: ${why}`, { hint: "Power that machine off first" });
   if (version !== undefined)
-    throw new RefusedError(`The cluster's API answers (${version}), so its etcd lives`, { hint: "Nothing was done" });
+    throw new RefusedError(`The Kubernetes API responds (${version}), so etcd is still running`, { hint: "Nothing was done" });
   return off;
 }
 
@@ -69,11 +69,11 @@ export async function requireRestorable(
 ): Promise<void> {
   const { identity } = agreed;
   const now = identityOf(ports.inventory.machine(machine));
-  if (now !== identity) throw changed(`A person agreed to restore etcd on ${identity}, but ${machine} is ${now} now`);
+  if (now !== identity) throw changed(`The etcd restore was approved for ${identity}, but ${machine} is ${now} now`);
   const off = await requireDeadCluster(ports, signal);
   // Talos answers some time before it starts etcd.
   const started = agreed.off?.find((name) => !off.includes(name));
-  if (started !== undefined) throw changed(`${started} was switched on, and may be about to start etcd with the old data`);
+  if (started !== undefined) throw changed(`${started} was powered on, and may be about to start etcd with the old data`);
   const [mayStart] = await filterAsync(
     off,
     async (name) => agreed.off?.includes(name) === false || !(await ports.restrictions.hasOldEtcd(name)),
@@ -103,4 +103,4 @@ export async function uploadSnapshot(
   await step.run("hand the snapshot over", upload, { timeout: "30m" });
 }
 
-const changed = (what: string) => new RefusedError(what, { hint: "etcd was not restored. Request it again" });
+const changed = (what: string) => new RefusedError(what, { hint: "etcd was not restored. Repeat the command" });

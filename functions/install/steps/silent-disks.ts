@@ -68,7 +68,7 @@ export async function readSilentDisks(
     if (await isRead("its disks can be read over the network")) return endArm(machine, purpose, step, ports);
     throw new RefusedError(`The disks of ${machine} cannot be read: its Talos does not answer, whether it starts from disk or network`, {
       code: "LO_DISK",
-      hint: "Nothing was wiped. Look at its console. If the configuration on its disk keeps it off the network, reset Talos in its boot menu, and rebuild it again",
+      hint: "Nothing was wiped. Check its console. If the configuration on its disk keeps it off the network, reset Talos in its boot menu, and rebuild it again",
     });
   });
 }

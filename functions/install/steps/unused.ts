@@ -60,7 +60,7 @@ export async function refuseSleeper(machine: string, step: Step, ports: Pick<Por
   if (!scales(machine, ports)) return;
   await step.read("see that it is no sleeper", async () => {
     if (!(await savedSleepOf(machine, ports))) return;
-    throw new RefusedError(`${machine} is installed, and has no Node only because it fell asleep`, {
+    throw new RefusedError(`${machine} is installed, and has no Node only because it was put to sleep`, {
       hint: `Nothing was done. To wipe and reinstall it: lightsout rebuild ${machine}`,
     });
   });

@@ -63,7 +63,7 @@ export const reports = (node: NodeView | undefined): boolean => node?.ready === 
 /** Looks at a machine. Refuses a machine that must not be wiped, or that is no longer declared as it was `agreed`. */
 export async function lookBeforeWiping(machine: string, ports: Looking, signal: AbortSignal, agreed?: DiskPlan): Promise<WipeFacts> {
   if (wakesOnly(ports.inventory.machine(machine)))
-    throw new RefusedError(`${machine} cannot be rebuilt: that needs a BMC which can cut its power`, { hint: "Reinstall it by hand" });
+    throw new RefusedError(`${machine} cannot be rebuilt without a BMC that can force it off`, { hint: "Reinstall it by hand" });
   // If the BMC does not answer, the machine could be taken down but not brought back.
   await ports.power.of(machine, ports.inventory.machine(machine).mains && "bmc-only").state(signal);
   const declared = await (agreed ? requireAgreed(machine, agreed, ports, signal) : planDisks(machine, ports, signal));
@@ -130,7 +130,7 @@ async function askToWipe(machine: string, found: WipeFacts, name: string, step: 
     unchecked !== undefined && `No machine with Talos ${unchecked} could check its new configuration.`,
     objection !== undefined && `${objection}.`,
     oldEtcd &&
-      "It runs with its old etcd data while its disks are read. Say no if it was the only member of that etcd: docs/how-to/restore-etcd.md.",
+      "It runs with its old etcd data while its disks are read. Decline if it was the only member of that etcd: docs/how-to/restore-etcd.md.",
     member && `Its etcd member ${member.id} will be removed.`,
     pods.length > 0 && `Pods on it: ${pods.slice(0, podsNamed).join(", ")}${more}.`,
   ];

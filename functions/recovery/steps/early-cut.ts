@@ -3,7 +3,7 @@ import { prefixed } from "../../fragments/steps.ts";
 import { notNeeded } from "../../rules/journals.ts";
 import { type Loss, verifyLoss } from "./silence.ts";
 
-const revoked = `${notNeeded}the evidence for an early cut no longer holds`;
+const revoked = `${notNeeded}the evidence for fast failover is no longer valid`;
 
 /**
  * The same steps, but a cut before the end of the machine's patience is sent only if a new reading of its BMC still justifies it. Otherwise
@@ -37,7 +37,7 @@ export function whileEvidenceHolds(
         },
         async perform(permit) {
           isRevoked = true;
-          if (!(await mayCut(permit.signal))) throw new GateClosedError(machine, cut.verb, "it may have begun to boot");
+          if (!(await mayCut(permit.signal))) throw new GateClosedError(machine, cut.verb, "it may have started booting");
           isRevoked = false;
           return await cut.perform(permit);
         },

@@ -62,7 +62,7 @@ export async function askIfFoundOff(
 ): Promise<boolean> {
   if (await step.read("was it a run of ours", async () => (await ports.restrictions.switchedOffBy(machine)) !== undefined)) return true;
   if (await step.read("was it a power loss", (signal) => offByPowerLoss(machine, lostAt, ports, signal))) return true;
-  const ask = `${machine} is off, but this run did not switch it off: somebody may be working on it. Bring it back?`;
+  const ask = `${machine} is off, but this run did not power it off: somebody may be working on it. Bring it back?`;
   const needless = async (signal: AbortSignal): Promise<boolean> => {
     const loss = await ports.history?.silence?.(machine);
     const node = await nodeIfReachable(machine, ports, signal);

@@ -34,7 +34,7 @@ export async function restartBeforeCut(
   const outcome = await restartBmc(machine, before, step, ports);
   // A plan also shows the cut that follows if the restart does not help.
   return step.self.isPlan && ports.inventory.machine(machine).mains
-    ? { isOk: false, text: "this is asked only if the restart does not help" }
+    ? { isOk: false, text: "approval is needed only if the restart does not help" }
     : outcome;
 }
 

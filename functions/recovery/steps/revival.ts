@@ -24,8 +24,8 @@ type Resting = PowerCutPorts & Parameters<typeof finishSleep>[1];
 export async function requireRevivable(machine: string, ports: PowerCutPorts, signal: AbortSignal, restart: string): Promise<string> {
   const facts = ports.inventory.machine(machine);
   if (!facts.mains)
-    throw new RefusedError(`${machine} has no outlets that Lightsout can switch, and ${restart}`, {
-      hint: "Pull its cords for half a minute, or name its outlets under mains: in lightsout.yaml",
+    throw new RefusedError(`${machine} has no outlets that Lightsout can control, and ${restart}`, {
+      hint: "Unplug it for 30 seconds, or list its outlets under mains: in lightsout.yaml",
     });
   const [silence, tried] = await Promise.all([silenceOf(machine, ports, signal), ports.restrictions.failedRevivalOf(machine)]);
   if (tried) throw revivalFailed(machine, tried.run);
@@ -46,11 +46,11 @@ export async function silenceOf(machine: string, { inventory, power }: PowerCutP
     throw new RefusedError(`${machine} has no BMC to revive`, facts.mains ? { hint: `lightsout power cycle ${machine}` } : {});
   try {
     const { raw } = await power.of(machine, "bmc-only").state(withTimeout(signal, silentMs));
-    throw new RefusedError(`The BMC of ${machine} answers (power ${raw}), so there is nothing to revive`);
+    throw new RefusedError(`The BMC of ${machine} is responding (power ${raw}), so there is nothing to revive`);
   } catch (error) {
     if (!(error instanceof DeviceError)) throw error;
     if (!misconfigured.includes(error.code)) return error.message;
-    throw new RefusedError(`The BMC of ${machine} is not silent, so a cut would not help: ${explain(error)}`);
+    throw new RefusedError(`The BMC of ${machine} is reachable, so turning its outlets off would not help: ${explain(error)}`);
   }
 }
 
@@ -63,7 +63,7 @@ const glanceMs = 5000;
  */
 export function whileBmcIsSilent(machine: string, step: Step, ports: PowerCutPorts): Step {
   if (step.self.isPlan) return step;
-  const cured = `The BMC of ${machine} answers again, so there is nothing to revive`;
+  const cured = `The BMC of ${machine} is responding again, so there is nothing to revive`;
   const answers = (signal: AbortSignal) => bmcAnswers(machine, ports, signal).catch(() => false);
   return {
     ...step,
@@ -107,7 +107,8 @@ export const whileItHangs =
   (machine: string, ports: PowerCutPorts): Adapt =>
   (act) =>
     onlyIf(async (signal) => {
-      if ((await conditionOf(machine, ports, signal)) === "runs") throw new RefusedError(`${machine} runs again, so it keeps its mains`);
+      if ((await conditionOf(machine, ports, signal)) === "runs")
+        throw new RefusedError(`${machine} is running again, so its outlets stay on`);
     }, act);
 
 /**

@@ -112,7 +112,7 @@ function createWatch(machine: string, isMissed: boolean, look: Look, ports: Prob
     const now = await markOf(machine, found, ports, signal);
     const hasStarted = now?.isOn && ((mark !== undefined && now.mark !== mark) || (!hadRestarted && hasRestarted()));
     mark = now?.mark ?? mark;
-    return hasStarted ? { is: "alive", why: "it may have begun a new start" } : found;
+    return hasStarted ? { is: "alive", why: "it may have started booting again" } : found;
   };
   return {
     /** `alive`: it has shown life. `lost`: evidence ends the wait, or it was reported before Kubernetes noticed its silence. */
@@ -169,6 +169,7 @@ async function untilSilent(
   const sure = await step.until(name, probe, { every, within: "30m", wakeOn: nodeReady });
   if (sure) return sure;
   const found = await step.read(name.replace(nothingAnswers, "what stands in the way"), look);
-  if (found.is === "alive") throw new TerminalError(`The cluster has lost ${machine}, but ${found.why}. Its power was not touched`);
+  if (found.is === "alive")
+    throw new TerminalError(`${machine} stopped reporting to the cluster, but ${found.why}. It was not power-cycled`);
   return found;
 }

@@ -134,7 +134,7 @@ async function readState(machine: string, ports: RemovalPorts, signal: AbortSign
     return "off";
   }
   if (activity || !cannotBeCut(ports.inventory.machine(machine))) return activity ?? "dead";
-  throw new RefusedError(`${machine} does not respond, and Lightsout cannot cut its power`, { hint: `Find the machine, ${attest}` });
+  throw new RefusedError(`${machine} does not respond, and Lightsout cannot force it off`, { hint: `Find the machine, ${attest}` });
 }
 
 /** Refuses while a running machine has data that may exist nowhere else: that data can still be moved. */
@@ -160,7 +160,7 @@ async function readEtcd(machine: string, ports: RemovalPorts, signal: AbortSigna
   if (!member) return { member, votersLeft: null };
   const picture = await pictureOf(others, etcdOf(ports), signal);
   const { safe, why } = judgeQuorum(picture, member.name);
-  if (!safe) throw new RefusedError(`etcd could lose its majority: ${why}`, { hint: "Repair or add another control plane first" });
+  if (!safe) throw new RefusedError(`etcd could lose quorum: ${why}`, { hint: "Repair or add another control plane first" });
   return { member, votersLeft: picture.members?.filter(({ id, learner }) => !learner && id !== member.id).length ?? 0 };
 }
 

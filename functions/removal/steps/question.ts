@@ -15,8 +15,8 @@ import {
 
 const stateTexts: Readonly<Record<RemovalFacts["state"], string>> = {
   serving: "It will be drained and shut down",
-  answering: "Its kubelet does not report, so it will be shut down without a drain",
-  dead: "It does not respond, so its power will be cut without a drain",
+  answering: "Its kubelet is not reporting, so it will be shut down without a drain",
+  dead: "It does not respond, so it will be forced off without a drain",
   off: "It is already off",
 };
 
@@ -84,7 +84,7 @@ export function whileAgreed(facts: RemovalFacts, step: Step, ports: RemovalPorts
     if (verb === "mains-off" && (isRunning(facts) || step.left("no-mains"))) return;
     if (!switchesOff(verb) && !["cordon", "etcd-remove-member", "os-reset"].includes(verb)) return;
     const storage = await readStorage(facts, ports, signal);
-    if (!addsNothing(atRiskIn(facts), atRiskIn({ storage }))) throw changed("More data has come to depend on it");
+    if (!addsNothing(atRiskIn(facts), atRiskIn({ storage }))) throw changed("More data has become dependent on the machine");
     // An act that powers off is checked only while the machine is on.
     const hasStarted = state === "off" ? switchesOff(verb) : state === "dead" && (await readActivity(machine, ports, signal));
     if (hasStarted) throw changed("It has started again");

@@ -51,7 +51,7 @@ export async function fenceDead({ machine }: RemovalFacts, step: Step, ports: Re
   if (isProven) return (signal) => mustBeOffAndUnreported(machine, ports, signal);
 
   const isAttested = async (): Promise<boolean> => (await ports.restrictions.removals?.isAttested(machine)) === true;
-  const unproven = `Nothing proves that ${machine} is off, so its Node is not deleted`;
+  const unproven = `${machine} is not confirmed off, so its Node was not deleted`;
   const hint = `Unplug it, then run: ${attestCommand(machine)}`;
   // An approval does not replace the attestation.
   for (let times = 1; !(await step.read(`check for an attestation (${times})`, isAttested)); times += 1) {

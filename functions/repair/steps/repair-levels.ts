@@ -63,13 +63,13 @@ export async function tryLevel(repair: Repair, found: Sickness, course: Try, ste
 async function isAgreed({ course, found, machine, whyNot }: Level, doubt: ApprovalReason, step: Step, ports: Repairing): Promise<boolean> {
   const { advice, podsCanEnd, tried, why } = found;
   const reasons: Readonly<Record<ApprovalReason, string>> = {
-    "mends-nothing": ` No restart mends that. ${advice}.`,
-    "cut-before": " Its power was cycled for this before.",
-    "cut-not-allowed": tried && ` That is so after ${tried}.`,
+    "mends-nothing": ` A restart will not fix this. ${advice}.`,
+    "cut-before": " It was already power-cycled for this problem.",
+    "cut-not-allowed": tried && ` The problem remains after ${tried}.`,
     undrained: "",
   };
   const fences = course.level === "power-cycle" ? " Its pods and volumes are released while it is off." : "";
-  const pods = podsCanEnd || course.level === "restart" ? "" : ` Its pods cannot end, so it cannot be drained.${fences}`;
+  const pods = podsCanEnd || course.level === "restart" ? "" : ` Its pods cannot terminate, so it cannot be drained.${fences}`;
   const ask = `${machine}: ${why}.${reasons[doubt]}${pods} Try ${levelText(course)}${doubt === "cut-not-allowed" ? "" : " anyway"}?`;
   const question = { ask, plan: { machine, level: course.level, cause: found.cause }, within: "24h", needless: whyNot } as const;
   // A Node that flaps is Ready again and again, and still needs its repair.
@@ -84,12 +84,12 @@ async function restartService(service: string, { machine, note, whyNot }: Level,
   const act: Act = {
     machine,
     verb: "service-restart",
-    before: async () => ({ is: "not-done", seen: `${service} is not restarted yet` }),
+    before: async () => ({ is: "not-done", seen: `${service} has not restarted yet` }),
     observe: async () => ({ is: "done", seen: answer }),
     async perform(permit) {
       const talos = ports.talos.of(machine);
       try {
-        if (!talos.restartService) throw new UnsupportedError(machine, "service restart", "its Talos port lacks that");
+        if (!talos.restartService) throw new UnsupportedError(machine, "service restart", "its Talos adapter does not support this");
         ({ answer } = await talos.restartService(permit, service));
         return answer;
       } catch (error) {
@@ -130,7 +130,7 @@ function whileNeeded({ machine, note, whyNot }: Level, step: Step, { repairs }: 
       const isNeeded: Condition = async (signal) => {
         // A machine that is going down by its button has another diagnosis, and its cut goes on.
         const why = !isFirst && (await hasBegun()) ? null : await whyNot(signal);
-        if (why !== null) throw new RefusedError(`${machine} keeps its power: ${why}`);
+        if (why !== null) throw new RefusedError(`${machine} was left on: ${why}`);
       };
       return step.act(name, onlyIf(isNeeded, recordBeforeSend(note)(act)), options);
     },

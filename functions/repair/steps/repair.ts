@@ -101,7 +101,7 @@ async function examine(repair: Repair, ports: DiagnosisPorts, signal: AbortSigna
 /** Why a decision no longer holds; `null` if it does. Guards and people may take hours, and meanwhile somebody may mend the machine. */
 export async function whyOutdated(repair: Repair, found: Sickness, ports: DiagnosisPorts, signal: AbortSignal): Promise<string | null> {
   const now = await examine(repair, ports, signal, found.course.is === "try" ? found.course.level : undefined);
-  if (!now) return "it serves again";
+  if (!now) return "it is healthy again";
   const hasNewMarker = found.bootMarker && now.bootMarker && now.bootMarker !== found.bootMarker;
   if (now.bootId !== found.bootId || hasNewMarker) return "it was restarted";
   const levelOf = ({ course }: Sickness) => (course.is === "try" ? `${levelText(course)} ${course.doubt}` : course.is);
@@ -155,7 +155,7 @@ export async function examineWhenSure(repair: Repair, step: Step, ports: Diagnos
 }
 
 const decisionText = (found: Sickness | null): string =>
-  !found ? "nothing is wrong with it" : `${found.course.is === "try" ? levelText(found.course) : "nothing"}, for this: ${found.why}`;
+  !found ? "nothing is wrong with it" : `${found.course.is === "try" ? levelText(found.course) : "nothing"} (${found.why})`;
 
 /** Lets the machine take pods again, and returns a summary. */
 export async function finishRepaired(machine: string, message: string, step: Step, ports: DiagnosisPorts): Promise<string> {
@@ -178,8 +178,8 @@ export async function finishHealthy(
   if (hasTried) await requireTalosRunning(machine, step, ports);
   await (hasTried ? returnRepaired : uncordon)(machine, step, ports);
   if (!hasTried) step.endsAs("needless");
-  if (found) return `it has served since ${found.tried}`;
-  return hasTried ? "it serves again" : "nothing is wrong with it, so there is nothing to repair";
+  if (found) return `it has been healthy since ${found.tried}`;
+  return hasTried ? "it is healthy again" : "nothing is wrong with it, so there is nothing to repair";
 }
 
 /**
@@ -192,14 +192,14 @@ export async function failRepair(machine: string, found: Sickness, hasTried: boo
   const { advice: hint, course, tried, why } = found;
   await uncordon(machine, step, ports);
   // The runtime adds the diagnosis to the reason of a run that has failed.
-  if (hasTried) throw new TerminalError(`${machine} does not serve after ${tried}`, { hint });
+  if (hasTried) throw new TerminalError(`${machine} is still unhealthy after ${tried}`, { hint });
   const reasons: Readonly<Record<RepairDecision["is"], string>> = {
-    try: "It has changed while its repair waited",
-    holds: `It has served since ${tried}`,
-    "not-sick": "That is no matter for a repair",
-    hands: "No restart mends that",
-    "not-allowed": "The key repair allows nothing that could mend that",
-    "used-up": tried ? `Nothing more is tried after ${tried}` : "That needs Talos, a BMC or an outlet, which it lacks",
+    try: "Its state changed while the repair was waiting",
+    holds: `It has been healthy since ${tried}`,
+    "not-sick": "A repair does not apply to this state",
+    hands: "A restart will not fix this",
+    "not-allowed": "The repair setting allows no action that could fix this",
+    "used-up": tried ? `No repair is left to try after ${tried}` : "The repair needs Talos, a BMC or an outlet, which this machine lacks",
   };
   throw new RefusedError(`${machine}: ${why}. ${reasons[course.is]}`, { hint });
 }

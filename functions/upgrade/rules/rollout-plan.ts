@@ -112,7 +112,7 @@ export function rolloutResult(subject: Subject, { left, order, there, theyRun = 
   const parts = [
     ...[...changes].map(([change, some]) => `${some.length === 1 ? some[0]?.machine : `${some.length} machines`} ${change}`),
     there.length > 0 && `${already} ${isUpgrade ? listed(theyRun) || "that version" : `the declared ${subject.is}`}`,
-    alone.length > 0 && `left alone: ${listed(alone)}`,
+    alone.length > 0 && `skipped: ${listed(alone)}`,
   ];
   return parts.filter(Boolean).join("; ") || "it has no machines";
 }

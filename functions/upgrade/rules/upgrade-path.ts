@@ -57,7 +57,7 @@ export function upgradeObstacle({ from, to, kubernetes, gpus, extensions }: Upgr
   if (now < release.over[0] || now > release.over[1]) return `${to} cannot be installed over ${from}`;
   const cluster = kubernetes === undefined ? undefined : minorOf(kubernetes);
   if (cluster !== undefined && (cluster < release.kubernetes[0] || cluster > release.kubernetes[1])) {
-    return `Talos 1.${next} runs Kubernetes 1.${release.kubernetes[0]} to 1.${release.kubernetes[1]}, and the cluster runs ${kubernetes}`;
+    return `Talos 1.${next} supports Kubernetes 1.${release.kubernetes[0]} to 1.${release.kubernetes[1]}, and the cluster runs ${kubernetes}`;
   }
   return gpuObstacle(gpus, extensions);
 }

@@ -18,7 +18,7 @@ export async function sendConfiguration(
   try {
     const talos = ports.talos.of(machine);
     const text = await next(await talos.configuration(permit.signal), permit.signal);
-    if (text === undefined) return "it has that configuration already";
+    if (text === undefined) return "it already has that configuration";
     return `applied, ${(await talos.applyConfiguration(permit, text, options)).mode}`;
   } catch (error) {
     throw asRefusal(error);
@@ -26,8 +26,8 @@ export async function sendConfiguration(
 }
 
 const changedSince = (machine: string) =>
-  new RefusedError(`the configuration of ${machine} has changed since its difference was approved`, {
-    hint: `See the new difference with: lightsout config apply ${machine} --plan`,
+  new RefusedError(`the configuration of ${machine} has changed since its diff was approved`, {
+    hint: `To see the new diff: lightsout config apply ${machine} --plan`,
   });
 
 /**

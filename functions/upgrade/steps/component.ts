@@ -56,8 +56,8 @@ export function withVersion(machine: string, component: KubernetesComponent, ver
     async observe(signal) {
       const running = await talos().configuration(signal);
       return ports.configs.withKubernetes(running, component, version) === undefined
-        ? { is: "done", seen: `its configuration names ${version}` }
-        : { is: "not-done", seen: "its configuration names another version" };
+        ? { is: "done", seen: `its configuration specifies ${version}` }
+        : { is: "not-done", seen: "its configuration specifies another version" };
     },
     perform(permit) {
       const next = (running: string) => {

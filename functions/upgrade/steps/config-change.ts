@@ -29,7 +29,7 @@ export const digestOf = ({ from, to }: Pick<ConfigChange, "from" | "to">): strin
 
 /** The ports of earlier releases lack what this needs. */
 function given<Value>(value: Value | undefined, machine: string): Value {
-  if (value === undefined) throw new UnsupportedError(machine, "config apply", "this port cannot compare or try configurations");
+  if (value === undefined) throw new UnsupportedError(machine, "config apply", "this adapter cannot compare or try configurations");
   return value;
 }
 
@@ -64,7 +64,7 @@ export function withKubernetesOf(other: string, text: string, { configs }: Pick<
 export async function readChange(machine: string, ports: Comparing, signal: AbortSignal): Promise<ConfigChange | null> {
   const { configs } = ports;
   const refuse = (why: string, hint: string) =>
-    new RefusedError(`${machine} does not get its declared configuration: ${why}`, { code: "LO_MACHINE_CONFIG", hint });
+    new RefusedError(`Cannot apply the declared configuration to ${machine}: ${why}`, { code: "LO_MACHINE_CONFIG", hint });
   const talos = ports.talos.of(machine);
   const [running, stored, { tag }] = await Promise.all([
     talos.configuration(signal),
@@ -79,7 +79,8 @@ export async function readChange(machine: string, ports: Comparing, signal: Abor
   const onDisk = stored === undefined ? (trial?.from ?? from) : fingerprintOf(machine, stored, ports);
   if (lines.length === 0 && onDisk === from) return null;
   if (secrets.length > 0) {
-    const hint = "Make its base from the secrets of this cluster. To replace a CA, use talosctl rotate-ca, and then update the base";
+    const hint =
+      "Generate its base configuration from this cluster's secrets. To replace a CA, use talosctl rotate-ca, and then update the base";
     throw refuse(`it would change secrets of the cluster (${listed(secrets)})`, hint);
   }
   const problem = (await configs.problems(machine)).find(({ level }) => level === "error");
@@ -89,7 +90,7 @@ export async function readChange(machine: string, ports: Comparing, signal: Abor
   if (fatal)
     throw refuse(`the volume ${fatal.volume} would fail at the next boot: ${volumeLimits[fatal.change]}`, volumeHint(machine, fatal));
   const { needsReboot, refusal } = given(await talos.dryRun?.(wanted, signal), machine);
-  if (refusal !== undefined) throw refuse(`Talos ${tag} refuses it: ${refusal}`, "Correct its base or its patches");
+  if (refusal !== undefined) throw refuse(`Talos ${tag} rejects it: ${refusal}`, "Fix its base configuration or patches");
   return {
     from,
     to,

@@ -68,7 +68,11 @@ async function examine(machine: string, request: ConfigRequest, ports: PlanPorts
   const flaw = (await ownFlaw(machine, ports, signal)) ?? quarantine;
   if (flaw !== undefined && request.mayCorrect) return await examineBroken(machine, { change, flaw }, request, ports, signal);
   if (flaw !== undefined)
-    return { is: "left", isBroken: true, why: `${flaw}. To correct its configuration, name it: lightsout config apply ${machine}` };
+    return {
+      is: "left",
+      isBroken: true,
+      why: `${flaw}. To correct its configuration, specify the machine: lightsout config apply ${machine}`,
+    };
   const reboots = change.needsReboot || request.reboot === true;
   if (reboots || needsBootTest(change, request)) {
     const special = request.confirm === machine ? undefined : namedOnly(machine, ports);
@@ -82,7 +86,8 @@ async function examine(machine: string, request: ConfigRequest, ports: PlanPorts
 
 const untested = "No reboot tests this, so a mistake shows only at the next boot";
 const testedByCanary = "Canaries reboot to test this, unless you add --skip-boot-test. Other machines use it from their next boot";
-const unknownEffects = "Its Talos never asks for a reboot, so some changes may wait for the next boot. To reboot it now, add --reboot";
+const unknownEffects =
+  "Its Talos version never requests a reboot, so some changes may wait for the next boot. To reboot it now, add --reboot";
 
 function due(
   { atBoot, from, lines, needsReboot, neverAsks, to }: ConfigChange,
@@ -166,5 +171,5 @@ function bootText({ order }: RolloutPlan): string {
   const canaries = affected.filter(({ reboots }) => reboots);
   if (canaries.length === 0) return `${settings} ${untested}.`;
   const others = canaries.length < affected.length ? " The other machines use it from their next boot." : "";
-  return `${settings} The reboot of ${namesOf(canaries)} tests this; to go without, add --skip-boot-test.${others}`;
+  return `${settings} The reboot of ${namesOf(canaries)} tests this; to skip the test, add --skip-boot-test.${others}`;
 }

@@ -101,13 +101,16 @@ export async function tryThenKeep(applying: Applying, step: Step, ports: TrialPo
   const isWell = async (signal: AbortSignal): Promise<boolean> => (await flaw(signal)) === null;
   if (!(await step.until("it still answers and serves", isWell, { ...polling, within: "2m" }))) {
     const why = await step.read("what is wrong with it", (signal) => flaw(signal).catch(explain), { timeout: "2m" });
-    return await failTrial(applying, why ?? "it took too long to serve", step, ports);
+    return await failTrial(applying, why ?? "it took too long to become healthy", step, ports);
   }
   const next = (running: string): string => {
     if (fingerprintOf(machine, running, ports) === change.to) return running;
-    throw new RefusedError(`${machine} no longer runs the configuration that was on trial: its time is over, or somebody has changed it`, {
-      hint: `lightsout config apply ${machine}`,
-    });
+    throw new RefusedError(
+      `${machine} no longer runs the configuration that was on trial: the trial timed out, or somebody changed the configuration`,
+      {
+        hint: `lightsout config apply ${machine}`,
+      },
+    );
   };
   await step.act(storeStep, onDisk(machine, change, { mode: "no-reboot", next }, ports));
   await closeTrial(machine, step, ports);
@@ -129,8 +132,9 @@ async function failTrial({ change, isCorrection, machine }: Applying, why: strin
   }
   step.endsAs("rolled-back");
   const message = `${machine} failed with the new configuration: ${why}. Talos has rolled it back`;
-  if (!isCorrection) throw new TerminalError(`${message}, and it serves again`, { hint: "Correct its base or its patches" });
+  if (!isCorrection)
+    throw new TerminalError(`${message}, and the machine is healthy again`, { hint: "Fix its base configuration or patches" });
   throw new TerminalError(message, {
-    hint: `Correct its base or its patches. To store it without a trial and reboot: lightsout config apply ${machine} --reboot`,
+    hint: `Fix its base configuration or patches. To store it without a trial and reboot: lightsout config apply ${machine} --reboot`,
   });
 }

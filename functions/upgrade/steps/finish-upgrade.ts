@@ -37,7 +37,7 @@ export async function finishUpgrade({ acts, entries, event, machine, ports, step
     );
   };
   const now = await step.until("see what it comes up with", settled, { every: "5s", within: ports.policy.upgrade.within });
-  if (!now) return { is: "park", why: `${machine} has not come up in a new boot` };
+  if (!now) return { is: "park", why: `${machine} did not come back from its reboot` };
   if (now.bootId === bootBefore) {
     const installer = await step.read("read the installer's exit code", (signal) => lastInstaller(machine, ports, signal));
     if (installer && hasFailed(installer)) return { is: "park", why: `The installer failed with exit code ${installer.exitCode}` };

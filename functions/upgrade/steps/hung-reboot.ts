@@ -63,8 +63,8 @@ export async function untilRebooted<Found extends Json>(
 }
 
 /** What a run says of its power cycle: in its result, and as the hint of its failure. */
-export const cycledText = "; its reboot hung, and one power cycle ended that";
-export const cycledInVain = "Its reboot hung, and a power cycle has not helped. It is not cycled again: look at its console";
+export const cycledText = "; its reboot hung, so it was power-cycled once";
+export const cycledInVain = "Its reboot hung, and a power cycle did not help. It will not be power-cycled again. Check its console";
 
 /** How long a reboot may take: a shutdown and the longest cold boot that is known or declared, with the margin that a lost machine gets. */
 async function rebootTime(machine: string, { history, inventory }: Cycling): Promise<Duration> {
@@ -105,7 +105,7 @@ async function endHungReboot(reboot: Reboot, waited: Duration, step: Step, ports
 /** Whether the machine hangs in a way that a power cycle ends. One that is off does not: somebody may have their hands in it. */
 async function hangOf({ bootId, cold, installer, machine }: Reboot, ports: Cycling, signal: AbortSignal): Promise<Hang> {
   const no = (seen: string): Hang => ({ hangs: false, seen });
-  if (!hasBmcThatCuts(ports.inventory.machine(machine))) return no("no BMC can cut its power");
+  if (!hasBmcThatCuts(ports.inventory.machine(machine))) return no("no BMC can force it off");
   const bmc = ports.power.of(machine);
   const [now, node, power, activity] = await Promise.all([
     answerOrReason(() => runningNow(machine, ports, signal)),
@@ -116,20 +116,20 @@ async function hangOf({ bootId, cold, installer, machine }: Reboot, ports: Cycli
   if (typeof power === "string") return no(power);
   if (power.state !== "on") return no(`power ${power.raw}`);
   if (typeof activity !== "string" && (activity.firmwareUpdate || activity.busy !== undefined)) return no(activity.busy ?? activity.raw);
-  if (!node) return no("its Node cannot be read, so the guards cannot judge a cut");
+  if (!node) return no("its Node cannot be read, so the guards cannot check whether a power cycle is safe");
   if (typeof now !== "string") {
-    if (now.bootId !== bootId) return no("it answers in a new boot");
-    if (now.stage === "running") return no("it is not going down");
+    if (now.bootId !== bootId) return no("it has rebooted and is responding");
+    if (now.stage === "running") return no("it is not shutting down");
     // Below 1.13 the installer runs after the unmount. It notes the upgrade when it ends, and only then does the reboot begin.
     const from = installer?.from;
     const isInstalled =
       from !== undefined && restartsByItself(from.version) && (now.stage === "rebooting" || (now.pending && !from.pending));
     return { hangs: true, seen: `Talos is still ${now.stage}`, isInstalled };
   }
-  if (node.ready !== "unknown" || node.bootID !== bootId) return no("its kubelet reports, or has done so in a new boot");
+  if (node.ready !== "unknown" || node.bootID !== bootId) return no("its kubelet is reporting, or has reported since the reboot");
   if (typeof activity !== "string" && activity.booting) return no(`it is booting: ${activity.raw}`);
   // Its firmware has just had its chance, so a cycle would only repeat this boot.
-  return cold ? no("it has not come up from its firmware") : { hangs: true, seen: "it is on, and has not answered since its kexec" };
+  return cold ? no("it has not booted past its firmware") : { hangs: true, seen: "it is on, and has not answered since its kexec" };
 }
 
 async function askAboutCycle(
@@ -140,9 +140,9 @@ async function askAboutCycle(
 ): Promise<"yes" | "no" | "needless"> {
   const installed = isInstalled
     ? "The new system is installed."
-    : "Its installer was not seen to end, so it may start its old version, or not at all.";
+    : "The installer may not have finished, so the machine may boot its old version, or not at all.";
   const [state, work] = installer ? [installed, "the upgrade"] : ["The new configuration is on its disk.", "the change"];
-  const ask = `${machine} hangs in its reboot: after ${humanDuration(waitMs)}, ${seen}. ${state} Power-cycle it once through its BMC, as \`lightsout power cycle ${machine} --hard\` would, and go on with ${work}?`;
+  const ask = `${machine} is stuck rebooting: after ${humanDuration(waitMs)}, ${seen}. ${state} Power-cycle it once through its BMC, as \`lightsout power cycle ${machine} --hard\` would, and continue ${work}?`;
   const question = { ask, plan: { machine, seen, isInstalled }, within: "2h", needless, doneWhenOvertaken: true } as const;
   try {
     const { by } = await step.approve("agree to a power cycle", question);

@@ -47,7 +47,7 @@ interface ClusterMachine {
 export async function planKubernetes(to: string, ports: Upgrading, signal: AbortSignal): Promise<KubernetesPlan> {
   const nodes = await ports.cluster.nodes(signal);
   const refuse = (why: string): never => {
-    throw new RefusedError(`Kubernetes is not upgraded to ${to}: ${why}`, { hint: "Nothing was done" });
+    throw new RefusedError(`Kubernetes cannot be upgraded to ${to}: ${why}`, { hint: "Nothing was done" });
   };
   const unlisted = nodes.find(({ controlPlane, machine }) => controlPlane && machine === undefined);
   if (unlisted) refuse(`the control plane ${unlisted.name} is not in the inventory`);
@@ -108,7 +108,7 @@ async function inspectSleeper(name: string, ports: Upgrading): Promise<ClusterMa
   const against = await ports.restrictions.whyLeftAlone(name);
   const about = { name, controlPlane: false, talos: talosVersionIn(saved.osImage) ?? null, kubelet: saved.kubelet, parts: new Map() };
   if (against === undefined && (await sleepNow(name, ports))) return [{ ...about, is: "asleep", why: "it is asleep" }];
-  return [{ ...about, is: "later", why: against ?? "it has not served since its sleep" }];
+  return [{ ...about, is: "later", why: against ?? "it has not been in service since it was put to sleep" }];
 }
 
 async function inspectMachine(node: NodeView, ports: Upgrading, signal: AbortSignal): Promise<ClusterMachine> {
@@ -146,7 +146,7 @@ export async function switchOnFirst(machines: readonly string[], step: Step, por
   return Object.fromEntries(
     children.flatMap(({ machine, name }) => {
       const { reason, status } = ends[name] ?? { reason: "its run has not ended", status: "not yet" };
-      return status === "ok" ? [] : [[machine, `it could not be switched on: ${status}: ${reason}`] as const];
+      return status === "ok" ? [] : [[machine, `it could not be powered on: ${status}: ${reason}`] as const];
     }),
   );
 }

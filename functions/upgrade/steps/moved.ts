@@ -43,4 +43,4 @@ async function runningAt(machine: string, at: string | undefined, ports: LookupP
 export const movedText = (machine: string, movedTo: string | undefined, { inventory }: Pick<Ports, "inventory">): string =>
   movedTo === undefined
     ? ""
-    : `. It now has the address ${movedTo}, and lightsout.yaml says ${inventory.machine(machine).address}: write the new one there, or reserve the old one in DHCP`;
+    : `. It now has the address ${movedTo}, and lightsout.yaml says ${inventory.machine(machine).address}: update the file, or reserve the old address in DHCP`;

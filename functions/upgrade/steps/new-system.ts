@@ -51,7 +51,7 @@ async function unlessChanged(machine: string, system: NewSystem, again: string, 
   if (runsTarget(from, target) && from.bootId !== before.bootId) return { from: before, restart: "theirs" };
   const obstacle = upgradeObstacle({ from: from.version, to: target.version, gpus: 0 });
   if (obstacle !== undefined) {
-    throw new RefusedError(`${machine} got another version while this run waited: ${obstacle}`, { hint: "Nothing was installed" });
+    throw new RefusedError(`${machine} changed version while this run waited: ${obstacle}`, { hint: "Nothing was installed" });
   }
   const mode = cold ? "power-cycle" : "default";
   const asAgreed = async (signal: AbortSignal) => requireNoOtherChange(machine, await readBuild(ports.talos.of(machine), signal), system);

@@ -121,7 +121,9 @@ async function offerPrevious(applying: Applying, { isWell, proof, why }: FailedB
   const giveUp = async (more: string): Promise<never> => {
     await forgetPrevious(machine, step, ports);
     step.endsAs("check-failed");
-    throw new TerminalError(`${failure}. ${more}`, { hint: `Correct its base or its patches, then: lightsout config apply ${machine}` });
+    throw new TerminalError(`${failure}. ${more}`, {
+      hint: `Fix its base configuration or patches, then: lightsout config apply ${machine}`,
+    });
   };
   const lost = "Lightsout has restarted or reloaded, and no longer has the old configuration";
   if (isCorrection) return await giveUp("It was broken with the old configuration too");
@@ -160,7 +162,7 @@ async function offerPrevious(applying: Applying, { isWell, proof, why }: FailedB
   await requireServing(machine, step, ports);
   await returnChecked(proof, "after", step, ports);
   step.endsAs("rolled-back");
-  throw new TerminalError(`${failure}. Its old configuration is restored, and it serves again`, {
-    hint: "Correct its base or its patches",
+  throw new TerminalError(`${failure}. Its old configuration is restored, and the machine is healthy again`, {
+    hint: "Fix its base configuration or patches",
   });
 }

@@ -64,7 +64,7 @@ export async function rollOut(rollout: Rollout, step: Step, ports: RolloutPorts)
     throw new TerminalError(
       `${failures.slice(0, maxFailures).join("; ")}${more}. ${changed}. Not started: ${list(plan.order.slice(reached))}`,
       {
-        hint: "Fix this, then start the rollout again: it continues from there",
+        hint: "Fix this, then start the rollout again. It continues where it stopped",
       },
     );
   }
@@ -220,7 +220,7 @@ async function untilEndOrRoom(upcoming: readonly Planned[], progress: Progress, 
   for (const { machine, ...end } of news?.ended ?? []) noteEnd(underWay.get(machine) as Planned, end, progress);
   if (news) return news.room;
   // Nobody expects a machine to change days after its rollout has failed.
-  const reason = `it has not ended within ${perMachine}`;
+  const reason = `it did not finish within ${perMachine}`;
   for (const one of [...underWay.values()]) {
     await step.emit(`${subject.childStep(one.machine)}: end it`, runCancelRequested, { run: runOf(one.machine), reason });
     noteEnd(one, { run: runOf(one.machine), status: "cancelled", reason }, progress);

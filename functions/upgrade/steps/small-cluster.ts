@@ -16,8 +16,8 @@ export async function requireConsent(
   if (!isIndispensable(machine, ports)) return;
   const command = `lightsout upgrade ${machine} --to ${version} --confirm ${machine}`;
   if (confirm !== machine) {
-    throw new RefusedError(`${machine} is ${whichOf(ports)}: etcd and the cluster's API are away while it restarts`, {
-      hint: `To take a snapshot of etcd and upgrade it all the same: ${command}`,
+    throw new RefusedError(`${machine} is ${whichOf(ports)}: etcd and the Kubernetes API are unavailable while it restarts`, {
+      hint: `To take an etcd snapshot and upgrade it anyway: ${command}`,
     });
   }
   await requireSnapshots({ machine, change: "upgraded", command }, ports);

@@ -70,7 +70,7 @@ export async function wakeAndPlan(
     await requireConsent({ machine, version, confirm }, ports);
     return may;
   };
-  await step.read("see that it may go there", (signal) => check(found, signal), { planned: saved ? "it may" : undefined });
+  await step.read("see that it may go there", (signal) => check(found, signal), { planned: saved ? "allowed" : undefined });
   const read = async (signal: AbortSignal) => {
     if (step.self.isPlan) return found;
     const now = await plan(signal);
@@ -103,7 +103,7 @@ async function examine(machine: string, version: string | undefined, ports: Roll
   requireTalosRole("os:admin", "An upgrade", ports);
   const sleep = await sleepNow(machine, ports);
   const now = sleep ? systemBeforeSleep(sleep) : await runningNow(machine, ports, signal);
-  if (!now) return { is: "left", why: `it is asleep, and its Talos could not be asked before: ${upgradeCommand(machine, version)}` };
+  if (!now) return { is: "left", why: `it is asleep, and its Talos version was not recorded: ${upgradeCommand(machine, version)}` };
   const plan = await planUpgrade(machine, { version, saved: sleep && now }, ports, signal);
   const { schematic, version: to } = plan.target;
   if (isNeedless(now, plan)) return { is: "there", runs: to };

@@ -33,7 +33,7 @@ interface UpgradeRequest {
 }
 
 const notUpgraded = (machine: string, { version }: Target, why: string, hint: string): RefusedError =>
-  new RefusedError(`${machine} is not upgraded to ${version}: ${why}`, { hint });
+  new RefusedError(`${machine} cannot be upgraded to ${version}: ${why}`, { hint });
 
 /** Refuses the upgrade if the machine is not fit for it (`requireFit`), or if storage is not healthy. */
 export async function requireUpgradable(
@@ -45,7 +45,7 @@ export async function requireUpgradable(
 ): Promise<string> {
   await requireFit(machine, now, request, ports, signal);
   const { healthy, why } = await ports.storage.health(signal);
-  if (!healthy) throw notUpgraded(machine, request.target, `storage is not healthy: ${why}`, "Try again when it is");
+  if (!healthy) throw notUpgraded(machine, request.target, `storage is not healthy: ${why}`, "Try again when storage is healthy");
   return `${now.version} to ${request.target.version}; ${why}`;
 }
 
@@ -65,15 +65,15 @@ export async function requireFit(
   };
   if (refusal) refuse(refusal.why, refusal.hint);
   if (schematic !== undefined && schematic !== target.schematic)
-    refuse("another schematic has been declared since the plan was made, or somebody has installed one", "Request it again");
+    refuse("another schematic has been declared since the plan was made, or somebody has installed one", "Repeat the command");
   const { gpus } = ports.inventory.machine(machine);
   const node = sleep ? undefined : await ports.cluster.node(machine, signal);
   const kubernetes = sleep?.kubelet ?? node?.kubeletVersion;
   const noDriver = gpuObstacle(gpus, target.extensions);
-  if (noDriver !== undefined) refuse(noDriver, "Add the extension with their driver to its schematic in lightsout.yaml");
+  if (noDriver !== undefined) refuse(noDriver, "Add the GPU driver extension to its schematic in lightsout.yaml");
   const obstacle = upgradeObstacle({ from: now.version, to: target.version, kubernetes, gpus: 0 });
   const next = isOlder(target.version, now.version)
-    ? `Declare ${now.version} or a newer version in lightsout.yaml. Only a rebuild goes back, and it wipes the machine`
+    ? `Declare ${now.version} or a newer version in lightsout.yaml. A downgrade needs a rebuild, which wipes the machine`
     : "Upgrade Talos through every minor version, always to its latest patch";
   if (obstacle !== undefined) refuse(obstacle, next);
   const before = (await ports.history.rolledBack(machine)).findLast(({ version }) => version === target.version);
@@ -190,11 +190,11 @@ export async function requireUpgraded(machine: string, outcome: Outcome, target:
   if (isDown) step.endsAs("not-booted");
   const hints = {
     "wrong-image": `Compare the schematic in lightsout.yaml with the installer that was pulled: ${target.image}`,
-    "never-restarted": `${target.version} is installed and starts at the next boot. To end a reboot that hangs: ${cycle}`,
-    moved: `Give it its old address again, or write the new one in lightsout.yaml. Then: lightsout release ${machine}`,
-    lost: `To power-cycle it: ${cycle}. If it does not start then, look at its console`,
+    "never-restarted": `${target.version} is installed and starts at the next boot. If the reboot is stuck: ${cycle}`,
+    moved: `Restore its old address, or set the new one in lightsout.yaml. Then: lightsout release ${machine}`,
+    lost: `To power-cycle it: ${cycle}. If it still does not start, check its console`,
   } as const;
-  throw new TerminalError(`${machine} is not upgraded (${is}): ${seen}. It stays cordoned`, {
+  throw new TerminalError(`${machine} was not upgraded (${is}): ${seen}. It stays cordoned`, {
     hint: outcome.wasCycled && isDown ? cycledInVain : hints[is],
   });
 }
@@ -203,7 +203,10 @@ export async function requireUpgraded(machine: string, outcome: Outcome, target:
 export async function requireServing(machine: string, step: Step, ports: Upgrading): Promise<void> {
   if (await untilItServes(machine, step, ports, "5s")) return;
   const { gpus, node } = ports.inventory.machine(machine);
-  throw new TerminalError(`${machine} is up, but its Node is not Ready with ${gpus} GPUs in time. It stays cordoned`, {
-    hint: `kubectl describe node ${node}`,
-  });
+  throw new TerminalError(
+    `${machine} is up, but its Node did not become Ready${gpus > 0 ? ` with ${gpus} GPUs` : ""} in time. It stays cordoned`,
+    {
+      hint: `kubectl describe node ${node}`,
+    },
+  );
 }

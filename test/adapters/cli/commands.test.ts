@@ -296,7 +296,7 @@ describe("what is shown", () => {
     const off: AttentionEntry = {
       id: "off/rack a",
       severity: "urgent",
-      what: "2 machines (rack a) are off, and nobody asked for it",
+      what: "2 machines (rack a) are off, and nobody requested it",
       machines: ["r740-01", "r740-02"],
       commands: ["lightsout power on r740-01"],
       since: "2025-12-31T23:48:00.000Z",
@@ -305,7 +305,7 @@ describe("what is shown", () => {
     const news = { ...hold, id: "news", severity: "news" } as const;
     operator.set({ attention: [off, { ...hold, why: "It keeps 1 run waiting", since: off.since }, { ...news, since: off.since }] });
     expect((await run("attention")).out).toMatchInlineSnapshot(`
-      "urgent  2 machines (rack a) are off, and nobody asked for it (for 12m)
+      "urgent  2 machines (rack a) are off, and nobody requested it (for 12m)
               r740-01, r740-02
               lightsout power on r740-01
       normal  alice holds pool gpu: disks (for 12m)

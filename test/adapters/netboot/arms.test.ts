@@ -45,7 +45,7 @@ describe("an arm", () => {
     await arms.sent(token, "kernel-sent", "10.0.0.7");
     await arms.sent(token, "initramfs-sent", "10.0.0.7");
     expect(await arms.started(token, "10.0.0.99")).toMatchObject({ machine: "gpu-02", run: "r1", state: "armed", talos: "10.0.0.99" });
-    expect(await arms.consume("gpu-02", "r1", "it is given its configuration")).toBe(true);
+    expect(await arms.consume("gpu-02", "r1", "its configuration is being applied")).toBe(true);
     expect(await stages()).toEqual(["armed", "script-fetched", "kernel-sent", "initramfs-sent", "talos-started", "consumed"]);
   });
 
@@ -53,7 +53,7 @@ describe("an arm", () => {
     const { arms, arm, script } = rig();
     await arm();
     const token = (await script()) ?? "";
-    await arms.consume("gpu-02", "r1", "it is given its configuration");
+    await arms.consume("gpu-02", "r1", "its configuration is being applied");
     expect([await script(), await arms.open(token), await arms.started(token, "10.0.0.7")]).toEqual([undefined, undefined, undefined]);
   });
 

@@ -19,7 +19,7 @@ const starting =
   (machine: ReturnType<typeof createMachine>, arms: Arms, run: () => string) =>
   async (fault?: Fault): Promise<string> => {
     const came = await machine.start(fault);
-    if (came !== "waits" || !(await arms.consume("gpu-02", run(), "it is given its configuration"))) return came;
+    if (came !== "waits" || !(await arms.consume("gpu-02", run(), "its configuration is being applied"))) return came;
     machine.install(`of ${run()}`);
     return "installed";
   };

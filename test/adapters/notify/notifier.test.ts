@@ -8,7 +8,7 @@ describe("one message for one matter", () => {
     const { lose, pass, phones, store, world } = await startPeople();
     const asked = await lose();
     expect(asked).toMatchObject({ severity: "urgent", url: expect.stringMatching(/^https:\/\/lightsout.example\/#\/runs\/\w+$/) });
-    expect(asked?.text).toMatch(/^worker-1 is lost. May Lightsout switch it off and on\?/);
+    expect(asked?.text).toMatch(/^worker-1 is lost. May Lightsout power-cycle it off and on\?/);
     expect(labels(asked)).toEqual(["Approve", "Refuse", "Hold", "Freeze everything"]);
     expect(await phones.press("sam", asked, "Approve")).toBe("Approved: node-lost of worker-1.");
     await pass(0.5);
@@ -287,7 +287,7 @@ describe("commands", () => {
     await lose();
     expect(await phones.write("vic", "Status")).toMatch(/^simulated: 9 Ready, 1 lost.\n1 problem needs you:\nworker-1 is lost/);
     expect(await phones.write("vic", "machines control")).toBe("cp-1, cp-2, cp-3 are Ready.");
-    expect(await phones.write("vic", "lightsout why worker-1")).toContain("May Lightsout switch it off and on?");
+    expect(await phones.write("vic", "lightsout why worker-1")).toContain("May Lightsout power-cycle it?");
     expect(await phones.write("vic", "runs worker-1")).toContain("node-lost of worker-1, asking");
     expect(await phones.write("vic", "constructor")).toContain("wake <machine> [2h]");
     for (const order of ["freeze", "hold cp-1", "release cp-1", "wake cp-1", "sleep cp-1"])

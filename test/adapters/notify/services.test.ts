@@ -22,7 +22,7 @@ test.for(Object.entries({ ntfy: ntfyRig, telegram: telegramRig, discord: discord
     const { inRealTime, lose, pass, store } = await startPeople({ chat: { ...chat, listen }, notify });
     await inRealTime(connected.promise);
     await lose();
-    expect(await rig.seen()).toMatchObject([{ ...saying("May Lightsout switch it off and on?"), silent: false }]);
+    expect(await rig.seen()).toMatchObject([{ ...saying("May Lightsout power-cycle it?"), silent: false }]);
     expect(JSON.stringify(await store.kv.list("messages"))).not.toContain("s3cret");
     const replied = eventually(() => expect(rig.replies()).toEqual(["Approved: node-lost of worker-1."]));
     await inRealTime(Promise.all([rig.press("Approve"), replied]));

@@ -109,7 +109,7 @@ test("a check of one machine that does not answer fails and says why", async () 
   rig.world.machine("gpu-02").system.faults.silent = true;
   const { run, status } = await check(rig, "gpu-02");
   expect(status).toBe("failed");
-  expect(await lastOf(rig, run)).toContain("gpu-02 could not be asked: gpu-02: version: no answer in 5s");
+  expect(await lastOf(rig, run)).toContain("gpu-02 could not be queried: gpu-02: version: no answer in 5s");
   expect((await check(rig, "gpu-01")).status).toBe("ok");
 });
 

@@ -118,7 +118,7 @@ describe("refuses before anybody is asked:", () => {
       "a cluster that already runs",
       [{ name: "cp-01", role: "control-plane" }, ...named(["gpu-01"])],
       () => undefined,
-      "This cluster already exists: etcd runs on cp-01. Nothing was done",
+      "This cluster already exists: etcd is running on cp-01. Nothing was done",
     ],
     [
       "a control plane that does not answer, because it may run etcd",
@@ -133,7 +133,7 @@ describe("refuses before anybody is asked:", () => {
         world.machine("gpu-01").hang();
         world.configs.wrong.set("gpu-02", [{ code: "x", level: "error", path: "machine.token", message: "it is missing", fix: "Give it" }]);
       },
-      "The cluster cannot be created: gpu-01 is on and runs something: power On, and its Talos does not answer; gpu-02: machine.token: it is missing",
+      "The cluster cannot be created: gpu-01 is on and may be in use: power On, and its Talos does not answer; gpu-02: machine.token: it is missing",
     ],
     ["no control plane", named(["gpu-01"]), () => undefined, "no control plane is declared"],
     [
@@ -185,7 +185,7 @@ test("a worker that fails does not stop the others, and is named at the end", as
   const { status, reason } = await endOf(rig, run);
   expect(status).toBe("failed");
   expect(reason).toContain(
-    "The cluster runs, but not every machine could be installed: gpu-01 (failed: gpu-01 got its boot script, but did not load",
+    "The cluster is running, but not every machine could be installed: gpu-01 (failed: gpu-01 got its boot script, but did not load",
   );
   expect(reason).not.toContain("gpu-02 (");
   expect(rig.world.machine("gpu-02").isReady()).toBe(true);

@@ -7,7 +7,7 @@ test.each<[string, (box: FakeMachine, rig: Rig) => unknown, string, Partial<Fake
   [
     "firmware that does not boot from the network",
     (_, { world }) => Object.assign(world.netboot, { serves: false }),
-    "gpu-02 was set to boot from the network, but did not ask for its boot script within 300s. It is left disarmed. Look at its console",
+    "gpu-02 was set to boot from the network, but did not request its boot script within 300s. Network boot is now disabled. Check its console",
     { wipe: 0, install: 0 },
   ],
   [
@@ -25,13 +25,13 @@ test.each<[string, (box: FakeMachine, rig: Rig) => unknown, string, Partial<Fake
   [
     "a Talos that gets no answer",
     (_, { world }) => Object.assign(world.netboot, { answersTalos: false }),
-    "gpu-02 loaded its kernel, but its Talos did not ask for a configuration within 10m. It is left disarmed",
+    "gpu-02 loaded its kernel, but Talos did not request a configuration within 10m. Network boot is now disabled",
     { wipe: 1, install: 0 },
   ],
   [
     "an installer that fails after the configuration was accepted",
     (box) => Object.assign(box.system.faults, { installerExit: 1 }),
-    "gpu-02 is not installed as declared within 30m: v1.13.9, schematic 4c4c45444c4c, installing, not from a disk",
+    "gpu-02 was not installed as declared within 30m: v1.13.9, schematic 4c4c45444c4c, installing, not from a disk",
     { wipe: 1, install: 0 },
   ],
   [
@@ -58,7 +58,7 @@ test("an installed system that is not the declared one is not accepted", async (
   const { status, reason } = await endOf(rig, run);
   expect(status).toBe("failed");
   expect(reason).toContain(
-    "gpu-02 is not installed as declared within 30m: v1.13.8, schematic 4c4c45444c4c, running, from /dev/nvme0n1. Look at its console; `lightsout config diff gpu-02`",
+    "gpu-02 was not installed as declared within 30m: v1.13.8, schematic 4c4c45444c4c, running, from /dev/nvme0n1. Check its console; `lightsout config diff gpu-02`",
   );
   await leftDisarmed(rig, "not installed as declared");
 });

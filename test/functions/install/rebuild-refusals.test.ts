@@ -185,7 +185,7 @@ test.each<[string, (rig: Awaited<ReturnType<typeof cluster>>) => void, string]>(
       box.system.disks.push({ device: "/dev/sda", serial: "S-new", size: 4e12, found: [], system: false });
       world.configs.declare("gpu-02", { disk: { serial: "S-new" } });
     },
-    "a person agreed to wipe the disk with serial S-gpu-02, but the disk with serial S-new is declared now",
+    "the approval was to wipe the disk with serial S-gpu-02, but the disk with serial S-new is declared now",
   ],
   [
     "another machine",
@@ -217,7 +217,7 @@ test("a machine that somebody disarms gets no configuration, however far its reb
   await rig.world.netboot.arms.disarm("gpu-02", { why: "alice: that is not it" });
   await rig.say("freeze-released", {});
   const { status, reason } = await endOf(rig, run);
-  expect([status, reason]).toEqual(["refused", expect.stringContaining("gpu-02 was disarmed before it was given its configuration")]);
+  expect([status, reason]).toEqual(["refused", expect.stringContaining("gpu-02 before it received its configuration")]);
   expect(rig.box.did).toMatchObject({ apply: 0, install: 0 });
 });
 

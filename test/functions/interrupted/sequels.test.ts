@@ -193,7 +193,7 @@ test("a machine that was switched off and that somebody has switched on since is
   }
   const { first, verbs } = await hit(stories["power-off"], once('outcome "power off" done'), { meanwhile });
   expect([(await first()).reason, verbs()]).toEqual([
-    expect.stringContaining("Somebody else has switched gpu-02 on since"),
+    expect.stringContaining("Somebody else has powered gpu-02 on in the meantime"),
     ["os-shutdown"],
   ]);
 });
@@ -227,7 +227,9 @@ describe("a rebuild that is armed and off", () => {
     const { entries, lines, run } = await first();
     expect(since(lines, "interrupted")[1]).toBe("cleared arm");
     expect(waitsFor(entries)).toMatchObject({
-      reason: expect.stringContaining(`gpu-02 is off. It is disarmed. To restart the run: lightsout resume ${run} did-not-happen`),
+      reason: expect.stringContaining(
+        `gpu-02 is off. Network boot is disabled. To restart the run: lightsout resume ${run} did-not-happen`,
+      ),
       undo: expect.arrayContaining([`lightsout cancel ${run} --confirm gpu-02`, "lightsout power on gpu-02", "kubectl uncordon gpu-02"]),
     });
     expect((await first()).reason).toContain(
@@ -331,7 +333,10 @@ describe("a rollout", () => {
     };
     const revise = (spec: FunctionSpec) => (spec.id === "rollout" ? { ...spec, revision: 99 } : spec);
     const { box, first, runs } = await hit(story, once('intent "restart"'), { revise });
-    expect([(await first()).reason, box.did.upgrade]).toEqual([expect.stringMatching(/upgrade of gpu-01 \(run \w+\) did not end ok/), 0]);
+    expect([(await first()).reason, box.did.upgrade]).toEqual([
+      expect.stringMatching(/upgrade of gpu-01 \(run \w+\) of its child runs did not succeed/),
+      0,
+    ]);
     expect((await runs())[1]?.entries.map(line).join()).not.toContain("interrupted");
   });
 

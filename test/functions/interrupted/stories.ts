@@ -147,7 +147,7 @@ export const stories = {
     prepare: ({ clock, worker, world }) => fallSick({ clock, world, store: worker.runtime.store }, machine, "dead-kubelet"),
     order: ["repair-requested", { machine, level: "restart" }],
     // A restart that was noted and never sent is not repeated.
-    ends: /Nothing more is tried after a restart of kubelet/,
+    ends: /No repair is left to try after a restart of kubelet/,
     done: (world) => expect(serves(box(world))).toBe(box(world).system.restarted.length === 1),
   },
   "gpu-repair": {
@@ -242,7 +242,7 @@ export const stories = {
     prepare: async ({ world }) => box(world).sickness.begin("hangs-at-shutdown"),
     order: ["upgrade-requested", { machine, version: to }],
     done: runs(to, [machine]),
-    parks: /starts at the next boot|does not show this installation|has not come up in a new boot/,
+    parks: /starts at the next boot|does not show this installation|did not come back from its reboot/,
   },
   check: { machines: rack({ checks: [load] }), order: ["check-requested", { machine }], done: isServing },
   rollout: {

@@ -97,7 +97,7 @@ test("a sick machine is named in the plan, and goes after the healthy ones like 
     ["g-3", undefined],
     ["g-1", expect.stringMatching(/^sick: .*GPU/)],
   ]);
-  expect(summary.reason).toContain("Sick already, and may stop the rollout unless held: g-1.");
+  expect(summary.reason).toContain("Already unhealthy, and may stop the rollout unless held: g-1.");
 });
 
 test("a machine that is silent while it restarts shows no error", async () => {

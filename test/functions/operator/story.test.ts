@@ -37,7 +37,7 @@ test("an order is told with who gave it and why, and a loss with what was seen",
   });
   const { cause, says } = await rig.ended(await lost(rig));
   expect(cause.text).toMatch(/lost/);
-  expect(says).toBe("gpu-02 was lost, and is back in service: its power was cycled");
+  expect(says).toBe("gpu-02 was lost, and is back in service: it was power-cycled");
 });
 
 test("a machine that serves is not said to have been lost because somebody has ordered its recovery", async () => {

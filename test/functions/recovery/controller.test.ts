@@ -82,7 +82,7 @@ test("a machine that was healthy and is then Unknown is lost, once", async () =>
   });
   await clock.sleep(3_600_000);
   expect(await lost()).toEqual(["gpu-02"]);
-  expect((await events("node-lost"))[0]?.data.reason).toBe("Node gpu-02 is Unknown and renewed no lease for 40 s");
+  expect((await events("node-lost"))[0]?.data.reason).toBe("Node gpu-02 is Unknown and has not renewed its lease for 40 s");
 });
 
 test("the grace period is not added to a loss that was watched, and the incident has the last sign of life", async () => {
@@ -156,7 +156,7 @@ test("a machine that was gone before the watch began is listed, but not recovere
   await clock.sleep(3_600_000);
   expect(await lost()).toEqual([]);
   expect((await events("node-lost-before")).map((event) => event.data.machine)).toEqual(["gpu-02"]);
-  expect(notes.join()).toContain("it was lost before Lightsout saw it healthy: listed, but not recovered");
+  expect(notes.join()).toContain("it stopped responding before Lightsout ever saw it healthy, so it is not recovered automatically");
 });
 
 test("a machine that was gone before the watch began and is meant to be off is not listed", async () => {
@@ -265,7 +265,7 @@ test("a machine that the ledger wants off is not lost", async () => {
   await clock.sleep(3_600_000);
   expect(await lost()).toEqual([]);
   expect(await runtime.incidents.of("gpu-02")).toBeUndefined();
-  expect(notes.filter((note) => note.includes("wants it off"))).toEqual(["gpu-02 is down, but not lost: alice wants it off (maintenance)"]);
+  expect(notes.filter((note) => note.includes("wants it off"))).toEqual(["gpu-02 is down on purpose: alice wants it off (maintenance)"]);
 });
 
 test("an order to switch it on makes no loss of a machine that was off on request, also where no worker has seen it off", async () => {

@@ -47,7 +47,7 @@ test("promise 4: a machine whose kubelet answers is not lost, whatever its Node 
   const run = await lost(rig);
   expect(await rig.ended(run)).toBe("failed");
   expect(await lastOf(rig, run)).toBe(
-    "finished failed: The cluster has lost gpu-02, but kubelet answers: TLS, CN=gpu-02. Its power was not touched. Diagnosis: the kubelet is running, but cannot reach the cluster (its kubelet does not report)",
+    "finished failed: gpu-02 stopped reporting to the cluster, but kubelet answers: TLS, CN=gpu-02. It was not power-cycled. Diagnosis: the kubelet is running, but cannot reach the cluster (its kubelet does not report)",
   );
   expect(rig.world.machine("gpu-02").did).toEqual(untouched);
 });

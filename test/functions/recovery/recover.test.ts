@@ -17,7 +17,7 @@ async function storm(): Promise<Rig> {
   for (const name of rack.slice(0, 3)) rig.world.machine(name).hang();
   await rig.until("all are missed", async () => (await Array.fromAsync(rig.worker.runs.newest())).length === 3);
   const [run] = await rig.runsOf("gpu-01");
-  await shows(rig, run?.run ?? "", "too many machines of the fleet are lost at once");
+  await shows(rig, run?.run ?? "", "too many machines in the fleet are lost at once");
   return rig;
 }
 
@@ -98,7 +98,7 @@ test("a storm is one entry on the list of what needs a person, and ends ten minu
       actions: expect.arrayContaining([{ verb: "recover", target: "gpu-01" }]),
       hands: expect.stringContaining("Check the switches and the power that these machines share"),
       severity: "urgent",
-      what: "4 of 10 machines of the fleet are lost at once: suspect the network, not the machines. No recovery begins",
+      what: "4 of 10 machines of the fleet stopped responding at once, which suggests a network problem. Recovery is paused",
       why: "4 of them share switch:a, which has 5 machines",
       machines: rack.slice(0, 4),
       commands: ["lightsout recover", "lightsout recover gpu-01", 'lightsout hold gpu-01 --reason "out of service"'],
@@ -174,7 +174,7 @@ test("two machines lost within minutes: the second is not touched before the fir
   const begunWith = first()?.name;
   const second = begunWith === one.name ? other : one;
   const [waiting] = await rig.runsOf(second.name);
-  await shows(rig, waiting?.run ?? "", `${begunWith}, lost at the same time, is recovered first`);
+  await shows(rig, waiting?.run ?? "", `${begunWith}, which failed at the same time, is recovered first`);
   expect(await rig.ended(waiting?.run ?? "")).toBe("ok");
   const [proven] = await rig.runsOf(begunWith ?? "");
   const back = (await rig.journal(proven?.run ?? "")).findLast((entry) => entry.is === "done" && entry.step === "uncordon");

@@ -59,8 +59,8 @@ test.each([
   ["upgrade-requested", { version: "v1.13.9" }, "ok"],
   ["upgrade-requested", { version: "v1.16.0" }, "is not upgraded"],
   ["install-requested", {}, "only because it fell asleep"],
-  ["node-lost", {}, "is not lost: it is asleep"],
-  ["recovery-requested", {}, "is not lost: it is asleep"],
+  ["node-lost", {}, "is asleep, so it needs no recovery"],
+  ["recovery-requested", {}, "is asleep, so it needs no recovery"],
   ["drift-check-requested", {}, "is asleep"],
 ])("%s %o lets a sleeper sleep: %s", async (type, data, why) => {
   const site = await startAsleep({ machines: alike(1) });

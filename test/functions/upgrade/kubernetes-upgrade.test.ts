@@ -181,7 +181,7 @@ test("skips and names a machine that cannot be switched on, and continues with t
   await rig.answer(run, true);
   expect(await rig.ended(run)).toBe("ok");
   expect(await kubelets(rig)).toContain("gpu-02 v1.37.0");
-  expect(await rig.lines(run)).toContainEqual(expect.stringContaining('"gpu-01":"it could not be switched on: failed: '));
+  expect(await rig.lines(run)).toContainEqual(expect.stringContaining('"gpu-01":"it could not be powered on: failed: '));
 });
 
 test("stops before any change if a control plane does not answer or cannot pull an image", async () => {

@@ -76,7 +76,7 @@ test("does not ask about a single machine, and restarts it cold", async () => {
   await rig.say("hold-requested", { scope: "machine", name: "gpu-02", reason: "new fans" });
   const run = await begin(rig, { pool: "gpu" });
   expect(await rig.ended(run)).toBe("failed");
-  expect(await lastOf(rig, run)).toContain("gpu-01: failed: gpu-01 is not upgraded (lost)");
+  expect(await lastOf(rig, run)).toContain("gpu-01: failed: gpu-01 was not upgraded (lost)");
 });
 
 test("upgrades nothing if a person refuses the order", async () => {
@@ -110,7 +110,7 @@ test("continues after a failure when started again, and refuses a version that a
   const second = await begin(rig);
   expect(await rig.ended(second)).toBe("refused");
   expect(await lastOf(rig, second)).toContain(
-    "the rollout does not start: ssd-01 is not upgraded to v1.14.0: it did not come up with this version",
+    "the rollout cannot start: ssd-01 cannot be upgraded to v1.14.0: it did not come up with this version",
   );
   badVersions.clear();
   await rig.ended(await rig.say("upgrade-requested", { machine: "ssd-01", version: to, confirm: "ssd-01" }));
@@ -185,7 +185,7 @@ test("an etcd with a missing voter keeps control planes from going down", async 
   const member = rig.world.etcd.of("cp-03");
   member?.errors.push("etcdserver: corrupt");
   expect(await rig.ended(run)).toBe("failed");
-  expect(await lastOf(rig, run)).toContain("the upgrade of cp-02 was not started: 2 of 3 etcd voters serve, without cp-03");
+  expect(await lastOf(rig, run)).toContain("the upgrade of cp-02 was not started: 2 of 3 etcd voters are healthy, missing cp-03");
   expect(rig.world.violations()).toEqual([]);
 });
 
@@ -204,7 +204,7 @@ test("skips and names machines that are held, meant to be off, or need a confirm
       "cp-01": "it is the only control plane: lightsout upgrade cp-01 --to v1.14.0 --confirm cp-01",
       "gpu-01": "it runs Lightsout: lightsout upgrade gpu-01 --to v1.14.0 --confirm gpu-01",
       "gpu-02": "held by alice (machine gpu-02): new fans",
-      "gpu-03": "its Talos is not declared",
+      "gpu-03": "it has no talos settings in lightsout.yaml",
     },
   });
   await rig.say("hold-requested", { scope: "machine", name: "gpu-05", reason: "new fans" });
@@ -218,11 +218,11 @@ test("starts nothing while one of the machines does not answer or cannot be upgr
   rig.world.machine("gpu-02").hang();
   const silent = await begin(rig);
   expect(await rig.ended(silent)).toBe("refused");
-  expect(await lastOf(rig, silent)).toContain("the rollout does not start: gpu-02");
+  expect(await lastOf(rig, silent)).toContain("the rollout cannot start: gpu-02");
 
   const passed = await begin(rig, { pool: "storage", version: "v1.16.0" });
   expect(await rig.ended(passed)).toBe("refused");
-  expect(await lastOf(rig, passed)).toMatch(/ssd-01 is not upgraded to v1\.16\.0.*; ssd-02 is not upgraded/);
+  expect(await lastOf(rig, passed)).toMatch(/ssd-01 cannot be upgraded to v1\.16\.0.*; ssd-02 is not upgraded/);
 });
 
 test("leaves machines alone that run the declared version", async () => {
