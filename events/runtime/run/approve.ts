@@ -26,6 +26,8 @@ export const overtaken = "nobody: the question no longer matters";
 
 /** Whether a person has answered, as opposed to a question that has ended by itself. */
 export const isDecidedByPerson = ({ who }: { readonly who: string }): boolean => who !== noAnswer && who !== overtaken;
+
+/** Why an approval request did not end in approval. */
 export function denialText({ note, who }: Pick<Decided, "note" | "who">): string {
   if (who === noAnswer) return "the approval request timed out";
   return `declined by ${who}${note ? `: ${note}` : ""}`;

@@ -16,13 +16,12 @@ import { type Entry, type InterruptionCause, sourceOfRun } from "../../journal.t
 import { inheritedRuns, openObligations } from "../../journal-queries.ts";
 import { createRuns, maxClockSkewMs, type RunSummary } from "../../runs.ts";
 import { machineOf, type RunContext } from "../context.ts";
-import { denialText } from "./approve.ts";
 import type { End } from "../control.ts";
 import type { Observation, Step } from "../function.ts";
 import type { Interrupted } from "../interruption.ts";
 import { switchesOff, switchesOn } from "../permit.ts";
 import { outcome, park, positionWithRetry, sleepUninterrupted } from "./act-journal.ts";
-import { isDecidedByPerson, unrecordedRefusal } from "./approve.ts";
+import { denialText, isDecidedByPerson, unrecordedRefusal } from "./approve.ts";
 import { persist, withinTime } from "./waits.ts";
 
 /** `isWhole`: the journal has every act that the run did. If not, nothing follows from it without a person. */
