@@ -10,7 +10,7 @@ export const alive = value(form, (given) => {
   const isPort = /^tcp:[1-9]\d{0,4}$/.test(given) && Number(given.slice(4)) <= 65_535;
   // Journals show the URL, so it must not contain a secret.
   const isUrl = /^https?:\/\/[^\s@?#]{1,200}$/.test(given) && URL.canParse(given);
-  return given === "ping" || isPort || isUrl ? given : new Refused("is not a sign of life", `Write ${form}`);
+  return given === "ping" || isPort || isUrl ? given : new Refused("is not a valid liveness check", `Write ${form}`);
 });
 
 /** A written sign as a URL. `undefined` if it needs the machine's address, and there is none. */
@@ -25,5 +25,5 @@ export function givenByBmc(sign: string, bmc: AnyBmc): string | undefined {
   if (!driver || !URL.canParse(sign) || hostOf(sign) !== bmc.address) return undefined;
   const { port, protocol } = new URL(sign);
   const answers = protocol === "ping:" || [bmc.port, ...(driver.atMachine?.ports ?? [])].includes(Number(port));
-  return answers ? `proves nothing, because ${driver.name} answers it while the machine is off` : undefined;
+  return answers ? `cannot be used as a liveness check, because ${driver.name} responds to it while the machine is off` : undefined;
 }

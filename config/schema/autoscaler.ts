@@ -7,19 +7,21 @@ import type { ScaleConfig } from "./scale.ts";
 
 /** `autoscaler`: where cluster-autoscaler reaches Lightsout. */
 export const autoscaler = section({
-  listen: listen.describe("Host and port for its externalgrpc provider; beyond loopback it needs tls."),
+  listen: listen.describe("Host and port for the externalgrpc provider of cluster-autoscaler. A non-loopback address requires tls."),
   tls: section({
-    cert: path.describe("File with the certificate of Lightsout and its chain, PEM."),
-    key: path.describe("File with the key of that certificate, PEM."),
-    ca: path.describe("File with a certificate authority, PEM. Whoever has a certificate from it may wake machines and put them to sleep."),
+    cert: path.describe("PEM file with Lightsout's certificate chain."),
+    key: path.describe("PEM file with the certificate's private key."),
+    ca: path.describe(
+      "PEM file with a CA certificate. Any client with a certificate from this CA can wake machines and put them to sleep.",
+    ),
   })
     .optional()
-    .describe("Mutual TLS. The files are read again every minute."),
-  gpuLabel: text("the key of a label").prefault("nvidia.com/gpu.present").describe("The label that Nodes with GPUs have."),
+    .describe("Mutual TLS. The files are reloaded every minute."),
+  gpuLabel: text("the key of a label").prefault("nvidia.com/gpu.present").describe("The label that identifies GPU Nodes."),
 }).refine((given) => given.tls !== undefined || isLoopback(given.listen.host), {
   path: ["listen"],
-  message: "This is reachable from other hosts, and there is no tls",
-  params: { fix: "Write autoscaler.tls: { cert, key, ca }, or listen on 127.0.0.1" },
+  message: "This address is reachable from other hosts, but tls is not set",
+  params: { fix: "Set autoscaler.tls: { cert, key, ca }, or listen on 127.0.0.1" },
 });
 
 export type AutoscalerConfig = z.output<typeof autoscaler>;
@@ -31,7 +33,7 @@ export const scalerOf = ({ by }: ScaleConfig, configured: AutoscalerConfig | und
 export function scalerProblem(scale: ScaleConfig, configured: AutoscalerConfig | undefined): Finding | undefined {
   if (scalerOf(scale, configured) !== "autoscaler") return undefined;
   if (!configured)
-    return { path: ["by"], message: "The key autoscaler is missing", fix: "Write autoscaler: { listen, tls }, or remove this" };
-  const message = "cluster-autoscaler stops when many Nodes are not Ready, as those of sleepers would be";
-  return scale.node === "keep" ? { path: ["node"], message, fix: "Remove this, or write by: lightsout" } : undefined;
+    return { path: ["by"], message: "The key autoscaler is missing", fix: "Set autoscaler: { listen, tls }, or remove this key" };
+  const message = "The Nodes of sleeping machines would stay NotReady, and cluster-autoscaler stops when many Nodes are not Ready";
+  return scale.node === "keep" ? { path: ["node"], message, fix: "Remove this key, or set by: lightsout" } : undefined;
 }

@@ -20,7 +20,7 @@ const kind = choice(
   Object.fromEntries(kinds.flatMap(({ driver: { products = [] }, kind }) => products.map((product) => [product, `Write ${kind}`]))),
 )
   .optional()
-  .describe("What the BMC speaks; none for a machine without out-of-band control.");
+  .describe("The BMC's protocol; none for a machine without out-of-band control.");
 
 const usualPorts = kinds.map(
   ({ driver: { plainPort, port }, kind }) => `${port} for ${kind}${plainPort === undefined ? "" : ` (${plainPort} without TLS)`}`,
@@ -38,7 +38,7 @@ const keys: Readonly<Record<string, z.ZodType>> = Object.fromEntries(
 );
 
 /** `bmc` as written, of a machine, of a pool and in `defaults`. What is missing at one level may be given at another. */
-export const writtenBmc = section({ kind, ...keys, port: network.port.describe(`Its port; default ${usualPorts.join(", ")}.`) });
+export const writtenBmc = section({ kind, ...keys, port: network.port.describe(`The BMC's port; default ${usualPorts.join(", ")}.`) });
 
 /** Whether this kind has a default for its address, so that a pool can give it to its machines by the kind alone. */
 export const needsNoAddress = (kind: unknown): boolean => kinds.some((one) => one.kind === kind && !one.required.includes("address"));
@@ -66,7 +66,7 @@ export function completeBmc(
     report({
       path: ["bmc"],
       message: `The ${key} of the BMC is missing`,
-      fix: `Write bmc.${key}${key === "address" ? (driverAtMachine(bmc.kind) ? ", or the machine's address" : "") : " here, in the pool or in defaults"}`,
+      fix: `Set bmc.${key}${key === "address" ? (driverAtMachine(bmc.kind) ? ", or the machine's address" : "") : " here, in the pool or in defaults"}`,
     });
   }
   const [found] = possible;

@@ -13,8 +13,10 @@ const matching = (grammar: RegExp, what: string, example: string) =>
   );
 
 const objects = section({
-  apiVersion: matching(/^([a-z0-9][a-z0-9.-]*\/)?v[0-9a-z]+$/, "an API version", "apps/v1").describe("As in their manifests."),
-  kind: matching(/^[A-Z][A-Za-z0-9]*$/, "a kind", "Deployment").describe("As in their manifests."),
+  apiVersion: matching(/^([a-z0-9][a-z0-9.-]*\/)?v[0-9a-z]+$/, "an API version", "apps/v1").describe(
+    "As written in the objects' manifests.",
+  ),
+  kind: matching(/^[A-Z][A-Za-z0-9]*$/, "a kind", "Deployment").describe("As written in the objects' manifests."),
   namespace: matching(/^[a-z0-9][a-z0-9-]*$/, "a namespace", "databases")
     .optional()
     .describe("Only in this namespace."),
@@ -39,24 +41,24 @@ const occasion = choice(checkOccasions, { upgrade: "Write before, after or both"
 
 const check = section({
   objects: objects.optional().describe("The Kubernetes objects that must meet the condition. At least one must exist."),
-  condition: condition.optional().describe("What must be true of each of them, in CEL."),
+  condition: condition.optional().describe("CEL expression that must be true for every object."),
   job: path.optional().describe("File with a Job that must succeed on the cordoned machine."),
   when: z
     .array(occasion)
     .optional()
-    .describe("When it runs; default before and after for a condition, and after, rebuild and repair for a Job."),
-  within: duration("3h").optional().describe("How long it may take to pass; default 10m for a condition, 30m for a Job."),
-  every: duration("30d").optional().describe("How often it runs on an idle machine, with idle in when; default 24h."),
+    .describe("When the check runs; default before and after for a condition, and after, rebuild and repair for a Job."),
+  within: duration("3h").optional().describe("How long to wait for the check to pass; default 10m for a condition, 30m for a Job."),
+  every: duration("30d").optional().describe("How often the check runs on an idle machine, if when includes idle; default 24h."),
 }).superRefine(({ condition, every, job, objects, when, within }, context) => {
   const refuse = (key: string, message: string, fix: string): void =>
     context.addIssue({ code: "custom", path: [key], message, params: { fix } });
   if (every && !when?.includes("idle"))
     refuse("every", "This applies only to checks on idle machines", "Add idle to when, or remove every");
   if (within && when?.includes("recovery") && milliseconds(within) > milliseconds("1h"))
-    refuse("within", "This is too long for a check after a recovery", "Write at most 1h, or remove recovery from when");
+    refuse("within", "This is too long for a check after a recovery", "Use at most 1h, or remove recovery from when");
   if (job === undefined ? objects && condition : !objects && !condition) return;
-  const message = job === undefined ? "This is neither a condition on objects nor a Job" : "This is a Job and a condition at once";
-  context.addIssue({ code: "custom", message, params: { fix: "Write objects and condition, or write job" } });
+  const message = job === undefined ? "This is neither a condition on objects nor a Job" : "A check cannot be both a Job and a condition";
+  context.addIssue({ code: "custom", message, params: { fix: "Set either objects and condition, or job" } });
 });
 
 /** `checks` of `defaults`, a pool or a machine. A name must fit into that of a Job. */

@@ -23,7 +23,7 @@ const isDesignation = (text: string, { kind, name }: Column): boolean =>
 
 /** What spreadsheets write when they have lost a value. */
 const lost: readonly (readonly [RegExp, Refused])[] = [
-  [/^#(N\/A|NV|[A-ZÄÖÜ/0]+[!?])$/, new Refused("is the error of a formula", "Correct the formula, or leave the cell empty")],
+  [/^#(N\/A|NV|[A-ZÄÖÜ/0]+[!?])$/, new Refused("is a formula error", "Correct the formula, or leave the cell empty")],
   [/^#{3,}$/, new Refused("is what a spreadsheet shows in a narrow column", "Widen the column, and save the file again")],
   [/^=/, new Refused("is a formula", "Save the values of the sheet, not its formulas. If it is text, write ' before it")],
 ];
@@ -32,9 +32,12 @@ const lost: readonly (readonly [RegExp, Refused])[] = [
 export function readCell(cell: string, column: Column): string | string[] | Refused | undefined {
   const text = bare(cell);
   if (text === "None" && /^(bmc\.kind|repair|gpuFaults|trust)$/.test(column.name))
-    return new Refused("may be a choice or no value", "Leave the cell empty, or write the choice in lower case");
+    return new Refused(
+      "is ambiguous: it could be one of the allowed values, or mean that the cell is empty",
+      "Leave the cell empty, or write the value in lower case",
+    );
   if (text === "" || isMarker(text, column)) return undefined;
-  const rewrite = "Format the column as text, and write the value again: digits may be lost";
+  const rewrite = "Digits may have been lost. Format the column as text, and enter the value again";
   if (isSerialKey(column.name) && isSheetNumber(text))
     return isMarkedText(cell) ? text : new Refused(changedToNumber, `${rewrite}. If it is right, write ' before it`);
   if (/^\d([.,]\d+)?e\+\d+$/i.test(text) && !numeric.test(column.name) && !isMarkedText(cell)) return new Refused(changedToNumber, rewrite);

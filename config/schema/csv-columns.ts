@@ -100,7 +100,7 @@ function suggestKey(name: string): string {
   const { byName, maps } = knownColumns();
   const entries = maps.map((map) => `${map.name}.${name.split(".").slice(map.path.length).join(".") || "<name>"}`);
   const [near] = nearest(name, new Set([...Array.from(byName.values(), (key) => key.name), ...entries]), 1);
-  return near === undefined ? "Name it like a key of a machine, such as serial or bmc.address." : `Did you mean ${near}?`;
+  return near === undefined ? "Use a machine key as the column name, such as serial or bmc.address." : `Did you mean ${near}?`;
 }
 
 /** For an unknown column that is probably meant as one of ours: what to write instead. `undefined` for any other column. */
@@ -132,7 +132,7 @@ export const howToIgnore = (name: string): string => `write columns: { ${shown(n
 /** `columns`: what the columns of the CSV file hold, where their names do not say it. */
 export const columns = named(
   /\S/,
-  value("a key of a machine, such as serial, or ignore", (given) =>
-    given === "ignore" || columnNamed(given) ? given : new Refused("is neither a key of a machine nor ignore", suggestKey(given)),
+  value("a machine key such as serial, or ignore", (given) =>
+    given === "ignore" || columnNamed(given) ? given : new Refused("must be a machine key or ignore", suggestKey(given)),
   ),
 );

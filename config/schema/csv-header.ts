@@ -21,7 +21,7 @@ export interface Sheet extends Csv {
 }
 
 const maxColumns = 1000;
-export const firstLine = "The first line names the columns: name, and other keys of a machine such as serial or bmc.address";
+export const firstLine = "The first line must be a header with name and other machine keys, such as serial or bmc.address";
 
 export const isRead = (column: Columns[number] | undefined): column is Column => typeof column === "object";
 
@@ -57,7 +57,7 @@ function readHeader({ cells, starts }: Row, naming: Naming, refuse: Report): Col
   const found = names.map((name) => (name === "" ? undefined : naming(name)));
   const [name] = found.filter((one) => typeof one === "object" && one.name === "name").toSorted((a, b) => rankOf(a) - rankOf(b));
   if (scoreOf(cells, naming) === 0) {
-    const fix = `${firstLine}. If one has another name, write it in the configuration: columns: { Label: name }`;
+    const fix = `${firstLine}. To use a different column name, map it in the configuration: columns: { Label: name }`;
     return refuseAll("There is no column with the name `name`", fix);
   }
   const seen = new Set<string>();
@@ -67,7 +67,7 @@ function readHeader({ cells, starts }: Row, naming: Naming, refuse: Report): Col
     if (column === "ignore") return "unread";
     if (column === undefined) {
       const fix = misspelling(given);
-      if (fix) refuse(starts[index] ?? 0, given, `${shown(given)} is not a known key`, `${fix} If it is none, ${howToIgnore(given)}`);
+      if (fix) refuse(starts[index] ?? 0, given, `${shown(given)} is not a known key`, `${fix} To skip the column, ${howToIgnore(given)}`);
       return "unread";
     }
     // The items of several columns add up to one list.

@@ -51,8 +51,19 @@ export function createRowReader(lines: Lines): (row: Row) => Tree {
     if (slipped) {
       // The value is not shown, because it may be a password.
       const seen = `check ${slipped.column.name}`;
-      refuse(at, pathOf(name), `This line has ${lacks}, so its values may have slipped: ${seen}`, "Write a separator for each empty cell");
-    } else warn(at, pathOf(name), `This line has ${lacks}: the last ones count as empty`, "If that is right, add a separator for each");
+      refuse(
+        at,
+        pathOf(name),
+        `This line has ${lacks}, so its values may be in the wrong columns: ${seen}`,
+        "Add a separator for each empty cell",
+      );
+    } else
+      warn(
+        at,
+        pathOf(name),
+        `This line has ${lacks}: the remaining cells are treated as empty`,
+        "If that is intended, add a separator for each empty cell",
+      );
   };
 
   const valueAt = (row: Row, index: number, column: Column, name: string): Raw => {
@@ -74,8 +85,8 @@ export function createRowReader(lines: Lines): (row: Row) => Tree {
     // An export has roles of its own.
     if (column.name !== "role" || !context.isExport) return value;
     const role = roleIn(value);
-    const fix = `Name the role in the pool or in a column of its own, and ${howToIgnore(header.cells[index] ?? "")}`;
-    if (role === undefined) report(warn, "is neither worker nor control-plane, and is not read", fix);
+    const fix = `Set the role in the pool or in a separate column, and ${howToIgnore(header.cells[index] ?? "")}`;
+    if (role === undefined) report(warn, "is neither worker nor control-plane, and is ignored", fix);
     return role;
   };
 
@@ -85,7 +96,7 @@ export function createRowReader(lines: Lines): (row: Row) => Tree {
     for (const [index, cell] of row.cells.entries()) {
       // pandas and R number the lines in a first column without a name.
       if (cell === "" || (columns[index] ?? "unnamed") !== "unnamed" || (index === 0 && /^\d+$/.test(cell))) continue;
-      const fix = "Name the column in the first line; a value with a separator in it needs quotes";
+      const fix = "Add the column to the header, or quote values that contain a separator";
       refuse(row.starts[index] ?? 0, pathOf(name), `${shown(cell)} is in a column without a name`, fix);
     }
     const machine: Tree = {};

@@ -87,7 +87,7 @@ export function readCsv(text: string, { from, separator }: Start, most = Number.
     }
     if (rows.length === maxRows) {
       const message = `The file has more than ${maxRows} lines`;
-      return { rows: [], broken: { at, message, fix: "Name a file with one line for each machine" } };
+      return { rows: [], broken: { at, message, fix: "Use a file with one line per machine" } };
     }
     if (cells.some((cell) => cell !== "")) rows.push({ cells, starts, end: at });
     if (text[at] === "\r") at += 1;

@@ -110,7 +110,12 @@ function readNodes(root: Node, targets: Map<Node, Node>, refuse: Refuse, lineOf:
     const text = visible(String(node.value));
     if (node.type !== "PLAIN") return text;
     if (path[0] === "machines" && !node.tag && isSheetNumber(text) && isSerialKey(path.slice(2).join(".")))
-      refuse(offset, path, `"${text}" ${changedToNumber}`, "Write the serial again: digits may be lost. If it is right, put it in quotes");
+      refuse(
+        offset,
+        path,
+        `"${text}" ${changedToNumber}`,
+        "Digits may have been lost. Enter the serial again, or put it in quotes if it is correct",
+      );
     return /^(~|null)?$/i.test(text) ? undefined : unquoted(text);
   };
 

@@ -79,7 +79,7 @@ function* uniqueValues(
   if (host) yield { key: `address ${host}`, value: host, what: "address", path: [...path, "address"] };
   const { alive, bmc } = merged ?? {};
   // The other signs are made from the address.
-  if (alive?.startsWith("http")) yield { key: `alive ${alive}`, value: alive, what: "sign of life", path: [...path, "alive"] };
+  if (alive?.startsWith("http")) yield { key: `alive ${alive}`, value: alive, what: "liveness check", path: [...path, "alive"] };
   for (const [index, place] of (merged?.mains ?? []).map(placeOf).entries()) {
     yield {
       key: `outlet ${place}`,

@@ -39,7 +39,7 @@ export function readTrusted(
   if (bytes.systemCode === "ENOENT") return { message: "The file does not exist", fix: whenAbsent };
   if (bytes.systemCode === "EISDIR") return { message: "This is a folder", fix: whenAbsent };
   const word = shellWord(name, "path");
-  const letRead = `Let a group of the user that runs Lightsout read it: chgrp <group> ${word} && chmod g+r ${word}`;
+  const letRead = `Grant read access to a group that Lightsout's user belongs to: chgrp <group> ${word} && chmod g+r ${word}`;
   return { message: `The file ${bytes.reason}`, fix: bytes.systemCode === "EACCES" ? letRead : bytes.hint };
 }
 
@@ -58,12 +58,12 @@ export function writableByOthers(path: string, host: Host | undefined = thisHost
   const file = resolve(path);
   const name = (uid: number) => host.accounts().users.find((user) => user.uid === uid)?.name ?? String(uid);
   for (const { entry, found, last, open, writers } of entriesOnPath(file, host)) {
-    const about = entry === file ? entry : `${entry}, on the way to ${file},`;
+    const about = entry === file ? entry : `${entry}, in the path to ${file},`;
     if (!found) {
       if (!open) return undefined;
       return {
         message: `${entry} does not exist yet, and every user of this host can create it`,
-        fix: "Name a file in a folder of your own",
+        fix: "Use a file in a folder that you own",
       };
     }
     // The owner of a symbolic link can only replace it if others may add files to its folder.
@@ -78,7 +78,7 @@ export function writableByOthers(path: string, host: Host | undefined = thisHost
     return {
       message: `${about} can be changed by ${writers.who} (mode ${modeOf(found)}, owner ${name(found.uid)})`,
       // A sticky folder is meant to be writable by everybody.
-      fix: isSticky(found) ? "Name a folder of your own" : `chmod ${writers.take} ${shellWord(entry, "path")}`,
+      fix: isSticky(found) ? "Use a folder that you own" : `chmod ${writers.take} ${shellWord(entry, "path")}`,
     };
   }
   return undefined;

@@ -37,9 +37,9 @@ export function findings(error: Pick<z.ZodError, "issues">): readonly Finding[] 
         return findings({ issues }).map((finding) => ({ ...finding, path: [...path, ...finding.path] }));
       }
       case "invalid_key":
-        return [{ path, on: "key", message: "The name cannot be used", fix: "Write lower-case letters, digits, - and . only" }];
+        return [{ path, on: "key", message: "The name cannot be used", fix: "Use only lower-case letters, digits, - and ." }];
       case "too_small":
-        return [{ path, message: "The list is empty", fix: "Write at least one, or remove the key" }];
+        return [{ path, message: "The list is empty", fix: "Add at least one item, or remove the key" }];
       case "custom":
         return [{ path, message: issue.message, fix: String(issue.params?.fix) }];
       default:
@@ -49,7 +49,7 @@ export function findings(error: Pick<z.ZodError, "issues">): readonly Finding[] 
 }
 
 function fixOfKey(key: string, known: readonly string[]): string {
-  if (known.includes("defaults") && Object.hasOwn(machineDefaults.shape, key)) return "Write it in defaults, a pool or a machine";
+  if (known.includes("defaults") && Object.hasOwn(machineDefaults.shape, key)) return "Move this key to defaults, a pool or a machine";
   const near = nearest(key, known, 1)[0];
-  return near === undefined ? `Known here: ${known.join(", ")}` : `Did you mean ${near}?`;
+  return near === undefined ? `Valid keys: ${known.join(", ")}` : `Did you mean ${near}?`;
 }

@@ -23,9 +23,9 @@ const refuse = (context: z.RefinementCtx, at: readonly string[], message: string
   context.addIssue({ code: "custom", path: [...at], message, params: { fix } });
 
 const component = section({
-  version: version.describe("The exact version that it should run, as the BMC reports it."),
-  image: path.optional().describe("The vendor's update file. Without it, another version is only reported."),
-  sha256: sha256.optional().describe("The checksum of the image; required with one."),
+  version: version.describe("The exact target version, as the BMC reports it."),
+  image: path.optional().describe("The vendor's update file. Without it, a version mismatch is only reported."),
+  sha256: sha256.optional().describe("SHA-256 checksum of the image; required if image is set."),
 }).superRefine(({ image, sha256 }, context) => {
   if (image && !sha256) refuse(context, ["image"], "This image has no checksum", "Add sha256, from the vendor's download page");
   if (sha256 && !image) refuse(context, ["sha256"], "This checksum has no image", "Add image, or remove sha256");
@@ -51,7 +51,7 @@ const entry = section({
     .describe("BIOS settings, by their Redfish attribute names."),
 }).superRefine(({ bios, bmc, model, settings = {} }, context) => {
   if (model === undefined && (bios?.image ?? bmc?.image))
-    refuse(context, [], "An image needs the model that it is for", "Add model as the BMC reports it, such as model: PowerEdge R740");
+    refuse(context, [], "An entry with an image requires a model", "Add model as the BMC reports it, such as model: PowerEdge R740");
   for (const name of Object.keys(settings))
     for (const [names, why] of refusedSettings) if (names.test(name)) refuse(context, ["settings", name], why, "Remove this setting");
 });

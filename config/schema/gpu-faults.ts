@@ -13,10 +13,10 @@ export const gpuFaults = z
     section({
       upTo: choice(levels, { "power-cycle": "Write cold-cycle", off: "Write report", none: "Write report" })
         .optional()
-        .describe("How far a repair may go; default report, which changes nothing."),
+        .describe("The most disruptive repair allowed; default report, which changes nothing."),
       wait: duration("7d").optional().describe("How long jobs on healthy GPUs get to reach a checkpoint; default 30m."),
-      soak: duration("2h").optional().describe("How long the GPUs must stay without a fault after a repair; default 10m."),
-      lemon: limit.optional().describe("A GPU with this many faults is set aside instead of being repaired; default 3/30d."),
+      soak: duration("2h").optional().describe("How long the GPUs must stay fault-free after a repair; default 10m."),
+      lemon: limit.optional().describe("A GPU with this many faults is taken out of service instead of being repaired; default 3/30d."),
     }),
   )
   .meta({ inOneWord: { enum: levels } });
@@ -33,12 +33,12 @@ const rebootLabel = "nke.nvidia.com/reboot";
 
 /** `nvsentinel`. The default label is that of the provider `label` of NVSentinel's janitor (https://github.com/NVIDIA/NVSentinel). */
 export const nvsentinel = section({
-  reboots: flag.describe("Whether Lightsout reboots a machine when NVSentinel asks for it with a label on its Node."),
+  reboots: flag.describe("Reboot a machine when NVSentinel requests it by labelling the Node."),
   label: value(
     "the key of a label",
     (given) => (labelKey.test(given) ? given : new Refused("is not the key of a label", `Write it like ${rebootLabel}, without a value`)),
     like(labelKey, rebootLabel),
   )
     .prefault(rebootLabel)
-    .describe("The key of that label."),
+    .describe("The label key that requests a reboot."),
 });

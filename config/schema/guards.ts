@@ -12,26 +12,28 @@ export const guards = section({
     share: share(0.5)
       .prefault("0.2")
       .describe(
-        "Share of the fleet, of a switch or of a PDU that may be lost at once; more is a storm. One lost machine is never a storm.",
+        "Share of the machines in the fleet, on a switch or on a PDU that may be unresponsive at once. More is a mass failure; a single machine never is.",
       ),
-    most: whole(1, 1000).prefault("10").describe("How many machines of the fleet may be lost at once, however large it is."),
+    most: whole(1, 1000).prefault("10").describe("Maximum number of machines that may be unresponsive at once, regardless of fleet size."),
     window: duration("24h")
       .prefault("10m")
-      .describe("If several machines are lost within this time, one is recovered first, and the others when it is back."),
-    cooldown: duration("24h").prefault("10m").describe("How long after a storm no recovery begins."),
+      .describe("If several machines stop responding within this window, one is recovered first, and the others after it is back."),
+    cooldown: duration("24h").prefault("10m").describe("How long recoveries stay paused after a mass failure."),
   })
     .prefault({})
-    .describe("When too many machines are lost at once, the network is the likely cause: no recovery begins."),
+    .describe(
+      "Mass failure detection. When too many machines stop responding at once, the network is the likely cause, so no recovery starts.",
+    ),
   budget: section({
-    perMachine: z.array(limit).min(1).default(perMachine).describe("Recoveries of one machine before the next one needs a person."),
+    perMachine: z.array(limit).min(1).default(perMachine).describe("Recoveries allowed per machine before the next one needs an operator."),
     fleet: limit
       .optional()
       .describe(
-        "Recoveries of all machines together before the next one needs a person; default 4/24h, or 2 % of the machines if that is more. Repairs of GPUs get as many again.",
+        "Recoveries allowed across the fleet before the next one needs an operator; default 4/24h, or 2 % of the machines if that is more. GPU repairs have a separate budget of the same size.",
       ),
   })
     .prefault({})
     .describe(
-      "How often machines are restarted by recoveries, repairs, programs and your own functions. What people order does not count.",
+      "Limits on restarts by recoveries, repairs, programs and your own functions. Restarts that operators request are not counted.",
     ),
 });

@@ -17,7 +17,7 @@ const sha256 = value(
   (given) => {
     const digest = given.toLowerCase();
     if (ofNothing.includes(digest))
-      return new Refused("is the SHA-256 of an empty text", `Create a token and its digest with: ${makeToken}`);
+      return new Refused("is the SHA-256 of an empty string", `Create a token and its digest with: ${makeToken}`);
     if (/^[0-9a-f]{64}$/.test(digest) && !/^(.)\1+$/.test(digest)) return digest;
     return new Refused("is not a SHA-256 digest", `Create a token and its digest with: ${makeToken}`);
   },
@@ -44,11 +44,11 @@ const expires = value(
 const token = section({
   name: text("who or what uses the token").describe("Who or what uses the token."),
   role: choice(["viewer", "operator", "admin"]).describe("viewer reads; operator also runs, holds and approves; admin also changes trust."),
-  program: flag.optional().describe("A program holds it: its restarts count against the budgets, and it cannot approve or override."),
-  sha256: sha256.describe("SHA-256 of the token, 64 hexadecimal digits."),
-  expires: expires
+  program: flag
     .optional()
-    .describe("The last day on which it is valid (UTC), or the time at which it expires; without it, it never expires."),
+    .describe("Marks a token for automation: its restarts count against the budgets, and it cannot approve or override."),
+  sha256: sha256.describe("SHA-256 of the token, 64 hexadecimal digits."),
+  expires: expires.optional().describe("The token's last valid day (UTC) or its expiry time. By default it never expires."),
 });
 
 /** How the API is encrypted. */
@@ -72,9 +72,9 @@ const tls = z
     onOrOff,
     section({
       off: flag.optional().describe("The same as tls: off, which is plain HTTP."),
-      cert: path.optional().describe("File with the certificate and its chain, PEM; it needs key. Both are read again when they change."),
-      key: path.optional().describe("File with the key of the certificate, PEM."),
-      selfSigned: path.optional().describe("File for a certificate that Lightsout creates itself; default next to the store."),
+      cert: path.optional().describe("PEM file with the certificate chain; requires key. Both files are reloaded when they change."),
+      key: path.optional().describe("PEM file with the certificate's private key."),
+      selfSigned: path.optional().describe("Where Lightsout saves its self-signed certificate; default next to the store."),
     }),
   )
   .meta({ inOneWord: { enum: ["on", "off", true, false] } })
@@ -84,10 +84,10 @@ const tls = z
       context.addIssue({ code: "custom", message, params: { fix }, input: undefined });
       return z.NEVER;
     };
-    if (ways > 1) return refuse("Several ways are given", "Write tls: off, or cert and key, or selfSigned");
+    if (ways > 1) return refuse("More than one TLS mode is set", "Set only one of tls: off, cert and key, or selfSigned");
     if (off) return { kind: "off" };
     if (cert !== undefined && key !== undefined) return { kind: "files", cert, key };
-    if (cert !== undefined || key !== undefined) return refuse("A certificate and its key belong together", "Give both cert and key");
+    if (cert !== undefined || key !== undefined) return refuse("cert and key must be set together", "Set both cert and key");
     return { kind: "self-signed", file: selfSigned ?? "", asked: true };
   });
 
@@ -95,19 +95,21 @@ const defaultTls: ApiTls = { kind: "self-signed", file: "", asked: false };
 
 /** `http`: where the API listens, and who may use it. Listening beyond loopback requires tokens. */
 export const http = section({
-  listen: listen.prefault("127.0.0.1:7480").describe("Host and port of the API; beyond loopback it needs tokens."),
-  url: baseUrl("https://lightsout.home.example").optional().describe("Where people open the dashboard; links in messages begin with it."),
+  listen: listen.prefault("127.0.0.1:7480").describe("Host and port of the API. A non-loopback address requires tokens."),
+  url: baseUrl("https://lightsout.home.example").optional().describe("External URL of the dashboard, used for links in notifications."),
   tls: tls
     .optional()
     .describe(
-      "TLS of the API: on beyond loopback, with a certificate of its own that `lightsout login` pins. " +
-        "With off, others on the network can read tokens and use them: use it only behind a proxy that speaks TLS.",
+      "TLS for the API. On by default for non-loopback addresses, with a self-signed certificate that `lightsout login` pins. " +
+        "With off, others on the network can steal tokens, so use it only behind a proxy that terminates TLS.",
     ),
   tokens: z
     .array(token)
     .default([])
-    .describe("Who may use the API; without tokens, root and the user that runs Lightsout, and other users of this host may read."),
-  signOn: signOn.optional().describe("Single sign-on for the dashboard, with OpenID Connect; it needs url and a token."),
+    .describe(
+      "API tokens. Without tokens, root and the user that runs Lightsout have full access, and other users of this host have read access.",
+    ),
+  signOn: signOn.optional().describe("Single sign-on for the dashboard, with OpenID Connect. Requires url and a token."),
 })
   .superRefine((given, context) => {
     const add = (path: (string | number)[], message: string, fix: string) =>
@@ -127,7 +129,7 @@ export const http = section({
       for (const [index, one] of given.tokens.entries()) {
         const first = given.tokens.findIndex((other) => other[key] === one[key]);
         if (first !== index)
-          add(["tokens", index, key], `Token ${given.tokens[first]?.name} has the same ${key}`, "Give each token its own");
+          add(["tokens", index, key], `Token ${given.tokens[first]?.name} has the same ${key}`, "Use a unique value for each token");
       }
     }
   })

@@ -15,7 +15,7 @@ const kept = (least: Duration) =>
       const time = readDuration(given);
       if (!time) return new Refused("is neither a duration nor forever", 'Write it like "365d", or write forever');
       const fits = milliseconds(time) >= milliseconds(least) && milliseconds(time) <= milliseconds(longest);
-      return fits ? time : new Refused("is not within bounds", `Write from ${least} to ${longest}, or forever`);
+      return fits ? time : new Refused("is out of range", `Use a duration from ${least} to ${longest}, or forever`);
     },
     { anyOf: [like(durationSpelling, "365d"), { enum: ["forever"] }] },
   );
@@ -23,10 +23,10 @@ const kept = (least: Duration) =>
 /** `keep`: how long the store keeps its history. */
 export const keep = section({
   // Runs that wait for days read their events again.
-  audit: kept("7d").optional().describe("How long the audit log, and so every event, is kept: from 7d, or forever; default 30d."),
+  audit: kept("7d").optional().describe("Retention of the audit log, which includes every event: at least 7d, or forever; default 30d."),
   deadLetters: kept("1d")
     .optional()
-    .describe("How long all dead letters are kept: from 1d, or forever; default: the newest 10,000 for 90d."),
+    .describe("Retention of all dead letters: at least 1d, or forever; default: the newest 10,000 for 90d."),
 });
 
 export type KeepConfig = z.output<typeof keep>;

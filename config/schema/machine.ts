@@ -57,62 +57,66 @@ const role = choice(["worker", "control-plane"], { master: "Write control-plane"
 export const trust = choice(["observe", "ask", "auto"]);
 
 const kindOfMachine = {
-  role: role.optional().describe("Its role in the cluster; default worker."),
-  gpus: whole(0, 64).optional().describe("How many GPUs must be allocatable before it is back in service; default 0."),
-  gpuFaults: gpuFaults.optional().describe("What is done about a faulty GPU. One word stands for `upTo`."),
+  role: role.optional().describe("The machine's role in the cluster; default worker."),
+  gpus: whole(0, 64).optional().describe("Number of GPUs that must be allocatable before the machine is back in service; default 0."),
+  gpuFaults: gpuFaults.optional().describe("How GPU faults are handled. A single word is shorthand for `upTo`."),
   repair: choice(["report", ...repairLevels], { "cold-cycle": "Write power-cycle", off: "Write report", none: "Write report" })
     .optional()
-    .describe("How far Lightsout goes by itself for a sick machine; default report, which changes nothing."),
-  checks: checks.optional().describe("Your own proof that it works, by name: conditions on Kubernetes objects, and Jobs."),
-  firmware: firmware.optional().describe("Its BIOS and BMC versions and BIOS settings: one entry, or a list for several models."),
-  coldUpgrade: flag.optional().describe("Upgrades restart it through the firmware instead of by kexec, as with --cold; default false."),
-  recordConsole: flag.optional().describe("Keeps its serial console open, and stores the last lines after a crash; default false."),
+    .describe("The most disruptive automatic repair for an unhealthy machine; default report, which changes nothing."),
+  checks: checks.optional().describe("Custom health checks, by name: conditions on Kubernetes objects, or Jobs."),
+  firmware: firmware.optional().describe("Target BIOS and BMC versions and BIOS settings: one entry, or a list for several models."),
+  coldUpgrade: flag.optional().describe("Reboot through the firmware instead of kexec during upgrades, as with --cold; default false."),
+  recordConsole: flag.optional().describe("Keep the serial console open, and save its last lines after a crash; default false."),
   bootTime: duration("2h").optional().describe("Time from power on to Ready; default 10m with GPUs, 5m without."),
-  alive: alive.optional().describe("Without a cluster, what proves that it runs: ping, a port such as tcp:22, or an HTTP URL."),
-  offFor: duration("10m").optional().describe("How long it stays off, at least, in a power cycle; default 10s."),
+  alive: alive.optional().describe("Liveness check, used when there is no cluster: ping, a port such as tcp:22, or an HTTP URL."),
+  offFor: duration("10m").optional().describe("Minimum time that the machine stays off during a power cycle; default 10s."),
   cutRestarting: flag
     .optional()
     .describe(
-      "Cut it even while it restarts by itself after a crash, so that its pods move sooner. Needs a calibrated boot signal; default false.",
+      "Force the machine off even while it is rebooting after a crash, so that its pods move sooner. Requires a calibrated boot signal; default false.",
     ),
-  foundOff: choice(["ask", "power-on"]).optional().describe("What to do when it is off and Lightsout did not switch it off; default ask."),
-  watts: watts(100_000).optional().describe("Its peak draw, in watts; if its BMC measures more, that counts."),
-  pet: flag.optional().describe("Irreplaceable: Lightsout asks before it disrupts the machine; default false."),
+  foundOff: choice(["ask", "power-on"])
+    .optional()
+    .describe("What to do when the machine is off and Lightsout did not power it off; default ask."),
+  watts: watts(100_000).optional().describe("Peak power draw, in watts. If the BMC measures more, the measured value is used."),
+  pet: flag.optional().describe("Marks the machine as irreplaceable: Lightsout asks for approval before disrupting it; default false."),
   domains: z
     .array(placeName("the name of a switch or PDU, such as switch:tor-1"))
     .optional()
-    .describe("Switches and PDUs that it depends on; the storm guard counts their machines."),
-  bmc: writtenBmc.optional().describe("How its power is controlled; keys that are missing here come from the pool or from defaults."),
+    .describe("Switches and PDUs that the machine depends on. The storm guard uses them to detect mass failures."),
+  bmc: writtenBmc.optional().describe("How the machine's power is controlled. Unset keys are inherited from the pool or defaults."),
   mains: writtenMains
     .optional()
-    .describe("The outlets that feed it, one or a list. In a pool or in defaults: keys for the outlets of its machines."),
-  talos: sharedTalos.optional().describe("What it should run."),
+    .describe(
+      "The outlet, or list of outlets, that powers the machine. In a pool or in defaults, sets default keys for the machines' outlets.",
+    ),
+  talos: sharedTalos.optional().describe("The desired Talos version, image and configuration."),
 };
 
 const ofMachineOrPool = {
-  trust: trust.optional().describe("How much Lightsout may do: observe shows, ask asks a person, auto acts."),
+  trust: trust.optional().describe("What Lightsout may do: observe only reports, ask requires approval, auto acts automatically."),
   patience: duration("24h")
     .optional()
-    .describe("How long it may take to come back by itself, from its last sign of life; default: learned."),
-  disposable: flag.optional().describe("May be wiped without asking; default false."),
+    .describe("Grace period for the machine to come back on its own, measured from when it was last seen alive; default: learned."),
+  disposable: flag.optional().describe("Allow wiping the machine without approval; default false."),
 };
 
 /** `defaults`: the values of all machines that do not set their own. */
 export const machineDefaults = section({
   ...kindOfMachine,
-  pool: name.optional().describe("The pool of machines that do not name one; default default."),
+  pool: name.optional().describe("The pool for machines that do not set one; by default, the pool named default."),
 });
 
 /** One of `pools`: the values that its machines share. */
 export const pool = section({
   ...kindOfMachine,
   ...ofMachineOrPool,
-  upgrade: poolUpgrade.optional().describe("How rollouts treat its machines."),
-  scale: scale.optional().describe("Its machines sleep when nobody needs them, and wake for pending pods."),
+  upgrade: poolUpgrade.optional().describe("Rollout settings for this pool."),
+  scale: scale.optional().describe("Put the pool's idle machines to sleep, and wake them for pending pods."),
 }).refine((given) => !("scale" in given) || given.scale !== undefined, {
   path: ["scale"],
   message: "This has no value, so the pool would not scale",
-  params: { fix: "Write scale: {} to let all its machines sleep, scale: { min: 1 } to keep one awake, or remove the key" },
+  params: { fix: "Set scale: {} to let all its machines sleep, scale: { min: 1 } to keep one awake, or remove the key" },
 });
 
 /** `pools`, by name. */
@@ -122,22 +126,22 @@ export const pools = named(dns, pool.prefault({}));
 export const writtenMachine = section({
   ...kindOfMachine,
   ...ofMachineOrPool,
-  name: name.describe("Its name, up to 63 lower-case letters, digits, - and dots."),
+  name: name.describe("The machine's name: up to 63 lower-case letters, digits, hyphens and dots."),
   uuid: uuid.optional().describe("SMBIOS uuid, as dmidecode -s system-uuid prints it; not a placeholder."),
   serial: serial.optional().describe("Serial number of the system."),
-  macs: macs.default([]).describe("MAC addresses of its network cards."),
-  pool: name.optional().describe("The pool that it belongs to; default default."),
+  macs: macs.default([]).describe("MAC addresses of the machine's network cards."),
+  pool: name.optional().describe("The machine's pool; by default, the pool named default."),
   rack: placeName("the name of the rack").optional().describe("The rack that the machine is in."),
-  talos: writtenTalos.optional().describe("What it should run, in addition to what the pool and defaults say."),
+  talos: writtenTalos.optional().describe("Talos settings for this machine, merged with those of its pool and defaults."),
   node: value(
     "the name of the Kubernetes Node",
     (given) => (nodeName.test(given) ? given : new Refused("cannot be a Node's name", "Write it as `kubectl get nodes` prints it")),
     word(nodeName),
   )
     .optional()
-    .describe("Name of its Kubernetes Node, if that has another name."),
-  address: host.optional().describe("Host name or IP address of its Talos API and kubelet."),
-  carriesLightsout: flag.default(false).describe("Lightsout itself runs on it, and does not switch it off."),
+    .describe("Name of the Kubernetes Node, if it differs from the machine's name."),
+  address: host.optional().describe("Host name or IP address of the machine's Talos API and kubelet."),
+  carriesLightsout: flag.default(false).describe("Marks the machine that Lightsout runs on. Lightsout does not power it off."),
 });
 
 export type WrittenMachine = z.output<typeof writtenMachine>;

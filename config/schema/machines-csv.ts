@@ -92,7 +92,7 @@ function createReports(file: string, text: string) {
 function machineRows(sheet: Sheet, warn?: Report): Row[] {
   return sheet.rows.filter((row) => {
     if (!isTotal(row, sheet)) return !isComment(row, sheet);
-    warn?.(row.starts[0] ?? 0, "", "This line is taken for totals, not for a machine", "Remove the line");
+    warn?.(row.starts[0] ?? 0, "", "This line is treated as a totals row, not as a machine", "Remove the line");
     return false;
   });
 }
@@ -113,8 +113,8 @@ function checkLines(text: string, sheet: Sheet & { readonly header: Row; readonl
     return isWhole && /^[a-z]|\d/.test(name) && !isComment(row, sheet) && fitsColumns(row, columns);
   });
   if (above) {
-    const fix = "Move the line with the columns' names above it; if it is no machine, begin it with #";
-    refuse(above.starts[0] ?? 0, "", "This looks like a machine, but stands above the names of the columns", fix);
+    const fix = "Move the header above this line. If the line is not a machine, comment it out with #";
+    refuse(above.starts[0] ?? 0, "", "This line looks like a machine, but is above the header", fix);
   }
 }
 

@@ -12,7 +12,7 @@ const kind = choice(outletKinds, {
   pdu: "Write the PDU's family: apc, apc-rpdu or raritan",
 })
   .optional()
-  .describe("What switches the outlet; apc-rpdu is for APC's AP7000 series.");
+  .describe("The type of smart plug or PDU; apc-rpdu is for APC's AP7000 series.");
 
 const keys: Readonly<Record<string, z.ZodType>> = Object.fromEntries(
   Object.values<OutletDriver>(outletDrivers)
@@ -59,13 +59,13 @@ const agree = (one: Entry, other: Entry) =>
 
 function complete(merged: Entry, own: Entry, report: (finding: Finding) => void): AnyOutlet | undefined {
   const lacks = (key: string) => {
-    report({ path: [], message: `The key ${key} is missing`, fix: `Write mains.${key} here, in the pool or in defaults` });
+    report({ path: [], message: `The key ${key} is missing`, fix: `Set mains.${key} here, in the pool or in defaults` });
     return undefined;
   };
   if (merged.kind === undefined) return lacks("kind");
   const driver: OutletDriver = outletDrivers[merged.kind];
   for (const key of Object.keys(present(own)).filter((one) => one !== "kind" && !(one in driver.keys))) {
-    const fix = `Remove it. Known for this kind: ${Object.keys(driver.keys).join(", ")}`;
+    const fix = `Remove it. Valid keys for this kind: ${Object.keys(driver.keys).join(", ")}`;
     report({ path: [key], on: "key", message: `${driver.name} has no ${key}`, fix });
   }
   const read = Object.entries(driver.keys).map(([key, reader]) => {

@@ -95,10 +95,15 @@ export function mergeMachine(written: WrittenMachine, above: Inherited, report: 
   const repair = written.repair ?? shared?.repair ?? defaults.repair ?? "report";
   const sign = written.alive ?? shared?.alive ?? defaults.alive;
   const alive = sign && signAt(sign, address);
-  if (sign && !alive) report({ path: ["address"], message: `alive: ${sign} needs the machine's address`, fix: "Write its address" });
+  if (sign && !alive)
+    report({ path: ["address"], message: `alive: ${sign} needs the machine's address`, fix: "Set the machine's address" });
   const deceptive = alive && bmc && givenByBmc(alive, bmc);
   if (deceptive)
-    report({ path: ["alive"], message: `alive: ${sign} ${deceptive}`, fix: "Name a port of the operating system, such as tcp:22" });
+    report({
+      path: ["alive"],
+      message: `alive: ${sign} ${deceptive}`,
+      fix: "Use a port that the operating system listens on, such as tcp:22",
+    });
   const times = present({
     patience: written.patience ?? shared?.patience ?? above.patience,
     bootTime: written.bootTime ?? shared?.bootTime ?? defaults.bootTime,

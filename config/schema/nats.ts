@@ -29,7 +29,7 @@ export const nats = z
     if (servers) return { ...readConnection({ ...login, servers }, refuse), operatorEvents, feed };
     const key = login.auth ? "auth" : login.tls && "tls";
     return key
-      ? refuse("No servers are given", `Add nats.servers, or remove ${key} to use that of the store`, key)
+      ? refuse("No servers are given", `Add nats.servers, or remove ${key} to use the store's setting`, key)
       : { operatorEvents, feed };
   });
 
@@ -56,9 +56,9 @@ export function checkNatsBlock(site: Site, report: (at: readonly string[], messa
   const connection = triggerConnection(site);
   if (!connection) report(["nats"], "No servers are given, and the store is not on NATS", "Add servers: [nats://10.0.10.5:4222]");
   else if (connection.servers.some((server) => server.startsWith("ws")))
-    report(["nats"], "NATS over WebSocket is not supported", "Write nats:// or tls://, with the server's client port");
+    report(["nats"], "NATS over WebSocket is not supported", "Use nats:// or tls://, with the server's client port");
   else if (site.nats.operatorEvents && !isPrivate(connection)) {
     const message = `Tokens would cross the network unencrypted from ${connection.servers.join(", ")}`;
-    report(["nats", "operatorEvents"], message, "Turn on TLS at the server and write tls://, or use a server on 127.0.0.1");
+    report(["nats", "operatorEvents"], message, "Enable TLS on the server and use tls://, or use a server on 127.0.0.1");
   }
 }

@@ -7,13 +7,15 @@ import { listen } from "./address.ts";
 /** `nightwatch`: the listener for the clients of nightwatch. */
 export const nightwatch = section({
   listen: listen.prefault("127.0.0.1:8080").describe("Host and port."),
-  token: secret.describe("The bearer token that the clients send; it is valid only here."),
-  tls: flag.optional().describe("Whether to use the certificate of the API, or plain HTTP as nightwatch does; required beyond loopback."),
-  awakeFor: duration("7d").prefault("12h").describe("How long a machine that was woken here does not fall asleep by itself."),
+  token: secret.describe("The bearer token that clients send. It is valid only for the nightwatch API."),
+  tls: flag
+    .optional()
+    .describe("Whether to use the API's certificate, or plain HTTP as nightwatch does; required for non-loopback addresses."),
+  awakeFor: duration("7d").prefault("12h").describe("How long automatic sleep is suspended for a machine woken through this API."),
 }).refine((given) => given.tls !== undefined || isLoopback(given.listen.host), {
   path: ["listen"],
   message: "This is reachable from other hosts, which can read the token unless it is encrypted",
-  params: { fix: "Write tls: true to use the certificate of the API, or tls: false for plain HTTP as with nightwatch" },
+  params: { fix: "Set tls: true to use the API's certificate, or tls: false for plain HTTP as with nightwatch" },
 });
 
 export type NightwatchConfig = z.output<typeof nightwatch>;

@@ -128,7 +128,7 @@ export function namedFiles(config: Config): readonly NamedFile[] {
   };
   const tree = { kind: "folder", needed: "start", writers: writableInside } as const;
   const { cluster, cni, functions, http, machines, netboot, snapshots, store, talos } = config;
-  add(["functions"], functions, "the folder of functions", tree);
+  add(["functions"], functions, "the functions folder", tree);
   add(["cluster", "kubeconfig"], cluster?.kubeconfig, "the kubeconfig", { secret: true, needed: "made" });
   add(["talos", "talosconfig"], talos?.talosconfig, "the talosconfig", { secret: true });
   for (const key of ["ca", "cert", "key"] as const) add(["etcd", key], config.etcd?.[key], `etcd.${key}`, { secret: key === "key" });
@@ -137,7 +137,7 @@ export function namedFiles(config: Config): readonly NamedFile[] {
     add(["http", "tls", "key"], http.tls.key, "the key of the API's certificate", { secret: true, needed: "start" });
   }
   if (http.tls.kind === "self-signed" && hasTls(http.tls, http.listen.host))
-    add(["http", "tls"], http.tls.file, "the API's own key", { secret: true, needed: "made" });
+    add(["http", "tls"], http.tls.file, "the API's generated key", { secret: true, needed: "made" });
   // Only check the folder: the mode of the store itself is corrected whenever it is opened.
   const beside = (path: string) => writableByOthers(dirname(path));
   if (store.kind === "embedded")
@@ -149,12 +149,12 @@ export function namedFiles(config: Config): readonly NamedFile[] {
   for (const part of ["autoscaler", "mqtt", "nats", "bmcEvents"] as const)
     for (const [key, path] of Object.entries(config[part]?.tls ?? {}))
       add([part, "tls", key], path, `${part}.tls.${key}`, { secret: key === "key", needed: "start" });
-  add(["netboot", "programs"], netboot?.programs, "the folder of boot programs", tree);
-  add(["netboot", "assets"], netboot?.assets, "the folder of kernels", { kind: "folder", needed: "made" });
+  add(["netboot", "programs"], netboot?.programs, "the iPXE folder", tree);
+  add(["netboot", "assets"], netboot?.assets, "the kernel folder", { kind: "folder", needed: "made" });
   if (snapshots && "folder" in snapshots.to)
-    add(["snapshots", "to"], snapshots.to.folder, "the folder of snapshots", { kind: "folder", needed: "made" });
+    add(["snapshots", "to"], snapshots.to.folder, "the snapshot folder", { kind: "folder", needed: "made" });
   if (cni && "manifests" in cni)
-    for (const [index, path] of cni.manifests.entries()) add(["cni", "manifests", index], path, "a manifest of the CNI");
+    for (const [index, path] of cni.manifests.entries()) add(["cni", "manifests", index], path, "a CNI manifest");
   for (const { tls } of [config.storage.truenas ?? [], config.storage.http].flat())
     if (tls.verify === "ca") add(["storage"], tls.ca, "the certificate authority of a storage gate", { needed: "start" });
   // A name without a slash is looked up in PATH.

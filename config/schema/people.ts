@@ -17,10 +17,12 @@ function optional(reader: z.ZodType): z.ZodType {
 export const people = named(
   /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/,
   section({
-    role: choice(["viewer", "operator", "admin"]).prefault("viewer").describe("What the person may do, as with a token."),
+    role: choice(["viewer", "operator", "admin"])
+      .prefault("viewer")
+      .describe("The person's role, with the same permissions as a token of that role."),
     subject: text("the subject of a single sign-on")
       .optional()
-      .describe("The person's sub claim at http.signOn.issuer. Their sign-on then has this name, and counts as a second person."),
+      .describe("The person's sub claim at http.signOn.issuer. With it, they sign on under this name and can be a second approver."),
     ...addresses,
   }).transform(({ role, subject, ...rest }) => ({
     role,
@@ -33,13 +35,15 @@ const names = z.array(text("a name from people")).optional();
 
 /** `notify`: who is told what, and the accounts at the services. */
 export const notify = section({
-  urgent: names.describe("Who is told at once, one after the other until somebody answers; default those of normal, or else all people."),
-  normal: names.describe("Who is told what can wait for the end of the quiet hours; default the first of urgent."),
-  news: names.describe("Who gets one digest a day; default nobody."),
-  escalateAfter: duration("24h").prefault("15m").describe("How long an urgent message waits for an answer until the next person is told."),
+  urgent: names.describe("People to notify immediately, in order, until someone responds; default: the normal list, or else all people."),
+  normal: names.describe("People to notify about problems that can wait until quiet hours end; default: the first person in urgent."),
+  news: names.describe("People who receive a daily digest; default nobody."),
+  escalateAfter: duration("24h")
+    .prefault("15m")
+    .describe("How long to wait for a response to an urgent notification before notifying the next person."),
   heartbeat: secret
     .optional()
-    .describe("Reference to a push URL of Uptime Kuma or healthchecks.io, which is called while Lightsout can tell people."),
+    .describe("Reference to an Uptime Kuma or healthchecks.io push URL. Lightsout calls it as long as it can send notifications."),
   ...accounts,
 }).transform(({ escalateAfter, heartbeat, news, normal, urgent, ...rest }) => ({
   ...{ urgent, normal, news, escalateAfter, heartbeat },
@@ -73,7 +77,7 @@ function checkSubjects(all: PeopleConfig, report: Report): void {
   for (const [name, { subject }] of Object.entries(all)) {
     if (subject === undefined) continue;
     const other = owners.get(subject);
-    if (other) report(["people", name, "subject"], `${other} has the same subject`, "Copy each person's own from `lightsout sessions`");
+    if (other) report(["people", name, "subject"], `${other} has the same subject`, "Copy each person's subject from `lightsout sessions`");
     owners.set(subject, name);
   }
 }
@@ -99,9 +103,10 @@ function checkAddresses(all: PeopleConfig, told: NotifyConfig, report: Report): 
       if (address === undefined) continue;
       const at = ["people", name, kind];
       if (told.accounts[kind] === undefined && account?.safeParse(undefined).success === false)
-        report(at, `notify.${kind} is missing`, `Write notify.${kind}: ${account.description}`);
+        report(at, `notify.${kind} is missing`, `Set notify.${kind}: ${account.description}`);
       const other = identify && owners.get(identify(address));
-      if (other) report(at, `${other} has the same address`, "Give each person their own: the address decides who has answered");
+      if (other)
+        report(at, `${other} has the same address`, "Give each person a unique address, because the address identifies who responded");
       owners.set(identify?.(address), name);
     }
   }

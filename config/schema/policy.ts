@@ -20,70 +20,76 @@ const price = value(
 export const policies = {
   upgrade: section({
     soak: duration("7d").prefault("10m").describe("How long the first machine of a rollout must stay healthy."),
-    within: duration("4h").prefault("30m").describe("How long one machine may take."),
+    within: duration("4h").prefault("30m").describe("Timeout for each machine."),
     propose: flag
       .optional()
       .describe(
-        "A declared version, schematic or configuration that differs from what runs proposes its rollout, and asks; default false.",
+        "Propose a rollout for approval when a declared version, schematic or configuration differs from the running one; default false.",
       ),
     maxUnavailable: maxUnavailable
       .optional()
-      .describe("How many workers a rollout lets be unavailable after its canaries: a number, or a share such as 10%; default 1."),
+      .describe(
+        "Maximum number of unavailable workers in a rollout, after the canaries: a number, or a percentage such as 10%; default 1.",
+      ),
   })
     .prefault({})
-    .describe("Upgrades of Talos."),
+    .describe("Talos upgrade settings."),
   coldStart: section({
-    pools: z.array(text("the name of a pool")).default([]).describe("The order in which pools come back."),
-    stagger: duration("1h").prefault("15s").describe("Time between two machines, so that inrush currents do not add up."),
+    pools: z.array(text("the name of a pool")).default([]).describe("The order in which pools are powered on."),
+    stagger: duration("1h").prefault("15s").describe("Delay between machines, to limit inrush current."),
   })
     .prefault({})
     .describe("How a cold start brings everything back after a power failure."),
   watts: section({
-    limit: watts(100_000_000).optional().describe("The most that all machines may draw together, in watts."),
-    perRack: watts(100_000_000).optional().describe("The most that the machines of one rack may draw together, in watts."),
-    price: price.optional().describe("What a kWh costs."),
+    limit: watts(100_000_000).optional().describe("Power limit for all machines combined, in watts."),
+    perRack: watts(100_000_000).optional().describe("Power limit for each rack, in watts."),
+    price: price.optional().describe("Price per kWh."),
   })
     .optional()
-    .describe("Measures what machines draw, and switches none on that would exceed a limit."),
+    .describe("Power metering and limits. A machine is not powered on if that would exceed a limit."),
   quiet: quiet
     .optional()
-    .describe("When no drill or upgrade begins: a time span such as 22:00-07:00 or Fri 12:00-Mon 09:00, or a list of them."),
+    .describe(
+      "Quiet hours, during which no drill or upgrade starts: a time span such as 22:00-07:00 or Fri 12:00-Mon 09:00, or a list of them.",
+    ),
   drift: section({
     schedule: cron.optional().describe("When running machines are compared with their declared configuration; default never."),
     repair: z
       .array(choice(["labels", "taints"]))
       .default([])
-      .describe("What is corrected without asking."),
+      .describe("Which drift is corrected without approval."),
   })
     .prefault({})
-    .describe("Machines that differ from their declared configuration."),
+    .describe("Detection of machines that have drifted from their declared configuration."),
   cni: section({
-    manifests: z.array(path).min(1).optional().describe("Files that are applied to the new cluster."),
+    manifests: z.array(path).min(1).optional().describe("Manifests to apply to the new cluster."),
     command: z
       .array(text("a program and its arguments"))
       .min(1)
       .optional()
-      .describe("A program that installs the network, and its arguments."),
+      .describe("A command that installs the CNI, with its arguments."),
   })
     .transform(({ manifests, command }, context) => {
       if (manifests && !command) return { manifests };
       if (command && !manifests) return { command };
-      const message = command ? "manifests and command are two ways to install a network" : "The way to install the network is missing";
-      context.addIssue({ code: "custom", message, params: { fix: "Write manifests: [file] or command: [program]" }, input: undefined });
+      const message = command ? "manifests and command cannot be used together" : "No method for installing the CNI is set";
+      context.addIssue({ code: "custom", message, params: { fix: "Set manifests: [file] or command: [program]" }, input: undefined });
       return z.NEVER;
     })
     .optional()
-    .describe("How the pods of a new cluster get a network: manifests or a command."),
+    .describe("How to install the CNI in a new cluster: manifests or a command."),
   serving: choice(["report", "approve"])
     .prefault("report")
-    .describe("Kubelet serving certificates: report them, or approve what Talos confirms (needs deploy/kubernetes/rbac-approve.yaml)."),
+    .describe(
+      "Kubelet serving certificate requests: report them, or approve those that Talos confirms (requires deploy/kubernetes/rbac-approve.yaml).",
+    ),
   approvals: section({
-    wipes: whoAgrees.describe("Who may approve what wipes the disks of a machine: rebuild, install, bootstrap, restore."),
-    fleet: whoAgrees.describe("Who may approve what changes many machines: a rollout, a Kubernetes upgrade, a cold start."),
+    wipes: whoAgrees.describe("Who may approve operations that wipe a machine's disks: rebuild, install, bootstrap, restore."),
+    fleet: whoAgrees.describe("Who may approve operations on many machines: a rollout, a Kubernetes upgrade, a cold start."),
   })
     .prefault({})
-    .describe("Who may approve what is hard to undo."),
-  storage: storage.prefault("auto").describe("The storage of the machines. One word stands for `replicated`."),
+    .describe("Who may approve operations that are hard to undo."),
+  storage: storage.prefault("auto").describe("Storage systems that the machines use. A single word is shorthand for `replicated`."),
 };
 
 /** The parsed `policies`. */

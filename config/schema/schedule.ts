@@ -30,8 +30,8 @@ export const quiet = z
   .pipe(spans)
   .transform((hours, context) => {
     if (!isAlwaysQuiet(hours)) return hours;
-    const message = "It is always quiet, so no drill or upgrade could begin";
-    context.addIssue({ code: "custom", message, params: { fix: "Leave some time of the week out" }, input: undefined });
+    const message = "Quiet hours cover the whole week, so no drill or upgrade could start";
+    context.addIssue({ code: "custom", message, params: { fix: "Leave part of the week outside quiet hours" }, input: undefined });
     return z.NEVER;
   })
   .meta({ anyOf: [written, { type: "array", items: written }] });

@@ -43,65 +43,67 @@ const site = value(
 
 /** `etcd`: how to ask the members on the control planes. */
 const etcd = section({
-  ca: path.describe("File with the certificate authority of etcd."),
-  cert: path.describe("File with a client certificate of that authority."),
-  key: path.describe("File with the key of that certificate."),
-  port: whole(1, 65_535).prefault("2379").describe("The client port of etcd at the address of each control plane."),
+  ca: path.describe("File with the etcd CA certificate."),
+  cert: path.describe("File with a client certificate signed by the etcd CA."),
+  key: path.describe("File with the client certificate's private key."),
+  port: whole(1, 65_535).prefault("2379").describe("The etcd client port on each control plane."),
 });
 
 /** `lightsout.yaml` as written, before the values of pools and `defaults` are merged into the machines. */
 export const writtenConfig = section({
-  site: site.prefault("default").describe("Name of the site, part of every subject and id; never change it later."),
+  site: site.prefault("default").describe("Name of the site. It is part of every event subject and ID, so do not change it later."),
   store: store.prefault("embedded").describe("Where events and journals are kept: embedded, or the URL of a NATS server."),
   keep: keep.optional().describe("How long the audit log and dead letters are kept."),
-  http: http.prefault({}).describe("The API."),
-  people: people.default({}).describe("Who is told and whose answer counts, by name."),
-  notify: notify.prefault({}).describe("Who is told what, and the accounts at the chat services."),
-  nightwatch: nightwatch.optional().describe("Serves the HTTP API of nightwatch, so that its clients change only a URL."),
+  http: http.prefault({}).describe("The HTTP API and dashboard."),
+  people: people.default({}).describe("People who receive notifications and can respond to them, by name."),
+  notify: notify.prefault({}).describe("Notification routing and chat service accounts."),
+  nightwatch: nightwatch.optional().describe("Serves a nightwatch-compatible HTTP API, so that existing clients only need a new URL."),
   cluster: section({
-    kubeconfig: path.describe("File with the login to the cluster."),
+    kubeconfig: path.describe("Path to the cluster's kubeconfig."),
     context: text("the name of a context").optional().describe("Context of the kubeconfig; default: its current context."),
     newNodes: choice(["report", "ignore"])
       .optional()
-      .describe("Whether a Node that joins and is no machine of this file is news in attention; default report."),
+      .describe("Whether lightsout attention reports a new Node that is not a machine in this file; default report."),
   })
     .optional()
     .describe("The Kubernetes cluster."),
-  etcd: etcd.optional().describe("Without Talos: how to ask etcd whether a control plane may go down."),
-  trust: trust.prefault("observe").describe("How much Lightsout may do: observe shows, ask asks a person, auto acts."),
+  etcd: etcd.optional().describe("Direct etcd access for clusters without Talos, used to check that a control plane can safely go down."),
+  trust: trust.prefault("observe").describe("What Lightsout may do: observe only reports, ask requires approval, auto acts automatically."),
   patience: duration("24h")
     .optional()
     .describe(
-      "How long a machine may take to come back by itself, from its last sign of life; default: learned from its cold boots, at least 90s, and 5m until one is measured.",
+      "Grace period for a machine to come back on its own, measured from when it was last seen alive; default: learned from its cold boots, at least 90s, and 5m until one is measured.",
     ),
   grace: duration("2h")
     .prefault("2m")
     .describe(
-      "How long no Node counts as lost after a start, a resume, a clock jump or an outage of the cluster's API; at least 15s are used.",
+      "How long to wait before treating any Node as unresponsive after a start, a resume, a clock jump or a Kubernetes API outage. Values below 15s are raised to 15s.",
     ),
   guards: guards.prefault({}).describe("The limits on recoveries; they can be changed, but not turned off."),
-  talos: talos.optional().describe("How to log in to Talos, and what machines are installed with."),
+  talos: talos.optional().describe("Talos credentials and installation settings."),
   netboot: netboot.optional().describe("The boot server."),
-  autoscaler: autoscaler.optional().describe("Lets cluster-autoscaler decide about the pools with scale."),
-  alertmanager: alertmanager.optional().describe("Alerts of Alertmanager or Grafana that become events, and silences for planned acts."),
+  autoscaler: autoscaler.optional().describe("Lets cluster-autoscaler manage the pools that have scale set."),
+  alertmanager: alertmanager
+    .optional()
+    .describe("Turns Alertmanager or Grafana alerts into events, and creates silences for planned actions."),
   nats: nats.optional().describe("The NATS server on which other programs send events and read the event feed."),
   webhooks: webhooks.optional().describe("Programs that may send signed events, by name."),
-  snapshots: snapshots.optional().describe("Snapshots of etcd."),
-  ups: ups.optional().describe("What is shut down while a UPS is on battery, by the name of the UPS in NUT."),
+  snapshots: snapshots.optional().describe("etcd snapshot settings."),
+  ups: ups.optional().describe("Which pools to shut down while a UPS is on battery, by NUT UPS name."),
   mqtt: mqtt.optional().describe("Shows the machines in Home Assistant, through its MQTT broker."),
-  bmcEvents: bmcEvents.optional().describe("Subscribes to the events of BMCs. This writes to them."),
+  bmcEvents: bmcEvents.optional().describe("Subscribes to BMC events. This creates a subscription on each BMC."),
   nvsentinel: nvsentinel.optional().describe("Lets NVSentinel reboot machines through Lightsout, under its guards and budgets."),
   ...policies,
   timezone: timezone.prefault("UTC").describe("Time zone of schedules and quiet hours."),
-  defaults: machineDefaults.prefault({}).describe("Keys for every machine that does not set them itself."),
-  pools: pools.default({}).describe("Keys for all machines of one pool, by the pool's name."),
+  defaults: machineDefaults.prefault({}).describe("Default settings for all machines."),
+  pools: pools.default({}).describe("Settings shared by the machines of a pool, by pool name."),
   machines: z
     .array(writtenMachine)
     .default([])
-    .describe("The machines: by their names, as a list, or the path of a CSV file whose columns are the keys of a machine."),
-  columns: columns.optional().describe("For a CSV file: the key of a machine that a column holds, or ignore, by the column's name."),
-  functions: path.optional().describe("Folder with functions of your own."),
-  stopFile: path.prefault("./STOP").describe("While this file exists, Lightsout does nothing to any machine."),
+    .describe("The machines: a map by name, a list, or the path to a CSV file whose columns are machine keys."),
+  columns: columns.optional().describe("For a CSV file: maps each column name to a machine key, or to ignore."),
+  functions: path.optional().describe("Folder with your custom functions."),
+  stopFile: path.prefault("./STOP").describe("While this file exists, Lightsout takes no action on any machine."),
 });
 
 /** `lightsout.yaml` with all defaults applied. The values of pools and `defaults` are merged into the machines. */
@@ -198,11 +200,7 @@ export const configSchema = ({ elsewhere, inherited, onMerged }: Merging) =>
     const used = new Set(machines.map(({ pool }) => pool));
     for (const pool of Object.keys(shared).filter((name) => !elsewhere && machines.length > 0 && !used.has(name))) {
       const near = nearest(pool, used, 1)[0];
-      report(
-        ["pools", pool],
-        "No machine is in this pool",
-        near ? `Did you mean ${near}?` : "Remove it, or write it as the pool of a machine",
-      );
+      report(["pools", pool], "No machine is in this pool", near ? `Did you mean ${near}?` : "Remove the pool, or assign a machine to it");
     }
     checkNatsBlock(rest, report);
     checkPeople(rest.people, rest.notify, report);
@@ -215,12 +213,12 @@ export const configSchema = ({ elsewhere, inherited, onMerged }: Merging) =>
     if (functions === undefined) for (const one of eventProblems(rest, builtinEvents)) report(one.path, one.message, one.fix);
     const alone = impossibleApprovals(rest.approvals, rest.http.tokens, rest.people);
     for (const kind of alone) {
-      const fix = "Give a second person the role operator or admin in people or http.tokens, or write anybody";
-      report(["approvals", kind], "Nobody else could approve: fewer than two people may", fix);
+      const fix = "Give a second person the role operator or admin in people or http.tokens, or set this to anybody";
+      report(["approvals", kind], "A second approver is required, but fewer than two people can approve", fix);
     }
     if (alone.length === 0 && rest.http.tokens.length === 0 && Object.values(rest.approvals).includes("somebody-else")) {
       const fix = "Add a token to http.tokens, so that everybody must log in";
-      report(["approvals"], "Without tokens, one person could order as local and approve under their own name", fix);
+      report(["approvals"], "Without tokens, one person could send a request as the local user and approve it under their own name", fix);
     }
     for (const key of ["coldStart", "mqtt", "bmcEvents"] as const)
       for (const { pool, index } of elsewhere ? [] : unknownPools(rest[key]?.pools ?? [], used)) {

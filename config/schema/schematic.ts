@@ -66,10 +66,7 @@ export const schematic = z
     (input) => (typeof input === "string" ? { id: input } : input),
     section({
       id: id.optional().describe("The schematic's id, 64 hexadecimal digits."),
-      kernelArgs: z
-        .array(text("a kernel argument"))
-        .optional()
-        .describe("Beside id: tells Lightsout the kernel arguments of that schematic."),
+      kernelArgs: z.array(text("a kernel argument")).optional().describe("With id: the kernel arguments that the schematic contains."),
       owner: text("the owner").optional().describe("Who owns the schematic at the Image Factory."),
       overlay: section({
         image: text("the overlay's image").describe("The overlay's image."),
@@ -77,7 +74,7 @@ export const schematic = z
       })
         .optional()
         .describe("The overlay of a single-board computer."),
-      customization: customization.optional().describe("What is in the image, as the Image Factory takes it."),
+      customization: customization.optional().describe("The image contents, in Image Factory format."),
     }),
   )
   .meta({ inOneWord: idForm })
@@ -90,14 +87,14 @@ export const schematic = z
     if (given !== undefined && says !== undefined)
       return refuse("The schematic is given twice, by its id and in full", "Remove one of the two");
     if (given !== undefined) return { id: given, ...(kernelArgs && { kernelArgs }) };
-    if (kernelArgs) return refuse("kernelArgs only describes a schematic that is given by its id", "Write customization.extraKernelArgs");
-    if (says === undefined) return refuse("The schematic is empty", "Write customization: {} for one without extensions, or the id");
+    if (kernelArgs) return refuse("kernelArgs only describes a schematic that is given by its id", "Use customization.extraKernelArgs");
+    if (says === undefined) return refuse("The schematic is empty", "Set the id, or customization: {} for a schematic without extensions");
     try {
       const computed = schematicId(written as Schematic);
       const { extraKernelArgs = [], systemExtensions } = written.customization ?? {};
       return { id: computed, extensions: systemExtensions?.officialExtensions ?? [], kernelArgs: extraKernelArgs };
     } catch (error) {
-      if (error instanceof LightsoutError) return refuse(error.message, error.hint ?? "Write the id");
+      if (error instanceof LightsoutError) return refuse(error.message, error.hint ?? "Set the id");
       throw error;
     }
   });

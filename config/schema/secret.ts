@@ -74,7 +74,7 @@ function reread(path: string): Reread | undefined {
   if (typeof found !== "string") return { problem: `${found.message}. ${found.fix}` };
   // Checked after the read, so that a write during it shows.
   const changedAt = statOf(path)?.mtimeMs ?? Date.now();
-  if (Math.abs(Date.now() - changedAt) < settleMs) return { problem: `The file ${path} has just changed, and is read again shortly` };
+  if (Math.abs(Date.now() - changedAt) < settleMs) return { problem: `The file ${path} has just changed, and will be reloaded shortly` };
   const value = bareValue(found);
   return value === "" ? { problem: `The file ${path} is empty. Write the secret into it` } : { value };
 }

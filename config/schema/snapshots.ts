@@ -42,7 +42,7 @@ const s3 = section({
   region: text("the region, such as garage or us-east-1").prefault("us-east-1").describe("The region for which requests are signed."),
   accessKey: user.describe("Id of the access key, or a reference to it."),
   secretKey: secret.describe("Reference to the secret key."),
-  prefix: prefix.optional().describe("Prefix of the names of snapshots; default none."),
+  prefix: prefix.optional().describe("Prefix for snapshot names; default none."),
 });
 
 /** `snapshots`: where snapshots of etcd are stored, when they are taken, and which ones are kept. */
@@ -52,24 +52,24 @@ export const snapshots = section({
       (input) => (typeof input === "string" ? { folder: input } : (input ?? {})),
       section({
         folder: path.optional().describe("A folder."),
-        s3: s3.optional().describe("A bucket of any S3 endpoint."),
+        s3: s3.optional().describe("A bucket in any S3-compatible storage."),
       }),
     )
     .meta({ inOneWord: anyWord })
     .transform(({ folder, s3: bucketed }, context) => {
       if (folder !== undefined && !bucketed) return { folder };
       if (folder === undefined && bucketed) return { s3: bucketed };
-      const message = bucketed ? "A folder and a bucket are given" : "The place for snapshots is missing";
-      const fix = "Write to: ./snapshots, or to: { s3: { endpoint, bucket, region, accessKey, secretKey } }";
+      const message = bucketed ? "A folder and a bucket cannot be used together" : "No snapshot destination is set";
+      const fix = "Set `to: ./snapshots` or `to: { s3: { endpoint, bucket, region, accessKey, secretKey } }`";
       context.addIssue({ code: "custom", message, params: { fix }, input: undefined });
       return z.NEVER;
     })
     .describe("Where snapshots are kept: a folder, or a bucket."),
-  schedule: cron.optional().describe("When they are taken; by default only on request."),
+  schedule: cron.optional().describe("When snapshots are taken; by default only on request."),
   keep: section({
-    last: whole(1, 1000).prefault("7").describe("How many of the newest are kept."),
-    daily: whole(0, 366).prefault("7").describe("For how many days the newest of each day is kept."),
-    weekly: whole(0, 520).prefault("4").describe("For how many weeks the newest of each week is kept."),
+    last: whole(1, 1000).prefault("7").describe("Number of most recent snapshots to keep."),
+    daily: whole(0, 366).prefault("7").describe("Number of days for which the day's last snapshot is kept."),
+    weekly: whole(0, 520).prefault("4").describe("Number of weeks for which the week's last snapshot is kept."),
   })
     .prefault({})
     .describe("Which snapshots are kept."),

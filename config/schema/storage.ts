@@ -8,7 +8,7 @@ const kinds = ["auto", "none", "ceph", "longhorn"] as const;
 
 const truenas = section({
   address: host.describe("Host name or IP address of TrueNAS."),
-  port: whole(1, 65_535).prefault("443").describe("Its HTTPS port."),
+  port: whole(1, 65_535).prefault("443").describe("The HTTPS port of TrueNAS."),
   user: user.describe("The user to whom the API key belongs."),
   key: secret.describe("Reference to the API key."),
   tls: serverTls,
@@ -17,7 +17,7 @@ const truenas = section({
 const url = urlLike(
   /^https?:\/\/[^\s@]+$/,
   "https://nas.lan/attached",
-  new Refused("is not a URL without a login", "Write it like https://nas.lan/attached"),
+  new Refused("must be a URL without credentials", "Write it like https://nas.lan/attached"),
 );
 
 const http = section({
@@ -26,7 +26,7 @@ const http = section({
   tls: serverTls,
 }).transform((gate, context) => {
   if (gate.url.startsWith("https:") || (!gate.token && gate.tls.verify === "first-use")) return gate;
-  const params = { fix: "Write a URL with https, or remove token and tls" };
+  const params = { fix: "Use an https URL, or remove token and tls" };
   context.addIssue({ code: "custom", message: "token and tls need https", params, path: ["url"], input: undefined });
   return z.NEVER;
 });
@@ -49,9 +49,7 @@ export const storage = z
       http: z.array(http).default([]).describe("A machine is not shut down while one of these URLs lists it."),
       addresses: named(/^\S+$/, z.array(address))
         .default({})
-        .describe(
-          "More IP addresses of machines, such as in a storage network, and the IQNs of their iSCSI initiators, by the machine's name.",
-        ),
+        .describe("Additional IP addresses (for example on a storage network) and iSCSI initiator IQNs, by machine name."),
     }),
   )
   .meta({ inOneWord: { enum: kinds } });

@@ -12,14 +12,14 @@ const server = value(
     const match = /^(nats|tls|ws|wss):\/\/([a-z0-9.-]+|\[[0-9a-f:.]+\])(:\d{1,5})?\/?$/i.exec(given);
     if (!match) return new Refused(given.includes("@") ? "contains a user or a password" : "is not the URL of a NATS server", fix);
     const port = match[3] ?? ":4222";
-    return Number(port.slice(1)) <= 65_535 ? `${match[1]}://${match[2]}${port}`.toLowerCase() : new Refused("has no such port", fix);
+    return Number(port.slice(1)) <= 65_535 ? `${match[1]}://${match[2]}${port}`.toLowerCase() : new Refused("has an invalid port", fix);
   },
   like(new RegExp(`^${url}$`), "nats://10.0.10.5:4222"),
 );
 
 const auth = section({
   token: secret.optional().describe("Reference to a token."),
-  user: user.optional().describe("The user's name, or a reference to it; it needs password."),
+  user: user.optional().describe("The user name, or a reference to it; requires password."),
   password: secret.optional().describe("Reference to the user's password."),
   credentials: secret.optional().describe("Reference to the content of a credentials file."),
   nkey: secret.optional().describe("Reference to the seed of an nkey."),
@@ -31,7 +31,7 @@ export const serverList: ReturnType<typeof like> = like(new RegExp(`^${url}(\\s*
 const nats = section({
   servers: z
     .preprocess((input) => (typeof input === "string" ? input.split(",") : input), z.array(server).min(1))
-    .meta({ inOneWord: serverList, description: "URLs of the servers, as a list or with commas." }),
+    .meta({ inOneWord: serverList, description: "URLs of the servers, as a list or comma-separated." }),
   replicas: value(
     "1, 3 or 5",
     (given): 1 | 3 | 5 | Refused => {
@@ -41,19 +41,19 @@ const nats = section({
     { enum: [1, 3, 5, "1", "3", "5"] },
   )
     .optional()
-    .describe("How many servers keep each stream; default 3 if there are at least 3 servers, else 1."),
+    .describe("Replicas of each stream; default 3 if there are at least 3 servers, otherwise 1."),
   auth: auth.optional().describe("How to log in: a token, a user and a password, credentials, or an nkey."),
   eventKeys: z
     .array(secret)
     .min(1)
     .optional()
     .describe(
-      "References to secrets that only the workers of this site have; the first one signs events. Default: the secret of the login.",
+      "References to secrets known only to this site's Lightsout instances; the first one signs events. Default: the secret in auth.",
     ),
   tls: section({
-    ca: path.optional().describe("File with the certificate authority of the servers, PEM."),
-    cert: path.optional().describe("File with the client's certificate, PEM; it needs key."),
-    key: path.optional().describe("File with the key of the client's certificate, PEM."),
+    ca: path.optional().describe("PEM file with the servers' CA certificate."),
+    cert: path.optional().describe("PEM file with the client certificate; requires key."),
+    key: path.optional().describe("PEM file with the client certificate's private key."),
   })
     .optional()
     .describe("TLS to the servers."),
@@ -102,8 +102,8 @@ export const store = z
     section({
       embedded: section({ path: path.prefault("./lightsout.db").describe("The SQLite file.") })
         .optional()
-        .describe("One file, for one process."),
-      nats: nats.optional().describe("NATS JetStream, for any number of workers."),
+        .describe("A local file, for a single Lightsout instance."),
+      nats: nats.optional().describe("NATS JetStream, for any number of Lightsout instances."),
     }),
   )
   .meta({ inOneWord: { anyOf: [{ enum: ["embedded"] }, serverList] } })
@@ -129,9 +129,9 @@ export function readConnection(
   refuse: (message: string, fix: string, key: string) => never,
 ): NatsConnection {
   const found = login && natsAuth(login);
-  if (typeof found === "string") return refuse(found, "Give token, or user and password, or credentials, or nkey", "auth");
+  if (typeof found === "string") return refuse(found, "Set one of: token, user and password, credentials, nkey", "auth");
   if (tls && (tls.cert === undefined) !== (tls.key === undefined))
-    return refuse("A certificate and its key belong together", "Give both cert and key, or neither", "tls");
+    return refuse("cert and key must be set together", "Set both cert and key, or neither", "tls");
   return { servers, ...(found && { auth: found }), ...(tls && { tls: present(tls) }) };
 }
 
@@ -146,6 +146,10 @@ function natsAuth({ token, user: name, password, credentials, nkey }: z.output<t
   if (credentials) ways.push({ kind: "credentials", credentials });
   if (nkey) ways.push({ kind: "nkey", nkey });
   if (name !== undefined && password) ways.push({ kind: "password", user: name, password });
-  else if (name !== undefined || password) return "A user and a password belong together";
-  return ways.length === 1 && ways[0] ? ways[0] : ways.length === 0 ? "No way to log in is given" : "Several ways to log in are given";
+  else if (name !== undefined || password) return "user and password must be set together";
+  return ways.length === 1 && ways[0]
+    ? ways[0]
+    : ways.length === 0
+      ? "No authentication method is set"
+      : "More than one authentication method is set";
 }

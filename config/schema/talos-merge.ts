@@ -48,7 +48,7 @@ export function mergeTalos(
   const installer = image?.installer;
   if (installer !== undefined && (image?.schematic ?? image?.extensions) !== undefined) {
     const path = ["talos", ...(image === own ? ["installer"] : [])];
-    report({ path, message: "An installer of your own cannot have a schematic or extensions too", fix: "Remove one of the two" });
+    report({ path, message: "A custom installer cannot be combined with a schematic or extensions", fix: "Remove one of the two" });
   }
   const schematic = installer === undefined ? chooseSchematic(all, own, report) : undefined;
   const namedDefaults = [

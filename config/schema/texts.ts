@@ -81,7 +81,7 @@ export function createTexts(written: Raw, refer: (text: string) => Referenced | 
     if (key === undefined) return false;
     const message = `${shown(asWritten(text))} needs the ${key} of the machine, which has none`;
     const where = path.slice(2).filter((step) => !/^\d+$/.test(String(step)));
-    found.push({ path: [...path], message, fix: `Write its ${key}, or its own ${where.join(".")}` });
+    found.push({ path: [...path], message, fix: `Set the machine's ${key}, or set ${where.join(".")} on the machine` });
     return true;
   };
 

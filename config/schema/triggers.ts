@@ -23,18 +23,20 @@ const rule = z
   .preprocess(
     (input) => (typeof input === "string" ? { event: input } : input),
     section({
-      event: event.describe("The event that the alert becomes."),
+      event: event.describe("The event to send when the alert fires."),
       match: match.describe("Labels that the alert must have, each with a value or a list; default alertname: the name of the rule."),
       data: named(labelForm, text("a value, or <label>"))
         .default({})
-        .describe("Fields of the event; a label's name in angle brackets stands for its value."),
+        .describe("Fields of the event. A label name in angle brackets is replaced by the label's value."),
     }),
   )
   .meta({ inOneWord: anyWord });
 
 /** `alertmanager`: the alerts that become events, and where machines are silenced. */
 export const alertmanager = section({
-  url: baseUrl("http://alertmanager.lan:9093").optional().describe("Where machines are silenced during planned acts and sleep."),
+  url: baseUrl("http://alertmanager.lan:9093")
+    .optional()
+    .describe("Alertmanager URL, used to silence a machine's alerts during planned actions and sleep."),
   token: secret.optional().describe("Reference to a bearer token for url; needs https."),
   user: user.optional().describe("The user for basic authentication at url."),
   password: secret.optional().describe("Reference to the user's password; needs https."),
@@ -49,17 +51,17 @@ export const alertmanager = section({
     .array(label)
     .min(1)
     .default(["node", "Hostname", "instance"])
-    .describe("The labels that name a machine; the first that an alert has decides."),
+    .describe("Labels that identify the machine. The first one present on the alert is used."),
   alerts: named(/^.{1,200}$/, rule)
     .default({})
-    .describe("Rules by the name of the alert: an event, or event, match and data. The first that matches counts."),
+    .describe("Rules by alert name: an event name, or a map of event, match and data. The first matching rule is used."),
 }).superRefine(({ password, tls, token, url, user }, context) => {
   const refuse = (key: string, message: string, fix: string) =>
     context.addIssue({ code: "custom", message, params: { fix }, path: [key], input: undefined });
   if ((token ?? password ?? tls.ca ?? tls.pin) && !String(url).startsWith("https:"))
-    refuse("url", "token, password and tls need https", "Write a URL with https, or remove them");
+    refuse("url", "token, password and tls need https", "Use an https URL, or remove them");
   if (token && password) refuse("token", "token and password cannot be used together", "Keep one of them");
-  if (!user !== !password) refuse("user", "A user and a password belong together", "Give both user and password");
+  if (!user !== !password) refuse("user", "user and password must be set together", "Set both user and password");
   if (tls.ca && tls.pin) refuse("tls", "ca and pin cannot be used together", "Keep one of them");
 });
 
@@ -67,8 +69,8 @@ export const alertmanager = section({
 export const webhooks = named(
   /^[a-z0-9][a-z0-9.-]{0,62}$/,
   section({
-    secret: secret.describe("Reference to the secret with which it signs, of at least 24 bytes."),
-    events: z.array(event).min(1).describe("The events that it may send."),
+    secret: secret.describe("Reference to the sender's signing secret, at least 24 bytes long."),
+    events: z.array(event).min(1).describe("The events that this sender may send."),
   }),
 );
 
@@ -83,15 +85,19 @@ export function eventProblems(config: TriggersConfig, events: readonly EventDefi
   const hints = new Map(events.filter(({ origin }) => origin === "external").map((one) => [one.type, one]));
   const noHint = (path: Finding["path"], type: string): Finding => {
     const choose = `Write ${[...hints.keys()].join(", ")}, or an event of your own functions with origin: "external"`;
-    if (events.some((one) => one.type === type)) return { path, message: `Another program may not send ${type}`, fix: choose };
+    if (events.some((one) => one.type === type)) return { path, message: `External programs may not send ${type}`, fix: choose };
     const near = nearest(type, hints.keys(), 1)[0];
     return { path, message: `${shown(type)} is not a known event`, fix: near ? `Did you mean ${near}?` : choose };
   };
   const ofRules = Object.entries(config.alertmanager?.alerts ?? {}).flatMap(([name, rule]) => {
     const [path, known] = [["alertmanager", "alerts", name], hints.get(rule.event)];
     if (!known) return [noHint(path, rule.event)];
-    const fix = "Write the fields of the event in data; docs/reference/events.md lists them";
-    return dataProblems(rule, known).map((problem) => ({ path, message: `This makes no valid ${rule.event}: ${problem}`, fix }));
+    const fix = "Set the event's fields in data; see docs/reference/events.md";
+    return dataProblems(rule, known).map((problem) => ({
+      path,
+      message: `This rule does not produce a valid ${rule.event}: ${problem}`,
+      fix,
+    }));
   });
   const ofSenders = Object.entries(config.webhooks ?? {}).flatMap(([name, sender]) =>
     sender.events.flatMap((type, index) => (hints.has(type) ? [] : noHint(["webhooks", name, "events", index], type))),

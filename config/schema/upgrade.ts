@@ -15,5 +15,7 @@ export const maxUnavailable = value(
 
 /** `upgrade` in a pool. */
 export const poolUpgrade = section({
-  maxUnavailable: maxUnavailable.optional().describe("How many of its workers a rollout lets be unavailable; default: as for the site."),
+  maxUnavailable: maxUnavailable
+    .optional()
+    .describe("Maximum number of this pool's workers that may be unavailable in a rollout; default: the site's setting."),
 });

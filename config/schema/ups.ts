@@ -4,25 +4,25 @@ import { host, named, section, text } from "#adapters/values.ts";
 import type { MachineConfig } from "./merge.ts";
 
 const stage = section({
-  pools: z.array(text("the name of a pool")).min(1).describe("The pools that are shut down."),
-  after: duration("24h").optional().describe("The stage begins after this time on battery."),
-  runtime: duration("24h").optional().describe("The stage begins when the battery has this time left."),
-  charge: share(1).optional().describe("The stage begins when the battery has this charge left."),
+  pools: z.array(text("the name of a pool")).min(1).describe("The pools to shut down."),
+  after: duration("24h").optional().describe("Start the stage after this long on battery."),
+  runtime: duration("24h").optional().describe("Start the stage when the remaining battery runtime drops to this value."),
+  charge: share(1).optional().describe("Start the stage when the battery charge drops to this value."),
 });
 
 /** `ups`: each UPS by its name in NUT. */
 export const ups = named(
   /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/,
   section({
-    server: host.describe("The host on which upsd of NUT runs."),
+    server: host.describe("The host that runs NUT's upsd."),
     port: whole(1, 65_535).prefault("3493").describe("The port of upsd."),
-    off: z.array(stage).default([]).describe("The stages in which pools are shut down, in their order; a low battery begins all."),
+    off: z.array(stage).default([]).describe("Shutdown stages, in order. A low battery starts all stages."),
     back: section({
-      after: duration("24h").prefault("5m").describe("How long mains must be back without a break."),
-      charge: share(1).prefault("50%").describe("The charge that the battery must have again."),
+      after: duration("24h").prefault("5m").describe("How long utility power must be back without interruption."),
+      charge: share(1).prefault("50%").describe("The charge that the battery must reach."),
     })
       .prefault({})
-      .describe("When the machines come back."),
+      .describe("Conditions for powering the machines back on."),
   }),
 );
 

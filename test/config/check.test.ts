@@ -124,7 +124,7 @@ test("warns of a grace that is too short to work, and passes", async () => {
 
 test.each(["repair: reboot", "gpuFaults: reboot", "offFor: 20s"])("says where a key of machines belongs: %s", async (line) => {
   const { code, text } = await check({ "lightsout.yaml": `${site}${line}\n` });
-  expect(text).toContain("is not a known key\n  → Write it in defaults, a pool or a machine");
+  expect(text).toContain("is not a known key\n  → Move this key to defaults, a pool or a machine");
   expect(code).toBe(1);
 });
 

@@ -144,7 +144,7 @@ it.each([
   ["name,serial\na,1234567.0\n", "was changed to a number by a spreadsheet"],
   ["name,serial\na,=B2\n", "is a formula"],
   ["name,rack\na,=UPPER(B2)\n", "is a formula"],
-  ["name,bmc.kind\na,None\n", "may be a choice or no value"],
+  ["name,bmc.kind\na,None\n", "is ambiguous: it could be one of the allowed values, or mean that the cell is empty"],
   ["name,IPv4 Address,IP Address\na,,10.0.0.256/24\n", "2:4 machines.a.address"],
   ["gpu-1,r1\nname,rack\nweb-1,r2\n", "1:1 This looks like a machine"],
   ["name,rack\nWorkers,\na,r1\n", '"Workers" cannot be a name'],

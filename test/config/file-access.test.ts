@@ -51,7 +51,7 @@ describe("a file that controls machines", () => {
     const file = put(join(folder, "shared", "own", "file"), 0o600);
     chmodSync(join(folder, "shared"), 0o777);
     expect(writableByOthers(file)).toMatchObject({
-      message: expect.stringContaining(`${folder}/shared, on the way to ${file}, can be changed by every user`),
+      message: expect.stringContaining(`${folder}/shared, in the path to ${file}, can be changed by every user`),
       fix: `chmod o-w ${folder}/shared`,
     });
     // As in /tmp: users who may add files there cannot change this one.
@@ -63,7 +63,7 @@ describe("a file that controls machines", () => {
     const folder = place();
     expect(writableByOthers(join(folder, "later"))).toBeUndefined();
     chmodSync(folder, 0o1777);
-    expect(writableByOthers(folder)).toMatchObject({ fix: "Name a folder of your own" });
+    expect(writableByOthers(folder)).toMatchObject({ fix: "Use a folder that you own" });
     expect(writableByOthers(join(folder, "later"))?.message).toContain("every user of this host can create it");
   });
 
@@ -79,7 +79,7 @@ describe("a file that controls machines", () => {
     const file = put(join(folder, "real", "file"), 0o666);
     symlinkSync("real", join(folder, "one"));
     symlinkSync(join(folder, "one", "..", "one", "file"), join(folder, "two"));
-    expect(writableByOthers(join(folder, "two"))?.message).toContain(`${file}, on the way to ${folder}/two,`);
+    expect(writableByOthers(join(folder, "two"))?.message).toContain(`${file}, in the path to ${folder}/two,`);
     symlinkSync("loop", join(folder, "loop"));
     expect(writableByOthers(join(folder, "loop"))).toBeUndefined();
   });

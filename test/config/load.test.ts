@@ -424,7 +424,9 @@ machines:
       const tokens = roles.map((role, index) => `{name: t${index}, role: ${role}, sha256: ${`${index}a`.repeat(32)}}`);
       return `http: {tokens: [${tokens.join(", ")}]}\napprovals: {wipes: somebody-else}`;
     };
-    const refused = expect.stringMatching(/^2:\d+ approvals.wipes: Nobody else could approve: fewer than two people may → Give a second/);
+    const refused = expect.stringMatching(
+      /^2:\d+ approvals.wipes: A second approver is required, but fewer than two people can approve → Give a second/,
+    );
     expect(problems(site())).toEqual([refused]);
     expect(problems(site("admin", "viewer"))).toEqual([refused]);
     expect(problems(site("admin", "operator"))).toEqual([]);
@@ -459,7 +461,7 @@ machines:
     ["guards: {budget: {fleet: 4 per day}}", "is not a limit"],
     ["store: {embedded: {}, nats: {servers: nats://a}}", "Two stores are given"],
     ["store: postgres://a", "is not the URL of a NATS server"],
-    ["store: {nats: {servers: nats://a, auth: {user: u}}}", "A user and a password belong together"],
+    ["store: {nats: {servers: nats://a, auth: {user: u}}}", "user and password must be set together"],
     ["cluster: {context: a}", "This is missing"],
     ["patience: 3d", "at most 24h"],
     ["defaults: {trust: auto}", "is not a known key"],
@@ -522,9 +524,9 @@ describe("Intel AMT", () => {
 
   it.each([
     ["serial: X1", "Write bmc.address, or the machine's address"],
-    ["address: 10.0.20.11, alive: ping", "Intel AMT answers it while the machine is off"],
-    ["address: 10.0.20.11, alive: tcp:16993", "Intel AMT answers it while the machine is off"],
-    ['address: "fd00::11", alive: "http://[fd00::11]:16992/"', "Intel AMT answers it while the machine is off"],
+    ["address: 10.0.20.11, alive: ping", "Intel AMT responds to it while the machine is off"],
+    ["address: 10.0.20.11, alive: tcp:16993", "Intel AMT responds to it while the machine is off"],
+    ['address: "fd00::11", alive: "http://[fd00::11]:16992/"', "Intel AMT responds to it while the machine is off"],
   ])("is refused with %s", (machine, why) => {
     expect(problems(desks(machine))).toEqual([expect.stringContaining(why)]);
   });

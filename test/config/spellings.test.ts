@@ -47,7 +47,7 @@ it.each([
   ["macs: b07b25-0a01", "is not a MAC address"],
   ["bootTime: 1m30", "is not a duration"],
   ["bootTime: 1 month", "is not a duration"],
-  ["bootTime: 1h61m", "is not within bounds"],
+  ["bootTime: 1h61m", "is out of range"],
   ["watts: 1.200", "without separators"],
   ["watts: 1,200 W", "without separators"],
   ["watts: 750 VA", "is not valid"],

@@ -216,7 +216,7 @@ describe("a wrong Talos setting is refused", () => {
     ],
     [
       "machines: {a: {talos: {schematic: {}}}}",
-      "1:24 machines.a.talos.schematic: The schematic is empty → Write customization: {} for one without extensions, or the id",
+      "1:24 machines.a.talos.schematic: The schematic is empty → Set the id, or customization: {} for a schematic without extensions",
     ],
     [
       `machines: {a: {talos: {schematic: {id: ${empty}, customization: {}}}}}`,
@@ -228,7 +228,7 @@ describe("a wrong Talos setting is refused", () => {
     ],
     [
       "machines: {a: {talos: {disk: {serial: x, wwid: y}}}}",
-      "1:24 machines.a.talos.disk: serial and wwid are two ways to name the disk → Write one of the two, as `talosctl get disks -o yaml` shows it",
+      "1:24 machines.a.talos.disk: serial and wwid cannot be used together → Write one of the two, as `talosctl get disks -o yaml` shows it",
     ],
     [
       "machines: {a: {talos: {disk: {}}}}",
@@ -264,7 +264,7 @@ describe("a wrong setting of the boot server, snapshots or policies is refused",
   it.each([
     [
       "netboot: {listen: 0.0.0.0:7481}",
-      "1:19 netboot.listen: The URL at which machines reach this is missing → Write netboot.url, such as http://10.0.10.2:7481",
+      "1:19 netboot.listen: The boot server's URL is missing → Set netboot.url, such as http://10.0.10.2:7481",
     ],
     [
       "netboot: {url: http://me:pw@x}",
@@ -272,11 +272,11 @@ describe("a wrong setting of the boot server, snapshots or policies is refused",
     ],
     [
       "netboot: {dnsmasq: {interface: eth0, subnet: 10.0.0.0}}",
-      "1:11 netboot.dnsmasq: Machines cannot reach a boot server on loopback → Write netboot.listen and netboot.url with an address that they can reach",
+      "1:11 netboot.dnsmasq: Machines cannot reach a boot server on loopback → Set netboot.listen and netboot.url to an address that the machines can reach",
     ],
     [
       'netboot: {url: "http://10.0.0.2:7481", dnsmasq: {interface: eth0, subnet: 10.0.0.0, router: 10.0.0.1}}',
-      "1:93 netboot.dnsmasq.router: This has no effect next to another DHCP server → Remove it, or write mode: dhcp",
+      "1:93 netboot.dnsmasq.router: This has no effect in proxy mode → Remove it, or set mode: dhcp",
     ],
     [
       'netboot: {url: "http://10.0.0.2:7481", dnsmasq: {mode: dhcp, interface: eth0, subnet: 10.0.0.0}}',
@@ -288,7 +288,7 @@ describe("a wrong setting of the boot server, snapshots or policies is refused",
     ],
     [
       "snapshots: {keep: {last: 3}}",
-      "1:1 snapshots.to: The place for snapshots is missing → Write to: ./snapshots, or to: { s3: { endpoint, bucket, region, accessKey, secretKey } }",
+      "1:1 snapshots.to: No snapshot destination is set → Write to: ./snapshots, or to: { s3: { endpoint, bucket, region, accessKey, secretKey } }",
     ],
     [
       "snapshots: {to: {s3: {endpoint: http://x, bucket: etcd, accessKey: k, secretKey: s3-s3cret}}}",
@@ -299,10 +299,10 @@ describe("a wrong setting of the boot server, snapshots or policies is refused",
       '1:32 snapshots.schedule: "0 0 31 2 *" is not a cron expression → Write minute, hour, day, month and weekday, such as "0 */6 * * *", or @daily',
     ],
     ["timezone: Mars", '1:11 timezone: "Mars" is not a time zone → Write it like Europe/Berlin, or UTC'],
-    ["cni: {}", "1:1 cni: The way to install the network is missing → Write manifests: [file] or command: [program]"],
+    ["cni: {}", "1:1 cni: No method for installing the CNI is set → Set manifests: [file] or command: [program]"],
     [
       "cni: {manifests: [a], command: [b]}",
-      "1:1 cni: manifests and command are two ways to install a network → Write manifests: [file] or command: [program]",
+      "1:1 cni: manifests and command cannot be used together → Set manifests: [file] or command: [program]",
     ],
     ["drift: {repair: [version]}", '1:18 drift.repair.0: "version" is not labels or taints → Write labels or taints'],
     ["storage: rook", '1:10 storage.replicated: "rook" is not auto, none, ceph or longhorn → Write ceph'],

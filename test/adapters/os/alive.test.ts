@@ -53,7 +53,7 @@ test("a sign needs an address, a valid port and no secret", () => {
   expect(machineOf('address: "fd00::5", alive: "tcp:22"').alive).toBe("tcp://[fd00::5]:22");
   expect(() => machineOf("alive: ping")).toThrow("needs the machine's address");
   for (const sign of ["tcp:0", "tcp:65536", "ssh", "http://me:secret@nas/", "http://nas/?token=1"])
-    expect(() => machineOf(`address: nas, alive: "${sign}"`)).toThrow("is not a sign of life");
+    expect(() => machineOf(`address: nas, alive: "${sign}"`)).toThrow("is not a valid liveness check");
 });
 
 test("two machines cannot share a URL, because the start of one would prove both", () => {

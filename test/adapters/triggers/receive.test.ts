@@ -44,7 +44,7 @@ test.each(labelled)("the labels %j name %s", (labels, machine) => {
 
 test.each([
   ["alertmanager: { alerts: { A: node-lots } }", /:1:30.*Did you mean node-lost/s],
-  ["alertmanager: { alerts: { A: power-cycle } }", "Another program may not send power-cycle"],
+  ["alertmanager: { alerts: { A: power-cycle } }", "External programs may not send power-cycle"],
   ["alertmanager: { alerts: { A: { event: node-lost, data: { incident: x } } } }", "may not set incident"],
   ["alertmanager: { alerts: { A: { event: node-lost, data: { mashine: <host> } } } }", "mashine"],
   ["alertmanager: { alerts: { A: { event: scale-up-requested, data: { pool: gpu, add: two } } } }", "no valid scale-up-requested: add"],
