@@ -2,6 +2,7 @@ export { byHand } from "./attention/advice.ts";
 export { type Action, type Command, commandText, lightsout, program, type Verb } from "./attention/command.ts";
 export type { DiagnosedMachine } from "./attention/diagnosed.ts";
 export { kindOfEntry, offersCommand } from "./attention/entry.ts";
+export { findProblemHelp, helpLines, type ProblemHelp } from "./attention/help/mod.ts";
 export { attentionController, keepAttention } from "./attention/keeper.ts";
 export { type ProblemKind, traitsOf } from "./attention/kinds.ts";
 export type { Attention, AttentionEntry, NewEntry, StoredEntry } from "./attention/list.ts";

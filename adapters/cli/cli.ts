@@ -41,10 +41,22 @@ async function runOnce(hooks: CliHooks, argv: readonly string[]): Promise<number
   const leave = (code: number) => {
     left.code = code;
   };
+  if (argv.includes("help") && (await runProblemHelp(hooks, argv))) return 0;
   const program = await assemble(hooks, leave, argv[0]);
   setProgramHelp(program, { all: argv.includes("--all") });
   await program.parseAsync([...argv], { from: "user" });
   return left.code;
+}
+
+/** Handles `help problem`, because Commander's help knows only commands. Returns false for any other command line. */
+async function runProblemHelp(hooks: CliHooks, argv: readonly string[]): Promise<boolean> {
+  const program = createProgram(hooks);
+  const [command, topic, kind] = program.parseOptions([...argv]).operands;
+  if (command !== "help" || topic !== "problem") return false;
+  const { showProblemHelp } = await import("./problem-help.ts");
+  const shell = createShell(hooks, program, () => undefined);
+  showProblemHelp(shell, kind);
+  return true;
 }
 
 async function assemble(hooks: CliHooks, leave: (code: number) => void, only?: string): Promise<Command> {
@@ -54,7 +66,7 @@ async function assemble(hooks: CliHooks, leave: (code: number) => void, only?: s
     program.commandsGroup(`${heading}:`);
     add(program, shell);
   }
-  program.helpCommand("help [command]", "show the help of a command; --all lists every command");
+  program.helpCommand("help [command]", "show the help of a command; --all lists every command; help problem <kind> explains a problem");
   for (const command of program.commands) nameInErrors(command, command.name());
   refuseSecondGroup(program);
   program.hook("preAction", (_, command) => checkOptions(command));

@@ -32,8 +32,9 @@ export async function runCommand(text: string, caller: Caller, send: Send, conte
   // People copy commands from messages, and phones write the first letter as a capital.
   const [first = "", ...words] = text
     .trim()
-    .replace(/^lightsout\s+/i, "")
+    .replace(/^(help:\s+)?lightsout\s+/i, "")
     .split(/\s+/);
+  if (first.toLowerCase() === "help" && words[0]?.toLowerCase() === "problem") return explainProblem(words[1] ?? "");
   const all = [
     ...names.map((name) => ({
       name,
@@ -47,10 +48,17 @@ export async function runCommand(text: string, caller: Caller, send: Send, conte
   ];
   // Telegram's menu has underscores for hyphens.
   const command = all.find(({ name }) => name === first.toLowerCase().replaceAll("_", "-"));
-  if (!command) return ["Available commands:", ...all.map((one) => `${usageOf(one)}: ${one.does}`)];
+  if (!command) return ["Available commands:", ...all.map((one) => `${usageOf(one)}: ${one.does}`), `${helpUsage}: Explain a problem`];
   // An option of the CLI, such as --plan, must not pass as a reason. Phones turn two hyphens into a dash.
   const reply = words.some((word) => /^(--|—|–)\w/.test(word)) ? undefined : await command.run();
   return reply ?? [`Nothing was done. Usage: ${usageOf(command)}`];
+}
+
+const helpUsage = "help problem <kind>";
+
+function explainProblem(kind: string): readonly string[] {
+  const help = findProblemHelp(kind);
+  return help ? helpLines(help, (command) => command) : [`Usage: ${helpUsage}. Copy the kind from the last line of a notification.`];
 }
 
 const handlers: Readonly<Record<Name, Handler>> = {

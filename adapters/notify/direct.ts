@@ -1,6 +1,6 @@
 import { explain, type RuntimeLog, stableId } from "#events";
 import type { Recipient } from "./audience.ts";
-import { plainMessage } from "./wording.ts";
+import { plainMessage, withHelp } from "./wording.ts";
 
 /** The direct messages that are not resolved yet, by the name of their recipient. */
 export type OpenMessages = Map<string, { readonly id: string; readonly reference: string }>;
@@ -17,6 +17,7 @@ export interface DirectMessages {
 export interface Alert {
   readonly text: string;
   readonly lines: readonly string[];
+  readonly help?: string | undefined;
 }
 
 /** Creates direct messages to `recipients`, and records them in `open`. */
@@ -27,11 +28,14 @@ export function createDirectMessages(recipients: readonly Recipient[], open: Ope
     );
   };
   return {
-    raise: (incident, { lines, text }, signal) =>
+    raise: (incident, { help, lines, text }, signal) =>
       forEach(async ({ chat, name, person }) => {
         const sent = open.get(name);
         const id = sent?.id ?? stableId(incident, name);
-        const message = { ...plainMessage(id, "urgent", text), lines: lines.map((line) => plainMessage(id, "urgent", line).text) };
+        const message = withHelp(
+          { ...plainMessage(id, "urgent", text), lines: lines.map((line) => plainMessage(id, "urgent", line).text) },
+          help,
+        );
         if (!sent) open.set(name, { id, reference: await chat.send(person, message, signal) });
         else if (chat.repeatMs) await chat.edit(person, sent.reference, message, signal);
       }),

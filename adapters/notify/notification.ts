@@ -11,6 +11,8 @@ export interface Notification {
   readonly severity: AttentionEntry["severity"];
   readonly text: string;
   readonly lines: readonly string[];
+  /** The command that explains the first problem of the message. */
+  readonly help?: string | undefined;
   /** Who has answered what, oldest first. */
   readonly notes: readonly string[];
   /** Later entries join the matter if they share one of these: an entry's id, a machine, a rollout or a place. */

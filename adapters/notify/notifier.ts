@@ -28,7 +28,7 @@ export function notifierController(context: NotifierContext, everyMs = 5000): Co
   let leading: Leading | undefined;
   return {
     name: controllerName,
-    task: updateTask,
+    task: taskText(updateTask),
     listedAs: { kind: "notify", subject: updateTask },
     runsOn: "leader",
     everyMs: idleMs,
@@ -114,6 +114,12 @@ function createDeliveries(context: NotifierContext, matters: Matters, stop: Abor
   return { audience, deliveries };
 }
 
+/** The names of tasks are part of problem ids, so only their display can change. */
+function taskText(task: string): string {
+  if (task === updateTask) return "update its notifications";
+  return task.replace(/^tell /, "notify ").replace(/^get answers /, "receive replies ");
+}
+
 function entriesOf([what, why]: readonly [string, string | undefined]): Problem[] {
   if (why === undefined) return [];
   const commands = [lightsout("notify test")];
@@ -122,7 +128,7 @@ function entriesOf([what, why]: readonly [string, string | undefined]): Problem[
       kind: "notify",
       subject: what,
       severity: "normal",
-      what: `Lightsout cannot ${what}`,
+      what: `Lightsout cannot ${taskText(what)}`,
       why,
       machines: [],
       commands,

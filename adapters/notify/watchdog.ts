@@ -1,4 +1,4 @@
-import { type EventStore, explain, LightsoutError, patienceMs, type Round, runController, type Stop } from "#events";
+import { type EventStore, explain, LightsoutError, patienceMs, type Round, renderProblem, runController, type Stop } from "#events";
 import type { Secret } from "../values.ts";
 import type { Audience } from "./audience.ts";
 import type { NotifierContext } from "./context.ts";
@@ -73,7 +73,9 @@ export function startWatchdog(
 
 function blockingAlert({ operator, runtime }: NotifierContext): Alert | undefined {
   const problem = runtime.localProblems.all().find(({ blocking }) => blocking);
-  return problem && { text: `${operator.site}: ${problem.what}`, lines: [problem.why, problem.hands].filter((line) => line !== undefined) };
+  if (!problem) return undefined;
+  const { hands, help, what, why } = renderProblem(problem);
+  return { text: `${operator.site}: ${what}`, lines: [why, hands].filter((line) => line !== undefined), help };
 }
 
 /** Returns a function for each round, which returns an alert if the notifier has not finished an update for a long time. */

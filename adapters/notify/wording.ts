@@ -14,7 +14,7 @@ const maxShown = 5;
 export function describe(
   items: readonly Item[],
   policy: NotifyPolicy,
-): Pick<Notification, "text" | "lines"> & { readonly canApprove: boolean } {
+): Pick<Notification, "text" | "lines" | "help"> & { readonly canApprove: boolean } {
   const questions = items.flatMap(({ question }) => question ?? []);
   const wipes = questions.some((question) => question.wipes);
   const fits = questions.length <= maxShown && questions.map(({ ask }) => ask).join("\n").length <= longestAsk;
@@ -37,7 +37,7 @@ export function describe(
   const [until] = questions.map((question) => question.until).toSorted();
   if (until) lines.push(`Expires at ${policy.localTime(Date.parse(until))} unless approved.`);
   if (!canApprove) lines.push(...(isOne ? (first?.commands.slice(0, 2) ?? []) : ["lightsout attention"]));
-  return { text, lines, canApprove };
+  return { text, lines, canApprove, help: (lead ?? first)?.help };
 }
 
 function headingOf(items: readonly Item[]): string {
@@ -63,7 +63,15 @@ export function messageOf(
   const written = [matter.text, ...matter.lines, ...matter.notes.slice(-3)];
   // A function's own text stays as it is.
   const [text = "", ...lines] = truncateLines(matter.notice ? written : written.map(withLocalTimes));
-  return { id: to.id, severity: to.severity, over: matter.state === "over", text, lines, machines: matter.machines, buttons, url };
+  const message = { id: to.id, severity: to.severity, over: matter.state === "over", text, lines, machines: matter.machines, buttons, url };
+  return withHelp(message, matter.state === "open" ? matter.help : undefined);
+}
+
+/** Points a message to its troubleshooting entry. The line never displaces other text. */
+export function withHelp(message: Message, help: string | undefined): Message {
+  if (help === undefined) return message;
+  const lines = [...message.lines, `Help: ${help}`];
+  return { ...message, help, ...([message.text, ...lines].join("\n").length <= longestText && { lines }) };
 }
 
 /** A message of one sentence that belongs to no matter. */

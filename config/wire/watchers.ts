@@ -186,7 +186,7 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
     { controller: ups?.upsController(worker, ports, intervalsMs?.ups), outlivesWorker: true },
     { controller: ups?.upsStorageController(runtime, ports), outlivesWorker: true },
     { controller: schedules.length > 0 && schedulesController({ schedules, timezone: config.timezone, site, accept, clock }) },
-    { controller: config.http.signOn && signOnController(config.http.signOn), source: "sign-on" },
+    { controller: config.http.signOn && signOnController(config.http.signOn, config.http.url), source: "sign-on" },
     { controller: options.nats?.triggers },
   ];
 }

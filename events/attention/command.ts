@@ -12,7 +12,7 @@ export type Verb =
   | "kubernetes-upgrade" | "machines" | "notify test" | "power cycle" | "power off" | "power on" | "rebuild" | "recover" | "release"
   | "release all" | "release pool" | "release rack" | "repair" | "resume" | "retire" | "revive" | "runs" | "scale retry" | "show" | "sleep" | "snapshot"
   | "install"
-  | "console" | "report" | "report clear"
+  | "console" | "report" | "report clear" | "help problem"
   | "status" | "trust" | "unfreeze" | "upgrade" | "wake" | "why" | "why pod";
 
 /** A command of Lightsout's own CLI. */

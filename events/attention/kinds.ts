@@ -178,3 +178,6 @@ const traits: ReadonlyMap<string, KindTraits> = new Map(Object.entries<KindTrait
 
 /** The traits of a kind. A site's own kinds have none. */
 export const traitsOf = (kind: string): KindTraits => traits.get(kind) ?? {};
+
+/** Whether Lightsout itself reports problems of this kind. */
+export const isProblemKind = (kind: string): kind is ProblemKind => traits.has(kind);

@@ -27,6 +27,8 @@ export interface AttentionEntry {
   readonly commands: readonly string[];
   /** The `lightsout` commands among `commands`, as data. Absent where `kind` is. */
   readonly actions?: readonly Action[];
+  /** The command that shows the troubleshooting entry for its kind, in a terminal or in chat. Absent in a site's own entries. */
+  readonly help?: string;
   /** ISO 8601. */
   readonly since: string;
 }

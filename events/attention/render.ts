@@ -1,4 +1,5 @@
-import { commandText, isAction } from "./command.ts";
+import { commandText, isAction, lightsout } from "./command.ts";
+import { isProblemKind } from "./kinds.ts";
 import type { NewEntry } from "./list.ts";
 import { type Problem, problemId } from "./problem.ts";
 
@@ -17,6 +18,7 @@ export function renderProblem(problem: Problem): NewEntry {
     ...(hands !== undefined && { hands }),
     commands: [...new Set(commands.map(commandText))],
     actions: [...actions.values()],
+    ...(isProblemKind(kind) && { help: commandText(lightsout("help problem", kind)) }),
     ...(since !== undefined && { since }),
   };
 }

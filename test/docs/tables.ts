@@ -13,6 +13,7 @@ import { functionApi } from "./function-api.ts";
 import { code, table } from "./markdown.ts";
 import { metrics } from "./metrics.ts";
 import { files, read } from "./pages.ts";
+import { problems } from "./problems.ts";
 
 /** The pages in docs/ that have generated parts. */
 export const generatedPages = [
@@ -24,6 +25,7 @@ export const generatedPages = [
   "reference/metrics.md",
   "reference/function-api.md",
   "contributing/promises.md",
+  "troubleshooting/problems.md",
 ];
 
 /** Read once, because it starts the compiler. */
@@ -43,6 +45,7 @@ export async function tables(): Promise<Readonly<Record<string, string>>> {
     ...keys(),
     kinds: kinds(),
     ...(await metrics()),
+    problems: problems(),
     ...promises(),
   };
 }

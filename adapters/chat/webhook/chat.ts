@@ -20,9 +20,9 @@ export function createWebhook({ addresses, clock, site }: ChatOptions<Address>):
       throw chatError(`${key}.url must be a URL without a user name or password`, "Use a URL such as https://hooks.example/lightsout");
     const client = createClient({ name: "The webhook", key, clock, ca, secrets: [] });
     return async (type: string, delivery: string, message: Message, signal: AbortSignal) => {
-      const { id, lines, machines, over, severity, text, url: page } = message;
+      const { help, id, lines, machines, over, severity, text, url: page } = message;
       const now = clock.now();
-      const data = { id, site, person, severity, over, text, lines, machines, url: page };
+      const data = { id, site, person, severity, over, text, lines, machines, url: page, help };
       const body = JSON.stringify({ type, timestamp: new Date(now).toISOString(), data });
       const { status } = await client.call({ url: url.reveal(), headers: signWebhook(secret, { id: delivery, now, body }), body }, signal);
       // The answer is not quoted, because it may repeat any part of the URL.

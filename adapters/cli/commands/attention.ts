@@ -27,7 +27,7 @@ const colours = { urgent: "red", normal: "yellow", news: "dim" } as const;
 const maxNamed = 12;
 
 /** An entry as text: what the problem is and for how long, what was seen, and what to type. */
-export function attentionLines({ commands, hands, machines, severity, since, what, why }: AttentionEntry, now: string): Line[] {
+export function attentionLines({ commands, hands, help, machines, severity, since, what, why }: AttentionEntry, now: string): Line[] {
   const margin = " ".repeat(8);
   const more = machines.length - maxNamed;
   const named = more > 0 ? `${machines.slice(0, maxNamed).join(", ")} and ${more} more` : machines.join(", ");
@@ -37,6 +37,7 @@ export function attentionLines({ commands, hands, machines, severity, since, wha
     ...beneath.flatMap((text) => (text ? `${margin}${text}` : [])),
     // A command is never broken, so a long one begins further left.
     ({ columns }) => commands.map((command) => `${margin.slice(0, Math.max(2, columns - command.length))}${paint("cyan", command)}`),
+    ...(help === undefined ? [] : [`${margin}Help: ${help}`]),
   ];
 }
 

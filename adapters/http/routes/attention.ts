@@ -1,9 +1,17 @@
 import { z } from "zod";
-import { approvalDecided } from "#events";
+import { approvalDecided, findProblemHelp } from "#events";
+import { ProblemError } from "../problem.ts";
 import { json, type Route, route } from "../route.ts";
 import { accepted as acceptedSchema, attentionEntry, question } from "../schema/fleet.ts";
 import { timestamp } from "../schema/run.ts";
 import { accepted, sendsEvent, submit } from "../submit.ts";
+
+const problemHelp = z.strictObject({
+  meaning: z.string(),
+  causes: z.string(),
+  steps: z.array(z.strictObject({ text: z.string(), command: z.string().exactOptional() })),
+  notes: z.array(z.string()).exactOptional(),
+});
 
 /** What needs a person. */
 export const attentionRoutes: readonly Route[] = [
@@ -17,6 +25,23 @@ export const attentionRoutes: readonly Route[] = [
     notes: "Sorted by urgency, then oldest first. An entry clears automatically when its cause is resolved.",
     responses: { 200: z.strictObject({ now: timestamp.describe("server time"), attention: z.array(attentionEntry) }) },
     handle: async ({ operator }) => json({ now: new Date(operator.now()).toISOString(), attention: await operator.attention() }),
+  }),
+  route({
+    id: "getProblemHelp",
+    tag: "fleet",
+    method: "GET",
+    path: "/v1/problem-kinds/:kind",
+    needs: "viewer",
+    summary: "the troubleshooting entry for a kind of problem: its meaning, likely causes and what to do",
+    responses: { 200: problemHelp },
+    async handle({ param }) {
+      const help = findProblemHelp(param("kind"));
+      if (!help)
+        throw new ProblemError(404, "LO_HTTP_PATH", "There is no such kind of problem", {
+          hint: "List the kinds with: lightsout help problem",
+        });
+      return json(help);
+    },
   }),
 ];
 

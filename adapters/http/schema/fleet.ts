@@ -65,6 +65,7 @@ export const attentionEntry = component<AttentionEntry>()(
       run: z.string().exactOptional().describe("the run that is waiting for approval"),
       hands: z.string().exactOptional().describe("the manual work that is needed before any command can help"),
       commands: z.array(z.string()).describe("suggested commands, most likely first"),
+      help: z.string().exactOptional().describe("the command that explains this kind of problem; see also GET /v1/problem-kinds/{kind}"),
       actions: z.array(action).exactOptional().describe("the lightsout commands among them, as data"),
       since: timestamp,
     })

@@ -1,9 +1,9 @@
 import { type Controller, lightsout, type Problem } from "#events";
 import { ProblemError } from "../problem.ts";
-import type { SignOnSettings } from "./settings.ts";
+import { redirectUriOf, type SignOnSettings } from "./settings.ts";
 
-/** Checks that the provider answers, so that you learn of an outage before somebody needs to log in. */
-export function signOnController(settings: SignOnSettings): Controller {
+/** Checks that the provider responds and accepts the client secret, so that you learn of a failure before somebody needs to log in. */
+export function signOnController(settings: SignOnSettings, publicUrl?: string): Controller {
   let problems: readonly Problem[] | undefined;
   return {
     name: "sign-on",
@@ -14,7 +14,8 @@ export function signOnController(settings: SignOnSettings): Controller {
     async reconcile({ signal }): Promise<void> {
       const { discover } = await import("./provider.ts");
       try {
-        await discover(settings, signal);
+        const provider = await discover(settings, signal);
+        if (publicUrl !== undefined) await provider.checkClient(redirectUriOf(publicUrl));
         problems = [];
       } catch (error) {
         // An outage of the provider must not make Lightsout itself unhealthy.
@@ -26,12 +27,13 @@ export function signOnController(settings: SignOnSettings): Controller {
   };
 }
 
-const unavailable = ({ message }: ProblemError): Problem => ({
+const unavailable = ({ hint, message }: ProblemError): Problem => ({
   kind: "sign-on",
   severity: "normal",
   machines: [],
   what: "Single sign-on is unavailable; tokens, login links and open sessions still work",
   why: message,
+  ...(hint !== undefined && { hands: hint }),
   commands: [lightsout("doctor")],
   afterMs: 15 * 60_000,
 });

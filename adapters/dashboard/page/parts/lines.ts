@@ -5,6 +5,7 @@ import { route, setQuery, toMachine, toRun } from "../route.ts";
 import { capital, detailOf, span, when } from "../words.ts";
 import { html, type Mark, mark, section, type View } from "./marks.ts";
 import { orderButton } from "./order.ts";
+import { troubleshooting } from "./problem-help.ts";
 
 /** One thing that has happened or will happen. */
 export interface Line {
@@ -75,7 +76,7 @@ export function attentionLine(entry: AttentionEntry): Line {
     is: markOfEntry(entry),
     what,
     to,
-    below,
+    below: [below, troubleshooting(entry)],
     action: revives ? orderButton(orders.revive, machines) : to && html`<a class="to small" href=${to}>Show</a>`,
   };
 }

@@ -1,0 +1,67 @@
+import { type HelpByKind, step } from "./entry.ts";
+
+/** Devices, checks and GPUs. */
+export const deviceHelp = {
+  baseline: {
+    meaning: "The machine provides fewer devices or less capacity than it did before.",
+    causes: "Failed hardware, a missing driver, a failed device plugin or storage pod, or an intended change.",
+    steps: [
+      step("See what is missing, and check that device and its driver", "lightsout baseline show <machine>"),
+      step("If the change is intended, accept it", "lightsout baseline accept <machine>"),
+    ],
+  },
+  "links-lost": {
+    meaning: "A network or RDMA link is down, or is slower than before.",
+    causes: "A bad cable, transceiver, network card or switch port. If several machines are affected, suspect the switch.",
+    steps: [
+      step("See which link is affected, and check both ends", "lightsout baseline show <machine>"),
+      step("If the change is intended, accept it", "lightsout baseline accept <machine>"),
+    ],
+  },
+  "baseline-unread": {
+    meaning: "Lightsout has been unable to read a machine's devices for 30 minutes, so it would not notice a missing one.",
+    causes: "Talos or the storage system is unreachable, or Lightsout lacks permission to read it.",
+    steps: [
+      step("See which reading fails", "lightsout baseline show <machine>"),
+      step("Test Lightsout's access", "lightsout doctor <machine>"),
+    ],
+  },
+  "check-failed": {
+    meaning: "One of your own checks failed on the machine.",
+    causes: "A hardware or driver fault, or an error in the check.",
+    steps: [
+      step("Read the result. Cordon the Node if it must not take pods", "lightsout why <machine>"),
+      step("Fix the cause, and repeat the check", "lightsout check <machine> --only <check>"),
+    ],
+  },
+  "check-not-started": {
+    meaning: "One of your own checks could not start, so the machine is untested.",
+    causes: "The check's Job is invalid, or Lightsout lacks permission to create it.",
+    steps: [
+      step("Fix the Job, or grant the permissions", "kubectl apply -f deploy/kubernetes/rbac-checks.yaml"),
+      step("Repeat the check", "lightsout check <machine> --only <check>"),
+    ],
+  },
+  "gpu-fault": {
+    meaning: "A GPU reported a fault, and no repair is running.",
+    causes: "Automatic repair (gpuFaults) is not enabled, the fault needs no restart, or the card needs service.",
+    steps: [
+      step("See the fault and its remedy", "lightsout gpus <machine>"),
+      step("If it needs a restart, repair it. Without gpuFaults, power-cycle the machine instead", "lightsout gpus repair <machine>"),
+      step("If the fault is harmless or already fixed, dismiss it", "lightsout gpus dismiss <machine>"),
+    ],
+  },
+  "gpu-aside": {
+    meaning: "A GPU is out of service, so its machine takes no new GPU pods.",
+    causes: "The fault returned after repairs, or no restart can fix it.",
+    steps: [
+      step("Print the report for the vendor, and have the card replaced", "lightsout gpus report <machine>"),
+      step("To allow GPU pods again without a replacement", "lightsout gpus release <machine>"),
+    ],
+  },
+  "gpus-unread": {
+    meaning: "Lightsout cannot read the machine's kernel log, so it cannot detect GPU faults there.",
+    causes: "The Talos API is unreachable, or rejects the talosconfig.",
+    steps: [step("Test access to Talos, and fix what fails", "lightsout doctor <machine>")],
+  },
+} satisfies HelpByKind;

@@ -1,0 +1,141 @@
+import { type HelpByKind, step } from "./entry.ts";
+
+/** Waiting runs and unfinished work. */
+export const runHelp = {
+  question: {
+    meaning: "A run needs your approval before it continues. If the request expires, it is treated as declined.",
+    causes: "The machine's trust is ask, it has no valid drill, or the action always needs approval.",
+    steps: [step("Review the plan and approve it", "lightsout approve <run>"), step("Or decline", "lightsout approve <run> --refuse")],
+  },
+  parked: {
+    meaning: "A run is paused because the outcome of an action is unknown. Nothing automatic starts on the machine until you decide.",
+    causes: "The BMC stopped responding, the action had no effect twice, or Lightsout was restored or upgraded during the run.",
+    steps: [
+      step("See which step is affected, then check the machine or its BMC yourself", "lightsout show <run>"),
+      step("If the action took effect, continue", "lightsout resume <run> happened"),
+      step("If it did not, retry it", "lightsout resume <run> did-not-happen"),
+      step("To end the run and take over manually", "lightsout resume <run> abandon"),
+    ],
+  },
+  held: {
+    meaning: "A guard (a safety check) is blocking a run. The run continues when the condition clears.",
+    causes: "etcd quorum, unhealthy storage, a used-up restart budget, a power limit, a firmware update, or a STOP file.",
+    steps: [
+      step("See which guard blocks the run, and fix what it reports", "lightsout why <machine>"),
+      step("If the recovery budget is used up and a restart is safe, request it yourself", "lightsout recover <machine>"),
+      step("If you no longer need the run, cancel it", "lightsout cancel <run>"),
+    ],
+  },
+  behind: {
+    meaning: "A run has been waiting for another run to finish for over 10 minutes.",
+    causes: "The other run is slow or blocked, for example by a drain that cannot evict a pod.",
+    steps: [step("See what the other run is doing", "lightsout show <run>"), step("Wait, or cancel that run", "lightsout cancel <run>")],
+  },
+  freeze: {
+    meaning: "All actions on all machines are stopped, including recoveries.",
+    causes: "Someone froze the site, the store was restored from a backup, or Lightsout suspects a wrong BMC or outlet address.",
+    steps: [
+      step("Ask whoever set the freeze. If Lightsout set it, check that each BMC and outlet belongs to its machine", "lightsout doctor"),
+      step("When it is safe, allow actions again", "lightsout unfreeze"),
+    ],
+  },
+  hold: {
+    meaning: "A hold is blocking a run, or has no end time and is over 3 days old. Held machines are not recovered.",
+    causes: "Maintenance is still in progress, or someone forgot to release the hold.",
+    steps: [step("Ask whoever set the hold, then release it. Use --pool or --rack for a hold on a group", "lightsout release <machine>")],
+  },
+  stranded: {
+    meaning: "No Lightsout instance can continue this run, and the run still blocks its machine.",
+    causes: "Its function was removed, or Lightsout was downgraded.",
+    steps: [
+      step("See what the run has done so far", "lightsout show <run>"),
+      step("Put the function back, or cancel the run", "lightsout cancel <run>"),
+    ],
+  },
+  left: {
+    meaning: "A run ended before it could clean up, for example remove its cordon, taint or boot override.",
+    causes: "The run was cancelled, declined, or refused by a guard.",
+    steps: [
+      step("See what remains. The message also has the manual commands, which you need in observe mode", "lightsout show <run>"),
+      step("Finish the cleanup. This also works if the machine is already on", "lightsout power on <machine>"),
+    ],
+    notes: [
+      "A pending Talos upgrade needs a restart, a block on GPU pods needs a GPU repair, and a half-installed machine needs a rebuild.",
+    ],
+  },
+  order: {
+    meaning: "A power request was only partly completed, so the machine may not be in the requested state.",
+    causes: "The run was cancelled, refused or failed after its first action.",
+    steps: [
+      step("Return the machine to service", "lightsout power on <machine>"),
+      step("Or force it off, without a drain", "lightsout power off <machine> --hard"),
+    ],
+  },
+  cordon: {
+    meaning: "The Node is Ready, but still has a cordon from a Lightsout run that has ended.",
+    causes: "Lightsout has no record of the pending cleanup, for example after its store was replaced.",
+    steps: [step("Uncordon the Node", "kubectl uncordon <node>")],
+  },
+  "foreign-cordon": {
+    meaning: "A healthy Node has been cordoned by someone else for over 4 hours. Lightsout removes only its own cordons.",
+    causes: "Forgotten maintenance, or another controller that stopped halfway.",
+    steps: [
+      step("If the cordon was forgotten, remove it", "kubectl uncordon <node>"),
+      step(
+        "If it is intended, hold the machine. A held machine is not recovered",
+        'lightsout hold <machine> --reason "cordoned on purpose"',
+      ),
+    ],
+  },
+  taint: {
+    meaning: "The Node is Ready but has the out-of-service taint, so Kubernetes evicts its pods.",
+    causes: "An operator or another tool set the taint during an outage, and did not remove it.",
+    steps: [
+      step(
+        "Check that the machine has restarted since, then remove the taint",
+        "kubectl taint node <node> node.kubernetes.io/out-of-service-",
+      ),
+    ],
+  },
+  "failed-taint": {
+    meaning: "Lightsout could not set the out-of-service taint, so pods and volumes stayed on the failed machine.",
+    causes: "An admission webhook or policy rejected the taint, or the webhook was down.",
+    steps: [
+      step("Read the error from Kubernetes", "lightsout show <run>"),
+      step("Exempt Lightsout's service account from the webhook or policy that the error names"),
+    ],
+  },
+  "rejected-change": {
+    meaning: "The Kubernetes API rejected a cordon or label, so a run could not continue.",
+    causes: "An admission webhook or policy restricts changes to Nodes.",
+    steps: [
+      step("Read the error from Kubernetes", "lightsout show <run>"),
+      step("Exempt Lightsout's service account from that webhook or policy, then repeat your command"),
+    ],
+    notes: ["Clears after a retry that is not rejected, or after a day."],
+  },
+  "on-since-backup": {
+    meaning: "The machine is on, but the restored store says that it should be off, so it would not be recovered.",
+    causes: "It was powered on after the backup was taken.",
+    steps: [
+      step("Keep it in service", "lightsout power on <machine>"),
+      step("Or drain it and power it off", "lightsout power off <machine>"),
+    ],
+  },
+  "removed-asleep": {
+    meaning: "A sleeping machine is no longer in lightsout.yaml, so nothing will wake it.",
+    causes: "It was removed or renamed while asleep.",
+    steps: [
+      step("Add it back to lightsout.yaml and reload. If you still need the machine, wake it", "lightsout wake <machine>"),
+      step("Otherwise retire it before you remove it again", "lightsout retire <machine>"),
+    ],
+  },
+  removed: {
+    meaning: "The machine was removed from the cluster, but is still in the inventory. If it is powered on, it may rejoin.",
+    causes: "Removing a machine from the cluster does not edit your configuration.",
+    steps: [
+      step("Delete it from lightsout.yaml or its inventory file, check the result, and reload", "lightsout config check"),
+      step("If it is on again and should not be, repeat the removal", "lightsout remove <machine>"),
+    ],
+  },
+} satisfies HelpByKind;
