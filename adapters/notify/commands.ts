@@ -11,6 +11,8 @@ import {
   readDuration,
   sleepRequested,
   wakeRequested,
+  findProblemHelp,
+  helpLines,
 } from "#events";
 import { commands } from "../chat/port.ts";
 import type { Caller, NotifierContext, Send } from "./context.ts";

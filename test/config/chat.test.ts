@@ -30,7 +30,7 @@ test.for([
   ["people: { kim: { telegram: 42 } }", "notify.telegram is missing"],
   [`notify: { telegram: { token: ${token}, api: "http://bots.example" } }`, "A token needs https"],
   [`notify: { telegram: { token: ${token}, api: nonsense } }`, "is not a valid URL"],
-  ['people: { kim: { alertmanager: { url: "https://am", user: kim } } }', "not one complete login"],
+  ['people: { kim: { alertmanager: { url: "https://am", user: kim } } }', "incomplete or conflict"],
 ] as const)("%s is refused", ([text, why]) => {
   expect(() => load(text)).toThrow(why);
 });

@@ -40,7 +40,7 @@ test("a silent BMC is urgent if its machine is down, because nobody else can bri
       what: "gpu-01 is down and cannot be recovered: no response from its BMC",
       why: "no answer in 3 s. node-lost of gpu-01 (run r1) is waiting",
     },
-    { severity: "normal", machines: ["gpu-02"], what: "gpu-02 is out of reach: no response from its BMC" },
+    { severity: "normal", machines: ["gpu-02"], what: "gpu-02 is not protected by automatic recovery: no response from its BMC" },
   ]);
 });
 

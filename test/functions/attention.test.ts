@@ -89,7 +89,7 @@ test("a machine that was never seen healthy and only seems off has one entry, wh
   });
   await rig.clock.sleep(10 * minutes);
   expect(await rig.runtime.attention.all()).toMatchObject([
-    { severity: "urgent", what: expect.stringContaining("gpu-02 is silent or off") },
+    { severity: "urgent", what: expect.stringContaining("gpu-02 is unresponsive or off") },
   ]);
 });
 
@@ -205,7 +205,7 @@ test("silent BMCs behind one switch are one entry with their number", async () =
   expect(await rig.entry("bmc/switch:1")).toMatchObject({
     severity: "normal",
     machines: behind,
-    what: "5 machines (switch:1) are out of reach: no response from their BMCs",
+    what: "5 machines (switch:1) are not protected by automatic recovery: no response from their BMCs",
   });
   expect(await rig.ids()).toEqual(["bmc/switch:1"]);
   for (const machine of behind) rig.world.machine(machine).bmc.silent = false;

@@ -125,7 +125,7 @@ describe("a machine that has only a plug", () => {
     const { attention, box, clock } = await startFed(pi);
     outletOf(box).silent = true;
     await clock.sleep(8 * minutes);
-    expect(await attention()).toEqual(["box is out of reach: no response from its outlets"]);
+    expect(await attention()).toEqual(["box is not protected by automatic recovery: no response from its outlets"]);
   });
 });
 

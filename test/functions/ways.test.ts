@@ -164,9 +164,9 @@ describe("a machine with only Wake-on-LAN", () => {
     site.world.api.reachable = false;
     box.press("off");
     await site.clock.sleep(4 * minutes);
-    expect((await site.attention()).join()).not.toContain("silent or off");
+    expect((await site.attention()).join()).not.toContain("unresponsive or off");
     await site.clock.sleep(4 * minutes);
-    expect((await site.attention()).join()).toContain("box is silent or off");
+    expect((await site.attention()).join()).toContain("box is unresponsive or off");
   });
 
   test("is shut down on battery, and woken when mains are back", async () => {

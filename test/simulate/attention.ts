@@ -78,7 +78,7 @@ function missing({ attention, ledger, runs }: Shown, { observed, world }: Site):
 const mayBeOff = ({ bmc, outlets, power }: FakeMachine) =>
   power() === "off" || bmc.silent || outlets.some((outlet) => outlet.silent || !outlet.isOn());
 
-/** With only Wake-on-LAN, a machine that is down looks the same as one that is off. The list then says "silent or off". */
+/** With only Wake-on-LAN, a machine that is down looks the same as one that is off. The list then says "unresponsive or off". */
 const seemsOff = ({ facts, up }: FakeMachine) => facts.bmc?.kind === "wol" && !up();
 
 function stale({ attention, freeze, holds, ledger, runs }: Shown, { observed, world }: Site): string[] {
@@ -91,7 +91,7 @@ function stale({ attention, freeze, holds, ledger, runs }: Shown, { observed, wo
     quarantine: ({ machines }) => machines.some((name) => ledger.get(name)?.quarantine !== undefined),
     held: ({ machines }) => runs.some(({ key, status }) => machines.includes(key) && status !== "finished"),
     off: ({ machines, what }) =>
-      some(machines, mayBeOff) || observed.except("hung-or-off", what.includes("silent or off") && some(machines, seemsOff)),
+      some(machines, mayBeOff) || observed.except("hung-or-off", what.includes("unresponsive or off") && some(machines, seemsOff)),
     cut: ({ machines }) => some(machines, mayBeOff),
     outlets: ({ machines }) => some(machines, ({ outlets }) => outlets.some(({ silent }) => silent)),
     "bmc-hands": ({ machines }) => some(machines, ({ bmc, bmcRuns }) => bmc.silent || !bmcRuns()),

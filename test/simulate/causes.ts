@@ -31,21 +31,21 @@ const wordsOf: Readonly<Record<SicknessKind, (sickness: Sickness, box: FakeMachi
   "dead-disk": (_, box) => (hasBmcHealth(box) ? /failed drive/ : /container runtime is down|failed drive/),
   // Only a Node shows it, and a machine without one does not serve anyway.
   "full-disk": (_, { node }) => (node.exists ? /disk is full/ : /disk is full|no Node/),
-  flapping: () => /again and again/,
+  flapping: () => /become unhealthy \d+ times/,
   "keeps-restarting": () => /keeps restarting|restarted by itself \d+ times/,
   "missing-gpus": () => /GPU/,
   // It only takes the GPUs away, so it changes nothing on a machine that takes no GPU pods.
   "failed-extension": ({ service }, { node }) => (node.labels[noGpuPods] ? undefined : new RegExp(service)),
   "startup-taint": ({ taint }, { node }) => (node.taints[taint] ? new RegExp(taint) : undefined),
   "waits-for-time": () => /time is not synced/,
-  "new-address": ({ address }) => new RegExp(`${address}|machines are sick: .* another address`),
+  "new-address": ({ address }) => new RegExp(`${address}|machines are unhealthy: .* address differs`),
   "failed-part": () => undefined,
   "hangs-at-shutdown": (_, { system }) => (["rebooting", "shutting-down"].includes(system.stage) ? /shut ?down|rebooting/ : undefined),
   "hangs-in-kexec": () => undefined,
 };
 
 const silence =
-  /\b(lost|silent|down|no answer|not booted|not load the kernel|not ask for its boot script|not answer|without a Node|no Node|half installed|maintenance mode)\b/;
+  /\b(lost|silent|down|not responding|stopped responding|unresponsive|no response|no answer|not booted|not load the kernel|not ask for its boot script|not answer|Node was deleted|no Node|half installed|maintenance mode)\b/;
 
 /** All that keeps a machine from serving now. */
 export function causesOf(box: FakeMachine): Cause[] {
@@ -61,7 +61,7 @@ export function causesOf(box: FakeMachine): Cause[] {
   const isOff = box.power() === "off" && hasBmcHealth(box);
   return [
     ...ofSickness,
-    isOff ? { is: "off", words: /\boff\b|Mains is back, but/ } : { is: "silent", words: new RegExp(`${silence.source}|\\boff\\b`) },
+    isOff ? { is: "off", words: /\boff\b|Utility power is back, but/ } : { is: "silent", words: new RegExp(`${silence.source}|\\boff\\b`) },
   ];
 }
 
@@ -114,7 +114,7 @@ export function createCauseJudge(site: Site) {
         const failed = box.sickness.of("failed-extension")?.service;
         const hidesTaint = (text: string) => failed && text.includes(failed) && causes.every(({ is }) => is === "startup-taint");
         // Whoever has attested that it is off need not be told so.
-        const isRest = (text: string) => observed.attested.has(machine) && !box.up() && /without a Node/.test(text);
+        const isRest = (text: string) => observed.attested.has(machine) && !box.up() && /Node was deleted/.test(text);
         const texts = entries.map(textOf);
         const isBlamedOnDrive = (text: string) =>
           hasFailedDrive(box) && /failed drive/.test(text) && causes.some(({ is }) => is === "dead-kubelet" || is === "hung-runtime");

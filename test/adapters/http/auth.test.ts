@@ -22,7 +22,7 @@ const matrix: readonly {
   { route: "POST /v1/runs/:id/cancel", path: "/v1/runs/parked/cancel", least: "operator", status: 202 },
   { route: "POST /v1/runs/:id/resume", path: "/v1/runs/parked/resume", body: { word: "happened" }, least: "operator", status: 202 },
   { route: "GET /v1/attention", least: "viewer" },
-  { route: "GET /v1/problem-kinds/:kind", least: "viewer" },
+  { route: "GET /v1/problem-kinds/:kind", path: "/v1/problem-kinds/lost", least: "viewer" },
   { route: "GET /v1/outage", least: "viewer" },
   { route: "POST /v1/recover", body: { machines: ["r740-01"] }, least: "operator", status: 202 },
   { route: "GET /v1/questions", least: "viewer" },

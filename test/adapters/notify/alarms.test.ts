@@ -115,7 +115,7 @@ describe("nobody is woken", () => {
       await pass(1);
     }
     expect(phones.all.map(({ person }) => person)).toEqual(["sam", "sam", "kim"]);
-    expect(textOf(phones.of("kim")[0])).toContain("This has stopped for now");
+    expect(textOf(phones.of("kim")[0])).toContain("This problem has cleared for now");
     await pass(11);
     expect(phones.all.filter(({ message }) => !message.over)).toEqual([]);
   });

@@ -171,7 +171,7 @@ describe("who is told, and when", () => {
     await pass(10);
     expect(phones.all).toMatchObject([{ person: "vic", message: { severity: "news" } }]);
     expect(textOf(phones.of("vic")[0])).toMatch(
-      /^simulated since Thu 08:00: nothing needs you.*1 × power-cycle ok: worker-2.*There is dust$/s,
+      /^simulated since Thu 08:00: nothing needs attention.*1 × power-cycle ok: worker-2.*There is dust$/s,
     );
   });
 });
@@ -255,7 +255,7 @@ describe("buttons", () => {
     failing.clear();
     await process.submit("freeze-released", {}, "1");
     await pass(5);
-    expect(await phones.press("sam", message, "Freeze everything")).toMatch(/done before/);
+    expect(await phones.press("sam", message, "Freeze everything")).toMatch(/already handled/);
     expect(await settings.freeze()).toBeUndefined();
   });
 
@@ -307,7 +307,7 @@ describe("commands", () => {
 
   test("orders that are late, unclear or refused say so, and change nothing", async () => {
     const { clock, phones, settings } = await startPeople();
-    expect(await phones.write("sam", "freeze", { ageMs: 10 * minutes })).toContain("has arrived late");
+    expect(await phones.write("sam", "freeze", { ageMs: 10 * minutes })).toContain("arrived too late");
     for (const text of ["hold", "hold cp-1 cp-2", "hold cp-1 2 hours", "freeze —plan", "sleep cp-1 cp-2"])
       expect(await phones.write("sam", text)).toMatch(/^Nothing was done\. Usage: /);
     expect(await phones.write("sam", "hold wroker-1")).toContain("worker-1");

@@ -32,9 +32,9 @@ test.for(Object.entries({ ntfy: ntfyRig, telegram: telegramRig, discord: discord
 );
 
 test.for([
-  ["a webhook", webhookRig, [saying("No longer needs you")]],
+  ["a webhook", webhookRig, [saying("No longer needs attention")]],
   ["PagerDuty", pagerDutyRig, []],
-  ["Alertmanager", alertmanagerRig, [saying("No longer needs you")]],
+  ["Alertmanager", alertmanagerRig, [saying("No longer needs attention")]],
 ] as const)("%s learns of a problem and of its end", async ([, start, atLast]) => {
   const rig = await start(handClock());
   const { attention, pass, raise } = await startPeople({ chat: await rig.open(), notify });

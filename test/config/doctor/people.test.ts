@@ -20,7 +20,7 @@ test.for<[string, RegExp]>([
   [`people: { sam: { role: admin, pagerduty: @TOKEN } }\n${links}`, /^warning: nobody who is told can answer/],
   [`${sam.replace("@TOKEN", "@WRONG")}\n${links}`, /^failure: ntfy answered HTTP 401/],
   [`${sam.replace("@TOPIC", "@WRONG")}\n${links}`, /^failure: people.sam.ntfy is not the URL of a topic$/],
-  ["people: { sam: { webhook: { url: @WRONG, secret: @TOKEN } } }", /failure: people.sam.webhook.url is not a URL/],
+  ["people: { sam: { webhook: { url: @WRONG, secret: @TOKEN } } }", /failure: people.sam.webhook.url must be a URL/],
   ["notify: { heartbeat: @WRONG }", /^failure: notify.heartbeat is not a URL/],
 ])("of %j the doctor says %s, sends nothing and shows no secret", async ([yaml, said]) => {
   const ntfy = await forTest(startNtfy({ token }));

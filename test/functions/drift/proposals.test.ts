@@ -114,7 +114,7 @@ test.each(Object.keys(endings))("keeps one entry after %s, and asks again only f
   expect((await site.drift()).find(({ id }) => id === "drift/talos/v1.13.10")).toMatchObject({
     severity: "normal",
     what: "w-1, w-2 run Talos v1.13.9, but v1.13.10 is declared",
-    why: expect.stringContaining("not proposed again"),
+    why: expect.stringContaining("not be proposed again"),
     commands: [expect.stringMatching(/^lightsout upgrade --pool \w+$/), `lightsout show ${run}`],
   });
   await site.declare({ version: "v1.13.9", kubernetes: "v1.36.3" });

@@ -121,7 +121,7 @@ test("a restore neither waits for the recovery of its machine, nor is it ended b
   await rig.clock.sleep(120_000);
   rig.world.etcd.of("cp-02")?.errors.push("corrupt");
   rig.world.machine("cp-01").hang();
-  await rig.until("its recovery waits", async () => (await rig.runsOf("cp-01"))[0]?.reason.includes("corrupt"));
+  await rig.until("its recovery is waiting", async () => (await rig.runsOf("cp-01"))[0]?.reason.includes("corrupt"));
   rig.world.etcd.members = [];
   rig.world.machine("cp-01").press("off");
   rig.world.machine("cp-01").press("on", 15_000);

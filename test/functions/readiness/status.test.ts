@@ -22,7 +22,7 @@ const dependencies: [name: string, breakIt: (site: Site) => () => unknown, named
   ["a BMC's network", ({ box }) => change(box.bmc, { silent: true }), /no response from its BMC/, ["unknown bmc-unreachable 1"]],
   ["an identity", ({ box }) => change(box.bmc, { identity: { uuids: [board.uuid] } }), /identity.*another machine/, ["blocked identity 1"]],
   ["the reading of an identity", fault({ "w-1 identity": deviceError("LO_BMC_PROTOCOL", "no FRU") }), /no FRU/, ["unknown unchecked 1"]],
-  ["a drill", ({ box }) => change(box.bmc, { identity: { firmware: "2.0" } }), /drill has lapsed.*firmware/, ["ask drill-lapsed 1"]],
+  ["a drill", ({ box }) => change(box.bmc, { identity: { firmware: "2.0" } }), /drill is no longer valid.*firmware/, ["ask drill-lapsed 1"]],
   ["the kubeconfig", ({ faults, world }) => {
     faults.access = { cause: "kubeconfig", why: "HTTP 401", blocksRecovery: true };
     return change(world.api, { reachable: false });

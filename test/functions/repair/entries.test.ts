@@ -13,7 +13,7 @@ test("machines whose repairs wait for a storm stay urgent, and the advice is abo
     counts.push((await urgent()).length);
   }
   expect(counts.join("")).toMatch(/^1+$/);
-  expect(await urgent()).toMatchObject([{ id: "held/sick-storm", hands: expect.stringContaining("what these machines share") }]);
+  expect(await urgent()).toMatchObject([{ id: "held/sick-storm", hands: expect.stringContaining("a cause that these machines share") }]);
 });
 
 test("a lost machine whose BMC is silent has one entry", async () => {

@@ -57,7 +57,7 @@ test("a sleeper that stays in its BIOS is reported and never switched; when it i
   await site.clock.sleep(3 * minutes);
   site.world.workloads.set("train", { replicas: 1, gpus: 1 });
   await site.clock.sleep(20 * minutes);
-  expect(await site.attention()).toEqual([expect.stringContaining("meant to sleep, but on")]);
+  expect(await site.attention()).toEqual([expect.stringContaining("supposed to be asleep, but powered on")]);
   press("off");
   await site.clock.sleep(5 * minutes);
   expect([writes, await site.attention()]).toEqual([[], [expect.stringContaining("it was found on")]]);

@@ -76,7 +76,7 @@ test.each(["OL OB", "nothing"])("a quarantined machine that stays off after an o
   await say("power-cycle", { machine: "gpu", hard: true });
   await pass(30);
   await report("OB", 10);
-  const entry = "these machines have not come back: gpu. gpu: it is quarantined";
+  const entry = "these machines are still down: gpu. gpu: it is quarantined";
   expect(await urgent()).not.toContain(entry);
   await report("OL", 15);
   expect([on(), await urgent()]).toEqual(["cp web osd", expect.stringContaining(entry)]);
