@@ -24,7 +24,7 @@ notify:
 });
 
 test.for([
-  ["people: { sam: { ntfy: https://ntfy.sh/s3cret } }", "A secret is written in this file"],
+  ["people: { sam: { ntfy: https://ntfy.sh/s3cret } }", "A secret is stored directly in this file"],
   [`people: { sam: { ntfy: "\${env:TOPIC}" }, kim: { ntfy: "\${env:SAME}" } }`, "sam has the same address"],
   ['people: { kim: { telegram: "@kim" } }', "a @name can change its owner"],
   ["people: { kim: { telegram: 42 } }", "notify.telegram is missing"],

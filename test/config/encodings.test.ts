@@ -77,7 +77,7 @@ test("a base in UTF-16 gives the same configuration", async () => {
   const base = "version: v1alpha1\nmachine:\n  type: worker\n  files:\n    - content: |\n        a\n        b\n";
   const read = async (content: Uint8Array | string) => parseDocuments(await readText(save("base.yaml", content), "machineConfig"));
   expect(await read(fromPowerShell(base))).toEqual(await read(base));
-  await expect(read(`\`\`\`yaml\n${base}\`\`\`\n`)).rejects.toThrow("line 1: This line is the fence");
+  await expect(read(`\`\`\`yaml\n${base}\`\`\`\n`)).rejects.toThrow("line 1: This line is a Markdown code fence");
 });
 
 test("the advice about aliases fits a talconfig.yaml too", () => {

@@ -48,7 +48,7 @@ test("people without a token get their first link on the host, stay logged in, a
     return browser(reply.headers.get("set-cookie")?.split(";")[0] ?? "");
   };
   const [sam, kim] = [await logIn("sam"), await logIn("kim")];
-  expect((await run("login", "--browser", "--as", "prometheus", "--config", file)).err).toContain("Nobody in people is called prometheus");
+  expect((await run("login", "--browser", "--as", "prometheus", "--config", file)).err).toContain("prometheus is not listed in people");
   await serving.close();
   serving = await start();
 

@@ -175,7 +175,7 @@ describe.concurrent("real-world BMCs", { timeout: 300_000 }, () => {
     const { machines } = await scene.call<{ machines: { name: string; power: string }[] }>("GET", "/v1/machines");
     context.expect(machines.find(({ name }) => name === "gpu")?.power).toBe("login rejected");
     await scene.call("POST", "/v1/machines/gpu/power", { action: "off", hard: true });
-    context.expect(await stuck(scene, /credentials/)).toContain("rejected these credentials before");
+    context.expect(await stuck(scene, /credentials/)).toContain("previously rejected these credentials");
     await scene.sleep(60_000);
     context.expect(logins()).toHaveLength(1);
     context.expect(scene.counts("gpu")).toEqual(untouched);

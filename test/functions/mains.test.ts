@@ -347,7 +347,7 @@ describe("a site's own function", () => {
       await step.act("restart", reboot(machine, await ports.talos.of(machine).bootId(), "default", ports));
     });
     expect([await rig.ended(id), box.did.reboot]).toEqual(["failed", 0]);
-    expect((await rig.summary(id))?.reason).toContain("os-reboot was not sent to box: force-off got no answer before");
+    expect((await rig.summary(id))?.reason).toContain("os-reboot was not sent to box: an earlier force-off got no response");
   });
 
   test("promise 21: outlets may be switched off after an order without an answer, and on again once they were seen off", async () => {

@@ -149,7 +149,7 @@ test("an order is answered with what it waits for, and the command that ends tha
   await rig.until("it has begun", async () => (await rig.journal(first)).length > 3);
   const order = { data: { machine: "gpu-02" }, origin: "operator", source: "test", actor: "bob" } as const;
   expect((await rig.worker.accept({ ...order, type: "power-cycle" })).waits).toEqual([
-    `gpu-02 is held by power-cycle (run ${first}). To cancel that run: lightsout cancel ${first}`,
+    `gpu-02 is busy with power-cycle (run ${first}). To cancel that run: lightsout cancel ${first}`,
   ]);
   expect((await rig.worker.accept({ ...order, type: "power-off-requested" })).waits).toBeUndefined();
   await rig.say("freeze-requested", { reason: "wait" });

@@ -34,7 +34,7 @@ test("a boot override from any BMC applies to one start: first the network, then
       await power(name).bootOnce(permit(name, "boot-once"), "pxe");
       await power(name).on(permit(name, "power-on"));
       await expect.poll(() => os.boots.length, poll).toBe(1);
-      expect(os.console).toContain(`Lightsout: ${name} is not armed, booting its disk`);
+      expect(os.console).toContain(`Lightsout: network boot is not enabled for ${name}, booting from disk`);
       expect(host.boot.target).toBe("none");
       host.press("reset", "finger");
       await expect.poll(() => os.boots.length, poll).toBe(2);

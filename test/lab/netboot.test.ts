@@ -36,7 +36,7 @@ describe("a blank machine", () => {
     const host = site.rack.host("w1");
     host.press("on", "finger");
     await expect.poll(() => os.console.at(-1), poll).toBe("No bootable device");
-    expect(os.console).toContain("Lightsout: w1 is not armed, booting its disk");
+    expect(os.console).toContain("Lightsout: network boot is not enabled for w1, booting from disk");
     expect([host.power(), host.osUp()]).toEqual(["on", false]);
     expect(() => site.rack.kube.node("w1")).toThrow("no Node w1");
   });

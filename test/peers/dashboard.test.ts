@@ -132,7 +132,7 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
     const page = await openPage(browser, wanted);
     await page.getByLabel("a token").fill("wrong");
     await button(page, "Log in").click();
-    await sees(page, "not one of http.tokens");
+    await sees(page, "not listed in http.tokens");
     for (const path of ["first", "events", "runs", `runs/${question.run}`, "machines/a"])
       expect((await fetch(`${lab.lightsout.url}/screen/${path}`)).status).toBe(401);
     await page.goto(await linkFor("viewer"));

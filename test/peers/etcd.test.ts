@@ -64,7 +64,7 @@ describe.skipIf(!etcd || !etcdctl)("etcd", () => {
       const file = join(folder, `${name}.db`);
       await writeFile(file, broken);
       await expect(ctl("snapshot", "restore", file, "--data-dir", join(folder, name))).rejects.toThrow();
-      await expect(kept.store(`${name}.db`, inChunks(broken))).rejects.toThrow("was not kept");
+      await expect(kept.store(`${name}.db`, inChunks(broken))).rejects.toThrow("was not saved");
     }
     expect(await kept.list()).toEqual([]);
   });

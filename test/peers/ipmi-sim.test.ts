@@ -161,7 +161,7 @@ describe.skipIf(!ipmiSim)("our client drives OpenIPMI's ipmi_sim", () => {
 
   it.each([
     ["password", { password: "wrong" }, /password is wrong/],
-    ["user", { user: "nobody" }, /does not know the user/],
+    ["user", { user: "nobody" }, /the user is unknown/],
   ])("stops after one wrong %s", async (_, wrong, message) => {
     const stranger = client(wrong);
     await expect(stranger.state()).rejects.toThrow(message);

@@ -58,7 +58,7 @@ async function enrol(recording: Recording, { onTestFinished }: TestContext) {
   const env = { BMC_PASSWORD: replayLogin.password };
   const init = (more = {}) => run(file, bmc.port, { name: "gpu", kind: "redfish", pin: bmc.fingerprint(), env, ...more }).made;
   await init().catch((error) => {
-    const system = /Name one of ([^,:]+)/.exec(error.hint ?? "")?.[1];
+    const system = /Specify one of (.+?)(?:,| with lightsout)/.exec(error.hint ?? "")?.[1];
     if (system === undefined) throw error;
     return init({ system });
   });

@@ -53,7 +53,7 @@ export function createWaitJudge(happenings: readonly Happening[], { observed, wo
     // It fell asleep with fewer GPUs.
     [/it has \d+ nvidia/, (name) => observed.gpuFailures.some(({ machine }) => machine === name) || observed.lastFaultAt.has(name)],
     [/node-retired/, (name) => observed.retired.has(name)],
-    [/holds it|wakes for other pods|waits|is at the step/, isBusy],
+    [/holds it|being woken for other pods|waits|is waiting|is at the step/, isBusy],
     [/BMC does not answer/, wasSilent],
     [
       /its last wake ended/,

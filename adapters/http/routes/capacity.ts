@@ -17,7 +17,7 @@ export const capacityRoutes: readonly Route[] = [
     summary: "which machines are asleep, why, and what happens next; also wake causes, power draw, savings and batteries",
     query: z.strictObject({
       pool: z.string().optional(),
-      rack: z.string().optional().describe("limits the machines, power draw and pools to this selection"),
+      rack: z.string().optional().describe("limits the machines, power draw and pools to this rack"),
     }),
     responses: { 200: capacityView },
     errors: ["pool"],

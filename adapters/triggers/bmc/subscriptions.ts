@@ -129,7 +129,7 @@ async function correct(machine: string, events: BmcEvents, { destinations, isLef
   for (const { active, id } of surplus) {
     if (await isLeftAlone(machine)) return "later";
     await events.unsubscribe(id, signal);
-    if (active) runtime.log.note("info", `removing an event subscription of ${machine}`);
+    if (active) runtime.log.note("info", `removed an event subscription of ${machine}`);
     else runtime.log.note("warn", `the BMC of ${machine} had stopped sending events: check that it can reach bmcEvents.url`);
   }
   if (surplus.length > 0 && (await list()).surplus.length > 0)

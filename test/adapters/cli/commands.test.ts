@@ -143,7 +143,7 @@ describe("what is sent", () => {
   it("shows at once what an order waits for, with the command that ends the wait", async () => {
     const { operator, run } = await createRig();
     const { accept } = operator;
-    const wait = "r740-01 is held by upgrade (run u1). To cancel that run: lightsout cancel u1";
+    const wait = "r740-01 is busy with upgrade (run u1). To cancel that run: lightsout cancel u1";
     operator.accept = async (incoming) => ({ ...(await accept(incoming)), waits: [wait] });
     expect(await run("power", "cycle", "r740-01")).toMatchObject({ exit: 0, out: expect.stringContaining(`It waits: ${wait}`) });
   });

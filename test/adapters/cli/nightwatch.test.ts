@@ -154,7 +154,7 @@ it.each([
   ["nodes: {}", "nodes.yml:1: nodes is missing or empty"],
   ["- a", "nodes.yml:1: nodes is missing or empty"],
   ["", "nodes.yml:1: nodes is missing or empty"],
-  ["kind: ConfigMap\ndata: { nodes.yml: x }", "from a ConfigMap, only the text under data"],
+  ["kind: ConfigMap\ndata: { nodes.yml: x }", "from a ConfigMap, use only the text under data"],
   ["nodes:\n  a: {\n", "nodes.yml:"],
   [`nodes:\n  a: ${node}\n  a: ${node}`, "nodes.yml:3: this is not YAML (DUPLICATE_KEY)"],
   ["nodes:\n  a:\n    - x", "nodes.yml:2: nodes.a is not a map"],

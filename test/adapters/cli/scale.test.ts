@@ -51,11 +51,11 @@ test("why pod and capacity follow a pod from pending until its machine is idle a
 
 test("why pod says why the sleeping machines are not woken", async () => {
   const { cli, pend } = await start({ machines: alike(3), policy: { watts: { limit: 500 } } });
-  expect(await pend(8)).toMatch(/fits on no machine.*\n.*gpu-1, gpu-2.* gpu-3: does not fit/);
-  expect(await pend(1, 2)).toMatch(/No machine may be woken.*watts.limit is 500 W/);
+  expect(await pend(8)).toMatch(/does not fit on any machine.*\n.*gpu-1, gpu-2.* gpu-3: does not fit/);
+  expect(await pend(1, 2)).toMatch(/No machine can be woken.*watts.limit is 500 W/);
   expect(await cli("capacity")).toMatch(/not woken: .*watts.limit/);
   await cli("freeze --reason audit");
-  expect(await pend(1, 2)).toMatch(/No machine may be woken.*frozen by the local user: audit/);
+  expect(await pend(1, 2)).toMatch(/No machine can be woken.*frozen by the local user: audit/);
 });
 
 test("a stopped cause is shown, completed and tried again", async () => {
@@ -72,7 +72,7 @@ test("a stopped cause is shown, completed and tried again", async () => {
   expect(await cli("scale retry typo")).toContain("no cause is called typo");
   await cli(`scale retry ${cause}`);
   expect(await pend(1)).toContain("It waits for gpu-1");
-  expect(await pend(1, 2)).toContain("No sleeper is left");
+  expect(await pend(1, 2)).toContain("No sleeping machine is available");
 });
 
 test("plans say what the orders then do, and change nothing", async () => {
@@ -187,13 +187,15 @@ test("wake --at says when the machine starts, shows in capacity and why, and is 
   const { cli, site } = await start({ machines: alike(2) });
   expect(await cli("wake gpu-1 --at 22:00 --for 8h --plan")).toContain("It would complete");
   expect(await cli("capacity")).not.toContain("timed wake");
-  expect(await cli("wake gpu-1 --at 22:00 --for 8h")).toMatch(/gpu-1 starts at .*22:00:00, because its boot was never measured.*06:00:00/s);
+  expect(await cli("wake gpu-1 --at 22:00 --for 8h")).toMatch(
+    /gpu-1 starts at .*22:00:00, because its boot time has not been measured.*06:00:00/s,
+  );
   expect(await cli("wake --pool workers --yes --at 23:00")).toMatch(/gpu-1 starts at .*23:00:00.*gpu-2 starts at .*23:00:00/s);
   expect(await cli("capacity")).toMatch(/gpu-1 +asleep.*timed wake in.*request:gpu-1:.*waiting/s);
   expect(await cli("why gpu-1")).toMatch(/^It sleeps .*It starts at .*timed wake .*22:00:00.*timed wake .*23:00:00/s);
   expect(await cli("wake gpu-1 --cancel --at 21:00")).toContain("has no timed wake at");
-  expect(await cli("wake gpu-1 --cancel --at 22:00")).toMatch(/no longer wanted at .*22:00:00/);
-  expect(await cli("wake gpu-1 gpu-2 --cancel")).toMatch(/gpu-1 is no longer wanted.*gpu-2 is no longer wanted/s);
+  expect(await cli("wake gpu-1 --cancel --at 22:00")).toMatch(/cancelled the timed wake of \S+ at .*22:00:00/);
+  expect(await cli("wake gpu-1 gpu-2 --cancel")).toMatch(/cancelled the timed wake of gpu-1.*cancelled the timed wake of gpu-2/s);
   expect(await cli("wake gpu-1 --cancel")).toContain("has no timed wake");
   expect(await cli("wake gpu-1 --at 2020-01-01T10:00")).toContain("is in the past");
   expect(await cli("wake gpu-1 --at 2090-01-01T10:00")).toContain("more than 90 days away");

@@ -22,7 +22,7 @@ test("does nothing if no CNI is configured, because Talos installs its own", asy
       throw new Error("nothing was to be applied");
     },
   });
-  expect(own.describe()).toContain("Talos itself installs the network");
+  expect(own.describe()).toContain("Talos installs the CNI");
   expect(await own.install()).toBe(own.describe());
 });
 

@@ -5,9 +5,9 @@ import { findPasted, parseOneDocument } from "#adapters/files/yaml.ts";
 const pasted = (text: string) => text.replaceAll("_", "\u00a0");
 
 test.each([
-  ["```yaml\na: s3cret\n```\n", "line 1: This line is the fence"],
-  ["Try this:\n\n```\na: s3cret\n```\n", "line 3: This line is the fence"],
-  ["a: s3cret\n```\n", "line 2: This line is the fence"],
+  ["```yaml\na: s3cret\n```\n", "line 1: This line is a Markdown code fence"],
+  ["Try this:\n\n```\na: s3cret\n```\n", "line 3: This line is a Markdown code fence"],
+  ["a: s3cret\n```\n", "line 2: This line is a Markdown code fence"],
   ["a:\n__b: s3cret\n", "line 2: A non-breaking space (U+00A0)"],
   ["a: |\n  x\nb:_s3cret\n", "line 3: A non-breaking space"],
   ["a:\n  -_s3cret\n", "line 2: A non-breaking space"],

@@ -140,7 +140,7 @@ describe("a composed machine configuration", () => {
     "# a comment\n- op: remove\n  path: /a",
   ])("refuses the JSON patch %j", (patch) => {
     expect(() => composeMachineConfig({ base: generated("worker"), patches: [patch], facts })).toThrow(
-      /^patch 1: .*JSON patch only for one document/,
+      /^patch 1: .*JSON patch only for a single document/,
     );
   });
 

@@ -191,7 +191,7 @@ describe("problems", () => {
     [
       "a JSON patch",
       { patches: [file("json.yaml", "- op: remove\n  path: /a")] },
-      { code: "unreadable", message: /json\.yaml.*JSON patch only for one document/ },
+      { code: "unreadable", message: /json\.yaml.*JSON patch only for a single document/ },
     ],
   ])("%s", async (_, declaration, { code, message }) => {
     const problems = await configs(declaration).problems("gpu-01");

@@ -107,7 +107,7 @@ describe("a variable", () => {
     ["$$A", "$A"],
     ["${A:-x}${A=x}${A:?x}", "S1S1S1"],
     ["${EMPTY:=x}${A:+y}", "xy"],
-    ["${NONE-$A}${NONE+y}", "S1", "defaults are taken: NONE"],
+    ["${NONE-$A}${NONE+y}", "S1", "defaults are used: NONE"],
     ["$SHELLS$OPENED", "S4S5", "environment of this command: SHELLS, OPENED"],
   ])("%s is filled in", (written, serial, note = "") => {
     expect(withSerial(written)).toMatchObject({ talos: { disk: { serial } }, notes: expect.stringContaining(note) });
@@ -189,7 +189,7 @@ it("follows filenameTmpl, or asks for the file", () => {
   const worker = { filenameTmpl: "{{ .Role }}/{{.IPAddress}}.yaml" };
   expect(imported({}, { worker }).talos?.base).toBe("/clusterconfig/worker/10.0.0.1.yaml");
   const { notes, talos } = imported({ filenameTmpl: '{{ printf "%s" .Hostname }}.yaml' });
-  expect([talos?.base, notes]).toEqual([undefined, expect.stringContaining("owl: write talos.config")]);
+  expect([talos?.base, notes]).toEqual([undefined, expect.stringContaining("owl: set talos.config")]);
 });
 
 it.each([

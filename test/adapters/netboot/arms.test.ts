@@ -72,7 +72,7 @@ describe("an arm", () => {
     const token = (await script()) ?? "";
     await arm();
     expect(await stages()).toEqual(["armed", "script-fetched"]);
-    await expect(arm("r2")).rejects.toThrow(/gpu-02 is already armed, by run r1/);
+    await expect(arm("r2")).rejects.toThrow(/already enabled for gpu-02, by run r1/);
     await arms.disarm("gpu-02", { run: "r1", why: "the run ended" });
     await arm("r2");
     expect(await arms.open(token)).toBeUndefined();

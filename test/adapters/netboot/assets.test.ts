@@ -68,7 +68,7 @@ it("continues a download where it stopped, and serves no partial file", async ()
         .end(content.subarray(from));
   });
   const assets = createAssets({ folder, source: { url } });
-  await expect(assets.ensure(path)).rejects.toThrow(/broke off/);
+  await expect(assets.ensure(path)).rejects.toThrow(/was interrupted/);
   expect(await assets.find(path)).toBeUndefined();
   broken = false;
   expect((await assets.ensure(path)).sha256).toBe(sha256(content));
@@ -92,7 +92,7 @@ it.each([
     first = false;
   });
   const assets = createAssets({ folder, source: { url } });
-  await expect(assets.ensure(path)).rejects.toThrow(/broke off/);
+  await expect(assets.ensure(path)).rejects.toThrow(/was interrupted/);
   expect((await assets.ensure(path)).sha256).toBe(sha256(content));
 });
 

@@ -141,7 +141,7 @@ it("sends one datagram after the gate, also when the PDU answers it with a repor
     pdu?.removeUser();
   };
   const error = await failure(open(0, { timeoutMs: 250 }).off(mainsPermit("mains-off", { gate })));
-  expect([String(error), pdu?.datagrams.length]).toEqual([expect.stringContaining("reports an error of SNMP v3"), before + 1]);
+  expect([String(error), pdu?.datagrams.length]).toEqual([expect.stringContaining("reports an SNMP v3 error"), before + 1]);
 });
 
 it.each([

@@ -154,7 +154,7 @@ describe("logins", () => {
     await refuse(1);
     expect((await outlet.state()).state).toBe("on");
     await refuse(2);
-    expect(String(await failure(outlet.state()))).toContain("rejected this login before");
+    expect(String(await failure(outlet.state()))).toContain("previously rejected this login");
   });
 
   it("of one user go on when a PDU rejects another user with the same password", async () => {

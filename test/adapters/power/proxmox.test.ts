@@ -239,7 +239,7 @@ test("a renewed certificate breaks a pin, and not a check by the cluster's autho
 
 test.each([
   ["proxmox", {}, undefined],
-  ["proxmox", { issuer: "C=US, O=Let's Encrypt, CN=R11" }, "host name in bmc.address"],
+  ["proxmox", { issuer: "C=US, O=Let's Encrypt, CN=R11" }, "bmc.address to the certificate's host name"],
   ["redfish", { issuer: "CN=Default Issuer (Do not trust)" }, undefined],
   ["redfish", { issuer: "C=US, O=Let's Encrypt, CN=R11", isTrusted: true }, "trustOnFirstUse: false"],
 ] as const)("advises against a pin only where it will not last: %s %j", (kind, shown, todo) => {

@@ -64,7 +64,7 @@ describe("an alert about a lost machine", () => {
     expect(await fire(down())).toEqual([{ result: "ignored", why: "gpu-02 has no Node that has reported" }]);
     rig.world.api.reachable = false;
     await rig.clock.sleep(5000);
-    expect(await fire(down())).toMatchObject([{ why: expect.stringContaining("does not see the cluster") }]);
+    expect(await fire(down())).toMatchObject([{ why: expect.stringContaining("cannot reach the cluster") }]);
     expect(await rig.runsOf("gpu-02")).toEqual([]);
   });
 

@@ -92,7 +92,7 @@ test("step.approve: a question that an event has made pointless ends, and is ask
   await decide(rig, again);
   await rig.untilLine(spec, id, "finished ok");
   expect((await rig.lines(spec, id)).filter((line) => line.startsWith("done"))).toEqual([
-    'done "what came of the first" "first: box-nudged arrived before somebody answered"',
+    'done "what came of the first" "first: box-nudged arrived before anyone responded"',
     'done "again" {"by":"ana"}',
     'done "what came of the again" "ana"',
   ]);

@@ -30,7 +30,7 @@ test("promise 15: a machine has one run at a time, across functions and workers:
   await rig.untilLine(holder, id, "waiting");
   const second = await rig.send(taken, { machine: "box" });
   await rig.untilLine(contender, second, "held");
-  const reason = `box is held by holder (run ${rig.run(holder, id)})`;
+  const reason = `box is busy with holder (run ${rig.run(holder, id)})`;
   expect((await rig.lines(contender, second)).at(-1)).toBe(`held "claim": ${reason}`);
   await rig.clock.sleep(601_000);
   expect(await worker.runs.get(rig.run(contender, second))).toMatchObject({ status: "waiting", reason, nextWake: expect.any(String) });

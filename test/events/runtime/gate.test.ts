@@ -51,7 +51,7 @@ const late: [name: string, why: string, disturb: Parameters<typeof disturbed>[0]
     "60 s have passed since the action was recorded",
     (clock) => clock.move(60_000),
   ],
-  ["the wall clock was set back", "the system clock was set back after the action was recorded", (clock) => clock.move(-60_000)],
+  ["the system clock was set back", "the system clock was set back after the action was recorded", (clock) => clock.move(-60_000)],
 ];
 for (const [name, why, disturb] of late) {
   test(`promise 10: a late request is not sent, and does not count as an attempt (${name})`, async () => {

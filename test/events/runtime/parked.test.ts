@@ -44,7 +44,7 @@ test("promise 20: a parked run is reported with its undo commands, and shows why
 test("promise 15: a parked run keeps its machine", async () => {
   const { rig, id } = await parked();
   const second = await rig.send(pressed, { machine: "box" });
-  await rig.untilLine(spec, second, `held "claim": box is held by toy (run ${rig.run(spec, id)})`);
+  await rig.untilLine(spec, second, `held "claim": box is busy with toy (run ${rig.run(spec, id)})`);
 });
 
 test("parked: after happened the run continues without repeating the act", async () => {

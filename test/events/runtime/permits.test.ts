@@ -113,11 +113,11 @@ const wrong: Record<string, [Parameters<typeof turn>[2], string]> = {
   "promise 12: the defaults count: timeout 20 s and latency 5 s": [{ settle: "29s", timeout: "20s" }, "(30 s)"],
   "promise 14: an act that the function does not declare is refused": [
     { verb: "reset" satisfies ActVerb },
-    "function toy does not declare the act reset",
+    "function toy does not declare the action reset",
   ],
   "promise 15: an act on a machine that the run does not hold is refused": [
     { machine: "another" },
-    'step "off" acts on another, but this run holds box',
+    'step "off" acts on another, but this run has claimed box',
   ],
 };
 for (const [name, [options, why]] of Object.entries(wrong)) {

@@ -277,7 +277,7 @@ test("an alert about a healthy machine repairs nothing, and alerts cannot fill t
   const { box, clock, ended, open, ports, say, summary } = await start();
   const run = await say("gpu-fault", { machine: "gpu", xid: 79 }, { origin: "external" });
   await ended(run);
-  expect((await summary(run))?.reason).toContain("only another program says so");
+  expect((await summary(run))?.reason).toContain("reported only by another program");
   for (let xid = 200; xid < 300; xid += 1) {
     await ports.gpus.inspect("gpu", undefined, { xid, gpu: `0000:${xid.toString(16).slice(-2)}:01.0` });
     if (xid > 295) await clock.sleep(4 * minutes);

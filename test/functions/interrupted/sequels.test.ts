@@ -106,9 +106,9 @@ describe("a run that has not acted", () => {
     onTestFinished(played.end);
     const [, waiting] = await played.runs();
     expect(waiting?.entries.map(line).filter((one) => /^(held|restarted)/.test(one))).toEqual([
-      expect.stringContaining("is held by upgrade"),
+      expect.stringContaining("is busy with upgrade"),
       "restarted",
-      expect.stringContaining("is held by upgrade"),
+      expect.stringContaining("is busy with upgrade"),
     ]);
     expect([waiting?.reason, played.world.machine(machine).power()]).toEqual(["ok", "off"]);
   });

@@ -32,7 +32,7 @@ const runs = (version: string, names: readonly string[]) => (world: FakeWorld) =
 
 /** A shutdown whose request never left cannot be told from one that hangs. */
 const unknownShutdown = /it is unknown whether (os-shutdown|power-off) happened/;
-const rest = /cannot go on where it was/;
+const rest = /the run cannot continue/;
 
 async function lose({ clock, worker, world }: Stage): Promise<void> {
   Object.assign(box(world), { pods: [{ name: "train-0", owner: "StatefulSet/train" }], volumes: ["pvc-1"] }).hang();
@@ -286,7 +286,7 @@ export const stories = {
     etcd: true,
     order: ["bootstrap-requested", { reason: "a new rack" }],
     done: allServe,
-    parks: /cannot go on where it was|unknown whether bootstrap/,
+    parks: /the run cannot continue|unknown whether bootstrap/,
   },
   "etcd-restore, with etcd-bootstrap": {
     machines: planes(),

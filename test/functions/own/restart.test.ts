@@ -142,7 +142,7 @@ test("a caller that has acted fails at once", async () => {
   });
   const rig = await start(own);
   const run = await alert(rig);
-  expect([await rig.ended(run), await lastOf(rig, run)]).toEqual(["failed", expect.stringContaining("before your own acts")]);
+  expect([await rig.ended(run), await lastOf(rig, run)]).toEqual(["failed", expect.stringContaining("before your own actions")]);
 });
 
 test("with trust ask, an operator's command restarts, and a viewer's needs approval", async () => {

@@ -15,7 +15,7 @@ test("why pod, capacity and one Event name the machine and the time at which it 
   const operator = operatorOf(site);
   workloads.set("first", { replicas: 1, gpus: 1 });
   await site.clock.sleep(15_000);
-  expect((await operator.whyPod("default/first-0")).answer).toContain("Its boot was never measured");
+  expect((await operator.whyPod("default/first-0")).answer).toContain("No boot has been measured yet");
   await site.clock.sleep(5 * minutes);
   workloads.set("first", { replicas: 0 });
   await site.clock.sleep(20 * minutes);

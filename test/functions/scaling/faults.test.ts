@@ -9,7 +9,7 @@ const boots = (slot: object) => (box: Box) => Object.assign(box.system.slots, { 
 test.each<[string, (box: Box) => unknown, string]>([
   ["boots another version", boots({ version: "v1.14.0" }), "runs v1.14.0 instead of v1.13.9"],
   ["boots another schematic", boots({ schematic: "other" }), "runs the schematic other"],
-  ["never boots", ({ host }) => Object.assign(host, { neverBoots: true }), "has not started in time"],
+  ["never boots", ({ host }) => Object.assign(host, { neverBoots: true }), "did not start in time"],
   ["has a deaf BMC", ({ bmc }) => Object.assign(bmc, { ignores: 99 }), "could not be turned on"],
 ])("a sleeper that %s is quarantined, and the next one serves", async (_, spoil, why) => {
   const site = await startAsleep({ machines: alike(2) });
@@ -60,7 +60,7 @@ test("a sleeper that stays in its BIOS is reported and never switched; when it i
   expect(await site.attention()).toEqual([expect.stringContaining("supposed to be asleep, but powered on")]);
   press("off");
   await site.clock.sleep(5 * minutes);
-  expect([writes, await site.attention()]).toEqual([[], [expect.stringContaining("it was found on")]]);
+  expect([writes, await site.attention()]).toEqual([[], [expect.stringContaining("it was found powered on")]]);
 });
 
 test.each(["cancelled", "refused"])("a wake that is %s after it restored the Node leaves no Node behind", async (status) => {

@@ -163,7 +163,7 @@ test("a machine whose BMC goes silent just before its shutdown serves again", as
   expect(box.node.unschedulable).toBe(false);
   const { entry, learned } = await capacity.of(machine);
   expect([entry.asleep, entry.quarantine, learned.sleep]).toEqual([undefined, undefined, undefined]);
-  expect(learned.backoff?.why).toContain("did not answer before the shutdown");
+  expect(learned.backoff?.why).toContain("did not respond before the shutdown");
   expect(site.on()).toEqual([machine]);
 });
 

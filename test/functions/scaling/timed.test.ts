@@ -44,7 +44,7 @@ test("a machine whose boot was never measured starts at the time, also where onl
   const site = await startAsleep({ machines: alike(1), scale: { by: "orders" } });
   await site.ended(await site.say("sleep-requested", { machine: "gpu-1" }));
   const at = site.clock.now() + 10 * minutes + 17_000;
-  expect(await order(site, { at: iso(at) })).toContain(`starts at ${iso(at)}, because its boot was never measured`);
+  expect(await order(site, { at: iso(at) })).toContain(`starts at ${iso(at)}, because its boot time has not been measured`);
   await until(site, at - 1000);
   expect(site.on()).toEqual([]);
   await until(site, at + 10_000);
@@ -63,7 +63,7 @@ test("a person cancels a wake, and a program without a token cannot", async () =
   const site = await startAsleep({ machines: alike(1) });
   await order(site, { at: iso(site.clock.now() + 10 * minutes) });
   expect(await order(site, { cancel: true }, { origin: "external" })).toContain("has no timed wake");
-  expect(await order(site, { cancel: true }, { actor: "bob" })).toContain("no longer wanted");
+  expect(await order(site, { cancel: true }, { actor: "bob" })).toContain("cancelled the timed wake");
   await site.clock.sleep(15 * minutes);
   expect(site.wakes()).toBe(0);
   expect(await order(site, { at: iso(site.clock.now() - 5 * minutes) }, { origin: "external" })).toContain("is in the past");
@@ -74,7 +74,7 @@ test("a person is told if a hold keeps the machine off, and it wakes for the res
   const hold = { scope: "machine", name: "gpu-1" };
   await site.say("hold-requested", { ...hold, reason: "new fans" });
   const at = iso(site.clock.now() + 5 * minutes);
-  expect(await order(site, { at })).toMatch(/not woken as long as this lasts: .*new fans/);
+  expect(await order(site, { at })).toMatch(/Waking is currently blocked: .*new fans/);
   await site.clock.sleep(15 * minutes);
   expect([site.on(), await site.attention()]).toEqual([[], ["gpu-1 is not in service, although a timed wake is due"]]);
   await site.say("hold-released", hold);

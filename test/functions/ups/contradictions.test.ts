@@ -52,8 +52,8 @@ test("nothing comes back while the battery runs down under OL DISCHRG, and every
 
 test.each([
   ["ALARM OL FSD", "normal", "ignoresab"],
-  ["OL OB", "normal", "mains and battery at once"],
-  ["OL OB LB", "urgent", "mains and battery at once"],
+  ["OL OB", "normal", "both utility power and battery power"],
+  ["OL OB LB", "urgent", "both utility power and battery power"],
   ["OL OFF", "normal", "outlets are off"],
 ])("a UPS that has always said %s shuts nothing down, and a person is told", async (status, severity, why) => {
   const { acts, pass, runtime } = await startCloset({}, undefined, status);

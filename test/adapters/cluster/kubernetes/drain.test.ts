@@ -131,7 +131,7 @@ test("reports a pod on a dead node that stays terminating, and does not delete i
   api.addPod({ name: "db-0", node: "w1", owner: "StatefulSet" });
   if (hosts[0]) hosts[0].faults.hang = true;
   const report = await cluster.drain("m1", { deadlineMs: 60_000 });
-  expect(report.left).toEqual([{ pod: "default/db-0", why: expect.stringContaining("its node has not confirmed the end") }]);
+  expect(report.left).toEqual([{ pod: "default/db-0", why: expect.stringContaining("its node has not confirmed that it stopped") }]);
   expect(api.requests.some(({ method }) => method === "DELETE")).toBe(false);
 });
 

@@ -109,7 +109,7 @@ test("Longhorn forgets a Node's settings only if its scheduling is off, and with
   const { api, clock, cluster } = await withLonghorn({ withoutScheduling: ["w3"] });
   const storage = createStorage({ readObjects: cluster.readObjects, kind: "none", clock });
   const lost = async (at: number) => storage.lostWithNode?.(`w${at}`, await cluster.pods(`m${at}`));
-  expect([await lost(1), await lost(3)]).toEqual([undefined, expect.stringContaining("scheduling is switched off")]);
+  expect([await lost(1), await lost(3)]).toEqual([undefined, expect.stringContaining("scheduling is disabled")]);
   api.deny("list", "nodes");
   expect(await lost(1)).toContain("rbac-scale.yaml");
 });

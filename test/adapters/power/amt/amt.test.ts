@@ -71,7 +71,7 @@ describe("power", () => {
 
   test("cannot be cut while somebody has a KVM session open, and the error says so", async () => {
     const { permit, power } = await useRig({ settings: { redirecting: true } });
-    expect(await failure(power.off(permit("force-off"), "hard"))).toMatchObject({ effect: "none", hint: saying("Close every KVM") });
+    expect(await failure(power.off(permit("force-off"), "hard"))).toMatchObject({ effect: "none", hint: saying("Close all KVM") });
   });
 });
 

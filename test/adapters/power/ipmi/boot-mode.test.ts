@@ -21,5 +21,5 @@ test.each([
 });
 
 test("another word for the mode is refused", () => {
-  expect(() => configured({ w1: { bmc: { ...keys, bootMode: "bios" } } }, { clock, password })).toThrow("Write legacy");
+  expect(() => configured({ w1: { bmc: { ...keys, bootMode: "bios" } } }, { clock, password })).toThrow("Use legacy");
 });

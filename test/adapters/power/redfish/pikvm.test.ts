@@ -60,7 +60,7 @@ test("a loose LED wire does not make power on press the button of a machine that
   const power = open({ w1: undefined }).of("w1");
   expect(await power.state()).toEqual({
     state: "on",
-    raw: expect.stringContaining("check that wire"),
+    raw: expect.stringContaining("check the LED's wire"),
     todo: expect.stringMatching(/^Check the wire/),
   });
   expect((await power.on(permitFor("power-on"))).did).toBe("already");
@@ -70,7 +70,7 @@ test("a loose LED wire does not make power on press the button of a machine that
 test("a person who asks for the console is sent to its web page, and not told to turn on IPMI", async () => {
   const open = (await rig("on")).open({ w1: undefined }).consoleOf("w1");
   const opening = open?.({ output: () => undefined, ended: () => undefined }, { takeOver: false, signal: AbortSignal.timeout(20_000) });
-  await expect(opening).rejects.toMatchObject({ code: "LO_UNSUPPORTED", hint: expect.stringMatching(/^Use its web page/) });
+  await expect(opening).rejects.toMatchObject({ code: "LO_UNSUPPORTED", hint: expect.stringMatching(/^Use the remote screen/) });
 });
 
 test.each(["word", "flag"] as const)(

@@ -134,7 +134,7 @@ test("a wrong image is refused by the plan and by the update", async () => {
 });
 
 test.each([
-  ["ami", undefined, "does not know how the BMC of a Box1 takes updates"],
+  ["ami", undefined, "does not know the update method for the BMC of a Box1"],
   ["hpe", undefined, "from the boot server, and none is configured"],
   ["dell", { ServiceEnabled: false }, "update service is disabled"],
   ["dell", {}, "does not offer multipart uploads or SimpleUpdate"],
