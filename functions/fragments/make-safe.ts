@@ -147,7 +147,7 @@ async function concludeParent(run: Run): Promise<Sequel> {
       failed: others.length === 0 ? null : listed(others.map((one) => `${one.function} of ${one.key} (run ${one.run})`)),
     };
   });
-  if (failed !== null) return { is: "park", why: `${failed} of its child runs did not succeed` };
+  if (failed !== null) return { is: "park", why: `These child runs did not succeed: ${failed}` };
   return await ((count > 0 ? finish(run) : undefined) ?? { is: "anew" });
 }
 

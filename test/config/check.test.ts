@@ -117,7 +117,7 @@ test("without --config, the server names the machines that it leaves out", async
 
 test("warns of a grace that is too short to work, and passes", async () => {
   const { code, text } = await check({ "lightsout.yaml": `${site}grace: 1s\n` });
-  expect(text).toMatch(/warning: grace: grace is 1s, .* uses 15s\n {2}→ Write grace: 15s or more/);
+  expect(text).toMatch(/warning: grace: grace is 1s, .* uses 15s\n {2}→ Set grace: 15s or more/);
   expect(code).toBe(0);
   expect((await check({ "lightsout.yaml": `${site}grace: 15s\n` })).text).not.toContain("warning");
 });

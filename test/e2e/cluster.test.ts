@@ -15,7 +15,7 @@ describe.concurrent("a machine that only looks lost, or returns slowly", { timeo
     const scene = await startScene(context, { machines: smallRack("dell", { faults: { longPostMs: 400_000 } }), scale: 15 });
     scene.host("gpu").faults.hang = true;
     const { last } = await scene.ended("gpu");
-    context.expect(last).toMatchObject({ status: "failed", reason: context.expect.stringContaining("It is not cycled again") });
+    context.expect(last).toMatchObject({ status: "failed", reason: context.expect.stringContaining("It will not be power-cycled again") });
     context.expect(scene.counts("gpu")).toEqual({ off: 1, on: 1, reset: 0 });
     const why = await scene.call<{ answer: string }>("GET", "/v1/machines/gpu/why");
     context.expect(why.answer).toContain("quarantined");

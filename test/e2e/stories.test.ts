@@ -88,6 +88,6 @@ test("a lost machine of each kind is proven back, or a person is asked before an
     // No drill has shown that these outlets feed it.
     ["apc", "asked", false, once],
   ]);
-  expect(closetLine(result)).toMatch(/mini-01 .*silence does not prove that it is off.*gpu-01 .*its BMC does not answer/);
+  expect(closetLine(result)).toMatch(/mini-01 .*cannot confirm that it is off.*gpu-01 .*its BMC does not answer/);
   expect(result.ok).toBe(true);
 });

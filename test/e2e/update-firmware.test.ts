@@ -42,7 +42,7 @@ test("the how-to updates the BMC, the BIOS and a setting of a simulated Dell", {
   expect(await cli(drift)).toContain("declared: BMC 9.10.30, BIOS 2.22.2");
   const image = readFileSync(firmware.bios.image);
   writeFileSync(firmware.bios.image, "a broken download");
-  expect(await cli(plan)).toMatch(/does not start.*bios\.exe/);
+  expect(await cli(plan)).toMatch(/cannot start.*bios\.exe/);
   writeFileSync(firmware.bios.image, image);
   expect(await cli(plan)).toMatch(/BIOS: .* → 2\.22\.2/);
   const question = await cli(update);

@@ -106,7 +106,7 @@ test("a machine that somebody switches on during a freeze in the middle of its r
   rig.box.press("on");
   await rig.clock.sleep(600_000);
   await rig.say("freeze-released", {});
-  expect(await endOf(rig, run)).toMatchObject({ status: "refused", reason: expect.stringContaining("Somebody switched gpu-02 on") });
+  expect(await endOf(rig, run)).toMatchObject({ status: "refused", reason: expect.stringContaining("Somebody powered gpu-02 on") });
   expect(rig.box.did.wipe).toBe(0);
 });
 

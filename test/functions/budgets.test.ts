@@ -16,7 +16,7 @@ test("budgets: after two recoveries in six hours the third waits for a person or
   await shows(rig, third, "gpu-02's budget is used up (2/6h, by runs ");
   const { reason = "" } = (await rig.summary(third)) ?? {};
   expect(reason).toContain("To do it now: lightsout recover gpu-02");
-  const free = Date.parse(/free again at (\S+Z)/.exec(reason)?.[1] ?? "");
+  const free = Date.parse(/available again at (\S+Z)/.exec(reason)?.[1] ?? "");
   await rig.clock.sleep(free - rig.clock.now() - 1000);
   expect(box.writes).toHaveLength(4);
   expect(await rig.ended(third)).toBe("ok");

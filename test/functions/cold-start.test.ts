@@ -107,7 +107,7 @@ test("machines that do not come back are named at the end and do not delay the o
   expect(await rig.ended(run)).toBe("failed");
   const last = (await lastOf(rig, run)) ?? "";
   expect(last).toContain(
-    "3 of 8 machines did not come back: ssd-02 (failed: ssd-02 was powered on, but has not booted into the cluster in time",
+    "3 of 8 machines did not come back: ssd-02 (failed: ssd-02 was powered on, but did not rejoin the cluster in time",
   );
   expect(last).toContain("gpu-02 (parked: ");
   for (const name of ["cp-01", "cp-02", "cp-03", "ssd-01", "gpu-03"]) expect(rig.world.machine(name).isReady(), name).toBe(true);
@@ -179,7 +179,7 @@ test("a machine without a BMC is named before anything begins, because a person 
   const run = await begin(rig);
   await rig.until("it asks", async () => (await rig.summary(run))?.status === "asking");
   const asked = (await rig.journal(run)).find((entry) => entry.is === "asked");
-  expect(asked?.is === "asked" && asked.plan).toMatchObject({ left: { "gpu-03": expect.stringContaining("switch it on by hand") } });
+  expect(asked?.is === "asked" && asked.plan).toMatchObject({ left: { "gpu-03": expect.stringContaining("power it on manually") } });
 });
 
 test("a plan with everything off shows what would be done", async () => {
@@ -204,7 +204,7 @@ test("power-on: the state of a Node from before the blackout does not prove that
   // Its Node still reads Ready, because the cluster has not noticed the outage yet.
   rig.world.api.reachable = true;
   expect(await rig.ended(run)).toBe("failed");
-  expect(await lastOf(rig, run)).toContain("has not booted into the cluster in time");
+  expect(await lastOf(rig, run)).toContain("did not rejoin the cluster in time");
 });
 
 test("power-on: while the API does not answer, the time for the return of the machine does not run", async () => {

@@ -18,7 +18,7 @@ test("a blocked drain shows its reason in lists and in the journal, and its budg
   const reason = "default/web-1 (PodDisruptionBudget web)";
   expect((await rig.summary(run))?.reason).toBe(`drain: ${reason}`);
   expect((await rig.journal(run)).at(-1)).toMatchObject({ is: "waiting", step: "drain", reason });
-  await shows(rig, run, "Break the budget?");
+  await shows(rig, run, "Override the budget?");
   expect((await rig.summary(run))?.reason.match(/default\/\S+/g)).toEqual(["default/web", "default/web-1"]);
   await rig.answer(run, true);
   await shows(rig, run, "Stop them and continue?");
@@ -37,7 +37,7 @@ test("a yes to a pod that was ending does not cover the budget of the one that h
   await shows(rig, run, "Stop them and continue?");
   box.pods = [{ ...pod, blockedBy: pod.name }];
   await rig.answer(run, true);
-  await shows(rig, run, "Break the budget?");
+  await shows(rig, run, "Override the budget?");
   await rig.answer(run, false);
   expect([await rig.ended(run), box.writes, box.node.unschedulable]).toEqual(["denied", [], false]);
 });

@@ -9,7 +9,7 @@ test("a loss reported by another program waits until Lightsout has seen the mach
   box.hang();
   await rig.clock.sleep(60_000);
   const run = await hint(rig);
-  await shows(rig, run, "Lightsout itself has not seen it disappear yet");
+  await shows(rig, run, "Lightsout has not detected the failure itself yet");
   await rig.clock.sleep(6 * 3_600_000);
   expect(box.did).toEqual(untouched);
   await seenToGo(rig);
@@ -24,7 +24,7 @@ test("a loss reported by another program: an earlier incident that has ended doe
   await rig.runtime.incidents.close("gpu-02", rig.clock.now());
   box.hang();
   await rig.clock.sleep(60_000);
-  await shows(rig, await hint(rig), "has not seen it disappear yet");
+  await shows(rig, await hint(rig), "has not detected the failure itself yet");
   await rig.clock.sleep(3_600_000);
   expect(box.did).toEqual(untouched);
 });
@@ -34,7 +34,7 @@ test("a loss reported by another program: the incident of another machine does n
   rig.world.machine("gpu-02").hang();
   await rig.clock.sleep(60_000);
   await seenToGo(rig, "gpu-03");
-  await shows(rig, await hint(rig), "has not seen it disappear yet");
+  await shows(rig, await hint(rig), "has not detected the failure itself yet");
   expect(rig.world.machine("gpu-02").did).toEqual(untouched);
 });
 
@@ -44,7 +44,7 @@ test("a loss reported by another program is refused if the Node is Ready", async
   box.isolate();
   await rig.clock.sleep(60_000);
   const run = await hint(rig);
-  await shows(rig, run, "has not seen it disappear yet");
+  await shows(rig, run, "has not detected the failure itself yet");
   box.isolate(false);
   expect(await rig.ended(run)).toBe("refused");
   expect(await lastOf(rig, run)).toContain("Node gpu-02 is Ready: there is nothing to recover");

@@ -35,7 +35,7 @@ describe("a hold by an annotation on the Node", () => {
       rig.world.machine("gpu-02").node.hold = { reason: "fans", until };
       const run = await cycle(rig);
       expect(await rig.ended(run)).toBe("refused");
-      expect(await lastOf(rig, run)).toContain(`without an end: lightsout.dev/hold-until=${until} is not a time`);
+      expect(await lastOf(rig, run)).toContain(`with no expiry: lightsout.dev/hold-until=${until} is not a time`);
     },
   );
 

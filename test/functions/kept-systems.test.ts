@@ -151,7 +151,9 @@ describe("a rebuild", () => {
     box.system.unbootable = true;
     box.hang();
     const run = await rig.say("rebuild-requested", { machine });
-    expect(await question(rig, run)).toContain(`metal-installer-secureboot/${byHand}:v1.13.9 is chosen by what was last seen`);
+    expect(await question(rig, run)).toContain(
+      `metal-installer-secureboot/${byHand}:v1.13.9 was chosen to match the system that was last seen`,
+    );
     await rig.answer(run, true);
     await rig.until("it ends or asks again", async () => {
       const status = (await rig.summary(run))?.status;

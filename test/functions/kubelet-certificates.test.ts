@@ -27,14 +27,14 @@ describe("a request for a serving certificate", () => {
   });
 
   const hostile: readonly (readonly [what: string, request: ServingRequest, why: string])[] = [
-    ["of another node", { ...honest, username: "system:node:gpu-03" }, "system:node:gpu-03 asks for it, not system:node:gpu-02"],
+    ["of another node", { ...honest, username: "system:node:gpu-03" }, "it was requested by system:node:gpu-03, not system:node:gpu-02"],
     ["of a service account", { ...honest, username: "system:serviceaccount:x:y" }, "system:serviceaccount:x:y asks for it"],
     ["of nobody", { ...honest, username: "" }, "nobody asks for it"],
     ["of a user who is in no group of nodes", { ...honest, groups: ["system:authenticated"] }, "is not in the group system:nodes"],
-    ["for a client", { ...honest, usages: [...honest.usages, "client auth"] }, "asks for the usage client auth"],
-    ["for signing", { ...honest, usages: [...honest.usages, "cert sign"] }, "asks for the usage cert sign"],
-    ["for no server", { ...honest, usages: ["digital signature"] }, "does not ask for the usage server auth"],
-    ["for nothing", { ...honest, usages: [] }, "does not ask for the usage server auth"],
+    ["for a client", { ...honest, usages: [...honest.usages, "client auth"] }, "requests the usage client auth"],
+    ["for signing", { ...honest, usages: [...honest.usages, "cert sign"] }, "requests the usage cert sign"],
+    ["for no server", { ...honest, usages: ["digital signature"] }, "does not request the usage server auth"],
+    ["for nothing", { ...honest, usages: [] }, "does not request the usage server auth"],
     ["that cannot be read", { ...honest, csr: undefined }, "cannot be read"],
     ["in another name", asking({ commonName: "system:node:cp-01" }), "it is for system:node:cp-01, and system:node:gpu-02 asks for it"],
     [
@@ -52,7 +52,7 @@ describe("a request for a serving certificate", () => {
     ["with an address that is none", asking({ addresses: ["10.0.0.2/8"] }), "does not confirm the address 10.0.0.2/8"],
     ["with an address inside another", asking({ addresses: ["::ffff:10.0.0.2"] }), "does not confirm the address ::ffff:10.0.0.2"],
     ["with a zone", asking({ addresses: ["fd00::2%eth0"] }), "does not confirm the address fd00::2%eth0"],
-    ["with e-mail and URI", asking({ others: 2 }), "names more than DNS names and addresses"],
+    ["with e-mail and URI", asking({ others: 2 }), "contains names other than DNS names and addresses"],
     ["without any name", asking({ dnsNames: [], addresses: [] }), "neither a DNS name nor an address"],
   ];
   test.each(hostile)("%s is left alone", (_, request, why) => {
@@ -141,7 +141,7 @@ test("csr-approver: nothing is approved if the policy is to report", async () =>
   expect(await rig.ended(await asked(rig))).toBe("ok");
   expect(rig.world.api.approved).toEqual([]);
   expect(rig.world.api.reports.map(({ message }) => message)).toEqual([
-    "csr-1: a person may approve it: system:node:gpu-02 for gpu-02, 10.0.0.2, as Talos confirms",
+    "csr-1: safe to approve manually: system:node:gpu-02 for gpu-02, 10.0.0.2, as Talos confirms",
   ]);
 });
 

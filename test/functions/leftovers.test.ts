@@ -23,7 +23,7 @@ test("a dead letter that is replayed after the quarantine was released starts a 
   expect(await rig.ended(failed)).toBe("failed");
   const [letter] = (await letters.dead({ limit: 1 })).dead;
   expect(letter).toMatchObject({ function: "node-lost", run: failed });
-  expect(letter?.reason).toContain("not cycled again");
+  expect(letter?.reason).toContain("not be power-cycled again");
 
   await rig.say("hold-released", { scope: "machine", name: "gpu-02" });
   box.host.neverBoots = false;

@@ -37,7 +37,7 @@ describe("a drill proves no outlets", () => {
     world.api.reachable = false;
     await until("it has mains", () => outletOf(box).isOn());
     world.api.reachable = true;
-    expect([await result(run), await ports.drills.of(machine)]).toEqual([expect.stringContaining("cluster stopped answering"), undefined]);
+    expect([await result(run), await ports.drills.of(machine)]).toEqual([expect.stringContaining("cluster stopped responding"), undefined]);
   });
 
   test("that feed nothing, although the BMC misses a request while they are off", async () => {
@@ -49,7 +49,7 @@ describe("a drill proves no outlets", () => {
     box.bmc.silent = true;
     await clock.sleep(40_000);
     box.bmc.silent = false;
-    expect(await result(run)).toContain("its BMC kept answering without them");
+    expect(await result(run)).toContain("its BMC kept responding while they were off");
   });
 });
 
@@ -87,7 +87,7 @@ describe("a revival", () => {
         throw rejected;
       },
     });
-    expect(await result(await order("revive-requested"))).toMatch(/^refused.*not silent.*wrong password/);
+    expect(await result(await order("revive-requested"))).toMatch(/^refused.*is reachable.*wrong password/);
   });
 
   async function startWithoutBudget(): Promise<FedSite> {
@@ -185,7 +185,7 @@ describe("a revival", () => {
     box.system.faults.silent = true;
     const run = await order("revive-requested");
     await answer(run, true);
-    await until("the second question", async () => (await summary(run))?.reason?.includes("Cut its mains anyway?"));
+    await until("the second question", async () => (await summary(run))?.reason?.includes("Turn its outlets off anyway?"));
     box.system.faults.silent = false;
     await answer(run, true);
     expect([await result(run), sent()[0]]).toEqual([ok, "os-shutdown"]);

@@ -33,7 +33,7 @@ describe("a reload that renames an outlet", () => {
     await site.answer(run, true);
     await site.until("it is checked", async () => (await site.lines(run)).join().includes("let it be without mains"));
     await rename(site);
-    expect([await site.result(run), serves(site.box)]).toEqual([expect.stringContaining("has named other outlets"), true]);
+    expect([await site.result(run), serves(site.box)]).toEqual([expect.stringContaining("have changed since the approval"), true]);
   });
 });
 

@@ -8,7 +8,7 @@ describe("an outlet whose last report is an old off", () => {
     outletOf(box).oldOff = true;
     const end = await result(await order("power-off-requested", { hard: true }));
     expect([end.slice(0, 2), sent(), box.power()]).toEqual(["ok", ["mains-off"], "off"]);
-    expect(end.includes("nothing proves it")).toBe(really === "off");
+    expect(end.includes("this is not confirmed")).toBe(really === "off");
     expect([await result(await order("power-on-requested")), serves(box)]).toEqual([expect.stringMatching(/^ok/), true]);
   });
 

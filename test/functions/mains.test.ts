@@ -37,7 +37,7 @@ describe("a machine that has only a plug", () => {
     expect([sent(), box.node.unschedulable]).toEqual([[], false]);
     await answer(run, true);
     await clock.sleep(10 * minutes);
-    expect(await question(run)).toContain("switch it on by hand");
+    expect(await question(run)).toContain("power it on manually");
     box.press("on");
     expect([await result(run), box.did.taint, serves(box)]).toEqual([expect.stringMatching(/^ok/), 0, true]);
   });
@@ -48,7 +48,7 @@ describe("a machine that has only a plug", () => {
     const run = await order("drill-requested");
     await answer(run, true);
     await clock.sleep(15 * minutes);
-    expect(await question(run)).toContain("switch it on by hand");
+    expect(await question(run)).toContain("power it on manually");
     box.press("on");
     expect(await result(run)).toContain("it did not start when they came on");
     expect([await ports.drills.of(machine), serves(box)]).toEqual([undefined, true]);
@@ -75,14 +75,14 @@ describe("a machine that has only a plug", () => {
   test("is not tainted if its plug delivered nothing before the cut", async () => {
     const { box, lose, result } = await startFed(pi, "drilled");
     outletOf(box).feeds = undefined;
-    expect(await result(await lose())).toContain("It is not cycled again");
+    expect(await result(await lose())).toContain("It will not be power-cycled again");
     expect([box.did.taint, outletsOf(box)]).toEqual([0, [true]]);
   });
 
   test("gives another machine its mains back and freezes everything, if the cords were swapped", async () => {
     const { box, lose, other, result, runtime } = await startFed(pi, "drilled");
     outletOf(box).feeds = "other";
-    expect(await result(await lose())).toContain("the wrong machine may have lost its power");
+    expect(await result(await lose())).toContain("the wrong machine may have lost power");
     expect([box.did.taint, other.power(), (await runtime.settings.freeze())?.by]).toEqual([0, "on", "Lightsout"]);
   });
 
@@ -113,7 +113,7 @@ describe("a machine that has only a plug", () => {
     expect(box.power()).toBe("off");
     device.set("OL");
     await clock.sleep(8 * minutes);
-    expect([sent(), serves(box), (await attention()).join().includes("switch it on by hand")]).toEqual([acts, drilled, !drilled]);
+    expect([sent(), serves(box), (await attention()).join().includes("power it on manually")]).toEqual([acts, drilled, !drilled]);
   });
 
   test("is not wiped, because a rebuild needs a BMC", async () => {
@@ -149,7 +149,7 @@ describe("a machine with a BMC and two outlets", () => {
   });
 
   test.each([
-    ["a supply that is not configured", { hasOtherSupply: true }, {}, "its BMC kept answering without them"],
+    ["a supply that is not configured", { hasOtherSupply: true }, {}, "its BMC kept responding while they were off"],
     ["a welded relay", {}, { welded: true }, "its relay is stuck"],
     ["an outlet that does not obey", {}, { ignores: 9 }, "could not be turned off"],
   ])("fails its drill with %s, and serves again", async (_, host, outlet, why) => {
@@ -172,7 +172,10 @@ describe("a machine with a BMC and two outlets", () => {
     const { agreed, box, lose, question, runtime, sent } = site;
     box.bmc.silent = true;
     const run = await lose();
-    expect([await question(run), sent()]).toEqual([expect.stringContaining("its BMC does not answer. Cut its mains once"), []]);
+    expect([await question(run), sent()]).toEqual([
+      expect.stringContaining("its BMC does not answer. Turn its outlets off and on once"),
+      [],
+    ]);
     expect((await screenOf(site).board()).questions[0]?.steps.map(({ what }) => what).slice(0, 5)).toEqual([
       "Switch its outlets off",
       "Read “off” twice",
@@ -225,10 +228,10 @@ describe("the revival of a BMC", () => {
     const { agreed, attention, box, clock, order, result } = await startSilent();
     box.bmc.broken = true;
     expect([await agreed(await order("revive-requested")), serves(box)]).toEqual([
-      expect.stringContaining("it needs a person on site"),
+      expect.stringContaining("It needs manual work on site"),
       true,
     ]);
-    expect(await result(await order("revive-requested"))).toMatch(/^refused.*needs a person on site/);
+    expect(await result(await order("revive-requested"))).toMatch(/^refused.*needs manual work on site/);
     await clock.sleep(12 * minutes);
     expect(await attention()).toEqual([expect.stringContaining("The BMC of box needs a person on site")]);
     Object.assign(box.bmc, { broken: false, silent: false });
@@ -260,7 +263,7 @@ describe("the revival of a BMC", () => {
     const { agreed, box, order } = await startSilent();
     Object.assign(box.bmc, { answerMs: 2 * minutes, broken: true });
     expect([await agreed(await order("revive-requested")), serves(box)]).toEqual([
-      expect.stringContaining("it needs a person on site"),
+      expect.stringContaining("It needs manual work on site"),
       true,
     ]);
   });
@@ -321,7 +324,7 @@ describe("the revival of a BMC", () => {
       return lastOf(rig, run);
     };
     rig.world.machine("cp-2").hang();
-    expect(await refusal()).toContain("etcd could lose its majority");
+    expect(await refusal()).toContain("etcd could lose quorum");
     await rig.say("hold-requested", { scope: "machine", name: machine, reason: "hands in it" });
     expect([await refusal(), rig.world.machine(machine).writes]).toEqual([expect.stringContaining("hands in it"), []]);
   });

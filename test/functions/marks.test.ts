@@ -161,7 +161,7 @@ test("a run that is refused because of a quarantine does not change the quaranti
   box.host.neverBoots = true;
   await rig.ended(await lost(rig));
   const before = await rig.runtime.ledger.of("gpu-02");
-  expect(before.quarantine?.reason).toContain("has not booted into the cluster in time");
+  expect(before.quarantine?.reason).toContain("did not rejoin the cluster in time");
   for (let again = 0; again < 10; again += 1) expect((await order(rig, again % 2 ? "on" : "cycle")).status).toBe("refused");
   const after = await rig.runtime.ledger.of("gpu-02");
   expect(after.quarantine).toEqual(before.quarantine);

@@ -133,7 +133,7 @@ describe("a yes after a drain covers no pod that has started since", () => {
       site.box.bmc.silent = true;
       const run = await site.order(type);
       if (!type.startsWith("power")) await site.answer(run, true);
-      await site.until("it asks", async () => (await site.summary(run))?.reason.includes("Cut its mains anyway?"));
+      await site.until("it asks", async () => (await site.summary(run))?.reason.includes("Turn its outlets off anyway?"));
       happen(site.box);
       expect(await podsHit(site, run)).toEqual([]);
     });

@@ -195,7 +195,7 @@ test("a machine that hangs while it is meant to be off is meant to be on after a
   await rig.clock.sleep(60_000);
   expect(await rig.ended(await rig.say("power-on-requested", { machine: "gpu-02" }))).toBe("failed");
   await rig.clock.sleep(60_000);
-  expect(await rig.runtime.ledger.of("gpu-02")).toMatchObject({ want: "on", partly: expect.stringContaining("has not booted") });
+  expect(await rig.runtime.ledger.of("gpu-02")).toMatchObject({ want: "on", partly: expect.stringContaining("did not rejoin") });
   expect((await rig.runtime.ledger.of("gpu-02")).cut).toMatchObject({ over: true });
 });
 

@@ -167,7 +167,7 @@ test("another program's hint does not begin the recovery again that a person has
   const hint = await rig.say("node-lost", { machine: "gpu-02" }, { origin: "external" });
   expect(await rig.ended(hint)).toBe("refused");
   expect(await lastOf(rig, hint)).toMatch(
-    /a person has ended its recovery .*I look at its console.* To recover it: lightsout recover gpu-02/,
+    /an operator stopped its recovery .*I look at its console.* To recover it: lightsout recover gpu-02/,
   );
   expect(rig.world.machine("gpu-02").did).toEqual(untouched);
 });

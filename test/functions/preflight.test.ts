@@ -59,10 +59,7 @@ test.each<[string, (rig: Rig) => unknown, string[]]>([
   [
     "the only control plane",
     ({ world }) => Object.assign(world.machine("gpu-02").facts, { role: "control-plane" }),
-    [
-      expect.stringMatching(/^recovery wait quorum: /),
-      expect.stringMatching(/^off refuse quorum: etcd could lose its majority/),
-    ] as string[],
+    [expect.stringMatching(/^recovery wait quorum: /), expect.stringMatching(/^off refuse quorum: etcd could lose quorum/)] as string[],
   ],
 ])("objections are listed: %s", async (_, change, expected) => {
   const rig = await startRig({ machines: rack });

@@ -61,7 +61,7 @@ describe.each([
         ({ reason, status, world }) => {
           const { length } = world.machine(machine).writes;
           counts.add(length);
-          expect(length === 1 ? status : reason).toMatch(length === 1 ? /^ok$/ : /does not answer 10 minutes after/);
+          expect(length === 1 ? status : reason).toMatch(length === 1 ? /^ok$/ : /still not responding 10 minutes after/);
         },
         { at: ({ label }) => /resetController|append/.test(label) },
       );
@@ -97,7 +97,7 @@ test("revive offers the outlets after one restart that has not helped", async ()
   const { agreed, box, order, question, sent } = await startFed(server);
   Object.assign(box.bmc, { hung: true, ignores: 1 });
   const run = await order("revive-requested");
-  expect([await question(run), sent()]).toEqual([expect.stringMatching(/after a restart request.*Cut the machine's mains/), once]);
+  expect([await question(run), sent()]).toEqual([expect.stringMatching(/after a restart request.*Turn the machine's outlets off/), once]);
   expect([await agreed(run), serves(box)]).toEqual(["ok: its BMC responds again", true]);
 });
 
@@ -119,7 +119,7 @@ test("revive offers the outlets if the BMC does not know the request", async () 
   const { box, order, question } = await startFed(server);
   box.bmc.hung = true;
   box.bmc.refuses = () => new UnsupportedError(machine, "reset-controller", "unknown command");
-  expect(await question(await order("revive-requested"))).toMatch(/unknown command.*Cut the machine's mains/);
+  expect(await question(await order("revive-requested"))).toMatch(/unknown command.*Turn the machine's outlets off/);
 });
 
 test("a restart works while the cluster is down", async () => {

@@ -116,7 +116,7 @@ test("a control plane that the inventory calls a worker is never taken down, and
   }
   const run = await lost(rig);
   expect(await rig.ended(run)).toBe("refused");
-  expect(await lastOf(rig, run)).toContain("etcd could lose its majority");
+  expect(await lastOf(rig, run)).toContain("etcd could lose quorum");
   expect(box.did).toEqual(untouched);
   expect(await rig.ended(await rig.say("power-off-requested", { machine: "gpu-03", hard: true }))).toBe("ok");
 });

@@ -50,8 +50,8 @@ describe("a machine with only Wake-on-LAN", () => {
   });
 
   test.each([
-    ["power-cycle", { hard: true }, "Nothing can cut the power"],
-    ["power-off-requested", {}, "its Talos cannot be asked"],
+    ["power-cycle", { hard: true }, "cannot be forced off"],
+    ["power-off-requested", {}, "its Talos API is unavailable"],
     ["rebuild-requested", {}, "cannot be rebuilt"],
   ])("refuses %s %j before it is cordoned, if Talos cannot do it", async (order, more, why) => {
     const { box, rig } = await rigWith(wol);
@@ -67,13 +67,13 @@ describe("a machine with only Wake-on-LAN", () => {
     box.hang();
     const run = await rig.say("power-off-requested", { machine });
     await rig.ended(run);
-    expect(await lastOf(rig, run)).toContain("It may be off, or hang");
+    expect(await lastOf(rig, run)).toContain("It may be off or hung");
   });
 
   test("that is lost is cordoned, never tainted, and woken after a person has looked", async () => {
     const { box, rig, sent } = await rigWith(wol);
     const run = await lost(rig, machine);
-    await shows(rig, run, "silence does not prove that it is off");
+    await shows(rig, run, "cannot confirm that it is off");
     expect([box.node.unschedulable, sent()]).toEqual([true, []]);
     box.press("off");
     await rig.answer(run, true);
@@ -98,7 +98,7 @@ describe("a machine with only Wake-on-LAN", () => {
     const { box, rig } = await rigWith({ ...wol, foundOff: "power-on" });
     box.press("off");
     expect(await rig.ended(await lost(rig, machine))).toBe("ok");
-    await shows(rig, await lost(rig, machine), "If it hangs, switch it off by hand");
+    await shows(rig, await lost(rig, machine), "If it is hung, power it off manually");
     expect(box.did.taint).toBe(0);
   });
 
@@ -185,7 +185,7 @@ describe("a machine behind a KVM", () => {
     await drilled(rig);
     const run = await lost(rig, machine);
     expect(await rig.ended(run)).toBe("ok");
-    expect((await rig.lines(run)).join()).toContain("seems off, but nothing proves it");
+    expect((await rig.lines(run)).join()).toContain("seems off, but this is not confirmed");
     expect(box.did).toMatchObject({ taint: 0, on: 2 });
   });
 
@@ -198,7 +198,9 @@ describe("a machine behind a KVM", () => {
     const run = await rig.say("power-off-requested", { machine, hard });
     await rig.ended(run);
     expect([box.power(), sent()]).toEqual(["on", before]);
-    expect(await lastOf(rig, run)).toMatch(/nothing proves it.*LED is dark.*not seen to go off, so it may still run or hang/);
+    expect(await lastOf(rig, run)).toMatch(
+      /this is not confirmed.*LED is dark.*did not see it power off, so it may still be running or hung/,
+    );
   });
 
   test("whose LED goes dark after a hard off only seems off, unlike a machine with a BMC", async () => {
@@ -210,7 +212,7 @@ describe("a machine behind a KVM", () => {
       expect(await rig.ended(run)).toBe("ok");
       ends.push(await lastOf(rig, run));
     }
-    expect(ends).toEqual([expect.stringMatching(/nothing proves it.*was sent/), expect.not.stringContaining("proves")]);
+    expect(ends).toEqual([expect.stringMatching(/this is not confirmed.*was sent/), expect.not.stringContaining("proves")]);
   });
 
   test("that hangs with a loose LED wire is not reported as shut down for a battery", async () => {
@@ -219,7 +221,7 @@ describe("a machine behind a KVM", () => {
     gpu.bmc.looseLed = true;
     gpu.hang();
     await closet.report("OB", 6);
-    expect(JSON.stringify(await closet.store.log.read("journal", ">"))).toContain("may still run or hang");
+    expect(JSON.stringify(await closet.store.log.read("journal", ">"))).toContain("may still be running or hung");
   });
 
   test("whose LED stays dark gets one press, because a second one would switch it off while it starts", async () => {
@@ -325,7 +327,9 @@ test("each way says what it can do and prove, and claims no proof that it has no
     "can switch on, cut power; proves on, off, identity",
     "can switch on, cut power; proves off",
   ]);
-  expect(says({ bmc: { ...bmc, can: ["on"] } }, { can: undefined }).join()).toContain("silence does not prove off");
+  expect(says({ bmc: { ...bmc, can: ["on"] } }, { can: undefined }).join()).toContain(
+    "a lack of response cannot confirm that the machine is off",
+  );
   expect(says({ bmc }, { can: [...bmc.can, "needs-agent"] }).join()).toContain("only Talos can shut the machine down");
-  expect(says({ bmc }, { can: ["on", "off"] }).join()).toContain("its reading does not prove off");
+  expect(says({ bmc }, { can: ["on", "off"] }).join()).toContain("its reading cannot confirm that the machine is off");
 });

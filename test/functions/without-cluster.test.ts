@@ -36,9 +36,9 @@ test.each(["power-on-requested", "power-cycle"])("%s ends when the sign that was
 
 test("with no sign, power on does not wait for the boot and says what is missing, and a drill is refused", async () => {
   const { box, order } = await start({ off: true });
-  expect(await order("power-on-requested")).toMatch(/ok.*nothing proves that it has booted.*alive: tcp:22/);
+  expect(await order("power-on-requested")).toMatch(/ok.*its boot cannot be verified.*alive: tcp:22/);
   expect([box.power(), box.up()]).toEqual(["on", false]);
-  expect(await order("drill-requested")).toMatch(/refused.*nothing could prove/);
+  expect(await order("drill-requested")).toMatch(/refused.*could not verify/);
   expect(box.writes).toHaveLength(1);
 });
 
@@ -64,7 +64,7 @@ test.each([
 
 test.each([
   ["cannot be tried", () => Promise.reject(new Error("no ping")), /failed.*proves nothing.*no ping/],
-  ["does not return", async () => ({ answered: false, seen: "silent" }), /failed.*has not answered in time/],
+  ["does not return", async () => ({ answered: false, seen: "silent" }), /failed.*did not respond in time/],
 ])("a sign that %s fails the cycle, and the machine is on", async (_, probe, end) => {
   const { box, order, rig } = await start({ alive });
   rig.ports.os.probe = probe;

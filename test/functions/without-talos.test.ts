@@ -32,19 +32,19 @@ test("a lost control plane is recovered after one question, which says what is m
 test("of two control planes with a yes, one goes down, and the other asks again afterwards", async () => {
   const { rig, sent } = await start();
   const [first, second] = [await rig.say("power-cycle", { machine: "cp-1" }), await rig.say("power-cycle", { machine: "cp-2" })];
-  await shows(rig, second, "Agree only if");
+  await shows(rig, second, "Approve only if");
   await rig.answer(first, true);
   await shows(rig, first, "drain");
   await rig.answer(second, true);
   expect(await rig.ended(first)).toBe("ok");
-  await shows(rig, second, "Agree only if");
+  await shows(rig, second, "Approve only if");
   expect(sent("cp-2")).toEqual([]);
 });
 
 test("a yes does not count after another control plane has gone, but --hard --confirm does", async () => {
   const { rig, sent } = await start();
   const run = await rig.say("power-cycle", { machine: "cp-1" });
-  await shows(rig, run, "Agree only if");
+  await shows(rig, run, "Approve only if");
   rig.world.machine("cp-2").hang();
   await rig.clock.sleep(60_000);
   await rig.answer(run, true);
@@ -88,7 +88,7 @@ test.each([
 ])("a yes does not count after %s, but the next one does", async (_, meanwhile) => {
   const { rig, sent } = await start();
   const run = await rig.say("power-cycle", { machine: "cp-1" });
-  await shows(rig, run, "Agree only if");
+  await shows(rig, run, "Approve only if");
   await rig.say("freeze-requested", { reason: "wait" });
   await rig.answer(run, true);
   await meanwhile(rig);
@@ -103,7 +103,7 @@ test.each([
 async function cycleBoth(rig: Rig) {
   const order = (machine: string) => rig.say("power-cycle", { machine, hard: true });
   const [first, second] = [await order("cp-1"), await order("cp-2")];
-  await shows(rig, second, "Agree only if");
+  await shows(rig, second, "Approve only if");
   await rig.answer(first, true);
   await rig.until("cp-1 is off", () => rig.world.machine("cp-1").power() === "off");
   await rig.answer(second, true);

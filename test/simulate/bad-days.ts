@@ -116,7 +116,7 @@ export const badDayInvariants: typeof requestInvariants = {
 
   "only a hard order cuts the mains of a machine that takes pods"({ machine, run, served, verb }, { observed, world }) {
     const { hard, yes = [] } = observed.runs.get(run) ?? {};
-    const isAgreed = !hard && yes.some((question) => question.includes("Cut its mains anyway?"));
+    const isAgreed = !hard && yes.some((question) => question.includes("Turn its outlets off anyway?"));
     const takesPods = served && !world.machine(machine).node.unschedulable;
     return verb === "mains-off" && isAgreed && takesPods && !observed.except("drain-without-api", !world.api.reachable)
       ? `${machine} loses its mains after someone uncordoned it`

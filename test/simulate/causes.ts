@@ -45,7 +45,7 @@ const wordsOf: Readonly<Record<SicknessKind, (sickness: Sickness, box: FakeMachi
 };
 
 const silence =
-  /\b(lost|silent|down|not responding|stopped responding|unresponsive|no response|no answer|not booted|not load the kernel|not ask for its boot script|not answer|Node was deleted|no Node|half installed|maintenance mode)\b/;
+  /\b(lost|silent|down|not responding|stopped responding|unresponsive|no response|no answer|not booted|not rejoin|partly installed|not load the kernel|not request its boot script|not answer|Node was deleted|no Node|half installed|maintenance mode)\b/;
 
 /** All that keeps a machine from serving now. */
 export function causesOf(box: FakeMachine): Cause[] {

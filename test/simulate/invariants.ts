@@ -333,7 +333,7 @@ export const periodicInvariants: Readonly<Record<string, (shown: Shown, down: re
   },
 
   "everything is frozen only where another machine fell silent by itself"({ begunAt, freeze }, _, { observed }) {
-    const [, cut] = /^(\S+) reads Off, but another node/.exec(freeze?.reason ?? "") ?? [];
+    const [, cut] = /^(\S+) reports Off, but another node/.exec(freeze?.reason ?? "") ?? [];
     const frozenAt = Date.parse(freeze?.since ?? "") - begunAt;
     // Check only recent freezes. Later faults cannot explain the freeze.
     if (observed.now() - frozenAt > 30 * minuteMs) return undefined;

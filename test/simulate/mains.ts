@@ -241,7 +241,9 @@ export function createMainsJudge({ observed, world }: Site) {
         )
       )
         return undefined;
-      return yesOf(sent).some((yes) => yes.includes("Cut its mains anyway?")) ? undefined : `${machine} loses its mains while it runs`;
+      return yesOf(sent).some((yes) => yes.includes("Turn its outlets off anyway?"))
+        ? undefined
+        : `${machine} loses its mains while it runs`;
     },
 
     "a revival shuts down no machine that takes pods"({ function: name, machine, run, served, verb }) {
@@ -270,7 +272,7 @@ export function createMainsJudge({ observed, world }: Site) {
       const earlier = tried.get(machine);
       // A run that a person or a faulty outlet has ended did not have its try.
       const { cancelled, ok, reason = "" } = observed.runs.get(earlier ?? "") ?? {};
-      const hadItsTry = cancelled === undefined && (ok || reason.includes("needs a person on site"));
+      const hadItsTry = cancelled === undefined && (ok || reason.includes("needs manual work on site"));
       return verb === "mains-off" && earlier !== undefined && earlier !== run && !observed.except("unfinished-attempt", !hadItsTry)
         ? `the mains of ${machine} are cut again for the same silence`
         : undefined;
@@ -280,7 +282,7 @@ export function createMainsJudge({ observed, world }: Site) {
   const periodic: Readonly<Record<string, (shown: Shown) => string | undefined>> = {
     "a hard off behind a dark LED says that nothing proves it"() {
       for (const { acts, asked, function: name, hard, machine, ok, reason = "" } of observed.runs.values()) {
-        if (name !== "power-off" || !hard || !ok || acts.has("force-off") || reason.includes("nothing proves it")) continue;
+        if (name !== "power-off" || !hard || !ok || acts.has("force-off") || reason.includes("this is not confirmed")) continue;
         const { bmc, power } = world.machine(machine);
         // Only the order that came with the hang: after an earlier one, the machine may have been switched on again.
         const isSince = observed.now() - asked < 5 * minuteMs && Math.abs(asked - (observed.lastFaultAt.get(machine) ?? 0)) < 5000;

@@ -44,16 +44,16 @@ export function createWaitJudge(happenings: readonly Happening[], { observed, wo
   const reasons: readonly (readonly [RegExp, (name: string) => boolean])[] = [
     [/frozen by alice/, () => observed.frozen !== undefined],
     // Lightsout freezes itself after a cut that may have hit another machine. Another invariant judges that.
-    [/frozen by .* reads Off/, () => observed.sent.some(({ verb }) => verb === "force-off")],
+    [/frozen by .* reports Off/, () => observed.sent.some(({ verb }) => verb === "force-off")],
     [/STOP file/, () => observed.stopped !== undefined],
     [/held by/, (name) => observed.holds.has(name)],
     [/quarantined/, hasFailed],
-    [/the last wakes in the pool have failed/, () => poolIn(world).filter(({ name }) => hasFailed(name)).length >= 4],
+    [/the most recent wakes in the pool failed/, () => poolIn(world).filter(({ name }) => hasFailed(name)).length >= 4],
     [/no-gpu-pods/, (name) => hasRun(name, ({ function: of, ok }) => of.startsWith("gpu-repair") && !ok)],
     // It fell asleep with fewer GPUs.
     [/it has \d+ nvidia/, (name) => observed.gpuFailures.some(({ machine }) => machine === name) || observed.lastFaultAt.has(name)],
     [/node-retired/, (name) => observed.retired.has(name)],
-    [/holds it|being woken for other pods|waits|is waiting|is at the step/, isBusy],
+    [/is working on it|being woken for other pods|waits|is waiting|is at the step/, isBusy],
     [/BMC does not answer/, wasSilent],
     [
       /its last wake ended/,

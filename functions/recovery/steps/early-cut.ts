@@ -3,7 +3,7 @@ import { prefixed } from "../../fragments/steps.ts";
 import { notNeeded } from "../../rules/journals.ts";
 import { type Loss, verifyLoss } from "./silence.ts";
 
-const revoked = `${notNeeded}the evidence for fast failover is no longer valid`;
+const revoked = `${notNeeded}the evidence for an early cut no longer holds`;
 
 /**
  * The same steps, but a cut before the end of the machine's patience is sent only if a new reading of its BMC still justifies it. Otherwise

@@ -4,7 +4,7 @@ import { nodeIfReachable } from "../../fragments/restarted.ts";
 import { untaint } from "../../fragments/service.ts";
 import { prefixed } from "../../fragments/steps.ts";
 
-const outlived = "it never restarted, although its BMC reported Off";
+const outlived = "it still runs in the boot that was proven off";
 
 /** The same steps, but every wait of a tainted machine fails the run if the kubelet of its old boot reports again. */
 export function unlessProofWasFalse(

@@ -32,7 +32,7 @@ test("a pool that scales by orders does what the calls say, and nothing else", a
   expect(site.on()).toEqual([]);
   site.world.workloads.set("train", { replicas: 1, gpus: 1 });
   await site.clock.sleep(20 * minutes);
-  expect((await operator.whyPod("default/train-0")).answer).toContain("only on orders");
+  expect((await operator.whyPod("default/train-0")).answer).toContain("only on request");
   expect(await Promise.all([call("gpu-1/wake"), call("gpu-1/wake")])).toMatchObject([{ status: 200, ok: true }, fails(409, "in progress")]);
   expect(site.world.machine("gpu-1").node).toMatchObject({ exists: true, unschedulable: false });
 });

@@ -135,7 +135,7 @@ describe("a function's chat command", () => {
     const { pass, phones } = await startPeople({ config, functions, yaml: "timezone: Africa/Nairobi" });
     await phones.write("kim", "kick");
     await pass(6);
-    const localTime = /free again at \d+ \w+ \d{4}, 09:0\d\. /;
+    const localTime = /available again at \d+ \w+ \d{4}, 09:0\d\. /;
     expect(await phones.write("kim", "kick")).toMatch(localTime);
     await pass(6);
     expect(phones.of("sam").map(textOf)).toEqual(expect.arrayContaining([text, expect.stringMatching(localTime)]));

@@ -8,7 +8,7 @@ describe("one message for one matter", () => {
     const { lose, pass, phones, store, world } = await startPeople();
     const asked = await lose();
     expect(asked).toMatchObject({ severity: "urgent", url: expect.stringMatching(/^https:\/\/lightsout.example\/#\/runs\/\w+$/) });
-    expect(asked?.text).toMatch(/^worker-1 is lost. May Lightsout power-cycle it off and on\?/);
+    expect(asked?.text).toMatch(/^worker-1 stopped responding. May Lightsout power-cycle it\?/);
     expect(labels(asked)).toEqual(["Approve", "Refuse", "Hold", "Freeze everything"]);
     expect(await phones.press("sam", asked, "Approve")).toBe("Approved: node-lost of worker-1.");
     await pass(0.5);

@@ -92,7 +92,7 @@ describe("an alert about a lost machine", () => {
     const [first, second] = await fire(down(), down("gpu-02", "2026-01-01T00:01:10Z"));
     expect([first?.result, second?.result]).toEqual(["accepted", "ignored"]);
     const run = first?.runs?.[0] ?? "";
-    await shows(rig, run, "has not seen it disappear");
+    await shows(rig, run, "has not detected the failure itself");
     expect((await rig.journal(run))[0]).not.toHaveProperty("event.lsactor");
     await rig.runtime.incidents.open("gpu-02", "seen to go", rig.clock.now());
     await rig.until("it asks", async () => (await rig.summary(run))?.status === "asking");

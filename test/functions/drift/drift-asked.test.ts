@@ -39,7 +39,7 @@ test("another controller that writes the same label is not overwritten again and
   }
   expect(box.did.settle).toBeLessThan(10);
   const asked = await Promise.all((await rig.runsOf("gpu-01")).map(({ run }) => rig.lines(run)));
-  expect(asked.join()).toContain("Others that write them: another-controller");
+  expect(asked.join()).toContain("Other writers: another-controller");
 });
 
 test("a controller that writes a new value each time is not overwritten endlessly either, and no repairs queue up", async () => {

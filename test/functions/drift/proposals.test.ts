@@ -130,7 +130,7 @@ test("says why a rollout cannot start, and does not try again", async () => {
   site.world.policy.upgrade.propose = true;
   await site.declare({ version: "v1.14.0" });
   expect(await site.drift()).toMatchObject([
-    { why: expect.stringContaining("does not start"), hands: expect.stringContaining("1.13 first") },
+    { why: expect.stringContaining("cannot start"), hands: expect.stringContaining("1.13 first") },
   ]);
   expect(await site.proposals()).toHaveLength(1);
 });

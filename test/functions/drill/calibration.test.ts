@@ -34,5 +34,5 @@ test.each([true, false])("a drill with --manual-reboot passes, and calibrates on
 test("a drill passes if no signal moves, and why says so", async () => {
   const { box, failover } = await fastSite({ post: 30, signal: { kind: "reset-time", delayMs: Number.POSITIVE_INFINITY } });
   expect(box.did.reboot).toBe(1);
-  expect((await failover())?.shorten).toEqual([expect.stringContaining("no boot signal was seen to move")]);
+  expect((await failover())?.shorten).toEqual([expect.stringContaining("no boot signal changed")]);
 });

@@ -113,7 +113,7 @@ describe.each([
     const { ask, run } = await plan();
     if (when === "approval") appear();
     if (ask) await rig.answer(run, true);
-    expect((await end(run)).reason).toContain("Lightsout deletes no jobs");
+    expect((await end(run)).reason).toContain("Lightsout does not delete jobs");
     expect(box.firmware).toMatchObject(theirs);
     expect([box.writes, box.did.cordon, serves()]).toEqual([[], Number(when === "upload"), true]);
   });

@@ -168,7 +168,7 @@ describe("restarts, from the weakest to the strongest", () => {
     await rig.until("it asks", async () => (await rig.summary(run))?.status === "asking");
     expect([restarts(), (await rig.summary(run))?.reason]).toEqual([cycledOnce, expect.stringContaining("Cut its mains?")]);
     await rig.answer(run, yes);
-    expect(await end(run)).toMatch(yes ? /^ok: repaired/ : /set aside: .*nobody agreed to cut its mains/);
+    expect(await end(run)).toMatch(yes ? /^ok: repaired/ : /set aside: .*an outlet power cycle was not approved/);
     expect([box.gpus.failed(), state()]).toEqual(yes ? [0, serves] : [1, aside]);
   });
 

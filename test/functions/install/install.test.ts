@@ -143,9 +143,9 @@ test("Talos on the disk starts instead of the installation: nothing is wiped, an
   const run = await rig.say("install-requested", { machine: "gpu-02" });
   const { status, reason } = await endOf(rig, run);
   expect(status).toBe("failed");
-  expect(reason).toContain("If there is still a configuration on its disk, Talos uses that one: then use lightsout rebuild");
+  expect(reason).toContain("If its disk still has a configuration, Talos uses that one, and you need lightsout rebuild");
   expect(rig.box.did).toMatchObject({ wipe: 0, install: 0, off: 0 });
-  await leftDisarmed(rig, "its Talos did not ask for a configuration");
+  await leftDisarmed(rig, "Talos did not request a configuration");
 });
 
 test("a machine that is declared to boot an image is installed from it", async () => {
@@ -227,7 +227,7 @@ describe("without a declared disk", () => {
     await rig.until("it asks", async () => (await rig.journal(run)).some(({ is }) => is === "asked"));
     await inMaintenance(rig);
     await rig.answer(run, true);
-    expect((await endOf(rig, run)).reason).toContain("Somebody switched gpu-02 on");
+    expect((await endOf(rig, run)).reason).toContain("Somebody powered gpu-02 on");
     expect((await endOf(rig, await rig.say("install-requested", { machine: "gpu-02" }))).reason).toContain("Its disks: /dev/nvme0n1");
     expect(rig.box.writes).toEqual([]);
   });

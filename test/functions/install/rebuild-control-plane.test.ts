@@ -110,7 +110,7 @@ describe("refuses, and touches nothing:", () => {
     const run = await rig.say("rebuild-requested", { machine: "cp-01" });
     await rig.answer(run, true);
     const { status, reason } = await endOf(rig, run);
-    expect([status, reason]).toEqual(["refused", expect.stringContaining("refused by quorum: etcd could lose its majority")]);
+    expect([status, reason]).toEqual(["refused", expect.stringContaining("refused by quorum: etcd could lose quorum")]);
     expect(reason).toContain(names);
     wasUntouched(rig.world.machine("cp-01"));
   });

@@ -13,7 +13,7 @@ test.each<[string, (box: FakeMachine, rig: Rig) => unknown, string, Partial<Fake
   [
     "a BMC that accepts the boot override and forgets it",
     (box) => Object.assign(box.bmc, { forgetsOverrides: 9 }),
-    "did not ask for its boot script",
+    "did not request its boot script",
     { wipe: 0, install: 0 },
   ],
   [
@@ -37,7 +37,7 @@ test.each<[string, (box: FakeMachine, rig: Rig) => unknown, string, Partial<Fake
   [
     "a GPU that does not come back",
     (box) => Object.assign(box.host, { gpusMissing: 1 }),
-    "gpu-02 booted, but is not Ready with 2 GPUs in time",
+    "gpu-02 booted, but did not become Ready with 2 GPUs in time",
     { install: 1 },
   ],
 ])("%s: the machine is left disarmed and quarantined, with a clear reason", async (_, prepare, reason, did) => {
@@ -58,7 +58,7 @@ test("an installed system that is not the declared one is not accepted", async (
   const { status, reason } = await endOf(rig, run);
   expect(status).toBe("failed");
   expect(reason).toContain(
-    "gpu-02 was not installed as declared within 30m: v1.13.8, schematic 4c4c45444c4c, running, from /dev/nvme0n1. Check its console; `lightsout config diff gpu-02`",
+    "gpu-02 was not installed as declared within 30m: v1.13.8, schematic 4c4c45444c4c, running, from /dev/nvme0n1. Check its console, and compare the declared and running configurations: lightsout config diff gpu-02",
   );
   await leftDisarmed(rig, "not installed as declared");
 });
@@ -108,10 +108,10 @@ test("a person who disarms the machine during the rebuild ends it", async () => 
   const { status, reason } = await endOf(rig, run);
   expect([status, reason]).toEqual([
     "failed",
-    expect.stringContaining('Somebody else disarmed gpu-02 during the step "it asks what to boot'),
+    expect.stringContaining('Somebody else disabled network boot for gpu-02 during the step "it asks what to boot'),
   ]);
   expect(rig.box.did).toMatchObject({ wipe: 0, install: 0 });
-  await leftDisarmed(rig, "Somebody else disarmed");
+  await leftDisarmed(rig, "Somebody else disabled network boot for");
 });
 
 test("a rebuild that is cancelled while the machine is armed installs nothing, and the machine is disarmed", async () => {

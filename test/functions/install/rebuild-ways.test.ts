@@ -54,7 +54,7 @@ test("virtual media: a machine that does not answer cannot be wiped this way, an
   expect(status).toBe("failed");
   expect(reason).toContain("The image stops if Talos is already installed");
   expect(rig.box.did).toMatchObject({ wipe: 0, install: 0, apply: 0 });
-  await leftDisarmed(rig, "does not wait for a configuration");
+  await leftDisarmed(rig, "did not reach maintenance mode");
 });
 
 test("virtual media: a configuration that the machine refuses is not sent again and again", async () => {
@@ -84,7 +84,7 @@ async function withBmc(way: BootWay, checkBoot: Power["checkBoot"]) {
 }
 
 test.for([
-  ["cannot be given the URL", { by: "http", uri: program }, needsDhcp],
+  ["does not accept a URL", { by: "http", uri: program }, needsDhcp],
   ["does not support UEFI HTTP boot", { by: "http", uri: program }, undefined],
   ["does not support virtual media", { by: "media", uri: iso }, undefined],
   ["no virtual CD drive", { by: "media", uri: iso }, noDrive],

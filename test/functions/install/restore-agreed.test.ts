@@ -94,7 +94,7 @@ async function frozenAfterTheYes() {
 }
 
 test.each<[string, (world: FakeWorld) => unknown]>([
-  ["The cluster's API answers", (world) => Object.assign(world.api, { reachable: true })],
+  ["The Kubernetes API responds", (world) => Object.assign(world.api, { reachable: true })],
   ["cp-02 is off and may have the old data", (world) => world.machine("cp-02").press("off")],
   [
     "no longer the snapshot that was shown",

@@ -78,7 +78,7 @@ test("a rebuild does not start a member of the old cluster while another one is 
   await endOf(rig, run);
   rig.world.machine("cp-03").press("on");
   const rebuilding = await rig.say("rebuild-requested", { machine: "cp-02" });
-  expect(await question(rig, rebuilding)).toContain("Say no if it was the only member of that etcd");
+  expect(await question(rig, rebuilding)).toContain("Decline if it was the only member of that etcd");
   await rig.answer(rebuilding, true);
   await rig.until("it waits", async () => (await rig.summary(rebuilding))?.reason?.includes("cp-03 is on, and has old etcd data too"));
   expect(rig.world.machine("cp-02").power()).toBe("off");

@@ -402,7 +402,7 @@ describe("a site's own function", () => {
 
   test.each([-1, 1.5, "2", Number.NaN])("may not have the revision %s", (revision) => {
     const options = { id: "own", on: flapped, uses: [], timeout: "1h", revision: revision as number } as const;
-    expect(() => defineFunction(options, async () => undefined)).toThrow(/the revision of own is .*, not a whole number/);
+    expect(() => defineFunction(options, async () => undefined)).toThrow(/the revision of own is .*, not a non-negative integer/);
   });
 });
 

@@ -89,14 +89,14 @@ export const stories = {
     order: ["drill-requested", { machine }],
     done: isCycled,
     parks: unknownShutdown,
-    ends: /has measured nothing/,
+    ends: /has no result/,
   },
   "drill-each": {
     machines: rack(),
     order: ["drills-requested", { machines: [machine] }],
     done: isCycled,
     parks: new RegExp(`${unknownShutdown.source}|${rest.source}`),
-    ends: /has measured nothing/,
+    ends: /has no result/,
   },
   "restart-bmc": {
     machines: rack(),

@@ -107,7 +107,7 @@ test("a grace period that is too short gets a warning, and the least that works"
   await clock.sleep(6000);
   expect(await lost()).toEqual(["gpu-02"]);
   expect(notes.filter((note) => note.startsWith("grace is"))).toEqual([
-    "grace is 1s, less than a kubelet needs to renew its lease, so Lightsout uses 15s. Write grace: 15s or more, or remove it",
+    "grace is 1s, less than a kubelet needs to renew its lease, so Lightsout uses 15s. Set grace: 15s or more, or remove it",
   ]);
 });
 
@@ -449,7 +449,7 @@ test("the recovery of a machine that went down while no watcher ran for long ask
   const { lost, runtime } = await restarted({ pauseMs: 20 * 60_000 });
   expect(await lost()).toEqual(["gpu-02"]);
   expect((await runtime.incidents.of("gpu-02"))?.doubt).toMatch(
-    /^Lightsout was not watching when it went down \(from .* to .*\): it may have been switched off/,
+    /^Lightsout was not watching when it went down \(from .* to .*\): it may have been powered off/,
   );
 });
 

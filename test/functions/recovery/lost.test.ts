@@ -362,10 +362,10 @@ test("if another node fails right after the power cut, everything is frozen and 
   };
   const run = await lost(rig);
   expect(await rig.ended(run)).toBe("failed");
-  expect(await lastOf(rig, run)).toContain("the wrong machine may have lost its power");
+  expect(await lastOf(rig, run)).toContain("the wrong machine may have lost power");
   expect(box.did.taint).toBe(0);
   expect(await rig.runtime.settings.freeze()).toMatchObject({ by: "Lightsout", reason: expect.stringContaining("gpu-02") });
-  expect((await rig.runtime.ledger.of("gpu-02")).quarantine?.reason).toContain("the wrong machine may have lost its power");
+  expect((await rig.runtime.ledger.of("gpu-02")).quarantine?.reason).toContain("the wrong machine may have lost power");
   expect(box.power()).toBe("off");
 });
 
@@ -404,7 +404,7 @@ test("a machine that is switched on while it is tainted: the taint is removed an
   await rig.until("it is tainted", () => box.did.taint === 1);
   box.press("on", 20_000);
   expect(await rig.ended(run)).toBe("failed");
-  expect(await lastOf(rig, run)).toContain("somebody else is switching its power");
+  expect(await lastOf(rig, run)).toContain("somebody else is controlling its power");
   expect(box.node.taintedAt).toBeUndefined();
   expect(box.writes.map((write) => write.verb)).toEqual(["force-off"]);
   expect((await rig.runtime.ledger.of("gpu-02")).quarantine).toBeDefined();
@@ -438,11 +438,11 @@ test("a machine that does not come back in time is not power-cycled again, stays
   box.host.neverBoots = true;
   const run = await lost(rig);
   expect(await rig.ended(run)).toBe("failed");
-  expect(await lastOf(rig, run)).toContain("It is not cycled again");
+  expect(await lastOf(rig, run)).toContain("It will not be power-cycled again");
   await rig.clock.sleep(3_600_000);
   expect(box.writes.map((write) => write.verb)).toEqual(["force-off", "power-on"]);
   const { quarantine, left } = await rig.runtime.ledger.of("gpu-02");
-  expect(quarantine?.reason).toContain("has not booted into the cluster in time");
+  expect(quarantine?.reason).toContain("did not rejoin the cluster in time");
   expect(left?.obligations.map((open) => open.kind).sort()).toEqual(["cordon", "out-of-service-taint"]);
 });
 
@@ -452,7 +452,7 @@ test("a machine that boots without all its GPUs stays cordoned, and the message 
   box.host.gpusMissing = 1;
   const run = await lost(rig);
   expect(await rig.ended(run)).toBe("failed");
-  expect(await lastOf(rig, run)).toContain("not Ready with 2 GPUs in time");
+  expect(await lastOf(rig, run)).toContain("did not become Ready with 2 GPUs in time");
   expect(box.node).toMatchObject({ unschedulable: true, taintedAt: undefined });
   expect((await rig.runtime.ledger.of("gpu-02")).quarantine).toBeDefined();
 });

@@ -7,8 +7,8 @@ import { operatorOf } from "../scaling/operator.ts";
 const ofKind = async ({ rig }, kind) => (await rig.runtime.attention.all()).filter((entry) => entry.kind === kind);
 
 test.for([
-  ["answer", (box) => box.sickness.begin("dead-kubelet"), /Talos answers on 3 of them/, /kubelet certificates/],
-  ["are cut off", (box) => box.isolate(), /suspect the network/, /switches/],
+  ["answer", (box) => box.sickness.begin("dead-kubelet"), /Talos responds on 3 of them/, /kubelet certificates/],
+  ["are cut off", (box) => box.isolate(), /suggests a network problem/, /switches/],
 ])("a storm of machines that %s names the likely cause", async ([, fail, what, hands]) => {
   const site = await startSite();
   for (const box of site.rig.world.machines()) fail(box);

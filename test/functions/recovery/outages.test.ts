@@ -94,7 +94,7 @@ test("time in which the machine could have been seen still counts, however often
     rig.world.api.reachable = flap % 2 === 1;
     await rig.clock.sleep(minuteMs);
   }
-  expect(await lastOf(rig, run)).toContain("It is not cycled again");
+  expect(await lastOf(rig, run)).toContain("It will not be power-cycled again");
 });
 
 /** The API of the current history. */

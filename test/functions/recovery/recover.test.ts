@@ -38,7 +38,7 @@ test("several machines are recovered one after another up to the first failure, 
   await rig.until("the first is cut", () => rig.world.machine("gpu-01").did.off === 1);
   expect(rig.world.machine("gpu-02").did.off).toBe(0);
   expect(await rig.ended(run)).toBe("failed");
-  expect(await lastOf(rig, run)).toMatch(/gpu-02: failed: .*has not booted.* Recovered: gpu-01\. Not started: gpu-03/);
+  expect(await lastOf(rig, run)).toMatch(/gpu-02: failed: .*did not rejoin.* Recovered: gpu-01\. Not started: gpu-03/);
   expect(rig.world.machine("gpu-03").did).toEqual(untouched);
 });
 

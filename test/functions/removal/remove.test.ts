@@ -81,7 +81,7 @@ test("where wipes need a second person, so does a removal", async () => {
 });
 
 const refusals: [string, string, object, (rig: Rig) => unknown, string][] = [
-  ["another control plane is down", "cp-01", {}, (rig) => breakSystem(rig, "cp-02"), "etcd could lose its majority"],
+  ["another control plane is down", "cp-01", {}, (rig) => breakSystem(rig, "cp-02"), "etcd could lose quorum"],
   ["two control planes are left", "cp-01", {}, async (rig) => approve(rig, await request(rig, "cp-02")), "not a majority"],
   ["a dead machine is to be wiped", "gpu-02", { wipe: true }, breakSystem, "without --wipe"],
   [
@@ -181,7 +181,7 @@ test("a machine that dies during the question is asked about again", async () =>
   const run = await request(rig);
   await question(rig, run);
   await breakSystem(rig);
-  expect(await approve(rig, run)).toContain("its power will be cut");
+  expect(await approve(rig, run)).toContain("it will be forced off");
   wasUntouched(rig.box);
 });
 

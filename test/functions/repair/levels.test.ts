@@ -118,7 +118,7 @@ describe("by itself", () => {
     const { box, done, pass, rests, rig, runs } = await startSite({ repair: "reboot" });
     box.sickness.begin("hung-runtime");
     const { reason, run } = await rests();
-    expect([reason, done()]).toEqual([expect.stringMatching(/runtime is down.*pods cannot end.*Try a power cycle\?$/), nothing]);
+    expect([reason, done()]).toEqual([expect.stringMatching(/runtime is down.*pods cannot terminate.*Try a power cycle\?$/), nothing]);
     await rig.answer(run, yes);
     await pass(20);
     expect([done().off, box.node.unschedulable, (await runs()).length]).toEqual([yes ? 1 : 0, false, 1]);

@@ -57,8 +57,8 @@ test("sleepers that a person switches on together do not count as a storm", asyn
 
 test.each([
   ["upgrade-requested", { version: "v1.13.9" }, "ok"],
-  ["upgrade-requested", { version: "v1.16.0" }, "is not upgraded"],
-  ["install-requested", {}, "only because it fell asleep"],
+  ["upgrade-requested", { version: "v1.16.0" }, "cannot be upgraded"],
+  ["install-requested", {}, "only because it was put to sleep"],
   ["node-lost", {}, "is asleep, so it needs no recovery"],
   ["recovery-requested", {}, "is asleep, so it needs no recovery"],
   ["drift-check-requested", {}, "is asleep"],

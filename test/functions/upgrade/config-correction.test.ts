@@ -50,7 +50,7 @@ test("does not reboot a broken control plane whose etcd the quorum needs", async
   const { run } = await site.plan(order);
   await site.bootWith("badEtcdFlag: typo", "cp-02");
   await site.rig.answer(run, true);
-  expect([(await site.end(run)).reason, box.did.reboot]).toEqual([expect.stringContaining("could lose its majority"), 0]);
+  expect([(await site.end(run)).reason, box.did.reboot]).toEqual([expect.stringContaining("could lose quorum"), 0]);
   expect((await site.plan(order)).left["cp-01"]).toContain("Fix the other control planes first");
 });
 

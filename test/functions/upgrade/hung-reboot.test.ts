@@ -26,7 +26,7 @@ test.each(hangs)("with `repair: power-cycle`, one cycle ends an upgrade that %s,
   const { rig, box, upgrade } = await site(hang, { ...allowed, checks: [load] }, true);
   const run = await upgrade();
   expect(await rig.ended(run)).toBe("ok");
-  expect((await rig.summary(run))?.outcome?.result).toContain("its reboot hung, and one power cycle ended that");
+  expect((await rig.summary(run))?.outcome?.result).toContain("its reboot hung, so it was power-cycled once");
   await rig.clock.sleep(30 * minutes);
   expect([box.did.off, box.did.on, box.system.running?.version, rig.world.api.checks?.jobs.length]).toEqual([1, 1, version, 1]);
   await inService(rig);
@@ -52,7 +52,7 @@ test("after a no the upgrade fails with the machine untouched and quarantined", 
 test("the question ends when somebody resets the machine, and nothing is cut", async () => {
   const { rig, box, upgrade } = await site("hangs-in-kexec");
   const run = await upgrade();
-  await shows(rig, run, "hangs in its reboot");
+  await shows(rig, run, "is stuck rebooting");
   box.press("off");
   box.press("on", 1000);
   expect([await rig.ended(run), box.writes]).toEqual(["ok", []]);
@@ -96,7 +96,7 @@ test("a machine gets the time of its longest cold boot", async () => {
 test("below Talos 1.13 a hang before the installer needs a person, and the old version is no rollback", async () => {
   const { rig, box, upgrade } = await site("hangs-at-shutdown", { ...allowed, talos: "v1.12.11" });
   const run = await upgrade();
-  await shows(rig, run, "Its installer was not seen to end");
+  await shows(rig, run, "The installer may not have finished");
   expect(box.did.off).toBe(0);
   await rig.answer(run, true);
   expect((await endOf(rig, run)).reason).toContain("still runs v1.12.11");
@@ -127,7 +127,7 @@ test.each([
 test("a cycle that does not help is the machine's one cut, also after its release", async () => {
   const { rig, box, upgrade } = await site("hangs-in-kexec", allowed, true);
   box.host.neverBoots = true;
-  expect((await endOf(rig, await upgrade())).reason).toContain("a power cycle has not helped");
+  expect((await endOf(rig, await upgrade())).reason).toContain("a power cycle did not help");
   await rig.say("hold-released", { scope: "machine", name: machine });
   await rig.clock.sleep(30 * minutes);
   expect(box.did.off).toBe(1);
@@ -155,7 +155,7 @@ describe("the reboot of a change of configuration", () => {
   test.each(hangs)("is ended by the one cycle that its plan has named if it %s", async (hang) => {
     const { rig, box, run } = await configured(hang);
     expect([await rig.ended(run), box.did.off, box.did.on]).toEqual(["ok", 1, 1]);
-    expect((await rig.runsOf(machine))[0]?.outcome?.result).toContain("one power cycle ended that");
+    expect((await rig.runsOf(machine))[0]?.outcome?.result).toContain("so it was power-cycled once");
     expect(box.system.configuration).toContain("motd");
     await inService(rig);
   });
@@ -180,7 +180,7 @@ describe("the reboot of a change of configuration", () => {
   test("is not cycled again by a recovery", async () => {
     const { rig, box, run } = await configured("hangs-in-kexec", allowed, true);
     box.host.neverBoots = true;
-    expect((await endOf(rig, run)).reason).toContain("a power cycle has not helped");
+    expect((await endOf(rig, run)).reason).toContain("a power cycle did not help");
     await rig.say("hold-released", { scope: "machine", name: machine });
     await rig.clock.sleep(30 * minutes);
     expect([box.did.off, (await rig.runsOf(machine)).at(-1)?.reason]).toEqual([1, expect.stringContaining("already power-cycled")]);

@@ -222,7 +222,7 @@ test("starts nothing while one of the machines does not answer or cannot be upgr
 
   const passed = await begin(rig, { pool: "storage", version: "v1.16.0" });
   expect(await rig.ended(passed)).toBe("refused");
-  expect(await lastOf(rig, passed)).toMatch(/ssd-01 cannot be upgraded to v1\.16\.0.*; ssd-02 is not upgraded/);
+  expect(await lastOf(rig, passed)).toMatch(/ssd-01 cannot be upgraded to v1\.16\.0.*; ssd-02 cannot be upgraded/);
 });
 
 test("leaves machines alone that run the declared version", async () => {
