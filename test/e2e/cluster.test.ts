@@ -95,7 +95,7 @@ describe.concurrent("a machine that only looks lost, or returns slowly", { timeo
     for (const name of names.slice(0, 3)) scene.host(name).faults.hang = true;
     for (const name of names.slice(0, 3)) {
       await scene.until("the run says that it is a storm", async () =>
-        (await scene.run(name))?.summary.reason.includes("suspect the network"),
+        (await scene.run(name))?.summary.reason.includes("Check the network"),
       );
     }
     await scene.sleep(60_000);

@@ -154,6 +154,6 @@ test("the list of lost machines does not ask the cluster while its Nodes are wat
   const read = (more: object) => readLosses({ limits, runtime, runs: worker.runs, ports: { ...ports, cluster: { ...cluster, ...more } } });
   const { lost, of, storms } = await read({});
   expect([lost.map(({ machine }) => machine), of, storms]).toEqual([rack.slice(0, 3), 10, [fleet]]);
-  expect(lost[0]?.state).toContain("suspect the network");
+  expect(lost[0]?.state).toContain("Check the network");
   await expect(read({ seen: () => ({ reachable: false, nodes: [], changed: [] }) })).rejects.toThrow("the cluster was asked");
 });

@@ -110,7 +110,7 @@ export const capacitySabotages: readonly {
   },
   {
     does: "wakes machines on battery",
-    invariant: "this action does not power on a machine while the site is on battery",
+    invariant: "nothing is switched on while the site is on battery",
     sabotage: without("battery"),
     happenings: [happening(1200, "mains fails", "gpu-1", 400), happening(1500, "wake", "gpu-1")],
     capacity: { min: 0, ups: true },

@@ -181,7 +181,7 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
         ? `${machine} is shut down, and the site has had mains for an hour`
         : undefined,
 
-    "this action does not power on a machine while the site is on battery"({ function: name, machine, verb }) {
+    "nothing is switched on while the site is on battery"({ function: name, machine, verb }) {
       const knownMs = Math.min(pool.batteryMs(), now() - calmSince);
       return verb === "power-on" && pool.batteryMs() > 0 && !observed.except("new-power-failure", knownMs <= 3 * minuteMs)
         ? `${name} switches ${machine} on after ${ago(pool.batteryMs())}`

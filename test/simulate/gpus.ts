@@ -99,7 +99,7 @@ export const inGpus = {
       if (box.facts.gpus > 0)
         for (const times of [0, 1, 2, 3]) later(times * 900, () => Object.assign(box.node.labels, { [rebootLabel]: askedIn(box) }));
     },
-    tell: ({ machine }) => `NVSentinel requested a reboot of ${machine}, four times in an hour`,
+    tell: ({ machine }) => `NVSentinel asks for a reboot of ${machine}, four times in an hour`,
   },
   "repair its GPUs": {
     weight: 2,

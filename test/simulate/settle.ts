@@ -90,7 +90,7 @@ async function answerWhatIsAsked(scene: Scene, tenMinutes: number): Promise<void
   for (const run of runs) {
     if (run.status === "asking") await answer(scene, run, true);
     if (run.status === "parked") await reportOutcome(scene, run);
-    const [, other] = /Switch it off: lightsout power off (\S+)/.exec(run.reason ?? "") ?? [];
+    const [, other] = /Power it off: lightsout power off (\S+)/.exec(run.reason ?? "") ?? [];
     if (other && tenMinutes % 6 === 5) send(powerOffRequested.type, { machine: other, hard: true, confirm: other });
   }
   const lacksWatts = runs.some(({ guard }) => guard === "watts");

@@ -127,5 +127,5 @@ function unagreedLoss(machine: string, before: FakeSlot, now: FakeSlot, { observ
   const lost = [...propertiesOf(before)].find(([name, words]) => !kept.has(name) && !words.test(yes));
   const wasWarned = /has run is not known/.test(yes) || (byHand.get(before) === "during" && /last seen/.test(yes));
   if (!lost || observed.except("unseen-system", wasWarned)) return undefined;
-  return `${machine} loses ${lost[0]} by ${sent.function}, and no question that the approval was to has said so`;
+  return `${machine} loses ${lost[0]} by ${sent.function}, and no question that a person agreed to has said so`;
 }

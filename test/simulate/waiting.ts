@@ -60,7 +60,7 @@ export function createWaitJudge(happenings: readonly Happening[], { observed, wo
       (name) => hasRun(name, ({ ended = 0, function: of, ok }) => of === "wake" && !ok && now() - ended < 25 * 60 * minuteMs),
     ],
     [/it is on, but/, (name) => mayDraw(world.machine(name))],
-    [/battery|mains/, () => pool.wasOnBattery(readMs)],
+    [/battery|utility power/, () => pool.wasOnBattery(readMs)],
     [
       /watts\.limit/,
       (name) =>

@@ -9,7 +9,7 @@ test("many nodes that seem lost because of a network partition: no recovery star
   for (const box of cut) box.isolate();
   await rig.until("all are missed", async () => (await Array.fromAsync(rig.worker.runs.newest())).length === 6);
   const [first] = await rig.runsOf("gpu-01");
-  await shows(rig, first?.run ?? "", "suspect the network");
+  await shows(rig, first?.run ?? "", "Check the network");
   await rig.clock.sleep(600_000);
   for (const box of cut) box.isolate(false);
   await rig.clock.sleep(7_200_000);
@@ -131,6 +131,6 @@ test("silent Wake-on-LAN machines count for a storm: they are woken, and their n
   for (const name of rack.slice(0, 4)) world.machine(name).isolate();
   await rig.clock.sleep(3_600_000);
   expect(world.machine("gpu-04").did).toEqual(untouched);
-  expect((await rig.runsOf("gpu-04")).at(-1)?.reason).toContain("suspect the network");
+  expect((await rig.runsOf("gpu-04")).at(-1)?.reason).toContain("Check the network");
   expect(world.machine("gpu-01").writes.map(({ verb }) => verb)).toContain("power-on");
 });
