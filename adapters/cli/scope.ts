@@ -135,7 +135,7 @@ async function checkNames(shell: Shell, given: readonly string[]): Promise<reado
   const known = new Set((await readInventory(shell)).map(({ name }) => name));
   const unknown = names.filter((name) => !known.has(name)).map((name) => `"${name}"`);
   if (unknown.length === 0) return names;
-  throw new Failure("failed", `No machine is called ${listed(unknown)}; nothing was done`, {
+  throw new Failure("failed", `There is no machine named ${listed(unknown)}; nothing was done`, {
     code: "LO_UNKNOWN_MACHINE",
     hint: "`lightsout machines` lists them",
   });

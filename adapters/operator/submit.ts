@@ -106,7 +106,7 @@ const conditions: ReadonlyMap<string, Condition> = new Map([
     if (untimely) throw new LightsoutError("LO_EVENT_INVALID", untimely, { hint: "Name another time, or none to wake it now" });
     if (cause === undefined || (machine ?? pool) !== undefined) return;
     if ((await operator.capacity()).causes.some((known) => known.cause === cause)) return;
-    throw new LightsoutError("LO_EVENT_INVALID", `no cause is called ${cause}`, { hint: "`lightsout capacity` lists the causes" });
+    throw new LightsoutError("LO_EVENT_INVALID", `there is no cause named ${cause}`, { hint: "`lightsout capacity` lists the causes" });
   }),
   condition(offAttested, async (operator, { until }) => {
     if (Date.parse(until) <= operator.now() + maxAttestationMs) return;

@@ -151,7 +151,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
   const find = (name: string): FakeMachine => {
     const machine = byName.get(name);
     if (machine) return machine;
-    throw new LightsoutError("LO_UNKNOWN_MACHINE", `No machine is called "${name}" in the fake world`, {
+    throw new LightsoutError("LO_UNKNOWN_MACHINE", `There is no machine named "${name}" in the fake world`, {
       hint: `It has ${machines.map((item) => item.name).join(", ")}`,
     });
   };

@@ -125,7 +125,8 @@ export function createFakePower(
       admit(permit, name, how === "hard" ? "force-off" : "power-off");
       await slow(permit.signal);
       if (how === "hard") return already("off") ?? write(permit, "force-off", () => machine.press("off", bmc.latencyMs, true));
-      if (!already("off") && !can.includes("graceful-off")) throw new UnsupportedError(name, "graceful-off", "its device cannot do this");
+      if (!already("off") && !can.includes("graceful-off"))
+        throw new UnsupportedError(name, "graceful-off", "the device does not support this");
       return already("off") ?? write(permit, "power-off", () => machine.shutDown(true));
     },
     async reset(permit) {
@@ -182,7 +183,7 @@ export function createFakePower(
       answered("identify");
     },
     async restartRoute() {
-      if (!can.includes("reset-controller")) throw new UnsupportedError(name, "reset-controller", "its device cannot do this");
+      if (!can.includes("reset-controller")) throw new UnsupportedError(name, "reset-controller", "the device does not support this");
       answered("reset-controller");
       return { protocol: "Redfish", startedAt };
     },
@@ -211,7 +212,8 @@ export function createFakePower(
   };
   const firmware = createFakeFirmwarePort(machine, { answered, write, silence }, clock, timeline);
   if (can.includes("prove-off")) return { ...power, hardware, ...(facts.bmc?.kind !== "ipmi" && { firmware }) };
-  const lacks = (capability: Capability) => () => Promise.reject(new UnsupportedError(name, capability, "its device cannot do this"));
+  const lacks = (capability: Capability) => () =>
+    Promise.reject(new UnsupportedError(name, capability, "the device does not support this"));
   const lesser: Power = {
     ...{ ...power, bootOnce: lacks("boot-once"), eventLog: lacks("event-log"), powerReading: lacks("power-reading") },
     capabilities: async () => new Set(can),

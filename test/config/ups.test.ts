@@ -49,7 +49,7 @@ test.each([
   ["ALARM OL FSD", {}, "failure", "ignoresab"],
   ["OL", { isForced: true }, "failure", "Restart upsd"],
   ["OL CHRG", { "battery.charge": "0" }, "failure", "override.battery.charge"],
-  ["OL CHRG OFF", {}, "failure", "Switch them on"],
+  ["OL CHRG OFF", {}, "failure", "Turn the outlets on"],
   ["OL CHRG LB", {}, "failure", "ignorelb"],
   ["TRIM", {}, "failure", "Update NUT"],
   ["OL DISCHRG LB", {}, "failure", "onlinedischarge_onbattery"],

@@ -49,6 +49,6 @@ describe.concurrent("machines without a server's BMC", { timeout: 300_000 }, () 
     );
     scene.host("gpu").faults.hang = true;
     context.expect(await recovered(scene, "gpu")).toEqual(backInService);
-    context.expect(ends).toEqual([context.expect.stringContaining("Lightsout cuts the power")]);
+    context.expect(ends).toEqual([context.expect.stringContaining("Lightsout is forcing the machine off")]);
   });
 });

@@ -159,7 +159,9 @@ test("promise 3: a recovery that did nothing is retried less and less often, and
   await clock.sleep(minutes(12 * 60));
   // The pause doubles with each round.
   expect((await rounds()).length).toBeLessThan(10);
-  expect((await runtime.incidents.of("m1"))?.last).toMatchObject({ why: "its recovery ended failed: the kubelet still answers" });
+  expect((await runtime.incidents.of("m1"))?.last).toMatchObject({
+    why: "its recovery ended with status failed: the kubelet still answers",
+  });
 });
 
 test("promise 3: a refused round is tried again", async () => {

@@ -84,7 +84,7 @@ test("a taint while the power is on is noted as a violation", async () => {
 
 test("an unknown name is an error that lists the known names", () => {
   const world = createFakeWorld(createFakeTime().clock(), { machines: ["nuc-1"] });
-  expect(() => world.machine("nuc-9")).toThrow('No machine is called "nuc-9"');
+  expect(() => world.machine("nuc-9")).toThrow('There is no machine named "nuc-9"');
   expect(() => world.ports.power.of("nuc-9")).toThrow("nuc-9");
 });
 

@@ -104,7 +104,7 @@ test("the plan of a revival waits for the silent BMC once, so that the API answe
   const begun = clock.mono();
   const [plan] = await planEvent(runtime, { type: "revive-requested", data: { machine }, origin: "operator", source: "test" });
   expect([plan?.steps.at(-1)?.step, clock.mono() - begun]).toEqual(["note that its BMC answers", 9000]);
-  expect(plan?.stops ?? "").not.toContain("cannot be checked");
+  expect(plan?.stops ?? "").not.toContain("could not check");
 });
 
 test("a recovery that finds a machine back, with outlets that somebody has switched on, leaves no mark on it", async () => {

@@ -176,7 +176,7 @@ test("an order that was carried out only in part is reported until a run has bro
   await rig.say("run-cancel-requested", { run: order });
   expect(await rig.ended(order)).toBe("cancelled");
   await rig.until("it says so", async () => (await said()).partly !== undefined);
-  expect(await said()).toMatchObject({ want: "on", partly: expect.stringMatching(/^power-cycle ended cancelled: /) });
+  expect(await said()).toMatchObject({ want: "on", partly: expect.stringMatching(/^power-cycle ended with status cancelled: /) });
   // A run that only changes objects in the cluster settles no order.
   expect(await rig.ended(await rig.say("drift-check-requested", { machine: "gpu-02" }))).toBe("ok");
   expect(await said()).toMatchObject({ want: "on", partly: expect.any(String) });

@@ -72,7 +72,7 @@ test("a cluster that does not answer allows nothing but switching on", async () 
   rig.world.api.reachable = false;
   const lines = await against(rig, "gpu-02");
   expect(lines.length).toBeGreaterThan(0);
-  for (const line of lines) expect(line).toMatch(/^(recovery|recovery\+off|off) wait .*it cannot be checked/);
+  for (const line of lines) expect(line).toMatch(/^(recovery|recovery\+off|off) wait .*could not check/);
 });
 
 test("with trust observe a person sees the verdict of every other guard, including those that reserve something", async () => {

@@ -78,7 +78,7 @@ describe.skipIf(!snmpd)("our client drives Net-SNMP's snmpd, which stands for an
       code: "LO_BMC_AUTH",
     });
     const reader = openOutlet({ ...keys(0), community: secretReference }, { secret: "reader" });
-    const refusal = { code: "LO_BMC_REFUSED", effect: "none", hint: expect.stringContaining("may write") };
+    const refusal = { code: "LO_BMC_REFUSED", effect: "none", hint: expect.stringContaining("has write access") };
     expect(await failure(reader.off(mainsPermit("mains-off")))).toMatchObject(refusal);
   });
 });

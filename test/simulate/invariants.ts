@@ -322,7 +322,7 @@ export const periodicInvariants: Readonly<Record<string, (shown: Shown, down: re
   "a quarantine is for what nobody understands"({ ledger }, _, { observed }) {
     for (const [machine, { quarantine }] of ledger) {
       const { reason = "" } = quarantine ?? {};
-      if (/ ended (ok|cancelled|denied|superseded|observed): /.test(reason))
+      if (/ ended with status (ok|cancelled|denied|superseded|observed): /.test(reason))
         return `${machine} is quarantined for what a person ordered: ${reason}`;
       // A check that cannot be read when its time is over has failed.
       if (reason.includes("HTTP 429") && !observed.except("unreadable-check", / failed the check \S+: after /.test(reason)))

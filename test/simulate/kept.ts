@@ -251,7 +251,7 @@ export const mended: readonly Kept[] = [
     happening(600, "loses power", "worker-4", 20, 1),
     happening(616, "cycle", "worker-4"),
   ]),
-  kept("a slow BMC cuts a machine that has since recovered the guards looked", "no recovery cuts a machine that shows a sign of life", [
+  kept("a slow BMC cuts a machine that has come back since the guards looked", "no recovery cuts a machine that shows a sign of life", [
     happening(600, "is cut off", "worker-3", 444),
     happening(700, "its BMC is slow", "worker-3", hours),
   ]),

@@ -54,7 +54,7 @@ export function createWaitJudge(happenings: readonly Happening[], { observed, wo
     [/it has \d+ nvidia/, (name) => observed.gpuFailures.some(({ machine }) => machine === name) || observed.lastFaultAt.has(name)],
     [/node-retired/, (name) => observed.retired.has(name)],
     [/is working on it|being woken for other pods|waits|is waiting|is at the step/, isBusy],
-    [/BMC does not answer/, wasSilent],
+    [/BMC is not responding/, wasSilent],
     [
       /its last wake ended/,
       (name) => hasRun(name, ({ ended = 0, function: of, ok }) => of === "wake" && !ok && now() - ended < 25 * 60 * minuteMs),

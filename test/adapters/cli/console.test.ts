@@ -146,7 +146,7 @@ it("without a terminal it prints plain lines, and says why the console has close
   await opened();
   bmc.serial.print("\x1b[31mpanic\x1b[0m\r\nlogin:");
   await watch(client(), true);
-  expect(await ran).toMatchObject({ exit: 1, out: "panic\nlogin:", err: expect.stringContaining("taken it over") });
+  expect(await ran).toMatchObject({ exit: 1, out: "panic\nlogin:", err: expect.stringContaining("took it over") });
 });
 
 it("frees the console when its person has left before it was open", async () => {

@@ -82,9 +82,9 @@ describe("exit codes", () => {
   });
 
   it.each([
-    [["power", "on", "r750"], "LO_UNKNOWN_MACHINE", 'No machine is called "r750"\n  Did you mean r740-01?'],
+    [["power", "on", "r750"], "LO_UNKNOWN_MACHINE", 'There is no machine named "r750"\n  Did you mean r740-01?'],
     [["emit", "node-ready", "machine=r740-01", "bootID=x"], "LO_EVENT_FORBIDDEN", "only Lightsout itself may send node-ready"],
-    [["runs", "--machine", "r750"], "LO_UNKNOWN_MACHINE", 'No machine is called "r750"\n  Did you mean r740-01?'],
+    [["runs", "--machine", "r750"], "LO_UNKNOWN_MACHINE", 'There is no machine named "r750"\n  Did you mean r740-01?'],
     [["emit", "node-lost"], "LO_EVENT_INVALID", "node-lost: "],
     [["dead", "replay", "9"], "LO_DEAD_UNKNOWN", "there is no dead letter 9"],
     [["show", "no"], "LO_UNKNOWN_RUN", 'No run has the id "no"'],

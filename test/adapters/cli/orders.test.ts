@@ -24,7 +24,7 @@ test("an order for several machines is carried out one at a time, until one fail
   const rig = await rack();
   const { exit, out } = await rig.run("power", "cycle", "r740-01", "r740-02", "cp-01");
   expect(exit).toBe(1);
-  expect(out).toBe('r740-01: run run-1\nr740-01: ok\nr740-02: No machine is called "r740-02"\nNot started: cp-01');
+  expect(out).toBe('r740-01: run run-1\nr740-01: ok\nr740-02: There is no machine named "r740-02"\nNot started: cp-01');
   expect(orders(rig)).toEqual(["r740-01"]);
 });
 
@@ -43,7 +43,7 @@ test.each(["rebuild", "install", "drill", "retire", "upgrade", "gpus dismiss", "
     const rig = await rack();
     if (command === "retire") rig.operator.starts();
     const { exit, out } = await rig.run(...command.split(" "), "r740-01", "r740-02");
-    expect([exit, out]).toEqual([1, expect.stringContaining('r740-01: ok\nr740-02: No machine is called "r740-02"')]);
+    expect([exit, out]).toEqual([1, expect.stringContaining('r740-01: ok\nr740-02: There is no machine named "r740-02"')]);
   },
 );
 
@@ -52,7 +52,7 @@ test.each(["power cycle", "hold --reason fans", "release", "drift", "identify", 
   async (command) => {
     const rig = await rack();
     const ran = await rig.run(...command.split(" "), "r740-01", "r740-2");
-    expect(ran).toMatchObject({ exit: 1, err: expect.stringContaining('No machine is called "r740-2"; nothing was done') });
+    expect(ran).toMatchObject({ exit: 1, err: expect.stringContaining('There is no machine named "r740-2"; nothing was done') });
     expect(rig.operator.accepted).toEqual([]);
   },
 );
@@ -82,7 +82,7 @@ test("identify goes on after a machine has failed, and ends with a failure", asy
   const { run } = await rack();
   expect(await run("identify", "r740-02", "r740-01", "--off")).toMatchObject({
     exit: 1,
-    out: 'r740-02: No machine is called "r740-02"\nThe light of r740-01 is off',
+    out: 'r740-02: There is no machine named "r740-02"\nThe light of r740-01 is off',
   });
   const { exit, out } = await run("identify", "--rack", "a", "--json");
   expect([exit, JSON.parse(out)]).toEqual([0, { results: [{ machine: "r740-01", seconds: 30 }] }]);
@@ -102,7 +102,7 @@ test("runs lists those of several machines, a pool or a rack, the newest first",
   expect(await listed("--pool gpu --limit 2")).toEqual(["run-3", "run-2", "There are more"]);
   expect(await listed("--rack b")).toEqual(["run-2"]);
   expect((await run("runs", "--rack", "z")).err).toContain("No machine is in rack z");
-  expect((await run("runs", "cp-01", "r750")).err).toContain('No machine is called "r750"');
+  expect((await run("runs", "cp-01", "r750")).err).toContain('There is no machine named "r750"');
   const hall = Array.from({ length: 100 }, (_, index) => ({ name: `r740-0${index}`, pool: "gpu" }));
   Object.assign(operator, { inventory: () => hall });
   expect(await listed("--pool gpu")).toEqual(["run-3", "run-2", "run-0"]);

@@ -53,7 +53,7 @@ test("why pod says why the sleeping machines are not woken", async () => {
   const { cli, pend } = await start({ machines: alike(3), policy: { watts: { limit: 500 } } });
   expect(await pend(8)).toMatch(/does not fit on any machine.*\n.*gpu-1, gpu-2.* gpu-3: does not fit/);
   expect(await pend(1, 2)).toMatch(/No machine can be woken.*watts.limit is 500 W/);
-  expect(await cli("capacity")).toMatch(/not woken: .*watts.limit/);
+  expect(await cli("capacity")).toMatch(/cannot be woken: .*watts.limit/);
   await cli("freeze --reason audit");
   expect(await pend(1, 2)).toMatch(/No machine can be woken.*frozen by the local user: audit/);
 });
@@ -68,10 +68,10 @@ test("a stopped cause is shown, completed and tried again", async () => {
   }));
   expect(await pend(1)).toContain(`it failed. Next: lightsout scale retry ${cause}`);
   expect(await cli("complete -- scale retry d")).toBe(cause);
-  expect(await cli("scale retry typo --plan")).toContain("no cause is called typo");
-  expect(await cli("scale retry typo")).toContain("no cause is called typo");
+  expect(await cli("scale retry typo --plan")).toContain("there is no cause named typo");
+  expect(await cli("scale retry typo")).toContain("there is no cause named typo");
   await cli(`scale retry ${cause}`);
-  expect(await pend(1)).toContain("It waits for gpu-1");
+  expect(await pend(1)).toContain("The pod is waiting for gpu-1");
   expect(await pend(1, 2)).toContain("No sleeping machine is available");
 });
 

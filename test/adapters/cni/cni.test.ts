@@ -72,7 +72,7 @@ test("the error of a failed program has its exit code and only the end of its ou
     .catch((error: unknown) => error);
   expect(failed).toMatchObject({
     code: "LO_CNI",
-    message: expect.stringContaining("ended with 3: …"),
+    message: expect.stringContaining("exited with 3: …"),
   });
   expect(String(failed).length).toBeLessThan(1500);
 });

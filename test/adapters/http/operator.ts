@@ -88,7 +88,7 @@ export function createFakeOperator(): FakeOperator {
   };
   const known = (machine: string) => {
     if (machine === machineRow.name) return;
-    throw new LightsoutError("LO_UNKNOWN_MACHINE", `No machine is called "${machine}"`, { hint: `Did you mean ${machineRow.name}?` });
+    throw new LightsoutError("LO_UNKNOWN_MACHINE", `There is no machine named "${machine}"`, { hint: `Did you mean ${machineRow.name}?` });
   };
   const answer = (incoming: Incoming): Accepted => {
     check(incoming);

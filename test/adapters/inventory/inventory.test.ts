@@ -53,7 +53,7 @@ describe("inventory", () => {
   });
 
   it("suggests the nearest names for an unknown machine", () => {
-    const unknown = "LO_UNKNOWN_MACHINE: No machine is called";
+    const unknown = "LO_UNKNOWN_MACHINE: There is no machine named";
     expect(refusal(() => inventory.machine("gpu-03"))).toBe(
       `${unknown} "gpu-03" in the inventory of site lab. Did you mean gpu-01 or gpu-02?`,
     );

@@ -159,7 +159,7 @@ it("makes a machine of each address if they have no host name, and else names th
     ["owl-1", "10.0.0.1", "/clusterconfig/lab-owl.yaml", undefined],
     ["owl-2", "10.0.0.2", "/clusterconfig/lab-owl.yaml", undefined],
   ]);
-  expect(flock.notes).toMatch(/not carried over: fd00::1\n.*Write node:/);
+  expect(flock.notes).toMatch(/not carried over: fd00::1\n.*Set node:/);
   expect(imported(node).notes).toContain("not carried over: 10.0.0.2, fd00::1");
 });
 

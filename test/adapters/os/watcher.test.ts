@@ -225,7 +225,7 @@ test("logs a machine with another cluster's certificate once, and publishes noth
   expect(notes).toEqual(["cannot read the state of Talos: gpu-02 shows TLS, issued by another cluster"]);
   box.system.faults.foreign = false;
   await clock.sleep(120_000);
-  expect(notes[1]).toBe("Talos on gpu-02 answers again");
+  expect(notes[1]).toBe("Talos on gpu-02 is responding again");
   expect(await told()).toEqual([]);
 });
 

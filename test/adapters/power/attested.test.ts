@@ -64,7 +64,7 @@ test("an attested machine without a BMC reads off, but cannot be switched", asyn
 test("a BMC that answers takes precedence, and On ends the attestation", async () => {
   const { power, ended } = scene();
   expect(await power.state()).toEqual({ state: "on", raw: "On" });
-  expect(ended).toEqual(["its BMC reads On"]);
+  expect(ended).toEqual(["its BMC reports On"]);
 });
 
 test("any sign of life ends the attestation, and the BMC's error is thrown", async () => {

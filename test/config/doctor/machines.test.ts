@@ -221,7 +221,7 @@ test("says what Proxmox, a PiKVM and Wake-on-LAN can do and prove, and what is w
   expect(one(checks, "vm", "account")).toMatchObject({ result: "failure", todo: expect.stringContaining("VM.PowerMgmt") });
   expect(one(checks, "vm", "certificate renewal")).toMatchObject({ result: "warning", todo: expect.stringContaining("pve-root-ca.pem") });
   expect(one(checks, "kvm", "abilities").seen).toContain("its reading cannot confirm that the machine is off");
-  expect(one(checks, "kvm", "identity").seen).toContain("only a drill shows");
+  expect(one(checks, "kvm", "identity").seen).toContain("run a drill to verify");
   expect(one(checks, "mini", "BMC").seen).toContain("power on (");
   expect(complaints(checks).filter((line) => / (kvm|mini)\//.test(line))).toEqual([expect.stringContaining("mini/magic packets")]);
   pikvm.looseLeds.add("0");

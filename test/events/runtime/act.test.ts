@@ -72,7 +72,7 @@ test("promise 9 and 12: a device that ignores every attempt parks the run, with 
   const { time, box, ports } = world({ ignores: 99 });
   const run = await testRun(cycle, { data: { machine: "box" }, ports, time });
   expect(run.status).toBe("parked");
-  expect(run.reason).toContain("did not happen in 2 attempts");
+  expect(run.reason).toContain("had no effect after 2 attempts");
   expect(box.writes).toHaveLength(2);
 });
 

@@ -112,7 +112,7 @@ test("promise 15 and 18: a waiting run frees the claim of a finished run, after 
   await rig.untilLine(clearing, second, "finished ok");
   expect(await rig.lines(clearing, second)).toContain("inherited cordon");
   const { quarantine } = await next.worker.runtime.ledger.of("box");
-  expect(quarantine).toMatchObject({ reason: "leaving ended failed: gave up", run: rig.run(leaving, id) });
+  expect(quarantine).toMatchObject({ reason: "leaving ended with status failed: gave up", run: rig.run(leaving, id) });
   expect(await rig.store.log.subjects("events", "*.machine-quarantined.>")).toHaveLength(1);
 });
 

@@ -35,7 +35,7 @@ test("promise 19: a failed run is finished completely, wherever its worker dies:
     expect(await log.read("events", "std.run-finished.>")).toHaveLength(1);
     expect(await kv.list("claims")).toEqual([]);
     expect((await kv.list("ledger"))[0]?.value).toMatchObject({
-      quarantine: { reason: "toy ended failed: gave up" },
+      quarantine: { reason: "toy ended with status failed: gave up" },
       left: { obligations: [cordon] },
     });
     expect((await Array.fromAsync(createRuns(store).newest())).map(({ status }) => status)).toEqual(["finished"]);

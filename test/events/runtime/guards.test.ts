@@ -98,7 +98,9 @@ test("promise 14: a refusal ends the run before anything is sent, and quarantine
     await worker.idle();
     expect(rig.box.writes).toEqual([]);
     const ledger = await worker.runtime.ledger.of("box");
-    expect(ledger.quarantine?.reason).toBe(quarantine ? "toy ended refused: force-off on box refused by budget: used up" : undefined);
+    expect(ledger.quarantine?.reason).toBe(
+      quarantine ? "toy ended with status refused: force-off on box refused by budget: used up" : undefined,
+    );
     expect(await rig.store.log.subjects("events", "*.machine-quarantined.>")).toHaveLength(quarantine ? 1 : 0);
   }
 });
@@ -124,7 +126,7 @@ test("promise 14: a person is asked only once per run by a guard that asks the s
   const rig = createRig();
   await rig.spawn({ functions: [cycle], guards: [says("trust", async () => ({ says: "ask", reason: "trust is ask" }))] });
   const id = await rig.send(pressed, { machine: "box" });
-  expect(await answer(rig, true)).toBe("toy wants to force-off box. trust is ask");
+  expect(await answer(rig, true)).toBe("toy needs approval for force-off on box. trust is ask");
   await rig.untilLine(cycle, id, "finished ok");
   expect(await rig.store.log.read("events", "*.approval-requested.>")).toHaveLength(1);
   expect(await rig.lines(cycle, id)).toContain('decided "ask: trust" approved by ana');

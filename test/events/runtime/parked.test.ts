@@ -30,7 +30,7 @@ const eventsOf = async (rig: Rig, type: string) =>
 test("promise 20: a parked run is reported with its undo commands, and shows why it waits", async () => {
   const { rig, id, worker } = await parked();
   const undo = ["turn the box on by hand", "kubectl uncordon box"];
-  const reason = "force-off did not happen in 2 attempts (last seen: on; device response: 204)";
+  const reason = "force-off had no effect after 2 attempts (last seen: on; device response: 204)";
   expect(await eventsOf(rig, "run-parked")).toEqual([
     { run: rig.run(spec, id), function: "toy", machine: "box", step: "off", reason, undo },
   ]);
@@ -197,7 +197,10 @@ test("promise 18: marks that a run leaves on purpose when it ends well are hande
     await handler(context);
     throw new Error("gave up");
   };
-  expect(await after(failing, { keeps: ["cordon"] })).toMatchObject({ left: [cordon], quarantine: "toy ended failed: gave up" });
+  expect(await after(failing, { keeps: ["cordon"] })).toMatchObject({
+    left: [cordon],
+    quarantine: "toy ended with status failed: gave up",
+  });
 });
 
 test("promise 18: marks that a run took over and did not touch are passed on again and again, and still name the run that set them", async () => {

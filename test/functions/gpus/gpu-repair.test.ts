@@ -125,7 +125,7 @@ describe("restarts, from the weakest to the strongest", () => {
   ] as const)("%s", async (_, failure, upTo, sent, ends) => {
     const { clock, end, fail, nth, restarts, runs, state } = await start({ upTo });
     await fail(failure);
-    expect(await end(nth())).toMatch(ends === serves ? /^ok: repaired/ : /^failed: GPU 0000:10:00.0 of gpu-02 is set aside/);
+    expect(await end(nth())).toMatch(ends === serves ? /^ok: repaired/ : /^failed: GPU 0000:10:00.0 of gpu-02 is out of service/);
     await clock.sleep(15 * minute);
     expect([restarts(), state(), (await runs()).length]).toEqual([sent, ends, 1]);
   });
@@ -146,13 +146,13 @@ describe("restarts, from the weakest to the strongest", () => {
     await fail({ gpu: 3, shows: "taint" });
     expect([await end(nth()), state()]).toEqual([expect.stringMatching(/^ok: repaired Xid 79 \(fallen off the bus\):/), serves]);
     await fail({ gpu: 3, shows: "taint", curedBy: "never" });
-    expect(await end(nth(2))).toMatch(/^failed: GPU 0000:13:00.0 of gpu-02 is set aside/);
+    expect(await end(nth(2))).toMatch(/^failed: GPU 0000:13:00.0 of gpu-02 is out of service/);
   });
 
   test.each([
     ["reboot", { ...none, reboot: 1 }, /^ok: repaired RmInitAdapter failed .* on GPU 0000:12:00.0/],
     ["cold-cycle", { ...cycledOnce, reboot: 1 }, /^ok: repaired RmInitAdapter failed/],
-    ["never", { ...cycledOnce, reboot: 1 }, /^failed: GPU 0000:12:00.0 of gpu-02 is set aside/],
+    ["never", { ...cycledOnce, reboot: 1 }, /^failed: GPU 0000:12:00.0 of gpu-02 is out of service/],
   ] as const)("a card that the driver cannot start, and that is cured by: %s", async (curedBy, sent, reason) => {
     const { clock, end, fail, nth, ports, restarts } = await start();
     await fail({ gpu: 2, shows: "init", curedBy });
@@ -166,9 +166,9 @@ describe("restarts, from the weakest to the strongest", () => {
     await fail({ curedBy: "mains" });
     const run = await nth();
     await rig.until("it asks", async () => (await rig.summary(run))?.status === "asking");
-    expect([restarts(), (await rig.summary(run))?.reason]).toEqual([cycledOnce, expect.stringContaining("Cut its mains?")]);
+    expect([restarts(), (await rig.summary(run))?.reason]).toEqual([cycledOnce, expect.stringContaining("Power-cycle its outlets?")]);
     await rig.answer(run, yes);
-    expect(await end(run)).toMatch(yes ? /^ok: repaired/ : /set aside: .*an outlet power cycle was not approved/);
+    expect(await end(run)).toMatch(yes ? /^ok: repaired/ : /out of service: .*an outlet power cycle was not approved/);
     expect([box.gpus.failed(), state()]).toEqual(yes ? [0, serves] : [1, aside]);
   });
 
@@ -177,7 +177,7 @@ describe("restarts, from the weakest to the strongest", () => {
     box.gpus.fail({ curedBy: "never" });
     box.gpus.conditions.push({ key: "nvsentinel/SysLogsXIDError", kind: "xid", code: 79, text: "[79] fallen off the bus" });
     await ports.gpus.inspect(machine);
-    expect(await end(nth())).toMatch(/^failed: A GPU of gpu-02 is set aside/);
+    expect(await end(nth())).toMatch(/^failed: A GPU of gpu-02 is out of service/);
     await clock.sleep(10 * minute);
     expect([restarts(), state(), (await runs()).length, await listed()]).toMatchObject([
       cycledOnce,
@@ -538,14 +538,14 @@ describe("a lemon", () => {
     const cli = async (...args: string[]) => (await inNoTime(rig, run("gpus", ...args))).out;
     const text = await cli("report", machine);
     expect([text, await cli("report", machine, "--now")]).toMatchObject([
-      expect.stringContaining("is set aside"),
+      expect.stringContaining("is out of service"),
       expect.stringContaining("on request"),
     ]);
-    expect(text).toContain(`serial ${card.serial}, ${card.uuid}, SET ASIDE`);
+    expect(text).toContain(`serial ${card.serial}, ${card.uuid}, OUT OF SERVICE`);
     expect(text.match(/tried: a cold cycle|Z Xid 79 \(fallen off the bus\):|BMC event log/g)).toHaveLength(6);
-    expect(await end(rig.say("gpu-repair-requested", { machine }))).toMatch(/^refused: .*set aside/);
+    expect(await end(rig.say("gpu-repair-requested", { machine }))).toMatch(/^refused: .*out of service/);
     box.node.labels = {};
-    expect([await end(nth(4)), state()]).toEqual([expect.stringMatching(/^ok: .*set aside/), aside]);
+    expect([await end(nth(4)), state()]).toEqual([expect.stringMatching(/^ok: .*out of service/), aside]);
 
     box.gpus.cards[0] = { ...card, uuid: `${card.uuid.slice(0, -4)}0000`, serial: "1650000000001" };
     await end(rig.say("power-cycle", { machine }));

@@ -148,5 +148,5 @@ test("the quarantine of another kind of run stays", async () => {
   box.isolate();
   expect(await rig.ended(run)).toBe("failed");
   await plugIn();
-  expect([await attempts(), await reason()]).toEqual([[], expect.stringContaining("power-cycle ended failed")]);
+  expect([await attempts(), await reason()]).toEqual([[], expect.stringContaining("power-cycle ended with status failed")]);
 });

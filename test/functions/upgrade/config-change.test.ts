@@ -12,12 +12,13 @@ test("a run whose machine is removed from the configuration ends, names the mach
   await rig.until("it is cordoned", () => box.node.unschedulable);
   Object.assign(inventory, {
     machine(name: string) {
-      if (name === "gpu-02") throw new LightsoutError("LO_UNKNOWN_MACHINE", 'No machine is called "gpu-02" in the inventory of site test');
+      if (name === "gpu-02")
+        throw new LightsoutError("LO_UNKNOWN_MACHINE", 'There is no machine named "gpu-02" in the inventory of site test');
       return known(name);
     },
   });
   expect(["refused", "failed"]).toContain(await rig.ended(run));
   expect((await rig.summary(run))?.reason).toContain("gpu-02");
   expect(box.writes).toEqual([]);
-  expect((await rig.runtime.ledger.of("gpu-02")).quarantine?.reason).toContain('No machine is called "gpu-02"');
+  expect((await rig.runtime.ledger.of("gpu-02")).quarantine?.reason).toContain('There is no machine named "gpu-02"');
 });

@@ -48,7 +48,7 @@ test("a UPS that cannot be read begins no stage, ends no outage, and needs a per
   await pass(4);
   expect(on()).toBe(all);
   expect(await urgent()).toContain("DATA-STALE");
-  expect((await onBattery(supplies, store))("gpu")).toContain("lost mains");
+  expect((await onBattery(supplies, store))("gpu")).toContain("lost utility power");
   expect((await upsSeen(supplies, store))[0]).not.toHaveProperty("reading");
 });
 

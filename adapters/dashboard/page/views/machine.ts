@@ -24,7 +24,7 @@ export function Machine({ board, name }: { board: Board; name: string }): View {
   const { data: story, error } = useRead<MachineDetails>(tile && path`screen/machines/${name}`, version);
   const shown = useQuestion(board.questions.filter(({ machine }) => machine === name));
   const all = html`<a class="to" href="#/machines">Machines</a>`;
-  if (!tile) return say("unknown", `No machine is called “${name}”.`, html`It may have left lightsout.yaml. See all ${all}.`);
+  if (!tile) return say("unknown", `There is no machine named “${name}”.`, html`It may have left lightsout.yaml. See all ${all}.`);
   const row = list.data?.machines[0];
   const holds = board.holds.filter((hold) => hold.scope === "all" || hold.name === { ...tile, machine: name }[hold.scope]);
   // The hold that the sentence names is not listed again.

@@ -280,7 +280,7 @@ describe("an exec plugin", () => {
   });
 
   test.each([
-    ["echo s3cret >&2; exit 3", "./plugin has failed (3)"],
+    ["echo s3cret >&2; exit 3", "./plugin failed (3)"],
     ["echo s3cret", "./plugin returned no token or certificate"],
   ])("that fails is named, without its output: %s", async (script, message) => {
     const { ask, write } = await start({ exec });

@@ -229,7 +229,7 @@ describe("the serial console", () => {
     const { permit, power, pressed } = await useRig();
     const { seen } = await open(power);
     await power.off(permit("force-off"), "hard");
-    expect([pressed(), seen.ended]).toEqual([["force-off"], [saying("Lightsout cuts the power")]]);
+    expect([pressed(), seen.ended]).toEqual([["force-off"], [saying("Lightsout is forcing the machine off")]]);
   });
 
   test("has one user, and can be taken over from a user of the same worker", async () => {

@@ -45,7 +45,7 @@ it("refuses a second person, who can take it over and is not disconnected by the
   const first = await watch(power);
   expect(await failure(watch(client()))).toMatchObject({ code: "LO_BMC_BUSY", hint: expect.stringContaining("--take-over") });
   const second = await watch(client(), true);
-  await eventually(() => expect(first.ends).toEqual([expect.stringContaining("taken it over")]));
+  await eventually(() => expect(first.ends).toEqual([expect.stringContaining("took it over")]));
   await first.close();
   bmc.serial.print("hello");
   await eventually(() => expect(second.shown()).toBe("hello"));
@@ -82,7 +82,7 @@ it("keeps an idle session, says that a machine which is off takes no keys, and e
   await eventually(() => expect(commands().filter((command) => command === "6/1").length).toBeGreaterThan(2));
   host.press("force-off", "finger");
   await settled(host, "off");
-  expect((await failure(serial.type(Buffer.from("x")))).message).toContain("has taken 0 of 1 characters");
+  expect((await failure(serial.type(Buffer.from("x")))).message).toContain("accepted 0 of 1 characters");
   bmc.forgetSessions();
   await eventually(() => expect(serial.ends).toEqual(["the BMC does not answer"]));
 });
