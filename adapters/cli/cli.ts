@@ -81,9 +81,9 @@ function createProgram(hooks: CliHooks): Command {
   return new Command("lightsout")
     .description("Event-driven, lights-out automation for bare-metal Talos clusters")
     .version(readVersion(), "--version", "print the version")
-    .option("--url <url>", "the URL of Lightsout (default: LIGHTSOUT_URL, else your login, else http://127.0.0.1:7480)")
+    .option("--url <url>", "the server's URL (default: LIGHTSOUT_URL, then your login, then http://127.0.0.1:7480)")
     .option("--site <name>", "the login to use; `lightsout sites` lists them")
-    .option("--token <token>", "your token (better: `lightsout login` or LIGHTSOUT_TOKEN, which other users of this computer cannot see)")
+    .option("--token <token>", "your token; other local users can see it, so prefer `lightsout login` or LIGHTSOUT_TOKEN")
     .option("--json", "print one JSON document")
     .configureHelp({ showGlobalOptions: true, helpWidth, minWidthToWrap: 20, subcommandTerm: (command) => command.name() })
     .configureOutput({ writeOut: print(hooks.out), writeErr: print(hooks.err), outputError: () => undefined })
@@ -116,9 +116,9 @@ function checkOptions(command: Command): void {
   const own = [...command.options, ...(command.parent?.options ?? [])];
   for (const option of own) {
     const value: unknown = command.optsWithGlobals()[option.attributeName()];
-    if (value === "") throw new Failure("usage", `${option.long} has no value: it is empty`, { hint: `Write it like: ${option.flags}` });
+    if (value === "") throw new Failure("usage", `${option.long} needs a value, but it is empty`, { hint: `Usage: ${option.flags}` });
     if (own.some(({ long }) => long === value)) {
-      throw new Failure("usage", `${option.long} has no value: ${value} follows it`, { hint: `Write it like: ${option.flags}` });
+      throw new Failure("usage", `${option.long} needs a value, but is followed by ${value}`, { hint: `Usage: ${option.flags}` });
     }
   }
 }
@@ -193,7 +193,7 @@ function describe(error: unknown): { code: string; message: string; hint?: strin
     return { code: error.code, message: error.message, hint: error.hint, exit };
   }
   const message = messageOf(error);
-  const hint = "This is a bug in Lightsout; please report it with the command that you gave, and the file from: lightsout support";
+  const hint = "This is a bug in Lightsout; please report it with the command that you ran and the file from: lightsout support";
   return { code: "LO_CLI_DEFECT", message: `unexpected: ${message}`, hint, exit: exitCodes.failed.code };
 }
 

@@ -93,17 +93,17 @@ export function checkUrl(url: string): string {
   if (parsed && /^https?:$/.test(parsed.protocol) && parsed.username + parsed.password === "")
     return parsed.origin + parsed.pathname.replace(/\/+$/, "");
   if (parsed?.username || parsed?.password) {
-    throw new Failure("usage", "The URL must not contain a user or a password", { hint: "Give a token to `lightsout login` instead" });
+    throw new Failure("usage", "The URL must not contain a user or a password", { hint: "Use a token with `lightsout login` instead" });
   }
   throw new Failure("usage", `"${url}" is not an HTTP URL`, {
-    hint: "Write it like http://127.0.0.1:7480, in --url or LIGHTSOUT_URL",
+    hint: "Set --url or LIGHTSOUT_URL to a URL such as http://127.0.0.1:7480",
   });
 }
 
 function checkToken(token: string): string {
   if (/^[\x21-\x7e]+$/.test(token)) return token;
   throw new Failure("usage", "The token is empty or contains spaces or line breaks", {
-    hint: "Give it exactly as `lightsout token` printed it",
+    hint: "Copy the token exactly as `lightsout token` printed it",
   });
 }
 
@@ -128,9 +128,11 @@ function refusal(status: number, text: string, base: string): Failure {
   const token = status === 401 || (status === 403 && (problem.code === "LO_HTTP_FORBIDDEN" || typeof problem.code !== "string"));
   const exit = token ? "unauthorised" : "failed";
   if (typeof problem.code !== "string" || typeof problem.detail !== "string") {
-    return new Failure(exit, `${base} answered ${status}, but the answer is not from Lightsout`, { hint: "Check --url or LIGHTSOUT_URL" });
+    return new Failure(exit, `${base} returned ${status}, but the response is not from Lightsout`, {
+      hint: "Check --url or LIGHTSOUT_URL",
+    });
   }
-  const hint = problem.code === "LO_HTTP_UNAUTHORIZED" ? "Log in: lightsout login; or give a token in LIGHTSOUT_TOKEN" : problem.hint;
+  const hint = problem.code === "LO_HTTP_UNAUTHORIZED" ? "Run `lightsout login`, or set LIGHTSOUT_TOKEN" : problem.hint;
   return new Failure(exit, problem.detail, { code: problem.code, ...(typeof hint === "string" ? { hint } : {}) });
 }
 
@@ -138,8 +140,8 @@ function refusal(status: number, text: string, base: string): Failure {
 const neverSent: readonly (readonly [RegExp, (base: string) => string, string])[] = [
   [
     /^ECONNREFUSED$/,
-    (base) => `Nothing answers at ${base}`,
-    "Start it with `lightsout serve`, or say where it is with --url or LIGHTSOUT_URL",
+    (base) => `Cannot connect to Lightsout at ${base}`,
+    "Start it with `lightsout serve`, or set its address with --url or LIGHTSOUT_URL",
   ],
   [/^(ENOTFOUND|EAI_AGAIN)$/, (base) => `The host name in ${base} cannot be resolved`, "Check the name in --url or LIGHTSOUT_URL"],
   [
@@ -155,22 +157,22 @@ const neverSent: readonly (readonly [RegExp, (base: string) => string, string])[
   [
     /^bad port$/,
     (base) => `The port of ${base} cannot be used for HTTP: it is reserved for another protocol`,
-    "Check the port in --url or LIGHTSOUT_URL; Lightsout's own is 7480",
+    "Check the port in --url or LIGHTSOUT_URL; the default is 7480",
   ],
   [
     /^CERT_HAS_EXPIRED$/,
     (base) => `The certificate of ${base} has expired`,
-    "Renew it there: http.tls in its lightsout.yaml names its file",
+    "Renew the certificate that http.tls specifies in the server's lightsout.yaml",
   ],
   [
     /CERT|SELF_SIGNED|UNABLE_TO_|ALTNAME/,
     (base) => `The certificate of ${base} is not trusted`,
-    "Check its fingerprint with `lightsout login`, or name its CA in NODE_EXTRA_CA_CERTS",
+    "Check its fingerprint with `lightsout login`, or add its CA to NODE_EXTRA_CA_CERTS",
   ],
   [
     /^ERR_SSL_(WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)$/,
     (base) => `The server at ${base} does not speak TLS`,
-    "Write http:// if it has no TLS",
+    "Use http:// if the server has no TLS",
   ],
 ];
 
@@ -179,7 +181,7 @@ export function unreachable(base: string, error: unknown, method: string): Failu
   const beneath = error instanceof Error ? (error.cause as NodeJS.ErrnoException | undefined) : undefined;
   if (beneath?.code === "LO_HTTP_PIN") {
     return new Failure("unreachable", `The key of ${base} has changed: ${beneath.message}. Nothing was sent`, {
-      hint: "Somebody intercepts the connection, or the server was set up again. Compare the key with the one that the server prints when it starts, then: lightsout login",
+      hint: "The server was reinstalled, or someone is intercepting the connection. Compare the key with the one that the server prints at startup, then run: lightsout login",
     });
   }
   const cause = beneath?.code ?? beneath?.message ?? (error instanceof Error ? error.name : "");
@@ -188,8 +190,8 @@ export function unreachable(base: string, error: unknown, method: string): Failu
   const known = neverSent.find(([pattern]) => pattern.test(cause) || pattern.test(connecting));
   if (known) return new Failure("unreachable", `${known[1](base)} (${cause})`, { hint: known[2] });
   const late = cause === "TimeoutError" ? `did not answer within ${timeoutMs / 1000} s` : `closed the connection (${cause})`;
-  const again = base.startsWith("http:") ? "Try again; if it speaks TLS, write https://" : "Try again";
-  const changed = method === "GET" ? again : "The request may have taken effect: look at `lightsout runs` before you try again";
+  const again = base.startsWith("http:") ? "Try again; if the server uses TLS, use https://" : "Try again";
+  const changed = method === "GET" ? again : "The request may have taken effect: check `lightsout runs` before you try again";
   return new Failure("unreachable", `Lightsout at ${base} ${late}`, { hint: changed });
 }
 

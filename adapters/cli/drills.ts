@@ -24,11 +24,11 @@ export async function drillGroup(shell: Shell, names: readonly string[], options
   const event = { type: "drills-requested", data: present({ machines, confirm, manualReboot, now, reason }) };
   const isAskedHere = !yes && shell.terminal !== undefined && !shell.json;
   if (!yes && !isAskedHere)
-    return send(shell, `drill ${listed(machines)}`, event, { ...options, asks: "Before the first drill it asks you" });
+    return send(shell, `drill ${listed(machines)}`, event, { ...options, asks: "The run asks for approval before the first drill" });
 
   const [run] = (await shell.client.post<Accepted>("/v1/events", event)).runs;
-  if (run === undefined) throw new Failure("failed", "No function listens to this: nothing follows");
-  shell.say(`Run ${run}; if you end this command, it goes on: lightsout show ${run} --follow`);
+  if (run === undefined) throw new Failure("failed", "No function handles this event, so no run was started");
+  shell.say(`Run ${run} continues even if you exit. To follow it: lightsout show ${run} --follow`);
   const answered = isAskedHere ? await askHere(shell, run) : undefined;
   const ended = await watch(shell, run, { untilPerson: false, answered });
   const ends = ended.journal.flatMap(endOfDrill);
@@ -45,7 +45,7 @@ async function askHere(shell: Shell, run: string): Promise<Entry["id"] | undefin
   if (asked?.is !== "asked" || asked.except !== undefined) return undefined;
   const { ask, digest, nonce, plan, step } = asked;
   shell.say(ask, ...valueLines(plan, 4));
-  const approve = /^y(es)?$/i.test((await shell.terminal?.ask("Go on? [y/N] "))?.trim() ?? "");
+  const approve = /^y(es)?$/i.test((await shell.terminal?.ask("Continue? [y/N] "))?.trim() ?? "");
   await shell.client.post(`/v1/runs/${segment(run)}/decide`, { step, nonce, digest, approve });
   return asked.id;
 }

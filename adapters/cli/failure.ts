@@ -8,10 +8,10 @@ export const exitCodes = {
     meaning:
       "failed or refused; with --wait also: the run ended without success; with --plan: the run would stop; from config check, config diff, doctor and status --check: something is wrong or different",
   },
-  usage: { code: 2, meaning: "the command line is wrong" },
+  usage: { code: 2, meaning: "invalid command or arguments" },
   unreachable: { code: 3, meaning: "Lightsout cannot be reached, or did not answer in time" },
-  unauthorised: { code: 4, meaning: "the token is missing, wrong or has too few rights" },
-  person: { code: 5, meaning: "with --wait: the run waits for a person's answer" },
+  unauthorised: { code: 4, meaning: "the token is missing, invalid or lacks permission" },
+  person: { code: 5, meaning: "with --wait: the run is waiting for an operator" },
 } as const;
 
 /** One of the exit codes, by name. */

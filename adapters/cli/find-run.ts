@@ -39,14 +39,14 @@ export async function findQuestion(shell: Shell, given: string): Promise<Questio
   const [first] = found;
   if (!first) {
     const message = isMachine
-      ? `${given} has no open question`
-      : `No run whose id begins with "${given}" has an open question, and no machine has that name`;
-    throw new Failure("failed", message, { hint: "`lightsout questions` lists the open questions" });
+      ? `${given} has no pending approval`
+      : `No run whose id starts with "${given}" has a pending approval, and no machine has that name`;
+    throw new Failure("failed", message, { hint: "`lightsout questions` lists the pending approvals" });
   }
   if (found.every(({ run }) => run === first.run)) return first;
-  if (isMachine) throw ambiguous(`Several runs have questions about ${given}`, found);
-  throw new Failure("usage", `Several runs with this id have questions: ${found.map(({ run }) => run).join(", ")}`, {
-    hint: "Give more of the id",
+  if (isMachine) throw ambiguous(`Several runs are waiting for approval for ${given}`, found);
+  throw new Failure("usage", `Several runs with this id prefix are waiting for approval: ${found.map(({ run }) => run).join(", ")}`, {
+    hint: "Use a longer id",
   });
 }
 
@@ -70,7 +70,7 @@ async function meansMachine(shell: Shell, given: string, byId: NamedRun | undefi
   if (!machine || !byId) return machine !== undefined;
   throw new Failure("usage", `"${given}" is both a machine and the start of run ${describe(byId)}`, {
     code: "LO_RUN_AMBIGUOUS",
-    hint: `Give a longer id. To list the machine's runs: lightsout runs ${machine.name}`,
+    hint: `Use a longer id. To list the machine's runs: lightsout runs ${machine.name}`,
   });
 }
 
@@ -90,4 +90,4 @@ async function findRunOf(shell: Shell, machine: string, orLatest: boolean): Prom
 const describe = ({ function: name, run }: NamedRun): string => `${run.slice(0, shortIdLength)} (${name})`;
 
 const ambiguous = (what: string, runs: readonly NamedRun[]): Failure =>
-  new Failure("usage", `${what}: ${listed(runs.map(describe))}`, { code: "LO_RUN_AMBIGUOUS", hint: "Give the id of one of them" });
+  new Failure("usage", `${what}: ${listed(runs.map(describe))}`, { code: "LO_RUN_AMBIGUOUS", hint: "Specify one of these run ids" });

@@ -20,7 +20,9 @@ const faultText = ({ health, kind, name, raw, serial }: PartFault): string =>
 export function hardwareLines(machines: readonly MachineRow[]): string[] {
   const lines = machines.flatMap(({ hardware, name }) => {
     if (hardware?.health !== "failed" && hardware?.health !== "degraded") return [];
-    const what = hardware.faults.map(faultText).join(", ") || `${hardware.health}, says its BMC, but names no part: lightsout log ${name}`;
+    const what =
+      hardware.faults.map(faultText).join(", ") ||
+      `${hardware.health} according to its BMC, which does not identify the part: lightsout log ${name}`;
     return `  ${name}: ${what}; read ${hardware.readAt}`;
   });
   return lines.length === 0 ? [] : ["", paint("bold", "Faulty hardware:"), ...lines];

@@ -11,7 +11,7 @@ const everyday: Readonly<Record<string, string>> = {
   machines: "list the machines",
   why: "explain what happened to a machine",
   show: "show a run, step by step",
-  approve: "approve or refuse a run that is waiting for you",
+  approve: "approve or decline a run that is waiting for you",
   power: "power machines on or off, or power-cycle them",
   upgrade: "upgrade Talos",
   drill: "test a machine's recovery",

@@ -12,5 +12,5 @@ export const interruptFlashOption = (): Option =>
 /** Flashes on different machines often have the same name, so one confirmation must not cover several machines. */
 export function requireOneFlash(flash: string | undefined, names: readonly string[], { pool, rack }: SelectOptions): void {
   if (flash !== undefined && (names.length > 1 || (pool ?? rack) !== undefined))
-    throw new Failure("usage", "--interrupt-flash is for one machine", { hint: "Name one machine, without --pool or --rack" });
+    throw new Failure("usage", "--interrupt-flash is for one machine", { hint: "Specify one machine, without --pool or --rack" });
 }

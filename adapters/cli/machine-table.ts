@@ -135,13 +135,13 @@ function answerLines(machines: readonly MachineRow[]): string[] {
   const lines = [...Map.groupBy(machines, ({ power }) => power)].map(
     ([answer, alike]) => `  ${some(alike.map(({ name }) => name))}: ${answer}`,
   );
-  return ["", "Power, as answered just now:", ...lines];
+  return ["", "Live power readings:", ...lines];
 }
 
 /** Lists each diagnosis once, because a sick machine may be Ready and on. */
 function sickLines(machines: readonly MachineRow[]): string[] {
   const all = machines.flatMap(({ name, status }) => (status?.diagnosis ? { name, text: status.diagnosis.summary } : []));
-  return groupedLines("They do not serve (lightsout why <machine>):", all);
+  return groupedLines("Unhealthy machines (lightsout why <machine>):", all);
 }
 
 /** One line for each text, with the machines that it applies to. */
@@ -156,7 +156,7 @@ function wayLines(machines: readonly MachineRow[], wide: boolean): string[] {
   const all = machines.flatMap(({ name, ways }) =>
     ways.filter(isShown).map((way) => ({ name, text: `${way.key === "bmc" ? way.name : "outlets"} ${wayText(way)}` })),
   );
-  return groupedLines("How they are switched:", all);
+  return groupedLines("Power methods:", all);
 }
 
 /** Lists each objection once, with all machines that it applies to. Texts that differ only in the machine's name or its BMC's address count as the same. */
@@ -176,7 +176,7 @@ function objectionLines(machines: readonly MachineRow[]): string[] {
   }
   if (groups.size === 0) return [];
   const lines = [...groups].map(([pattern, { first, names }]) => `  ${some(names)}: ${names.length === 1 ? first : pattern}`);
-  return ["", paint("bold", "Reasons not to act on them now:"), ...lines];
+  return ["", paint("bold", "Current restrictions:"), ...lines];
 }
 
 function remarks({ asleep, drill, identity, identityDetail, incident, left, objections, readiness, run }: MachineRow): string[] {
@@ -184,13 +184,13 @@ function remarks({ asleep, drill, identity, identityDetail, incident, left, obje
   const judged = objections.some(({ guard }) => guard === "identity");
   return [
     // For a machine without a BMC, no guard reports this.
-    ...(identity === "contradicts" && !judged ? [`it is another machine: ${identityDetail}`] : []),
+    ...(identity === "contradicts" && !judged ? [`identity mismatch: ${identityDetail}`] : []),
     ...objections.filter((one) => !shownElsewhere.includes(one.guard) && !isAboutSleep(one)).map(objectionText),
     ...(readiness && isOwnReason(readiness, objections) ? [`recovery ${readiness.state} (${readiness.code}): ${readiness.reason}`] : []),
-    ...(incident === undefined ? [] : [`it is lost: ${incident}`]),
-    ...left.map((mark) => `left on it: ${mark}`),
-    ...(run === undefined ? [] : [`run ${run} is working on it`]),
-    ...(drill?.lapsed === undefined ? [] : [`its drill no longer counts: ${drill.lapsed}`]),
+    ...(incident === undefined ? [] : [`not responding: ${incident}`]),
+    ...left.map((mark) => `pending cleanup: ${mark}`),
+    ...(run === undefined ? [] : [`run ${run} is in progress`]),
+    ...(drill?.lapsed === undefined ? [] : [`needs a new drill: ${drill.lapsed}`]),
   ];
 }
 

@@ -18,14 +18,14 @@ export interface SendOptions {
 
 /** Adds the options of `SendOptions` to a command. */
 export const addSendOptions = (command: Command): Command =>
-  addPlanAndWait(command.option("--reason <text>", "why; it is recorded with your name"));
+  addPlanAndWait(command.option("--reason <text>", "the reason, recorded with your name"));
 
 /** Adds the options of `SendOptions` to a command, except the reason, which some events do not have. */
 export const addPlanAndWait = (command: Command): Command =>
   command
-    .option("--plan", "show what would be done, and do nothing")
-    .option("--guards", "with --plan: list the verdict of every guard on each act")
-    .option("--wait", "follow it until it has finished or waits for a person");
+    .option("--plan", "show what would happen, without changing anything")
+    .option("--guards", "with --plan: list every guard's verdict on each action")
+    .option("--wait", "follow the run until it finishes or needs your input");
 
 /**
  * Sends an event, or with `--plan` shows what would follow.
@@ -50,7 +50,7 @@ export async function send(
 export function readVersion(given: string, example: string): string {
   const version = fullVersion(given);
   if (version) return version;
-  throw new Failure("usage", `"${given}" is not a version`, { hint: `Write the full version, such as ${example}` });
+  throw new Failure("usage", `"${given}" is not a version`, { hint: `Specify the full version, such as ${example}` });
 }
 
 /** The options of commands that can be about several machines. */
@@ -67,7 +67,7 @@ export const addSelectOptions = (command: Command): Command =>
 
 function readCount(text: string): number {
   if (/^[1-9]\d{0,3}$/.test(text)) return Number(text);
-  throw new InvalidArgumentError("It must be a whole number from 1.");
+  throw new InvalidArgumentError("It must be a whole number of at least 1.");
 }
 
 const plansAtOnce = 8;
@@ -128,11 +128,11 @@ async function sendInSequence(
     const { runs, waits = [] } = await post(machine);
     const [run] = runs;
     if (run !== undefined) {
-      shell.say(`${machine}: run ${run}`, ...waits.map((wait) => `${machine}: it waits: ${wait}`));
+      shell.say(`${machine}: run ${run}`, ...waits.map((wait) => `${machine}: waiting: ${wait}`));
       return { machine, run, ...(await follow(shell, machine, run)) };
     }
     if (actsAtOnce(type)) return { machine, exit: "ok" as const, reason: "ok" };
-    return { machine, exit: "failed" as const, reason: "no function listens to this" };
+    return { machine, exit: "failed" as const, reason: "no function handles this event" };
   };
   await forEachConcurrently(
     machines,
@@ -159,8 +159,8 @@ async function follow(shell: Shell, machine: string, run: string): Promise<{ rea
   const silent: Shell = Object.assign(Object.create(shell) as Shell, { say: () => undefined });
   let followed = await watch(silent, run, { untilPerson: true });
   if (followed.exit === "person") {
-    const [what, next] = waitsFor(followed.journal)?.is === "asked" ? ["an approval", "approve"] : ["a person", "show"];
-    shell.say(`${machine}: it waits for ${what}. Next: lightsout ${next} ${run}`);
+    const [what, next] = waitsFor(followed.journal)?.is === "asked" ? ["an approval", "approve"] : ["an operator", "show"];
+    shell.say(`${machine}: waiting for ${what}. Next: lightsout ${next} ${run}`);
     followed = await watch(silent, run, { untilPerson: false });
   }
   const end = followed.journal.at(-1);
@@ -172,6 +172,6 @@ async function follow(shell: Shell, machine: string, run: string): Promise<{ rea
 export async function confirm({ terminal }: Shell, what: string, machines: readonly string[]): Promise<void> {
   const about = `${what}: ${machines.length} ${machines.length === 1 ? "machine" : "machines"} (${listed(machines)})`;
   if (!terminal) throw new Failure("usage", `${about} must be confirmed`, { hint: "Check the list, then add --yes" });
-  if (/^y(es)?$/i.test((await terminal.ask(`${about}. Go on? [y/N] `)).trim())) return;
+  if (/^y(es)?$/i.test((await terminal.ask(`${about}. Continue? [y/N] `)).trim())) return;
   throw new Failure("failed", "Nothing was done");
 }

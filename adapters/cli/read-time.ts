@@ -29,7 +29,9 @@ export function readTime(given: string, now: number): string {
   const first = Date.parse(`${written}Z`);
   // Date.parse takes February 30 for a day in March.
   if (Number.isNaN(first) || wallText(first) !== written || (offset && !date)) {
-    throw new Failure("usage", `"${given}" is not a time`, { hint: 'Write it like 22:00, "2027-06-30 22:00" or 2027-06-30T22:00+02:00' });
+    throw new Failure("usage", `"${given}" is not a time`, {
+      hint: 'Use a time such as 22:00, "2027-06-30 22:00" or 2027-06-30T22:00+02:00',
+    });
   }
   if (offset) return new Date(`${written}${offset}`).toISOString();
 
@@ -38,13 +40,13 @@ export function readTime(given: string, now: number): string {
   const [at, again] = momentsOf(wall).filter((one) => date || one > now);
   const shown = wallText(wall).slice(0, 16).replace("T", " ");
   if (at === undefined) {
-    throw new Failure("usage", `${shown} does not exist here: the clocks skip it for daylight saving`, {
-      hint: "Name a time before or after the change",
+    throw new Failure("usage", `${shown} does not exist in your time zone, because daylight saving starts`, {
+      hint: "Specify a time before or after the change",
     });
   }
   if (date && again !== undefined) {
-    throw new Failure("usage", `${shown} comes twice here, because daylight saving ends`, {
-      hint: `Write the first like ${written}${offsetText(at)}, and the second like ${written}${offsetText(again)}`,
+    throw new Failure("usage", `${shown} occurs twice in your time zone, because daylight saving ends`, {
+      hint: `Use ${written}${offsetText(at)} for the first, or ${written}${offsetText(again)} for the second`,
     });
   }
   return new Date(at).toISOString();
@@ -54,5 +56,5 @@ export function readTime(given: string, now: number): string {
 export function durationOption(text: string): string {
   const duration = readDuration(text.trim());
   if (duration) return duration;
-  throw new Failure("usage", `"${text}" is not a duration`, { hint: "Write it like 30s, 45m, 1h30m or 7d" });
+  throw new Failure("usage", `"${text}" is not a duration`, { hint: "Use a duration such as 30s, 45m, 1h30m or 7d" });
 }

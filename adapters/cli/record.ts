@@ -22,10 +22,10 @@ export async function recordBmc(
   const [machine] = machines;
   if (machine === undefined || machines.length > 1 || (pool ?? rack) !== undefined) {
     throw new Failure("usage", "--record takes the name of one machine, and no pool or rack", {
-      hint: `Write it like: lightsout doctor ${machine === undefined ? "<machine>" : shellWord(machine)} --record bmc.json.gz`,
+      hint: `For example: lightsout doctor ${machine === undefined ? "<machine>" : shellWord(machine)} --record bmc.json.gz`,
     });
   }
-  if (!hooks.record) throw new Failure("failed", "This program cannot record a BMC", { hint: "Use the command lightsout itself" });
+  if (!hooks.record) throw new Failure("failed", "This program cannot record a BMC", { hint: "Use the lightsout command" });
   let toldAt: number | undefined;
   const result = await hooks.record({
     config,
@@ -43,7 +43,7 @@ export async function recordBmc(
 
 function resultLines({ cutOff, file, machine, resources, unread }: RecordResult): string[] {
   const gaps = [
-    ...(unread.length > 0 ? [paint("yellow", `Not handed out by the BMC: ${unread.length}`)] : []),
+    ...(unread.length > 0 ? [paint("yellow", `Resources that the BMC did not return: ${unread.length}`)] : []),
     ...unread.slice(0, maxUnread).map(({ why }) => `  ${why}`),
     ...(cutOff > 0 ? [paint("yellow", `The recording has reached its limit: ${cutOff} more links were not followed`)] : []),
   ];
@@ -51,7 +51,7 @@ function resultLines({ cutOff, file, machine, resources, unread }: RecordResult)
     `Saved ${resources} resources of ${machine}'s BMC in ${file}, which only you can read.`,
     ...gaps,
     `Removed: ${removed}.`,
-    `Still in it: ${stays}.`,
-    "Look through it before you send it: a vendor may keep something private where Lightsout does not expect it.",
+    `Still included: ${stays}.`,
+    "Review the file before you share it: a vendor may store private data in unexpected places.",
   ];
 }

@@ -9,7 +9,7 @@ export function readRolloutScope(
   { all, pool }: { readonly all: boolean | undefined; readonly pool: string | undefined },
 ): { readonly machines: string[] | undefined; readonly what: string } {
   if ([names[0], pool, all].filter((one) => one !== undefined).length !== 1)
-    throw new Failure("usage", `It is not clear what to ${verb}`, { hint: "Give one of these: machines, --pool <pool> or --all" });
+    throw new Failure("usage", `Specify what to ${verb}`, { hint: "Use exactly one of: machine names, --pool <pool> or --all" });
   const machines = names.length > 0 ? names.map(readMachine) : undefined;
   return { machines, what: machines ? listed(machines) : pool === undefined ? "all machines" : `the pool ${pool}` };
 }

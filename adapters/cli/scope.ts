@@ -60,7 +60,7 @@ export async function chooseScopes(
 ): Promise<readonly Scope[]> {
   const groups = groupsOf(words, options);
   if (groups.length > 1)
-    throw new Failure("usage", "--pool and --rack cannot be combined here", { hint: "Give one of them, or name the machines" });
+    throw new Failure("usage", "--pool and --rack cannot be combined here", { hint: "Use only one of them, or specify machine names" });
   if (groups.length === 1) return groups;
   const [scope = "", name] = words;
   if (name && words.length === 2 && scopes.includes(scope)) return [{ scope, name }];
@@ -124,13 +124,14 @@ export const scopeText = ({ scope, name }: Scope): string => `${scope} ${name}`;
 function groupsOf(names: readonly string[], { pool, rack }: GroupOptions): Scope[] {
   const groups = Object.entries({ pool, rack }).flatMap(([scope, name]) => (name === undefined ? [] : [{ scope, name }]));
   if (names.length === 0 || !groups[0]) return groups;
-  throw new Failure("usage", `${names[0]} and ${scopeText(groups[0])} contradict each other`, { hint: "Give only one of them" });
+  throw new Failure("usage", `${names[0]} and ${scopeText(groups[0])} cannot be used together`, { hint: "Use only one of them" });
 }
 
 /** Checks several names before the first is used, so that a typo does not leave a command half done. The server checks a single name. */
 async function checkNames(shell: Shell, given: readonly string[]): Promise<readonly string[]> {
   const names = [...new Set(given.map(readMachine))];
-  if (names.length === 0) throw new Failure("usage", "No machine is named", { hint: "Name machines, or a group such as --pool <pool>" });
+  if (names.length === 0)
+    throw new Failure("usage", "No machine was specified", { hint: "Specify machine names, or a group such as --pool <pool>" });
   if (names.length === 1) return names;
   const known = new Set((await readInventory(shell)).map(({ name }) => name));
   const unknown = names.filter((name) => !known.has(name)).map((name) => `"${name}"`);

@@ -63,7 +63,7 @@ export async function checkProgramEvent(operator: Pick<OperatorApi, "holds">, ev
   if (!isObject(data) || builtin?.schema.safeParse(data).success === false) return;
   const isRefused = (field: string): boolean => (allowed ? !allowed.includes(field) : field === "confirm");
   const field = Object.keys(data).find((name) => data[name] !== undefined && isRefused(name));
-  if (field !== undefined) throw forbidden(`set ${field} in ${type}`, "Leave it out, or ask an operator to send the event");
+  if (field !== undefined) throw forbidden(`set ${field} in ${type}`, "Remove it, or ask an operator to send the event");
   if (builtin?.type === holdRequested.type) await refuseShorterHold(operator, event);
 }
 

@@ -103,7 +103,8 @@ const conditions: ReadonlyMap<string, Condition> = new Map([
   condition(runCancelRequested, (operator, { run }) => findUnfinished(operator, run)),
   condition(scaleUpRequested, async (operator, { at, cancel, cause, machine, pool }) => {
     const untimely = at === undefined || cancel ? undefined : whyNotAt(at, operator.now());
-    if (untimely) throw new LightsoutError("LO_EVENT_INVALID", untimely, { hint: "Name another time, or none to wake it now" });
+    if (untimely)
+      throw new LightsoutError("LO_EVENT_INVALID", untimely, { hint: "Specify another time, or omit the time to wake the machine now" });
     if (cause === undefined || (machine ?? pool) !== undefined) return;
     if ((await operator.capacity()).causes.some((known) => known.cause === cause)) return;
     throw new LightsoutError("LO_EVENT_INVALID", `there is no cause named ${cause}`, { hint: "`lightsout capacity` lists the causes" });
@@ -111,7 +112,7 @@ const conditions: ReadonlyMap<string, Condition> = new Map([
   condition(offAttested, async (operator, { until }) => {
     if (Date.parse(until) <= operator.now() + maxAttestationMs) return;
     throw new LightsoutError("LO_EVENT_INVALID", `until: ${until} is more than 24h from now`, {
-      hint: "Check the machine again later, and repeat the statement",
+      hint: "Check the machine again later, and repeat the confirmation",
     });
   }),
   condition(inventoryAccepted, (operator, { id }) => checkUnaccepted(operator, id)),
@@ -119,7 +120,7 @@ const conditions: ReadonlyMap<string, Condition> = new Map([
 
 /** The event types that need the role admin, and their names in errors. */
 const adminOnly: Readonly<Record<string, string>> = {
-  [peakCorrected.type]: "Correcting a peak of watts",
+  [peakCorrected.type]: "Correcting the peak power draw",
   [replacementAccepted.type]: "Accepting a new mainboard",
   [trustChanged.type]: "Changing trust",
   [inventoryAccepted.type]: "Accepting a file that lacks machines",
@@ -127,8 +128,8 @@ const adminOnly: Readonly<Record<string, string>> = {
 
 /** The run would not count such an approval either. */
 const ownOrder = (name: string) =>
-  new LightsoutError("LO_APPROVAL_OWN", `${name} ordered this, so another person must approve it`, {
-    hint: "Ask another operator to check the plan and approve it; you may refuse it yourself",
+  new LightsoutError("LO_APPROVAL_OWN", `${name} requested this, so another person must approve it`, {
+    hint: "Ask another operator to check the plan and approve it; you can still decline it yourself",
   });
 
 const unlistedApprover = (name: string): LightsoutError =>
@@ -163,12 +164,12 @@ export async function findParked(operator: OperatorApi, id: string, step?: strin
   const parked = journal.findLast((entry) => entry.is === "parked" || entry.is === "word");
   if (parked?.is !== "parked") {
     throw new LightsoutError("LO_RUN_NOT_PARKED", `Run ${id} is not parked: it is ${summary.status} (${summary.reason})`, {
-      hint: "Only a run that cannot find out what happened waits for a person's statement",
+      hint: "You can only resume a run that is paused because the outcome of an action is unknown",
     });
   }
   if (step !== undefined && step !== parked.step) {
     throw new LightsoutError("LO_RUN_NOT_PARKED", `Run ${id} is parked at "${parked.step}", not at "${step}"`, {
-      hint: "Look at the run again: it may have continued",
+      hint: "Check the run again: it may have continued",
     });
   }
   return parked;
@@ -183,9 +184,9 @@ async function findQuestion(
   const same = questions.find(({ step, nonce, digest }) => step === about.step && nonce === about.nonce && digest === about.digest);
   if (same) return same;
   await findRun(operator, about.run);
-  const why = questions.length === 0 ? "has no open question" : "now has another question";
-  throw new LightsoutError("LO_QUESTION_CLOSED", `Run ${about.run} ${why}: this step, nonce and digest are not an open question`, {
-    hint: "GET /v1/questions lists the open questions; decide on the plan that it shows",
+  const why = questions.length === 0 ? "has no pending approval" : "now has a different approval request";
+  throw new LightsoutError("LO_QUESTION_CLOSED", `Run ${about.run} ${why}: this step, nonce and digest match no pending request`, {
+    hint: "GET /v1/questions lists the pending approvals; review the current plan there",
   });
 }
 
@@ -194,10 +195,10 @@ async function checkUnaccepted(operator: OperatorApi, id: string): Promise<void>
   const waiting = operator.configs.unaccepted();
   if (waiting === id) return;
   if ((await operator.attention()).some((entry) => offersCommand(entry, "config accept", id))) return;
-  throw new LightsoutError("LO_INVENTORY_UNKNOWN", `No file with the id "${id}" waits to be accepted`, {
+  throw new LightsoutError("LO_INVENTORY_UNKNOWN", `No file with the id "${id}" is waiting to be accepted`, {
     hint:
       waiting === undefined
-        ? "`lightsout config check` shows whether one does"
+        ? "`lightsout config check` shows any file that is waiting"
         : `The newest is ${waiting}; first check which machines are missing from it`,
   });
 }

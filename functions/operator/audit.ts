@@ -146,11 +146,11 @@ export function createNotes({ bus, clock, log, site }: Runtime, usualIngress: st
     const count = (counts.get(key) ?? 0) + 1;
     counts.set(key, count);
     if (count > maxPerHour) return;
-    const detail = data.detail.slice(0, 500) + (count === maxPerHour ? " (further ones are left out for up to an hour)" : "");
+    const detail = data.detail.slice(0, 500) + (count === maxPerHour ? " (repeats are omitted for up to an hour)" : "");
     log.note("info", `${by}: ${data.what}: ${detail}`);
     bus
       .publish(auditNoted, { ...data, detail }, { id: randomUUID(), source: `lightsout/${site}/audit`, actor: by, ingress })
-      .catch((error: unknown) => log.note("warn", `the audit log lacks "${by}: ${data.what}": ${explain(error)}`));
+      .catch((error: unknown) => log.note("warn", `could not write "${by}: ${data.what}" to the audit log: ${explain(error)}`));
   };
 }
 

@@ -30,8 +30,9 @@ export async function viewCapacity(
   const fleet = await ports.capacity.fleet();
   const { load, now } = fleet;
   if (only !== undefined && !fleet.pools.has(only)) {
-    const hint = fleet.pools.size > 0 ? `These scale: ${listed([...fleet.pools.keys()])}` : "Write scale: { min: 1 } in a pool";
-    throw new LightsoutError("LO_UNKNOWN_POOL", `no pool that scales is called "${only}"`, { hint });
+    const hint =
+      fleet.pools.size > 0 ? `Pools with scaling enabled: ${listed([...fleet.pools.keys()])}` : "Set scale: { min: 1 } for a pool";
+    throw new LightsoutError("LO_UNKNOWN_POOL", `no pool named "${only}" has scaling enabled`, { hint });
   }
   const isInRack = ({ machine }: Member) => rack === undefined || machine.rack === rack;
   const all = [...fleet.members.values()].filter(isInRack);
@@ -95,7 +96,7 @@ function stateOf(member: Member, now: number, nextOfSleeper: (member: Member) =>
   const { entry, learned, observed, planned, run, state } = member;
   const wokenFor = (causes: readonly string[] = []) => (causes.length > 0 ? `for ${listed(causes)}` : undefined);
   if (state === "away" && entry.want === "off")
-    return { state, since: entry.since, why: `${personText(entry.by)} wants it off (${entry.why})` };
+    return { state, since: entry.since, why: `${personText(entry.by)} requested that it stay off (${entry.why})` };
   if (state === "away") return { state, why: whyAway(member) };
   if (state === "asleep") {
     const why = entry.by === "Lightsout" ? entry.why : `${personText(entry.by)}: ${entry.why}`;
@@ -139,7 +140,7 @@ function causesOf(fleet: Fleet, only: readonly string[] | undefined): CauseRow[]
     if (later && later.from > fleet.now) return { state: "waiting", detail: `${later.machine} ${timedText(later, fleet.now)}` };
     if (!load) return { state: "waiting", detail: "the cluster cannot be read" };
     if (pods) return { state: "waiting", detail: `${pods.length} pending. Next: lightsout why pod ${pods[0]?.name}` };
-    if (cause === airingCause) return { state: "waiting", detail: "periodic wakes go one at a time, outside quiet hours" };
+    if (cause === airingCause) return { state: "waiting", detail: "periodic wakes run one at a time, outside quiet hours" };
     const pool = pools.get(poolOf(demand) ?? "");
     if (!pool) return { state: "met", detail: "no pod is pending" };
     const wanted = request ? (request.awake ?? 1) : pool.scale.minAt(fleet.now);
@@ -170,7 +171,7 @@ export async function explainPod(name: string, ports: Pick<Ports, "capacity" | "
   const pod = load.pending.find((one) => one.name === name) ?? (await ports.scheduling.pod(name, AbortSignal.timeout(20_000)));
   if (pod === undefined) throw new LightsoutError("LO_UNKNOWN_POD", `the cluster has no pod ${name}`, { hint: "kubectl get pods -A" });
   return typeof pod === "string"
-    ? says("not-pending", `It wakes no machine: ${pod}`)
+    ? says("not-pending", `This pod does not wake a machine: ${pod}`)
     : whyPod(pod, fleet, load, planWakes(fleet, load, ports));
 }
 

@@ -27,12 +27,12 @@ export function createConsoles(
   const writable = new Map<string, Writable>();
   const lacks = (machine: string, what: string, hint: string) => {
     const { bmc } = inventory.machine(machine);
-    return new UnsupportedError(machine, what, bmc ? `Lightsout gets none from its BMC (${bmc.kind})` : "it has no BMC", { hint });
+    return new UnsupportedError(machine, what, bmc ? `not available from this kind of BMC (${bmc.kind})` : "it has no BMC", { hint });
   };
   const needHold = async (name: string) => {
     const machine = inventory.machine(name);
     if ((await settings.holds(clock.now())).some((hold) => covers(hold, machine)) || (await frozen())) return;
-    throw new RefusedError(`${name} is not held, so Lightsout could switch it while you type`, {
+    throw new RefusedError(`${name} is not held, so Lightsout could power-cycle it while you type`, {
       hint: `Hold it first: lightsout hold ${name} --for 1h --reason "on its console"`,
     });
   };
@@ -83,7 +83,7 @@ export function createConsoles(
           ownReason ??= why;
           void serial.close();
         };
-        onCut(machine, () => close("Lightsout cuts the power, which the BMC refuses while a console is open"))
+        onCut(machine, () => close("Lightsout must force the power off, which the BMC refuses while a console is open"))
           .then((stop) => over.promise.then(stop))
           .catch((error: unknown) => close(`it could keep the machine from being fenced: ${explain(error)}`));
       }
@@ -92,8 +92,8 @@ export function createConsoles(
     async typeOnConsole({ by, id, machine }, keys) {
       const found = writable.get(id);
       if (found?.by !== by || found.machine !== machine) {
-        const hint = "Open it with --write, and send the keys to the same worker";
-        throw new LightsoutError("LO_CONSOLE_UNKNOWN", `you have no such console of ${machine} open to type`, { hint });
+        const hint = "Open the console with --write, and send the input to the same Lightsout instance";
+        throw new LightsoutError("LO_CONSOLE_UNKNOWN", `you have no writable console of ${machine} with this id`, { hint });
       }
       await needHold(machine);
       found.typed += keys.length;

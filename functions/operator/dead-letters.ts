@@ -69,6 +69,6 @@ export function keepRefused({ clock, store }: Pick<RuntimeContext, "clock" | "st
     log.note("warn", `${about}: refused: ${reason}`);
     store.log
       .append("dead", "door", { reason, event: { subject: about, body } })
-      .catch((error: unknown) => log.note("error", `a refused event could not be kept: ${explain(error)}`));
+      .catch((error: unknown) => log.note("error", `a refused event could not be stored: ${explain(error)}`));
   };
 }

@@ -10,7 +10,7 @@ import type { FleetSources } from "./fleet-view.ts";
 const unknownMs = 50_000;
 /** Besides `offFor`: the probes before each act, the BMC's latency, and the removal of the pods. */
 const fenceMs = 15_000;
-const shorterPatience = "write a shorter patience, which may cut the machine while it restarts";
+const shorterPatience = "set a shorter grace period (patience), at the risk of forcing the machine off during a restart";
 
 /** How soon a machine's pods are expected to be freed after a failure; `undefined` if nothing can prove that it is off. */
 export async function failoverOf({ machine, node }: MachineFacts, { ports, runtime }: FleetSources): Promise<Failover | undefined> {
@@ -38,7 +38,7 @@ export async function failoverOf({ machine, node }: MachineFacts, { ports, runti
     bmcProves &&
       !isLearned &&
       patienceMs > hungAfterMs(valid ?? { delayMs: 0, kexecMs: 0 }) &&
-      "remove its written patience, which is a minimum before any cut",
+      "remove its patience setting, which is the minimum wait before a forced power-off",
     calibration && !cutRestarting && "set cutRestarting: true for its pool, so that pods do not wait for a restart after a crash",
   ].filter((advice) => typeof advice === "string");
   return { hungMs, ...(offMs && { offMs }), ...(calibration && { signal: calibration.signal }), text: times.join(", "), shorten };

@@ -31,7 +31,9 @@ interface Sources extends FleetSources, Pick<OperatorApi, "configs"> {
 export function createFigures(sources: Sources): Pick<OperatorApi, "figures" | "summary"> {
   const { ports, runtime } = sources;
   const figures = cached(runtime.clock, async (): Promise<Figures> => {
-    const fleet = await measureFleet(sources).catch((error) => void runtime.log.note("warn", `no figures of the fleet: ${explain(error)}`));
+    const fleet = await measureFleet(sources).catch(
+      (error) => void runtime.log.note("warn", `cannot compute fleet metrics: ${explain(error)}`),
+    );
     return {
       fleet,
       clusterUp: sources.clusterHealth().ok && ports.cluster.seen()?.reachable,

@@ -31,7 +31,7 @@ export async function readLosses({ limits, runtime, ports }: FleetSources & { re
     return {
       machine: name,
       ...(incident?.state === "open" ? { since: new Date(incident.openedAt).toISOString() } : {}),
-      ...(run ? { state: `${run.function} is ${run.status}: ${run.reason}`, run: run.run } : { state: "nothing is being done about it" }),
+      ...(run ? { state: `${run.function} is ${run.status}: ${run.reason}`, run: run.run } : { state: "no recovery is in progress" }),
       ...(run && diagnosis && waitsInVain(run, diagnosis) && { sick: diagnosis.summary }),
     };
   });

@@ -63,7 +63,7 @@ export async function heldByStore(machine: Machine, { clock, incidents, ledger, 
     own: [
       ...(quarantine ? [`quarantine: ${quarantine.reason}`] : []),
       ...own.map(({ by, reason }) => `hold: ${reason} (${personText(by)})`),
-      ...(ended ? [`its recovery was ended (${ended.why}) and begins again now`] : []),
+      ...(ended ? [`its recovery was stopped (${ended.why}) and now restarts`] : []),
     ],
     others: [
       ...mine.filter((hold) => !own.includes(hold)).map(holdText),

@@ -122,7 +122,7 @@ async function rowOf(
     ...(ledger.quarantine && { quarantine: ledger.quarantine.reason }),
     ...(incident &&
       status.states.includes("lost") && {
-        incident: incident.ended ? `${incident.reason}; a person has ended its recovery` : incident.reason,
+        incident: incident.ended ? `${incident.reason}; an operator stopped its recovery` : incident.reason,
       }),
     left: leftOn(facts),
     ...(holder && { run: holder.run }),
@@ -180,7 +180,7 @@ function judgedWithoutBmc(machine: Machine, silence: unknown, node: NodeView | u
   if (says === "refuse") return { identity: "contradicts", identityDetail: reason };
   return {
     identity: "cannot-tell",
-    identityDetail: !machine.bmc || silence instanceof UnsupportedError ? "no BMC to ask" : explain(silence),
+    identityDetail: !machine.bmc || silence instanceof UnsupportedError ? "no BMC to query" : explain(silence),
   };
 }
 

@@ -23,13 +23,13 @@ const ofUnprovenOutlets = (machine: Machine): Objection => ({
   guard: "mains",
   says: "ask",
   code: "undrilled",
-  reason: `no drill has shown that its outlets feed it: lightsout drill ${machine.name}`,
+  reason: `its outlets have not been verified by a drill: lightsout drill ${machine.name}`,
 });
 
 /** Objections because of what the BMC cannot do, whatever the guards say. */
 async function ofBmc({ bmc, name }: Machine, { ports, silent }: FleetView): Promise<Objection[]> {
   if (!bmc) {
-    const reason = "it has no BMC: Lightsout watches it, but a person has to switch it on and off";
+    const reason = "it has no BMC: Lightsout monitors it, but you must power it on and off manually";
     return [{ against: ["recovery", "off", "on"], guard: "bmc", says: "refuse", code: "no-bmc", reason }];
   }
   if (wakesOnly({ bmc }))
@@ -38,6 +38,6 @@ async function ofBmc({ bmc, name }: Machine, { ports, silent }: FleetView): Prom
   const can = await power.capabilities().catch(() => undefined);
   if (!can || can.has("prove-off") || silent.get(name)) return [];
   if ((await power.identity().catch(() => undefined))?.configured !== undefined) return [];
-  const reason = "its BMC cannot prove that the machine is off, so Lightsout cannot fence it";
+  const reason = "its BMC cannot confirm that the machine is off, so Lightsout cannot fence it";
   return [{ against: ["recovery"], guard: "bmc", says: "refuse", code: "cannot-prove-off", reason }];
 }

@@ -87,7 +87,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
 
   const frozen: OperatorApi["frozen"] = async () => {
     const file = stopFile();
-    if (file !== undefined) return { reason: `the file ${file} is there`, by: "STOP file", since: "" };
+    if (file !== undefined) return { reason: `the file ${file} exists`, by: "STOP file", since: "" };
     return runtime.settings.freeze();
   };
   const rollouts = createRollouts(sources);

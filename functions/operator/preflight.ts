@@ -103,6 +103,6 @@ const intentOf = (machine: string, { on, person, verb }: Case, spec: FunctionSpe
   verb,
   first: true,
   approved: nothing,
-  observed: { is: "not-done", seen: "not looked at" },
+  observed: { is: "not-done", seen: "not checked" },
   planned: true,
 });

@@ -28,7 +28,7 @@ export function silenceText({ frozen, holds, machine, now, silence, trustInForce
   if (!silence || frozen !== undefined || holds.length > 0) return undefined;
   const between = (from: string, to: string) => humanDuration(Math.max(1, Math.round((Date.parse(to) - Date.parse(from)) / 1000)) * 1000);
   const does = trustInForce === "auto" ? "recovers it" : trustInForce === "ask" ? "asks to recover it" : "shows what it would do";
-  const waits = `It has been silent for ${between(silence.since, now)}, and may be restarting by itself`;
-  const then = `If it stays silent, Lightsout ${does} in ${between(now, silence.until)}`;
+  const waits = `It has not responded for ${between(silence.since, now)}, and may be restarting`;
+  const then = `If it stays unresponsive, Lightsout ${does} in ${between(now, silence.until)}`;
   return `${waits}. ${then}${trustInForce === "observe" ? "" : `. To do that now: lightsout recover ${machine}`}`;
 }

@@ -68,7 +68,7 @@ it("the declared configuration is shown, checked and booted, and contains no sec
   expect(given).toContain("kind: NetworkDefaultActionConfig");
   answers.push({ exit: 0, out: `${script}${given}` }, await run("arms"), await run("disarm", "gpu-01"));
   expect(answers.at(-2)?.out).toContain("talos-started  at 127.0.0.1");
-  expect(answers.at(-1)?.out).toBe("gpu-01 is not armed: it boots from disk");
+  expect(answers.at(-1)?.out).toBe("gpu-01 boots from disk: network boot is disabled");
 
   await lightsout.close();
   const seen = [...told, ...answers.map(({ out }) => out), readFileSync(`${folder}/test.db`, "latin1")].join("\n");
@@ -116,7 +116,7 @@ it("the log and the answers contain nothing from a talosconfig", async () => {
 
 it("snapshots are stored in the configured place, and the keys of the bucket are never shown", async () => {
   const folder = await running({ snapshots: { to: "./etcd" } });
-  expect(await folder.run("snapshots")).toEqual({ exit: 0, out: "No snapshot is kept" });
+  expect(await folder.run("snapshots")).toEqual({ exit: 0, out: "No snapshots" });
   const s3 = { endpoint: "http://127.0.0.1:9", bucket: "etcd", accessKey: "GK1", secretKey: `\${env:S3}` };
   const bucket = await running({ snapshots: { to: { s3 } } }, { env: { S3: "s3-s3cret-s3cret" } });
   const { exit, out } = await bucket.run("snapshots");

@@ -20,27 +20,27 @@ interface Options {
 export function approveCommand(program: Command, shell: Shell): void {
   program
     .command("approve")
-    .description("answer a run's question; shows the exact plan first; takes a run or a machine")
-    .argument("<run>", "its id or the start of it; or a machine that has one open question")
-    .option("--refuse", "refuse instead of approving")
+    .description("approve or decline a run that is waiting for you; shows the exact plan first")
+    .argument("<run>", "a run id or its prefix, or a machine with one pending approval")
+    .option("--refuse", "decline instead of approving")
     .option("--note <text>", "a note that is recorded with the decision")
     .option("--yes", "approve without a prompt; needed if there is no terminal")
     .action(
       shell.action(async (given: string, { refuse = false, note, yes = false }: Options) => {
-        if (refuse && yes) throw new Failure("usage", "--yes and --refuse contradict each other", { hint: "Give one of them" });
+        if (refuse && yes) throw new Failure("usage", "--yes and --refuse cannot be used together", { hint: "Use only one of them" });
         const question = await findQuestion(shell, given);
         const rollout = (await findRollout(shell, question))?.rollout;
         const plan = rollout ? ["", ...rolloutLines(rollout)] : valueLines(question.plan, 4);
         shell.say(...questionLines(question), ...plan, ...(refuse || shell.json ? [] : await stepLines(shell, question.run)));
         if (!refuse && !yes && !(await agrees(shell))) {
-          shell.say("Nothing was decided.");
+          shell.say("No decision was made. The request is still pending.");
           return "failed";
         }
         const { run, step, nonce, digest } = question;
         const decision = { step, nonce, digest, approve: !refuse, ...(note === undefined ? {} : { note }) };
         const accepted = await shell.client.post<Accepted>(`/v1/runs/${segment(run)}/decide`, decision);
         shell.show({ ...accepted, question, approve: !refuse }, () => [
-          `${refuse ? "Refused" : "Approved"}. Follow it with: lightsout show ${run} --follow`,
+          `${refuse ? "Declined" : "Approved"}. Follow it with: lightsout show ${run} --follow`,
         ]);
         return "ok";
       }),
@@ -65,23 +65,23 @@ async function stepLines(shell: Shell, run: string): Promise<string[]> {
 async function agrees(shell: Shell): Promise<boolean> {
   if (!shell.terminal || shell.json) {
     throw new Failure("usage", "An approval needs a terminal, or --yes", {
-      hint: "Read the plan, then give --yes to approve it or --refuse",
+      hint: "Read the plan, then add --yes to approve or --refuse to decline",
     });
   }
-  return /^y(es)?$/i.test((await shell.terminal.ask("Approve exactly this? [y/N] ")).trim());
+  return /^y(es)?$/i.test((await shell.terminal.ask("Approve this plan? [y/N] ")).trim());
 }
 
 /** `questions`: lists what runs ask people. */
 export function questionsCommand(program: Command, shell: Shell): void {
   program
     .command("questions")
-    .description("list the open questions of runs; answer with `lightsout approve <run>`")
+    .description("list pending approval requests; respond with `lightsout approve <run>`")
     .action(
       shell.action(async () => {
         const answer = await shell.client.get<{ questions: Question[] }>("/v1/questions");
         shell.show(answer, () =>
           answer.questions.length === 0
-            ? ["No open questions"]
+            ? ["No pending approvals"]
             : table(
                 ["RUN", "FUNCTION", "MACHINE", "ASKS", "WHOM", "UNTIL"],
                 answer.questions.map(({ run, function: name, machine, ask, from, until }) => [

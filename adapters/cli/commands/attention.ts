@@ -9,7 +9,7 @@ import { showList } from "../watch.ts";
 export function attentionCommand(program: Command, shell: Shell): void {
   program
     .command("attention")
-    .description("list everything that needs a person, urgent entries first, with the commands to type")
+    .description("list everything that needs attention, most urgent first, with the commands to run")
     .option("--watch", "keep running, and print the list again when it changes")
     .action(
       shell.action(({ watch }: { readonly watch?: boolean }) =>
@@ -17,7 +17,7 @@ export function attentionCommand(program: Command, shell: Shell): void {
           read: () => shell.client.get<{ now: string; attention: AttentionEntry[] }>("/v1/attention"),
           ignored: ["now"],
           lines: ({ attention, now }) =>
-            attention.length === 0 ? ["Nothing needs a person"] : attention.flatMap((entry) => attentionLines(entry, now)),
+            attention.length === 0 ? ["Nothing needs attention"] : attention.flatMap((entry) => attentionLines(entry, now)),
         }),
       ),
     );
@@ -31,7 +31,7 @@ export function attentionLines({ commands, hands, help, machines, severity, sinc
   const margin = " ".repeat(8);
   const more = machines.length - maxNamed;
   const named = more > 0 ? `${machines.slice(0, maxNamed).join(", ")} and ${more} more` : machines.join(", ");
-  const beneath = [why, machines.length > 1 && named, hands && `By hand: ${hands}`];
+  const beneath = [why, machines.length > 1 && named, hands && `Manual step: ${hands}`];
   return [
     `${paint(colours[severity], severity)}${margin.slice(severity.length)}${what} (for ${between(since, now)})`,
     ...beneath.flatMap((text) => (text ? `${margin}${text}` : [])),
@@ -46,5 +46,5 @@ export function attentionHead(entries: readonly AttentionEntry[]): string[] {
   const waiting = entries.filter(({ severity }) => severity !== "news").length;
   if (waiting === 0) return [];
   const urgent = entries.some(({ severity }) => severity === "urgent");
-  return [paint(urgent ? "red" : "yellow", `${waiting} ${waiting === 1 ? "thing needs" : "things need"} a person: lightsout attention`)];
+  return [paint(urgent ? "red" : "yellow", `${waiting} ${waiting === 1 ? "item needs" : "items need"} attention: lightsout attention`)];
 }

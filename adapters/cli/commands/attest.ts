@@ -15,23 +15,19 @@ interface Options {
 export function attestCommand(program: Command, shell: Shell): void {
   program
     .command("attest")
-    .description("state that you have seen a machine off, when its BMC cannot report that; or withdraw the statement")
-    .argument("<machine>", "only one, because you vouch for each machine that you have looked at")
+    .description("confirm that a machine is powered off when its BMC cannot, or withdraw your confirmation")
+    .argument("<machine>", "one machine that you have checked yourself")
     .addArgument(new Argument("<what>", "off, or withdraw").choices(["off", "withdraw"]))
-    .option("--reason <text>", "what you saw (required); kept with your name")
-    .option(
-      "--for <duration>",
-      "how long your statement is valid, at most 24h (default 4h); any sign of life ends it at once",
-      durationOption,
-    )
+    .option("--reason <text>", "what you saw (required); recorded with your name")
+    .option("--for <duration>", "how long the confirmation is valid, at most 24h (default 4h); any sign of life cancels it", durationOption)
     .action(
       shell.action(async (machine: string, what: string, { reason, for: length }: Options) => {
         if (reason === undefined)
-          throw new Failure("usage", "--reason is missing", { hint: 'Say what you saw, such as "its cord is pulled"' });
+          throw new Failure("usage", "--reason is missing", { hint: 'Describe what you saw, such as "power cord unplugged"' });
         const path = `/v1/machines/${segment(machine)}/attestation`;
         if (what === "withdraw") {
           shell.show(await shell.client.remove<Accepted>(path, { reason }), () => [
-            `Withdrawn: ${machine} now counts as off only if its BMC reports that`,
+            `Withdrawn: ${machine} is now treated as off only if its BMC confirms it`,
           ]);
           return "ok";
         }
@@ -39,8 +35,8 @@ export function attestCommand(program: Command, shell: Shell): void {
         const answer = await shell.client.post<Accepted & { until: string; counts: boolean; power: string }>(path, body);
         shell.show(answer, () => [
           answer.counts
-            ? `${machine} counts as off until ${answer.until}, because you said so. Its volumes may be attached to other machines: keep it off`
-            : paint("red", `Your statement does not count: ${machine} shows signs of life (its power: ${answer.power})`),
+            ? `${machine} is treated as off until ${answer.until}. Keep it powered off, because its volumes may be attached to other machines`
+            : paint("red", `Your confirmation has no effect: ${machine} shows signs of life (power: ${answer.power})`),
         ]);
         return answer.counts ? "ok" : "failed";
       }),

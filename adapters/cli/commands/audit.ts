@@ -13,21 +13,22 @@ export function auditCommand(program: Command, shell: Shell): void {
   const time = (text: string) => timeOf(text, shell.clock.now());
   program
     .command("audit")
-    .description("show who did what, and what Lightsout did by itself; the newest last")
-    .option("--who <name>", "only entries of this person or token")
+    .description("show who did what, and what Lightsout did automatically; newest last")
+    .option("--who <name>", "only entries for this user or token")
     .option("--door <door>", "only entries from this interface, such as http or nats")
     .addOption(new Option("--kind <kind>", "only entries of this kind").choices(auditKinds))
     .option("--what <what>", "only this event or function, such as power-cycle or login")
     .option("--machine <machine>", "only about this machine")
-    .option("--since <time>", "from this time on: 2027-06-30, 2027-06-30T18:00Z, or 12h for 12 hours ago", time)
+    .option("--since <time>", "the start time: 2027-06-30, 2027-06-30T18:00Z, or 12h for 12 hours ago", time)
     .option("--until <time>", "only before this time", time)
-    .option("--after <seq>", "only those with a higher number", wholeNumber)
-    .option("--before <seq>", "only those with a lower number", wholeNumber)
-    .option("--limit <count>", "how many of the newest entries (default: 50, or all with --format)", wholeNumber)
+    .option("--after <seq>", "only entries with a higher number", wholeNumber)
+    .option("--before <seq>", "only entries with a lower number", wholeNumber)
+    .option("--limit <count>", "how many recent entries to show (default: 50, or all with --format)", wholeNumber)
     .addOption(new Option("--format <format>", "export the entries in this format").choices(["jsonl", "csv"]))
     .action(
       shell.action(async ({ format, limit, ...filter }: Record<string, string>) => {
-        if (format && shell.json) throw new Failure("usage", "--format and --json exclude each other", { hint: "Leave one out" });
+        if (format && shell.json)
+          throw new Failure("usage", "--format and --json cannot be used together", { hint: "Use only one of them" });
         const { entries, next } = await readPages(shell, filter, Number(limit ?? (format ? Number.POSITIVE_INFINITY : 50)));
         if (format) for (const line of format === "csv" ? csv(entries) : entries.map(json)) shell.hooks.out(line);
         else shell.show({ entries, next }, () => shown(entries, next));
@@ -72,10 +73,12 @@ function timeOf(text: string, now: number): string {
   const ago = readDuration(text);
   const at = new Date(ago ? now - milliseconds(ago) : /^\d{4}-\d\d-\d\d/.test(text) ? text : Number.NaN);
   if (!Number.isNaN(at.getTime())) return at.toISOString();
-  throw new Failure("usage", `"${text}" is neither a time nor a duration`, { hint: "Write it like 2027-06-30, 2027-06-30T18:00Z or 12h" });
+  throw new Failure("usage", `"${text}" is neither a time nor a duration`, {
+    hint: "Use a value such as 2027-06-30, 2027-06-30T18:00Z or 12h",
+  });
 }
 
 function wholeNumber(text: string): string {
   if (/^(0|[1-9]\d{0,14})$/.test(text)) return text;
-  throw new Failure("usage", `"${text}" is not a whole number`, { hint: "Write it like 100" });
+  throw new Failure("usage", `"${text}" is not a whole number`, { hint: "Use a number such as 100" });
 }

@@ -24,8 +24,8 @@ export function baselineCommand(program: Command, shell: Shell): void {
 
   const accept = baseline
     .command("accept")
-    .description("make what a machine provides now its baseline")
-    .argument("[machines...]", "several are handled one at a time, until one fails")
+    .description("accept a machine's current devices, links and storage as its baseline")
+    .argument("[machines...]", "handled one at a time; stops at the first failure")
     .option("--ignore <names>", "stop comparing these kinds or items, separated by commas; none compares all again");
   addSelectOptions(addSendOptions(accept)).action(
     shell.action((names: readonly string[], { ignore, ...given }: SendOptions & SelectOptions & { readonly ignore?: string }) => {

@@ -17,9 +17,9 @@ const maxRows = 30;
 export function capacityCommand(program: Command, shell: Shell): void {
   program
     .command("capacity")
-    .description("show which machines sleep, why, and what happens next; with watts, savings and batteries")
+    .description("show which machines are asleep, why, and what happens next; includes power draw, savings and batteries")
     .option("--pool <pool>", "only this pool")
-    .option("--rack <rack>", "only the machines in this rack, their watts and their pools")
+    .option("--rack <rack>", "only the machines in this rack, with their power draw and pools")
     .option("--all", `print a line for each machine and cause, even if there are more than ${maxRows}`)
     .option("--watch", "keep running, and print it again when a machine, a cause or a UPS changes its state")
     .action(
@@ -61,7 +61,7 @@ function linesOf({ causes, halted, machines, now, pools, saved, ups, watts }: Ca
     ...(halted === undefined ? [] : [paint("red", halted)]),
     ...(pools.length === 0
       ? [
-          `No pool${rack === undefined ? "" : ` in rack ${rack}`} scales. To let idle machines sleep, write scale: { min: 1 } in a pool of lightsout.yaml`,
+          `No pool${rack === undefined ? "" : ` in rack ${rack}`} has scaling enabled. To let idle machines sleep, set scale: { min: 1 } for a pool in lightsout.yaml`,
         ]
       : []),
     ...pools.map(({ asleep, awake = "?", by, minimum, name, size }) =>

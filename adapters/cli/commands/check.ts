@@ -11,10 +11,10 @@ interface Options extends SendOptions, SelectOptions {
 export function checkCommand(program: Command, shell: Shell): void {
   const command = program
     .command("check")
-    .description("run a machine's checks, for example as burn-in; a Job drains it, and leaves it cordoned if it fails")
-    .argument("[machines...]", "several are handled one at a time, until one fails")
+    .description("run a machine's checks, for example as burn-in; a Job check drains the machine and leaves it cordoned on failure")
+    .argument("[machines...]", "handled one at a time; stops at the first failure")
     .option("--only <check>", "only the check with this name")
-    .option("--confirm <machine>", "the machine's name again; needed to drain one that runs Lightsout");
+    .option("--confirm <machine>", "repeat the machine's name; required to drain a machine that runs Lightsout");
   addSelectOptions(addSendOptions(command)).action(
     shell.action((names: readonly string[], { confirm, only, ...given }: Options) =>
       sendToEach(shell, names, { what: "check", type: "check-requested", data: { confirm, only } }, given),

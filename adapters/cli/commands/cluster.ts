@@ -10,7 +10,7 @@ export function clusterCommands(program: Command, shell: Shell): void {
     program.command("bootstrap").description("create a cluster from the machines: install them, start etcd once, wait until all are Ready"),
   ).action(
     shell.action(async (given: SendOptions) => {
-      const asks = "Before it changes a machine it asks you, and lists every disk that it would write to";
+      const asks = "The run lists every disk that it would write to, and asks for approval first";
       return send(shell, "bootstrap", { type: "bootstrap-requested", data: {} }, { ...given, asks });
     }),
   );
@@ -19,7 +19,7 @@ export function clusterCommands(program: Command, shell: Shell): void {
     program.command("cold-start").description("bring everything back after a power failure: storage, then control planes, then workers"),
   ).action(
     shell.action(async (given: SendOptions) => {
-      const asks = "Before it switches a machine on it asks you, and shows the order";
+      const asks = "The run shows the power-on order, and asks for approval first";
       return send(shell, "cold start", { type: "cold-start-requested", data: {} }, { ...given, asks });
     }),
   );
@@ -29,11 +29,11 @@ export function clusterCommands(program: Command, shell: Shell): void {
       .command("restore")
       .description("start etcd from a snapshot, on control planes that have no etcd data")
       .requiredOption("--machine <machine>", "the control plane that starts first")
-      .requiredOption("--snapshot <name>", "as `lightsout snapshots` lists it"),
+      .requiredOption("--snapshot <name>", "a name from `lightsout snapshots`"),
   ).action(
     shell.action(async ({ machine: given, snapshot, ...rest }: SendOptions & { readonly machine: string; readonly snapshot: string }) => {
       const machine = readMachine(given);
-      const asks = "Before it starts etcd it asks you, and shows the snapshot's age: everything written since then is lost";
+      const asks = "The run shows the snapshot's age, and asks for approval first. Everything written since the snapshot will be lost";
       const event = { type: "etcd-restore-requested", data: { machine, snapshot } };
       return send(shell, `restore ${snapshot} on ${machine}`, event, { ...rest, asks });
     }),
@@ -48,7 +48,7 @@ export function clusterCommands(program: Command, shell: Shell): void {
   ).action(
     shell.action(async ({ to, now, ...rest }: SendOptions & { readonly to: string; readonly now?: boolean }) => {
       const version = readVersion(to, "v1.36.3");
-      const asks = "Before it changes anything it asks you, and shows the steps";
+      const asks = "The run shows the steps, and asks for approval first";
       return send(shell, `Kubernetes to ${version}`, { type: "kubernetes-upgrade-requested", data: { version, now } }, { ...rest, asks });
     }),
   );
@@ -57,7 +57,7 @@ export function clusterCommands(program: Command, shell: Shell): void {
     addGroupOptions(
       program
         .command("drift")
-        .description("compare what is declared with what runs; --wait prints the differences")
+        .description("compare the declared state with the running state; --wait prints the differences")
         .argument("[machines...]", "default: all"),
     ),
   ).action(

@@ -34,7 +34,7 @@ const howToLoad =
 export function completionCommands(program: Command, shell: Shell): void {
   program
     .command("completion")
-    .description("print a script with which your shell completes commands and the names of machines")
+    .description("print a shell completion script for commands and machine names")
     .addArgument(new Argument("<shell>", howToLoad).choices(Object.keys(scripts)))
     .action(
       shell.action(async (name: keyof typeof scripts) => {
@@ -46,7 +46,9 @@ export function completionCommands(program: Command, shell: Shell): void {
     .command("complete", { hidden: true })
     .argument("[words...]")
     .addOption(
-      new Option("--shell <shell>", "the words are its typed line and, for bash, the end that it replaces").choices(Object.keys(scripts)),
+      new Option("--shell <shell>", "treat the arguments as this shell's command line and, for bash, the word to replace").choices(
+        Object.keys(scripts),
+      ),
     )
     .action(
       shell.action(async (given: readonly string[], { shell: name }: { readonly shell?: keyof typeof scripts }) => {

@@ -33,9 +33,9 @@ export function configCommand(program: Command, shell: Shell): void {
     );
   config
     .command("check")
-    .description("list the problems in the configuration of one machine or of all, and in a new lightsout.yaml that is not in use")
+    .description("list problems in machine configurations, and in a changed lightsout.yaml that could not be loaded")
     .argument("[machine]")
-    .option("--config <file>", "check this file instead, without a server, a network or secrets, as for a pull request")
+    .option("--config <file>", "check this file offline instead, without a server or secrets, for example in a pull request")
     .action(
       shell.action(async (machine: string | undefined, { config: file }: { config?: string }) => {
         if (file !== undefined) return checkFile(shell, file, machine);
@@ -57,12 +57,12 @@ export function configCommand(program: Command, shell: Shell): void {
     );
   config
     .command("accept")
-    .description("use a new machine list even though many known machines are missing from it; `config check` shows which, and the id")
+    .description("accept a new machine list that omits many known machines; `config check` shows them and the id")
     .argument("<id>", "the id of the file, as `config check` shows it")
     .action(
       shell.action(async (id: string) => {
         const accepted = await shell.client.post<Accepted>("/v1/config/accept", { id });
-        shell.show(accepted, () => ["Accepted: the file is in use within seconds, and Lightsout leaves the missing machines alone"]);
+        shell.show(accepted, () => ["Accepted: the file takes effect within seconds, and Lightsout stops managing the missing machines"]);
         return "ok";
       }),
     );
@@ -127,19 +127,25 @@ interface ApplyOptions extends SendOptions {
 function addApply(config: Command, shell: Shell): void {
   const apply = config
     .command("apply")
-    .description("roll the declared configuration out to machines, a pool, or all; shows the differences and asks first")
+    .description("roll out the declared configuration to machines, a pool, or all; shows the differences and asks for approval")
     .argument("[machines...]")
     .option("--pool <pool>", "every machine of a pool")
     .option("--all", "every machine")
-    .option("--reboot", "drain and reboot each machine that changes, also if its Talos does not ask for it")
+    .option("--reboot", "drain and reboot each changed machine, even if Talos does not require it")
     .option("--skip-boot-test", "do not reboot a canary to test changes that take effect only at boot")
     .option("--now", "do not wait for the end of quiet hours")
-    .option("--confirm <machine>", "its name again; needed to reboot the machine that runs Lightsout, or the only control plane");
+    .option(
+      "--confirm <machine>",
+      "repeat the machine's name; required to reboot the machine that runs Lightsout, or the only control plane",
+    );
   addSendOptions(apply).action(
     shell.action(async (names: readonly string[], { all, confirm, now, pool, reboot, skipBootTest, ...rest }: ApplyOptions) => {
       const { machines, what } = readRolloutScope("configure", names, { all, pool });
       const event = { type: "config-rollout-requested", data: { machines, pool, reboot, skipBootTest, now, confirm } };
-      return send(shell, `configuration of ${what}`, event, { ...rest, asks: "If a configuration differs it asks you, and shows how" });
+      return send(shell, `configuration of ${what}`, event, {
+        ...rest,
+        asks: "The run shows any differences, and asks for approval first",
+      });
     }),
   );
 }

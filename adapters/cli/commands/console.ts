@@ -13,17 +13,17 @@ import { showCrashes } from "./crash-text.ts";
 export function consoleCommands(program: Command, shell: Shell): void {
   program
     .command("log")
-    .description("show the event log of a machine's BMC; the newest last")
+    .description("show the event log of a machine's BMC, newest last")
     .argument("<machine>")
-    .option("--limit <count>", "how many of the newest entries, at most 1000", "32")
-    .option("--crashes", "show the kernel, console and BMC lines of its unplanned outages instead; needs an operator")
+    .option("--limit <count>", "how many recent entries to show, at most 1000", "32")
+    .option("--crashes", "show kernel, console and BMC logs from unplanned outages instead; requires the operator role")
     .action(shell.action((machine: string, given: LogOptions) => showLog(shell, readMachine(machine), given)));
   program
     .command("console")
-    .description("watch a machine's serial console; Ctrl+] leaves")
+    .description("watch a machine's serial console; press Ctrl+] to exit")
     .argument("<machine>")
-    .option("--write", "also type on it; needs an admin, and a hold on the machine")
-    .option("--take-over", "disconnect whoever has it open; needs an admin")
+    .option("--write", "allow typing; requires the admin role and a hold on the machine")
+    .option("--take-over", "disconnect the console's current user; requires the admin role")
     .action(shell.action((machine: string, given: Options) => attach(shell, readMachine(machine), given)));
 }
 
@@ -34,7 +34,7 @@ interface LogOptions {
 
 async function showLog(shell: Shell, machine: string, { crashes, limit }: LogOptions): Promise<"ok"> {
   if (!/^([1-9]\d{0,2}|1000)$/.test(limit))
-    throw new Failure("usage", `"${limit}" is not a number from 1 to 1000`, { hint: "Write it like --limit 100" });
+    throw new Failure("usage", `"${limit}" is not a number from 1 to 1000`, { hint: "For example: --limit 100" });
   if (crashes) return showCrashes(shell, machine, Number(limit));
   const log = await shell.client.get<{ entries: readonly LogEntry[] }>(`/v1/machines/${segment(machine)}/log?limit=${limit}`);
   const rows = log.entries.map(({ at = "clock not set", message, severity }) => [at, severity, message]);
@@ -55,8 +55,9 @@ const [maxKeys, longestLine] = [256, 4096];
 
 async function attach(shell: Shell, machine: string, { takeOver = false, write = false }: Options): Promise<"ok"> {
   const { client, hooks, terminal } = shell;
-  if (shell.json) throw new Failure("usage", "A console cannot be printed as JSON", { hint: "Leave out --json" });
-  if (write && !terminal?.raw) throw new Failure("usage", "--write needs a terminal", { hint: "Run it without a pipe, or only watch" });
+  if (shell.json) throw new Failure("usage", "A console cannot be printed as JSON", { hint: "Remove --json" });
+  if (write && !terminal?.raw)
+    throw new Failure("usage", "--write needs a terminal", { hint: "Run the command without a pipe, or remove --write" });
   const path = `/v1/machines/${segment(machine)}/console`;
   const over = new AbortController();
   let failure: unknown;
@@ -87,7 +88,7 @@ async function attach(shell: Shell, machine: string, { takeOver = false, write =
   let raw: RawTerminal | undefined;
   let unprinted = "";
   let hasLeft: boolean;
-  let why = "the connection to Lightsout has ended";
+  let why = "the connection to Lightsout was closed";
   try {
     for await (const { data } of client.events(path, "", { body: { write, takeOver }, signal: over.signal })) {
       const event = JSON.parse(data) as ConsoleEvent;
@@ -95,7 +96,7 @@ async function attach(shell: Shell, machine: string, { takeOver = false, write =
       else if (event.is === "output") unprinted += filter(Buffer.from(event.data, "base64"));
       else if (!raw) {
         const leave = terminal?.raw ? "Ctrl+] leaves" : "Ctrl+C leaves";
-        hooks.err(`The console of ${machine} is open; ${write ? "what you type goes to the machine" : "you only watch"}. ${leave}.`);
+        hooks.err(`The console of ${machine} is open; ${write ? "what you type goes to the machine" : "it is read-only"}. ${leave}.`);
         raw = terminal?.raw?.((keys) => onKeys(event.id, keys));
       }
       // Output that arrives before the console is open waits for the terminal.

@@ -10,8 +10,8 @@ export function deadCommand(program: Command, shell: Shell): void {
   const dead = program.command("dead").description("list or replay events that could not start a run, or whose run failed");
   dead
     .command("list", { isDefault: true })
-    .description("list them, the newest first")
-    .option("--before <seq>", "only those with a lower number")
+    .description("list these events, newest first")
+    .option("--before <seq>", "only entries with a lower number")
     .action(
       shell.action(async ({ before }: { before?: string }) => {
         const answer = await shell.client.get<DeadLetters>(`/v1/dead${before === undefined ? "" : `?before=${checked(before)}`}`);
@@ -28,11 +28,11 @@ export function deadCommand(program: Command, shell: Shell): void {
     );
   dead
     .command("replay")
-    .description("send the event again, as a new event that names the old one as its cause")
+    .description("send the event again, as a new event linked to the original")
     .argument("<seq>", "its number in the list")
     .action(
       shell.action(async (seq: string) => {
-        return showAccepted(shell, `dead letter ${seq} again`, await shell.client.post<Accepted>(`/v1/dead/${checked(seq)}/replay`));
+        return showAccepted(shell, `replay of dead letter ${seq}`, await shell.client.post<Accepted>(`/v1/dead/${checked(seq)}/replay`));
       }),
     );
 }

@@ -10,10 +10,10 @@ export function doctorCommand(program: Command, shell: Shell): void {
   program
     .command("doctor")
     .argument("[machines...]", "check only these machines; all other checks still run")
-    .description("check configuration, store, every BMC, cluster and certificates, and say what to do; changes nothing")
+    .description("check the configuration, store, BMCs, cluster and certificates, and suggest fixes; changes nothing")
     .option("--pool <pool>", "check only the machines of this pool")
     .option("--rack <rack>", "check only the machines in this rack")
-    .option("--record <file>", "instead of checking, save what one machine's Redfish BMC answers to reads, without what is private")
+    .option("--record <file>", "instead of checking, record the responses of one machine's Redfish BMC, with private data removed")
     .option("--config <file>", "the configuration", "lightsout.yaml")
     .action(
       shell.action(async (machines: readonly string[], { record, ...given }: GroupOptions & { config: string; record?: string }) => {

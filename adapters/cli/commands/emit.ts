@@ -17,12 +17,12 @@ export function emitCommand(program: Command, shell: Shell): void {
     .command("emit")
     .description("send an event")
     .argument("<type>", "such as node-lost")
-    .argument("[key=value...]", "its data: key=text (true and false become booleans), key:=json for anything else")
-    .option("--data <json>", "its data as one JSON object; key=value adds to it")
-    .option("--id <id>", "its id; a repetition with the same id is ignored")
-    .option("--plan", "show what would follow, and do nothing")
-    .option("--guards", "with --plan: list the verdict of every guard on each act")
-    .option("--wait", "follow its runs until they have finished or wait for a person")
+    .argument("[key=value...]", "event data: key=text (true and false become booleans), key:=json for anything else")
+    .option("--data <json>", "event data as one JSON object; key=value adds to it")
+    .option("--id <id>", "the event id; a second event with the same id is ignored")
+    .option("--plan", "show what would happen, without changing anything")
+    .option("--guards", "with --plan: list every guard's verdict on each action")
+    .option("--wait", "follow the event's runs until they finish or need your input")
     .action(
       shell.action(async (type: string, pairs: string[], { data, guards, id, plan, wait }: Options) => {
         const event = { type, data: readData(data, pairs), ...(id === undefined ? {} : { id }) };
@@ -36,14 +36,14 @@ export function emitCommand(program: Command, shell: Shell): void {
 function readData(text: string | undefined, pairs: readonly string[]): object {
   const base = text === undefined ? {} : readJson("--data", text);
   if (typeof base !== "object" || base === null || Array.isArray(base)) {
-    throw new Failure("usage", "--data is not a JSON object", { hint: `Write it like --data '{"machine": "r740-01"}'` });
+    throw new Failure("usage", "--data is not a JSON object", { hint: `For example: --data '{"machine": "r740-01"}'` });
   }
   return { ...base, ...Object.fromEntries(pairs.map(readPair)) };
 }
 
 function readPair(pair: string): [string, unknown] {
   const match = /^([^=:]+)(:?=)([\s\S]*)$/.exec(pair);
-  if (!match) throw new Failure("usage", `"${pair}" is not key=value`, { hint: "Write it like machine=r740-01" });
+  if (!match) throw new Failure("usage", `"${pair}" is not key=value`, { hint: "For example: machine=r740-01" });
   const [, key = "", sign, value = ""] = match;
   if (sign === ":=") return [key, readJson(key, value)];
   return [key, value === "true" ? true : value === "false" ? false : value];

@@ -20,10 +20,10 @@ const maxRetries = 300;
 export function eventsCommand(program: Command, shell: Shell): void {
   program
     .command("events")
-    .description("show recent events; the newest last")
+    .description("show recent events, newest last")
     .option("-f, --follow", "then print new events as they happen; with --json, one CloudEvent per line")
     .option("--type <types>", "only events of these types, such as node-lost,run-finished")
-    .option("--machine <machine>", "only events that name this machine")
+    .option("--machine <machine>", "only events about this machine")
     .option("--limit <count>", "how many recent events", "20")
     .action(
       shell.action(async ({ follow, limit, ...filter }: Options) => {

@@ -14,17 +14,17 @@ interface FirmwareOptions extends SendOptions {
 export function firmwareCommand(program: Command, shell: Shell): void {
   const firmware = program
     .command("firmware")
-    .description("roll out the declared firmware and BIOS settings; asks first")
+    .description("roll out the declared firmware and BIOS settings; asks for approval")
     .argument("[machines...]")
     .option("--pool <pool>", "every machine of a pool")
     .option("--all", "every machine")
     .option("--now", "do not wait for the end of quiet hours")
-    .option("--confirm <machine>", "its name again; needed for one of at most two control planes");
+    .option("--confirm <machine>", "repeat the machine's name; required for a control plane if the cluster has only one or two");
   addSendOptions(firmware).action(
     shell.action(async (names: readonly string[], { all, confirm, now, pool, ...rest }: FirmwareOptions) => {
       const { machines, what } = readRolloutScope("update", names, { all, pool });
       const event = { type: "firmware-rollout-requested", data: { machines, pool, now, confirm } };
-      return send(shell, `firmware of ${what}`, event, { ...rest, asks: "If anything differs, it shows the changes and asks you" });
+      return send(shell, `firmware of ${what}`, event, { ...rest, asks: "The run shows any changes, and asks for approval first" });
     }),
   );
 }

@@ -18,7 +18,7 @@ type Answer = Accepted & { readonly frozen: Frozen | null; readonly before?: Fro
 function suggestStopFile(error: unknown): never {
   if (!(error instanceof Failure)) throw error;
   const { code, exit, hint, message } = error;
-  const file = "On its host a file stops Lightsout even if all else is down: touch STOP, in the folder of lightsout.yaml";
+  const file = "To freeze Lightsout without the API, run `touch STOP` in the folder of lightsout.yaml on its host";
   throw new Failure(exit, message, { code, hint: hint === undefined ? file : `${hint}. ${file}` });
 }
 
@@ -29,14 +29,14 @@ const whose = ({ by, since, reason }: Frozen) => `by ${personText(by)}${since ==
 export function freezeCommands(program: Command, shell: Shell): void {
   program
     .command("freeze")
-    .description("stop every act on every machine, now; runs wait")
+    .description("stop all actions on all machines now; runs wait until you unfreeze")
     // A freeze is urgent, so the reason is optional.
-    .option("--reason <text>", "why; it is recorded with your name", "no reason given")
+    .option("--reason <text>", "the reason, recorded with your name", "no reason given")
     .action(
       shell.action(async ({ reason }: { reason: string }) => {
         const answer = await shell.client.post<Answer>("/v1/freeze", { reason }).catch(suggestStopFile);
         shell.show(answer, () => [
-          "Frozen: Lightsout does nothing to any machine until `lightsout unfreeze`",
+          "Frozen: Lightsout will not change any machine until you run `lightsout unfreeze`",
           ...(answer.before ? [paint("yellow", `It was already frozen ${whose(answer.before)}`)] : []),
         ]);
         return "ok";
@@ -44,15 +44,15 @@ export function freezeCommands(program: Command, shell: Shell): void {
     );
   program
     .command("unfreeze")
-    .description("allow acts again")
-    .option("--reason <text>", "why; it is recorded with your name")
+    .description("end the freeze and allow actions again")
+    .option("--reason <text>", "the reason, recorded with your name")
     .action(
       shell.action(async (body: { reason?: string }) => {
         const answer = await shell.client.remove<Answer>("/v1/freeze", body);
         const { frozen, before } = answer;
         shell.show(answer, () => {
           if (frozen) return [paint("yellow", `Still frozen ${whose(frozen)}`)];
-          return [before === null ? "It was not frozen: nothing changes" : "Acts are allowed again"];
+          return [before === null ? "Lightsout was not frozen. Nothing changed" : "Unfrozen: actions are allowed again"];
         });
         return frozen ? "failed" : "ok";
       }),

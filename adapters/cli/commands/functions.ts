@@ -27,7 +27,7 @@ export function functionsCommand(program: Command, shell: Shell): void {
     .command("pause")
     .description("stop new runs of a function; runs that have started continue")
     .argument("<id>", "the function")
-    .option("--reason <text>", "why; it is recorded with your name")
+    .option("--reason <text>", "the reason, recorded with your name")
     .action(
       shell.action(async (id: string, body: { reason?: string }) => {
         const answer = await shell.client.post<Accepted>(`/v1/functions/${encodeURIComponent(id)}/pause`, body);

@@ -15,9 +15,9 @@ type Options = GroupOptions & { readonly faults?: boolean; readonly watch?: bool
 const columnsHelp = `
 Columns:
   SERIAL   the driver reports it with the GPU's first Xid; some BMCs report it earlier
-  STATE    healthy; reported: a fault that needs no repair; faulty; missing: not on the PCI bus; lemon: set aside; unknown
+  STATE    healthy; reported: a fault that needs no repair; faulty; missing: not on the PCI bus; lemon: out of service; unknown
   FAULTS   how many in the last 90 days
-  VERDICT  the cause of its worst open fault, and what that needs`;
+  VERDICT  the cause of the most severe open fault, and the repair it needs`;
 
 /** `gpus`: lists the GPUs with their faults. Its subcommands are orders about them. */
 export function gpusCommand(program: Command, shell: Shell): void {
@@ -25,12 +25,12 @@ export function gpusCommand(program: Command, shell: Shell): void {
   gpus
     .command("list", { isDefault: true })
     .description("list every GPU as last seen, with its serial, its faults and their verdict")
-    .argument("[machines...]", "only these, with every sign and repair of their faults")
+    .argument("[machines...]", "only these machines, with the evidence and repair history of each fault")
     .option("--pool <pool>", "only the machines of this pool")
     .option("--rack <rack>", "only the machines in this rack")
     .option("--faults", "only the GPUs that are not healthy")
     .option("--watch", "keep running, and print the list again when it changes")
-    .option("--wide", "with uuids and drivers")
+    .option("--wide", "also show UUIDs and drivers")
     .addHelpText("after", columnsHelp)
     .action(
       shell.action(async (names: readonly string[], { watch, wide = false, ...only }: Options) => {
@@ -52,7 +52,7 @@ export function gpusCommand(program: Command, shell: Shell): void {
   const dismiss = gpus
     .command("dismiss")
     .description("close the open faults of a machine's GPUs; a new error opens a new fault")
-    .argument("[machines...]", "several are handled one at a time, until one fails");
+    .argument("[machines...]", "handled one at a time; stops at the first failure");
   addSelectOptions(addSendOptions(dismiss)).action(
     shell.action((names: readonly string[], given: SendOptions & SelectOptions) =>
       sendToEach(shell, names, { what: "gpus dismiss", type: "gpu-faults-dismissed" }, given),
@@ -66,7 +66,7 @@ const needs: Readonly<Record<GpuFaultRow["remedy"], string>> = {
   "cold-cycle": "needs a cold cycle",
   reboot: "needs a reboot",
   report: "only reported",
-  none: "needs nothing",
+  none: "needs no repair",
 };
 const worstFirst = Object.keys(needs);
 

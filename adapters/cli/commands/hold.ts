@@ -13,17 +13,19 @@ export function holdCommand(program: Command, shell: Shell): void {
   program
     .command("hold")
     .description("keep Lightsout from acting on machines, a pool or a rack")
-    .argument("[machines...]", "their names; `pool <pool>` and `rack <rack>` mean the same as the options")
+    .argument("[machines...]", "machine names; `pool <pool>` and `rack <rack>` are the same as --pool and --rack")
     .option("--pool <pool>", "the whole pool")
     .option("--rack <rack>", "the whole rack")
-    .option("--reason <text>", "why (required); shown wherever the hold stops something")
+    .option("--reason <text>", "the reason (required); shown whenever the hold blocks an action")
     .option("--for <duration>", "how long, such as 2h (default: until it is released)", durationOption)
     .action(
       shell.action(
         async (words: readonly string[], { reason, for: length, ...group }: GroupOptions & { reason?: string; for?: string }) => {
           const scopes = await chooseScopes(shell, words, group, ["machine", "pool", "rack"]);
           if (reason === undefined)
-            throw new Failure("usage", "--reason is missing", { hint: "Say why; the reason is shown wherever the hold stops something" });
+            throw new Failure("usage", "--reason is missing", {
+              hint: "Add --reason <text>; it is shown whenever the hold blocks an action",
+            });
           return applyToEach(shell, scopes, async (about) => {
             const body = { ...about, reason, ...(length === undefined ? {} : { for: length }) };
             const accepted = await shell.client.post<Accepted & { until?: string }>("/v1/holds", body);
@@ -39,8 +41,8 @@ export function holdCommand(program: Command, shell: Shell): void {
 export function releaseCommand(program: Command, shell: Shell): void {
   program
     .command("release")
-    .description("end a hold, or the quarantine of a machine. To recover machines despite a storm or a budget, use `lightsout recover`")
-    .argument("[machines...]", "their names; `pool <pool>` and `rack <rack>` mean the same as the options")
+    .description("end a hold or a machine's quarantine. To recover machines despite a mass failure or a budget, use `lightsout recover`")
+    .argument("[machines...]", "machine names; `pool <pool>` and `rack <rack>` are the same as --pool and --rack")
     .option("--pool <pool>", "the hold on this pool")
     .option("--rack <rack>", "the hold on this rack")
     .action(

@@ -17,10 +17,11 @@ export function identifyCommand(program: Command, shell: Shell): void {
     .description("blink a machine's locator light, to find the machine in its rack")
     .argument("[machines...]")
     .option("--for <duration>", "how long, such as 2m, at most 4m (default 30s)", durationOption)
-    .option("--off", "switch the light off")
+    .option("--off", "turn the light off")
     .action(
       shell.action(async (names: readonly string[], { for: length, off, ...group }: Options) => {
-        if (off && length !== undefined) throw new Failure("usage", "--off and --for contradict each other", { hint: "Give one of them" });
+        if (off && length !== undefined)
+          throw new Failure("usage", "--off and --for cannot be used together", { hint: "Use only one of them" });
         const body = { ...(length === undefined ? {} : { for: length }), ...(off ? { off } : {}) };
         return askEach(
           shell,

@@ -18,26 +18,29 @@ export function initCommand(program: Command, shell: Shell): void {
     .command("init")
     .description("write a first lightsout.yaml from a running cluster, or from BMCs, VMs and plugs; asks for missing values")
     .argument("[address...]", "the addresses of BMCs, Proxmox hosts, plugs and PDUs")
-    .option("--cluster", "read every Node and its Talos, match BMCs to them, and ask to make Lightsout's account; adds to an existing file")
+    .option(
+      "--cluster",
+      "discover Nodes through Kubernetes and Talos, match their BMCs, and offer to create Lightsout's account; adds to an existing file",
+    )
     .option("--kubeconfig <file>", "with --cluster: an administrator's kubeconfig; default: what kubectl uses")
     .option("--context <name>", "with --cluster: its context; default: the current one")
     .option("--talosconfig <file>", "with --cluster: the talosconfig; default: that of lightsout.yaml, or what talosctl uses")
     .option("--talos-context <name>", "with --cluster: its context; default: the current one")
-    .option("--scan <subnet>", "scan a private subnet, such as 10.0.10.0/24, and ask about each device that answers")
-    .option("--yes", "scan without asking first; this accepts no device")
-    .option("--accept <address...>", "add these devices without asking, if they are found; all stands for every one")
+    .option("--scan <subnet>", "scan a private subnet, such as 10.0.10.0/24, and ask about each device found")
+    .option("--yes", "start the scan without a prompt; each device must still be accepted")
+    .option("--accept <address...>", "add these devices without a prompt if they are found; use all for every device")
     .option("--user <name>", "the account on the device")
     .option("--password-env <variable>", "the environment variable with its password or token; the file refers to it")
     .option("--name <machine>", "the machine's name; if it is already in the file, its missing values are added")
-    .option("--pin <sha256>", "the fingerprint that the certificate must have; without it you are shown the fingerprint and asked")
-    .option("--kind <kind>", "a bmc.kind or mains.kind of lightsout.yaml; for a device that speaks several protocols, and for a PDU")
+    .option("--pin <sha256>", "the expected certificate fingerprint; if omitted, you are asked to confirm it")
+    .option("--kind <kind>", "the bmc.kind or mains.kind; required for a PDU, or to choose among a device's protocols")
     .option("--port <number>", "the device's port, if it is not the usual one")
-    .option("--legacy", "accept TLS 1.0, as BMCs made before about 2015 need")
+    .option("--legacy", "allow TLS 1.0, for BMCs made before about 2015")
     .option("--plain", "accept Intel AMT and Home Assistant without TLS")
     .option("--vm <vm...>", "the VMs to add from Proxmox, by number or name")
     .option("--system <id>", "which Redfish system, if there are several: a node of a blade, or SwitchPort0 of a PiKVM")
     .option("--outlet <outlet>", "the number of the outlet, or its entity in Home Assistant")
-    .option("--feeds <machine>", "the machine in the file that the outlet feeds; --name adds a new one")
+    .option("--feeds <machine>", "the existing machine that the outlet powers; use --name to add a new machine")
     .option("--out <file>", "the file to write", "lightsout.yaml")
     .option("--add", "add to the existing file, and fill in the missing values of its machines; the rest is kept")
     .option("--like <machine>", "with --add: copy this machine's pool, BMC login and Talos configuration, but not its name or addresses")
@@ -76,23 +79,25 @@ export function initCommand(program: Command, shell: Shell): void {
 function checkFlags(addresses: readonly string[], flags: Flags): void {
   const forCluster = (["kubeconfig", "context", "talosconfig", "talosContext"] as const).find((key) => flags[key] !== undefined);
   if (forCluster !== undefined && !flags.cluster) {
-    throw new Failure("usage", `--${forCluster.replace("C", "-c")} is for --cluster`, { hint: "Add --cluster" });
+    throw new Failure("usage", `--${forCluster.replace("C", "-c")} requires --cluster`, { hint: "Add --cluster" });
   }
   const byHand = (["name", "vm", "outlet", "feeds"] as const).find((key) => flags[key] !== undefined);
   if (byHand !== undefined && flags.cluster) {
-    throw new Failure("usage", `--${byHand} cannot be used with --cluster, which finds each machine by itself`, {
+    throw new Failure("usage", `--${byHand} cannot be used with --cluster, which discovers machines automatically`, {
       hint: `Add that device afterwards: lightsout init <address> --add --${byHand} …`,
     });
   }
   if (flags.scan !== undefined && addresses.length > 0) {
     throw new Failure("usage", "--scan takes no addresses", {
-      hint: `To add what it finds there: --accept ${addresses.map((one) => shellWord(one)).join(" ")}`,
+      hint: `To add the devices at these addresses, use: --accept ${addresses.map((one) => shellWord(one)).join(" ")}`,
     });
   }
   if (flags.name !== undefined && flags.feeds !== undefined) {
-    throw new Failure("usage", "--name and --feeds cannot be used together", { hint: "Write --feeds for a machine that is in the file" });
+    throw new Failure("usage", "--name and --feeds cannot be used together", {
+      hint: "Use --feeds for a machine that is already in the file",
+    });
   }
-  if (flags.plan && flags.cluster) throw new Failure("usage", "--plan cannot be used with --cluster", { hint: "Leave it out" });
+  if (flags.plan && flags.cluster) throw new Failure("usage", "--plan cannot be used with --cluster", { hint: "Remove --plan" });
   const forInstall = (["like", "address", "disk"] as const).find((key) => flags[key] !== undefined);
   const isForOne = addresses.length === 1 || (addresses.length === 0 && flags.name !== undefined);
   if (forInstall !== undefined && (!flags.add || !isForOne || flags.cluster || flags.scan !== undefined)) {
@@ -108,14 +113,14 @@ function checkFlags(addresses: readonly string[], flags: Flags): void {
       : addresses.length === 0 && (flags.scan !== undefined || flags.add || flags.cluster) && "no address is given";
   if (forOne !== undefined && why) {
     throw new Failure("usage", `--${forOne} is for one machine, but ${why}`, {
-      hint: "Give one address at a time: the first with --out, the others with --add",
+      hint: "Specify one address at a time: the first with --out, the others with --add",
     });
   }
 }
 
 function readPort(given: string): number {
   if (/^\d{1,5}$/.test(given) && Number(given) >= 1 && Number(given) <= 65_535) return Number(given);
-  throw new Failure("usage", `"${given}" is not a port`, { hint: "Write a number from 1 to 65535" });
+  throw new Failure("usage", `"${given}" is not a port`, { hint: "Use a number from 1 to 65535" });
 }
 
 function machineLines({ completed, mains, manufacturer, model, name, notes, power, serial, uuid }: InitMachine): string[] {
@@ -123,13 +128,13 @@ function machineLines({ completed, mains, manufacturer, model, name, notes, powe
   return [
     `${paint("bold", name)}: ${mains === undefined ? box : `fed by ${mains}`}`,
     ...(mains === undefined ? [`  uuid ${uuid ?? "(none usable)"}, serial ${serial ?? "(none usable)"}`] : []),
-    ...(completed ? [`  ${completed.length > 0 ? `completed with ${completed.join(", ")}` : "it is in the file already"}`] : []),
+    ...(completed ? [`  ${completed.length > 0 ? `completed with ${completed.join(", ")}` : "already in the file"}`] : []),
     ...notes.map((note) => `  ${paint("yellow", "!")} ${note}`),
   ];
 }
 
 const leftLines = ({ address, error, kind, todo }: SkippedDevice): string[] =>
-  error === undefined ? [`${address} (${kind}) is not added: ${todo}`] : [`${paint("red", "✘")} ${error}`, `  ${todo}`];
+  error === undefined ? [`${address} (${kind}) was not added: ${todo}`] : [`${paint("red", "✘")} ${error}`, `  ${todo}`];
 
 /** Of doctor's failures, so many are shown. */
 const mostFailures = 10;
@@ -142,7 +147,7 @@ function clusterLines(made: InitResult, { checks, next, pools, unswitched }: Ini
   );
   const added = made.machines.filter(({ completed }) => completed === undefined).map(({ name }) => name);
   const plug =
-    "neither BMC nor plug. Lightsout watches and drains, and asks you to switch. With a plug it could cycle a machine that hangs";
+    "no BMC or smart plug. Lightsout can monitor and drain, but you must control the power. To add a plug for automatic power cycles";
   return [
     "",
     ...Object.entries(pools).map(([pool, names]) => `${paint("bold", `pool ${pool}`)}: ${listed(names)}`),
@@ -151,7 +156,7 @@ function clusterLines(made: InitResult, { checks, next, pools, unswitched }: Ini
     ...(unswitched.length > 0
       ? [`${paint("yellow", "!")} ${listed(unswitched)}: ${plug}: lightsout init <plug> --add --feeds <machine>`]
       : []),
-    ...(isUnchanged(made) ? [`${made.csv ?? made.file} has every Node already`] : writtenLines(made)),
+    ...(isUnchanged(made) ? [`${made.csv ?? made.file} already lists every Node`] : writtenLines(made)),
     ...groups(checks.filter(({ result }) => result === "failure").slice(0, mostFailures)),
     `doctor: ${summary(checks)}`,
     `Next: ${next}`,
@@ -166,7 +171,7 @@ function installLines(made: InitResult, { disks, files, machine, missing, set, t
   const offer = disks.length > 0 ? ["Its disks:", ...disks.map(({ description }) => `  ${description}`)] : [`${install} lists its disks`];
   return [
     ...keys,
-    ...files.map((file) => (made.planned ? `${file} would be written` : `${paint("green", "✔")} ${file} is written`)),
+    ...files.map((file) => (made.planned ? `${file} would be written` : `${paint("green", "✔")} ${file} was written`)),
     ...(keys.length === 0 && isUnchanged(made) ? [`${made.csv ?? made.file} is unchanged`] : writtenLines(made)),
     ...(missing.length > 0 ? [`To be installed, ${machine} still needs:`, ...missing.map(({ fix, key }) => `  ${key}: ${fix}`)] : []),
     ...(missing.some(({ key }) => key === "talos.disk") ? offer : []),
@@ -183,12 +188,12 @@ function lastLines(made: InitResult): string[] {
 
 function writtenLines({ csv, file, observes, planned, variables }: InitResult): string[] {
   if (planned) return [`${csv ?? file} would be written. Nothing was changed`];
-  const trust = observes ? ", with trust observe: Lightsout shows what it would do, and does nothing" : "";
+  const trust = observes ? ", with trust observe: Lightsout only reports what it would do" : "";
   return [
-    `${paint("green", "✔")} ${csv ?? file} is written${trust}`,
+    `${paint("green", "✔")} ${csv ?? file} was written${trust}`,
     ...(csv === undefined
       ? []
-      : ["  If another program writes that file, add the machine there too: otherwise the next version of the file lacks it"]),
+      : ["  If another program generates that file, add the machine there too, or it will be missing from the next version"]),
     ...variables.map((name) => `  Set this where you start Lightsout: export ${name}=…`),
   ];
 }

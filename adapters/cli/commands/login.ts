@@ -33,11 +33,11 @@ export function loginCommands(program: Command, shell: Shell): void {
     .command("login")
     .description("log in to a Lightsout server: later commands use its address, its key and your token")
     .argument("[url]", "the server's URL, or the name of a site where you were logged in before")
-    .option("--token-file <file>", "the file that holds the token; - for the standard input")
-    .option("--fingerprint <sha256:...>", "the fingerprint that its certificate must have; the server prints it when it starts")
-    .option("--name <name>", "your own name for it (default: the name of the site)")
+    .option("--token-file <file>", "the file that contains the token, or - for standard input")
+    .option("--fingerprint <sha256:...>", "the expected certificate fingerprint, which the server prints at startup")
+    .option("--name <name>", "a name for this login (default: the site's name)")
     .option("--browser", "print a one-time link and a QR code that log a browser in")
-    .option("--as <person>", "with --browser: for somebody in people; only for root and Lightsout's user, on its host")
+    .option("--as <person>", "with --browser: log in a user listed in people; run as root or Lightsout's user on the server")
     .option("--config <file>", "with --as: the configuration", "lightsout.yaml")
     .action(
       shell.action(async (wanted: string | undefined, given: Options) => {
@@ -54,7 +54,7 @@ export function loginCommands(program: Command, shell: Shell): void {
         await writeLogins(env, withLogin(logins, name, { url, ...(fingerprint && { fingerprint }), ...(token && { token }) }));
         const until = who.expires === undefined ? "" : `, until ${who.expires}`;
         shell.show({ name, url, fingerprint, as: who }, () => [
-          `Logged in to ${name} at ${url} as ${who.name} (${who.role}${until}). Commands go there from now on.`,
+          `Logged in to ${name} at ${url} as ${who.name} (${who.role}${until}). Commands now use this site.`,
         ]);
         return "ok";
       }),
@@ -62,7 +62,7 @@ export function loginCommands(program: Command, shell: Shell): void {
   program
     .command("logout")
     .description("forget a login; the token stays valid until an admin removes it")
-    .argument("[site]", "its name or URL (default: the one that commands go to)")
+    .argument("[site]", "the site's name or URL (default: the current site)")
     .action(
       shell.action(async (wanted: string | undefined) => {
         const logins = readLogins(env);
@@ -76,8 +76,8 @@ export function loginCommands(program: Command, shell: Shell): void {
     );
   program
     .command("sites")
-    .description("list where you are logged in, or choose where commands go")
-    .argument("[site]", "the name or URL of the one to choose")
+    .description("list your logins, or select the site that commands use")
+    .argument("[site]", "the name or URL of the site to select")
     .action(
       shell.action(async (wanted: string | undefined) => {
         let logins = readLogins(env);
@@ -114,7 +114,7 @@ async function logInPerson(shell: Shell, person: string, { browser, config }: Op
 function withLogin({ sites }: Logins, name: string, login: Login): Logins {
   const [, there] = Object.entries(sites).find(([other]) => other === name) ?? [];
   if (there && there.url !== login.url) {
-    throw new Failure("usage", `${name} is already your name for ${there.url}`, { hint: "Give this one another name: --name <name>" });
+    throw new Failure("usage", `The name ${name} is already used for ${there.url}`, { hint: "Choose another name with --name <name>" });
   }
   const others = Object.entries(sites).filter(([, { url }]) => url !== login.url);
   return { current: name, sites: { ...Object.fromEntries(others), [name]: login } };
@@ -135,7 +135,7 @@ async function trustedKey(shell: Shell, url: string, wanted: string | undefined,
   if (parsed.protocol === "http:") {
     if (isLoopback(hostOf(parsed))) return undefined;
     throw new Failure("usage", `${url} is not encrypted: others on the network could read your token`, {
-      hint: "Write https://. To use it unencrypted, set LIGHTSOUT_URL and LIGHTSOUT_TOKEN instead of logging in",
+      hint: "Use https://. To connect without encryption, set LIGHTSOUT_URL and LIGHTSOUT_TOKEN instead of logging in",
     });
   }
   // These modules are loaded only here, so that other commands do not wait for them.
@@ -161,19 +161,19 @@ async function trustedKey(shell: Shell, url: string, wanted: string | undefined,
   if (!shell.terminal || shell.json) {
     throw new Failure(
       "usage",
-      `This computer does not trust the certificate of ${url} (${untrusted}), and there is no terminal to ask at`,
+      `This computer does not trust the certificate of ${url} (${untrusted}), and there is no terminal to confirm it`,
       {
-        hint: "Give --fingerprint with the one that the server prints when it starts, and that `lightsout doctor` shows on its host",
+        hint: "Add --fingerprint with the value that the server prints at startup; `lightsout doctor` on the server also shows it",
       },
     );
   }
   shell.say(
     `This computer does not trust the certificate of ${url} (${untrusted}). The fingerprint of its key is`,
     ...asIs(`  ${fingerprint}`),
-    ...(before === undefined ? [] : ["IT HAS CHANGED. Until now it was", ...asIs(`  ${before}`)]),
-    "Compare it with the one that the server prints when it starts. If they differ, somebody intercepts the connection.",
+    ...(before === undefined ? [] : ["THE KEY HAS CHANGED. The previous fingerprint was", ...asIs(`  ${before}`)]),
+    "Compare it with the fingerprint that the server prints at startup. If they differ, someone is intercepting the connection.",
   );
-  if (/^y(es)?$/i.test((await shell.terminal.ask("Is it the same? [y/N] ")).trim())) return fingerprint;
+  if (/^y(es)?$/i.test((await shell.terminal.ask("Do the fingerprints match? [y/N] ")).trim())) return fingerprint;
   throw new Failure("failed", "You are not logged in: the key is not trusted", { hint: "Nothing was sent" });
 }
 

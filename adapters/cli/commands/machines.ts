@@ -23,15 +23,15 @@ interface Options {
 
 const columnsHelp = `
 Columns:
-  NODE      whether Kubernetes reports it Ready, and whether someone has left it cordoned; asleep: see lightsout capacity
-  POWER     as its BMC last reported it; Lightsout asks every BMC once a minute
-  IDENTITY  how many of BMC, Node and inventory agree on which machine it is: ✔ no contradiction, ✘ a contradiction, ? not known
-  OFF?      whether its BMC, or its outlets after a drill, can prove that it is off; without that it is never fenced
-  DRILL     when it last passed a drill; lapsed: the machine, its BMC's firmware or its address has changed since
-  TRUST     the level in force, and the level that was set if that is higher
-  TALOS     the version that it runs, or ran when it was last seen; ! marks one that is not the declared one
+  NODE      the Node's Ready condition, and whether it was left cordoned; for asleep, see lightsout capacity
+  POWER     the power state that the BMC last reported; polled once a minute
+  IDENTITY  how many of BMC, Node and inventory agree on the machine's identity: ✔ no mismatch, ✘ mismatch, ? unknown
+  OFF?      whether the BMC, or outlets tested by a drill, can confirm a power-off; fencing requires this
+  DRILL     the last passed drill; lapsed: the machine, its BMC's firmware or its address has changed since
+  TRUST     the effective trust level, and the configured level if that is higher
+  TALOS     the running or last seen version; ! means that it differs from the declared version
   K8S       the same for its kubelet
-  HEALTH    of its supplies, fans, memory and drives, as its BMC last reported it; Lightsout asks once an hour`;
+  HEALTH    power supplies, fans, memory and drives, as the BMC last reported them; polled once an hour`;
 
 /** Readings that are older than this are pointed out. */
 const oldMs = 3 * 60_000;
@@ -43,19 +43,19 @@ const livePage = 1000;
 export function machinesCommand(program: Command, shell: Shell): void {
   program
     .command("machines")
-    .description("list the machines as last seen, with their versions, and the reasons not to act on them")
+    .description("list the machines as last seen, with their versions and anything that blocks actions")
     .argument("[machines...]", "only these machines")
     .option("--pool <pool>", "only the machines of this pool")
     .option("--rack <rack>", "only the machines in this rack")
-    .option("--live", "ask their BMCs now, and show their answers")
+    .option("--live", "query the BMCs now, and show their responses")
     .option("--watch", "keep running, and print each machine that changes")
-    .option("--wide", "with pools, racks, Node names, addresses, measured times, GPUs, firmware and hardware health")
+    .option("--wide", "also show pools, racks, Node names, addresses, measured times, GPUs, firmware and hardware health")
     .addHelpText("after", columnsHelp)
     .action(
       shell.action(async (names: readonly string[], { watch = false, wide = false, ...only }: Options) => {
         if (watch && only.live && names.length === 0) {
-          throw new Failure("usage", "--live with --watch would ask all these BMCs every few seconds", {
-            hint: "Name the machines, or leave out --live",
+          throw new Failure("usage", "--live with --watch would query all these BMCs every few seconds", {
+            hint: "Specify machine names, or remove --live",
           });
         }
         await checkGroup(shell, only);
@@ -93,9 +93,9 @@ async function readMachines(client: Shell["client"], query: readonly string[]): 
 }
 
 function ageLines({ now, readAt }: MachineList): string[] {
-  if (readAt === undefined) return [paint("yellow", "Not every BMC has been asked yet")];
+  if (readAt === undefined) return [paint("yellow", "Some BMCs have not been polled yet")];
   const age = Date.parse(now) - Date.parse(readAt);
-  return age < oldMs ? [] : [paint("yellow", `The BMCs were last asked ${humanDuration(age)} ago`)];
+  return age < oldMs ? [] : [paint("yellow", `The BMCs were last polled ${humanDuration(age)} ago`)];
 }
 
 /** Prints each machine that changes or leaves the list, and when the readings become old, until the program is ended. */
@@ -108,7 +108,7 @@ async function printChanges(shell: Shell, first: MachineList, read: () => Promis
     const [texts, [old]] = [textsOf(list), ageLines(list)];
     const changed = list.machines.filter(({ name }) => shown.get(name) !== texts.get(name));
     const gone = [...shown.keys()].filter((name) => !texts.has(name));
-    if (wasOld !== (old !== undefined)) shell.hooks.err(old ?? "The readings of the BMCs are up to date");
+    if (wasOld !== (old !== undefined)) shell.hooks.err(old ?? "The BMC readings are up to date");
     if (gone.length > 0) shell.hooks.err(`No longer in this list: ${listed(gone)}`);
     [shown, wasOld] = [texts, old !== undefined];
     if (shell.json) for (const machine of changed) shell.hooks.out(JSON.stringify(machine));

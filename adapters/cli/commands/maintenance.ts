@@ -14,8 +14,8 @@ export function maintenanceCommands(program: Command, shell: Shell): void {
         program
           .command(name)
           .description(description)
-          .argument("[machines...]", "several are handled one at a time, until one fails")
-          .option("--confirm <machine>", `the machine's name again; needed if it ${needsConfirm}`),
+          .argument("[machines...]", "handled one at a time; stops at the first failure")
+          .option("--confirm <machine>", `repeat the machine's name; required if it ${needsConfirm}`),
       ),
     );
 
@@ -25,25 +25,25 @@ export function maintenanceCommands(program: Command, shell: Shell): void {
     "runs Lightsout or is the only control plane",
   ).action(
     shell.action(async (names: readonly string[], { confirm, ...given }: Options) => {
-      const asks = "Before it wipes a disk it asks you, and shows the disk's serial, unless the machine is declared disposable";
+      const asks = "The run shows the disk's serial and asks for approval before wiping it, unless the machine is declared disposable";
       return sendToEach(shell, names, { what: "rebuild", type: "rebuild-requested", data: { confirm }, asks }, given);
     }),
   );
 
   command("install", "install a machine that is off or in maintenance mode, and that is not part of the cluster", "runs Lightsout").action(
     shell.action(async (names: readonly string[], { confirm, ...given }: Options) => {
-      const asks = "Before it writes to the disk it asks you, unless the machine is declared disposable";
+      const asks = "The run asks for approval before writing to the disk, unless the machine is declared disposable";
       return sendToEach(shell, names, { what: "install", type: "install-requested", data: { confirm }, asks }, given);
     }),
   );
 
   command(
     "drill",
-    "drain a machine, switch it off and on, and measure how long that takes; trust `auto` requires it; asks first, and once for a pool or a rack",
+    "test recovery by draining, power-cycling and timing a machine; required for trust `auto`; asks for approval, once per pool or rack",
     "runs Lightsout",
   )
     .option("--now", "do not wait for the end of quiet hours")
-    .option("--manual-reboot", "calibrate the boot signal without Talos: the drill waits for you to reboot the machine from inside")
+    .option("--manual-reboot", "calibrate the boot signal without Talos: the drill waits for you to reboot from the operating system")
     .action(
       shell.action(async (names: readonly string[], { confirm, manualReboot, now, ...given }: Options & DrillOptions) => {
         const { atOnce = 1, plan, pool, rack } = given;
@@ -56,7 +56,7 @@ export function maintenanceCommands(program: Command, shell: Shell): void {
             what: "drill",
             type: "drill-requested",
             data: { confirm, manualReboot, now },
-            asks: "Before it drains the machine it asks you",
+            asks: "The run asks for approval before draining the machine",
           },
           given,
         );
@@ -75,29 +75,29 @@ export function maintenanceCommands(program: Command, shell: Shell): void {
 
   command(
     "revive",
-    "revive an unresponsive BMC: tries one restart, then asks to shut the machine down and cut its mains once",
+    "revive an unresponsive BMC: try one restart, then ask for approval to shut down the machine and turn its outlets off and on",
     "runs Lightsout",
   )
-    .option("--hard", "for a machine that hangs: do not wait for a cluster that does not answer")
+    .option("--hard", "for a hung machine: continue even if the cluster is unreachable")
     .addOption(interruptFlashOption())
     .action(
       shell.action(async (names: readonly string[], options: Options & FlashOptions & { readonly hard?: boolean }) => {
         const { confirm, hard, interruptFlash, ...given } = options;
         requireOneFlash(interruptFlash, names, given);
-        const asks = "Before it cuts the power it asks you";
+        const asks = "The run asks for approval before turning off the outlets";
         return sendToEach(shell, names, { what: "revive", type: "revive-requested", data: { confirm, hard, interruptFlash }, asks }, given);
       }),
     );
 
   command(
     "remove",
-    "remove a machine from the cluster: drain it, leave etcd, power it off and delete its Node; asks first",
+    "remove a machine from the cluster: drain it, leave etcd, power it off and delete its Node; asks for approval",
     "runs Lightsout",
   )
     .option("--wipe", "also wipe its system disk; other disks keep their data")
     .action(
       shell.action(async (names: readonly string[], { confirm, wipe, ...given }: Options & { readonly wipe?: boolean }) => {
-        const asks = "Before it drains the machine it asks you";
+        const asks = "The run asks for approval before draining the machine";
         return sendToEach(shell, names, { what: "remove", type: "removal-requested", data: { confirm, wipe }, asks }, given);
       }),
     );

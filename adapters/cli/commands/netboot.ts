@@ -11,12 +11,12 @@ import { paint } from "../text.ts";
 export function armsCommands(program: Command, shell: Shell): void {
   program
     .command("arms")
-    .description("list each machine's last permission to boot from the network, and unknown machines that asked the boot server")
+    .description("list each machine's latest network boot permission, and unknown machines that contacted the boot server")
     .action(
       shell.action(async () => {
         const answer = await shell.client.get<{ arms: ArmRow[]; unknown?: UnknownMachine[] }>("/v1/arms");
         shell.show(answer, () => [
-          ...(answer.arms.length === 0 ? ["No machine was ever armed: all boot from disk"] : answer.arms.flatMap(lines)),
+          ...(answer.arms.length === 0 ? ["Network boot has never been enabled: all machines boot from disk"] : answer.arms.flatMap(lines)),
           ...unknownLines(answer.unknown ?? []),
         ]);
         return "ok";
@@ -25,7 +25,7 @@ export function armsCommands(program: Command, shell: Shell): void {
   addGroupOptions(program.command("disarm"))
     .description("revoke a machine's permission to boot from the network; it then boots from disk")
     .argument("[machines...]")
-    .option("--reason <text>", "why; kept in the record")
+    .option("--reason <text>", "the reason, recorded with your name")
     .option("--yes", "with --pool or --rack: do not ask for confirmation")
     .action(
       shell.action(async (names: readonly string[], { reason, yes, ...group }: GroupOptions & { reason?: string; yes?: boolean }) => {
@@ -52,7 +52,7 @@ function unknownLines(machines: readonly UnknownMachine[]): string[] {
   if (machines.length === 0) return [];
   return [
     "",
-    paint("bold", "Unknown machines that asked the boot server, and were sent to their disks:"),
+    paint("bold", "Unknown machines that contacted the boot server and were told to boot from disk:"),
     ...machines.flatMap(({ address, at, macs, serial = "unknown", uuid = "unknown", why }) => [
       `  ${at}  ${address}  serial ${serial}`,
       `    uuid ${uuid}, MAC ${macs.join(", ") || "unknown"}`,
@@ -63,9 +63,9 @@ function unknownLines(machines: readonly UnknownMachine[]): string[] {
 }
 
 const outcome = (machine: string, arm: ArmRow | null): string => {
-  if (!arm) return `${machine} was never armed`;
+  if (!arm) return `Network boot has never been enabled for ${machine}`;
   if (arm.state === "consumed") return `${machine} has already used its permission (run ${arm.run}): there is nothing to revoke`;
-  return `${machine} is not armed: it boots from disk`;
+  return `${machine} boots from disk: network boot is disabled`;
 };
 
 /** `dnsmasq`: prints the configuration for the DHCP and TFTP server next to the boot server. */

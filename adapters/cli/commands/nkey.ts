@@ -8,7 +8,7 @@ export function nkeyCommand(program: Command, shell: Shell): void {
   program
     .command("nkey")
     .description("create a key pair for NATS: write its seed to a new file, and print the public key for the NATS server")
-    .argument("<file>", "a new file, readable by you alone")
+    .argument("<file>", "a new file; only you can read it")
     .action(
       shell.action(async (file: string) => {
         // The NATS client is loaded only here, so that other commands do not wait for it.
@@ -16,8 +16,8 @@ export function nkeyCommand(program: Command, shell: Shell): void {
         const { publicKey, seed } = createNkey();
         await writeFile(file, `${seed}\n`, { mode: 0o600, flag: "wx" }).catch(({ code, message }: NodeJS.ErrnoException) => {
           throw code === "EEXIST"
-            ? new Failure("failed", `${file} exists already, and a login may depend on it`, {
-                hint: "Name another file, or remove it first",
+            ? new Failure("failed", `${file} already exists, and a login may depend on it`, {
+                hint: "Choose another file name, or remove the file first",
               })
             : new Failure("failed", `${file} cannot be written: ${message}`);
         });

@@ -7,9 +7,9 @@ import type { Shell } from "../shell.ts";
 export function notifyCommand(program: Command, shell: Shell): void {
   program
     .command("notify")
-    .description("test the messages to people")
+    .description("test notifications")
     .command("test")
-    .description("send a test message to each address in people; its button tests whether answers arrive")
+    .description("send a test message to each address in people; press its button to test replies")
     .argument("[person]", "only to this person")
     .option("--urgent", "send it as an urgent message")
     .action(

@@ -12,20 +12,20 @@ type Options = SendOptions & SelectOptions & FlashOptions & { readonly hard?: bo
 export function powerCommand(program: Command, shell: Shell): void {
   const command = program
     .command("power")
-    .description("switch machines on or off, or power-cycle them; all guards apply")
-    .addArgument(new Argument("<action>", "cycle switches off and on again").choices(Object.keys(types)))
-    .argument("[machines...]", "several are handled one at a time, until one fails")
-    .option("--hard", "cut the power, even while the cluster is down; without --hard the operating system shuts down")
+    .description("power machines on or off, or power-cycle them; all guards apply")
+    .addArgument(new Argument("<action>", "cycle powers off, then on").choices(Object.keys(types)))
+    .argument("[machines...]", "handled one at a time; stops at the first failure")
+    .option("--hard", "force the power off, even while the cluster is down (default: graceful shutdown)")
     .option(
       "--confirm <machine>",
-      "the machine's name again; needed if it runs Lightsout, would be left half installed, may be needed by etcd, or has old etcd data",
+      "repeat the machine's name; required if it runs Lightsout, would be left half installed, may be needed by etcd, or has old etcd data",
     )
     .addOption(interruptFlashOption());
   addSelectOptions(addSendOptions(command)).action(
     shell.action(async (action: keyof typeof types, names: readonly string[], { confirm, hard, interruptFlash, ...given }: Options) => {
-      if (action === "on" && hard) throw new Failure("usage", "--hard is for `off` and `cycle`", { hint: "Leave it out" });
+      if (action === "on" && hard) throw new Failure("usage", "--hard applies only to `off` and `cycle`", { hint: "Remove the option" });
       if (action === "on" && interruptFlash !== undefined)
-        throw new Failure("usage", "--interrupt-flash is for `off` and `cycle`", { hint: "Leave it out" });
+        throw new Failure("usage", "--interrupt-flash applies only to `off` and `cycle`", { hint: "Remove the option" });
       requireOneFlash(interruptFlash, names, given);
       return sendToEach(shell, names, { what: `power ${action}`, type: types[action], data: { confirm, hard, interruptFlash } }, given);
     }),

@@ -18,20 +18,20 @@ export function recoverCommand(program: Command, shell: Shell): void {
   const command = program
     .command("recover")
     .description(
-      "show which machines are lost and what they have in common; or recover machines, even during a storm or with the budget used up",
+      "list unresponsive machines and what they have in common, or recover them, even during a mass failure or with the budget used up",
     )
-    .argument("[machines...]", "one at a time, in this order, until one fails")
-    .option("--all", "all machines that are lost now")
-    .option("--pool <pool>", "the machines of this pool that are lost now")
-    .option("--rack <rack>", "the machines in this rack that are lost now")
-    .option("--confirm <machine>", "the machine's name again; needed for one that runs Lightsout");
+    .argument("[machines...]", "recovered one at a time in this order; stops at the first failure")
+    .option("--all", "all unresponsive machines")
+    .option("--pool <pool>", "the unresponsive machines in this pool")
+    .option("--rack <rack>", "the unresponsive machines in this rack")
+    .option("--confirm <machine>", "repeat the machine's name; required if it runs Lightsout");
   addSendOptions(command).action(
     shell.action(async (given: string[], { all = false, guards, plan, wait, confirm, reason, ...group }: Options) => {
-      if (all && given.length > 0) throw new Failure("usage", "--all and names contradict each other", { hint: "Give one of them" });
+      if (all && given.length > 0) throw new Failure("usage", "--all cannot be used with machine names", { hint: "Use only one of them" });
       const among = (group.pool ?? group.rack) === undefined ? undefined : new Set(await chooseMachines(shell, given, group));
       const machines = all || among ? (await lostNow(shell)).filter((name) => among?.has(name) ?? true) : given.map(readMachine);
       if (machines.length === 0) {
-        const none = `No machine${among ? " there" : ""} is lost: there is nothing to recover`;
+        const none = `No machine${among ? " there" : ""} is down: there is nothing to recover`;
         if (all || among) throw new Failure("failed", none, { hint: "`lightsout machines` shows them all" });
         const outage = await shell.client.get<Outage>("/v1/outage");
         shell.show(outage, () => linesOf(outage));
@@ -48,26 +48,30 @@ const lostNow = async (shell: Shell): Promise<string[]> =>
   (await shell.client.get<Outage>("/v1/outage")).lost.map(({ machine }) => machine);
 
 function linesOf({ common, lost, now, of, storms }: Outage): Line[] {
-  const stormy = storms.map((group) =>
-    paint("red", `Too many machines of ${group} are lost at once, or were a moment ago: no recovery begins`),
-  );
+  const stormy = storms.map((group) => paint("red", `Automatic recovery is paused: too many machines of ${group} failed at the same time`));
   const [first] = lost;
-  if (!first) return [...stormy, `None of the ${of} machines that should be on is lost`];
+  if (!first) return [...stormy, `None of the ${of} machines that should be on is down`];
   const silent = lost.find(({ sick }) => sick === undefined);
   const answering = lost.find(({ sick }) => sick !== undefined);
   return [
     ...stormy,
-    `${lost.length} of ${of} machines that should be on are lost`,
-    ...common.map((one) => `  ${one.lost} of them share ${one.what}, which has ${one.of}`),
+    `${lost.length} of ${of} machines that should be on are down`,
+    ...common.map((one) => `  ${one.lost} of them share ${one.what} (${one.of} machines in total)`),
     "",
     ...table(
       ["MACHINE", "LOST FOR", "STATE"],
-      lost.map(({ machine, sick, since, state }) => [machine, since && between(since, now), sick === undefined ? state : `sick: ${sick}`]),
+      lost.map(({ machine, sick, since, state }) => [
+        machine,
+        since && between(since, now),
+        sick === undefined ? state : `unhealthy: ${sick}`,
+      ]),
     ),
     "",
     ...(silent ? [`To recover one anyway: lightsout recover ${silent.machine}`] : []),
-    ...(answering ? [`No recovery helps a sick machine. To see what does: lightsout why ${answering.machine}`] : []),
-    `To leave one alone, so that it no longer counts: lightsout hold ${first.machine} --reason "out of service"`,
-    ...(lost.length > 1 && !answering ? ["To recover all, one at a time, until one fails: lightsout recover --all"] : []),
+    ...(answering
+      ? [`Recovery does not fix a machine that responds but is unhealthy. For the next step: lightsout why ${answering.machine}`]
+      : []),
+    `To exclude a machine from recovery and from this count: lightsout hold ${first.machine} --reason "out of service"`,
+    ...(lost.length > 1 && !answering ? ["To recover all in turn, stopping at the first failure: lightsout recover --all"] : []),
   ];
 }

@@ -13,10 +13,10 @@ interface Options extends SendOptions, SelectOptions {
 export function repairCommand(program: Command, shell: Shell): void {
   const command = program
     .command("repair")
-    .description("repair a sick machine by the gentlest means that helps: restart its kubelet, reboot it, or cycle its power")
-    .argument("[machines...]", "several are handled one at a time, until one fails")
+    .description("repair an unhealthy machine with the least disruptive fix: kubelet restart, reboot or power cycle")
+    .argument("[machines...]", "handled one at a time; stops at the first failure")
     .addOption(new Option("--level <level>", "only this level, even if it was tried before").choices(repairLevels))
-    .option("--confirm <machine>", "the machine's name again; needed for one that runs Lightsout");
+    .option("--confirm <machine>", "repeat the machine's name; required if it runs Lightsout");
   addSelectOptions(addSendOptions(command)).action(
     shell.action((names: readonly string[], { confirm, level, ...given }: Options) =>
       sendToEach(shell, names, { what: "repair", type: "repair-requested", data: { confirm, level } }, given),

@@ -23,7 +23,7 @@ export function replaceCommand(program: Command, shell: Shell): void {
     .description("after a new mainboard: show a machine's old and new uuid, serial, MACs and certificate, and accept them")
     .argument("<machine>")
     .option("--config <file>", "the configuration to update", "lightsout.yaml")
-    .option("--pin <sha256>", "the fingerprint of the BMC's new certificate; without it you are shown the fingerprint and asked")
+    .option("--pin <sha256>", "the fingerprint of the BMC's new certificate; if omitted, you are asked to confirm it")
     .option("--macs <mac...>", "the machine's MAC addresses, if its BMC does not list them all")
     .option("--plan", "show the differences, and change nothing")
     .option("--yes", "accept the new identity without asking; a new certificate still needs --pin")
@@ -51,8 +51,8 @@ async function replace(shell: Shell, machine: string, { config, macs, pin, plan,
   };
   shell.say(paint("bold", machine), ...differences(replacement));
   if (changed.length === 0) return finish(false, "Nothing has changed, so there is nothing to accept");
-  if (plan) return finish(false, `Without --plan, this accepts the new values for ${file} and voids the drill`);
-  if (!yes && !(await agrees(shell, `Accept this as ${machine}? Its drill becomes void.`)))
+  if (plan) return finish(false, `Without --plan, this accepts the new values for ${file} and invalidates the last drill`);
+  if (!yes && !(await agrees(shell, `Accept this as ${machine}? It will need a new drill.`)))
     throw new Failure("failed", "The new identity was not confirmed. Nothing was changed", {
       hint: "Check the values, then answer y or add --yes",
     });

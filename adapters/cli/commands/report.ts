@@ -50,10 +50,10 @@ function summaryLines({ patterns, savedMoney, since, total, unobserved, until }:
   const unobservedMs = unobserved.reduce((sum, { from, to }) => sum + Date.parse(to) - Date.parse(from), 0);
   return [
     paint("bold", `Availability from ${since} to ${until}: ${percent(availability)}`),
-    `Outages: ${unplannedOutages} unplanned${unplannedOutages > 0 ? ` (${endedWithoutPerson} ended without a person)` : ""}, ${plannedOutages} planned`,
+    `Outages: ${unplannedOutages} unplanned${unplannedOutages > 0 ? ` (${endedWithoutPerson} ended without an operator)` : ""}, ${plannedOutages} planned`,
     ...durationLine("Time to recover", total.timeToRecover),
     ...durationLine("Time to free pods", total.timeToFreePods),
-    `Waiting for a person: ${time(total.waitingMs)}`,
+    `Waiting for an operator: ${time(total.waitingMs)}`,
     ...(savedKWh === undefined ? [] : [`Energy saved by sleep: ${savingText({ kWh: savedKWh, money: savedMoney })}`]),
     ...(savedKWh === undefined && total.asleepMs > 0 ? ["Energy saved by sleep: unknown, because no idle draw was measured"] : []),
     ...(unobservedMs > 0 ? [`Unknown: Lightsout did not observe the cluster for ${time(unobservedMs)} of this period`] : []),

@@ -14,14 +14,14 @@ export function scaleCommands(program: Command, shell: Shell): void {
   const order = (what: string, description: string) =>
     addSelectOptions(addSendOptions(program.command(what).description(description))).argument(
       "[machines...]",
-      "several are handled one at a time, until one fails",
+      "handled one at a time; stops at the first failure",
     );
   order("wake", "wake sleeping machines; they sleep again when they are idle")
     .option("--for <duration>", "keep them awake at least this long, such as 8h; at most 7d; with --at, 1h by default", durationOption)
-    .option("--at <time>", 'have them ready then: 22:00 is the next such local time; or "2027-06-30 22:00"')
-    .addOption(new Option("--cancel", "end their timed wakes; with --at, only the one for that time").conflicts("for"))
+    .option("--at <time>", 'have them ready at this local time, such as 22:00 or "2027-06-30 22:00"')
+    .addOption(new Option("--cancel", "cancel their timed wakes; with --at, only the wake at that time").conflicts("for"))
     .action(shell.action((names: readonly string[], options: WakeOptions) => wake(shell, names, options)));
-  order("sleep", "put empty machines to sleep; whoever needs them may wake them")
+  order("sleep", "put empty machines to sleep; they wake on demand")
     .option("--drain", "evict their pods first")
     .action(
       shell.action((names: readonly string[], { drain, ...given }: Options) =>
@@ -31,17 +31,17 @@ export function scaleCommands(program: Command, shell: Shell): void {
 
   const type: BuiltinType = "scale-up-requested";
   const scale = program.command("scale").description("request a number of awake machines, and let Lightsout choose them");
-  addSendOptions(scale.command("pool").description("keep machines of a pool awake; it replaces your earlier request for that pool"))
+  addSendOptions(scale.command("pool").description("keep machines in a pool awake; replaces your earlier request for that pool"))
     .argument("<pool>", "a pool with scale: in lightsout.yaml")
-    .argument("<count>", "+2: two more than now; 3: at least three, or all if it has fewer; 0: end your request")
+    .argument("<count>", "+2: two more than now; 3: at least three, or all in a smaller pool; 0: cancel your request")
     .option("--for <duration>", "how long the request lasts, at most 7d (default 1h)", durationOption)
     .action(
       shell.action(async (pool: string, count: string, { for: lasts, ...given }: Options) =>
         send(shell, `scale pool ${pool} ${count}`, { type, data: { pool, ...readCount(count, pool), for: lasts } }, given),
       ),
     );
-  addSendOptions(scale.command("retry").description("let a stopped cause, such as a workload with pending pods, wake machines again"))
-    .argument("<cause>", "as `lightsout capacity` lists it")
+  addSendOptions(scale.command("retry").description("let a workload or other cause wake machines again after Lightsout stopped trying"))
+    .argument("<cause>", "a cause from `lightsout capacity`")
     .action(shell.action((cause: string, given: SendOptions) => send(shell, `scale retry ${cause}`, { type, data: { cause } }, given)));
 }
 
@@ -56,8 +56,9 @@ async function wake(shell: Shell, names: readonly string[], { at: time, cancel, 
 function readCount(count: string, pool: string): { add: number } | { to: number } {
   if (/^\+[1-9]\d*$/.test(count)) return { add: Number(count) };
   if (/^\d+$/.test(count)) return { to: Number(count) };
-  if (!/^-\d+$/.test(count)) throw new Failure("usage", `"${count}" is not a number of machines`, { hint: "Write it like +2, 3 or 0" });
-  throw new Failure("usage", "A request only keeps machines awake; idle machines sleep by themselves", {
-    hint: `To end your request: lightsout scale pool ${shellWord(pool)} 0. To put one to sleep now: lightsout sleep <machine> --drain`,
+  if (!/^-\d+$/.test(count))
+    throw new Failure("usage", `"${count}" is not a number of machines`, { hint: "Use a value such as +2, 3 or 0" });
+  throw new Failure("usage", "A request only keeps machines awake; idle machines sleep automatically", {
+    hint: `To cancel your request: lightsout scale pool ${shellWord(pool)} 0. To put a machine to sleep now: lightsout sleep <machine> --drain`,
   });
 }

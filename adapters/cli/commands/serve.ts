@@ -31,9 +31,9 @@ const storyOf = { rollback: "upgrade", boot: "scale", lemon: "gpu", deaf: "close
 export function demoCommand(program: Command, shell: Shell): void {
   program
     .command("demo")
-    .description("start the lab: simulated machines, one of which is lost and recovered; it keeps running so that you can look around")
+    .description("watch Lightsout recover a simulated machine; keeps running so that you can explore")
     .addArgument(
-      new Argument("[story]", "show this story instead, then exit; the story scale keeps running").choices([
+      new Argument("[story]", "run this story instead, then exit; the scale story keeps running").choices([
         "closet",
         "upgrade",
         "rebuild",
@@ -62,11 +62,13 @@ export function demoCommand(program: Command, shell: Shell): void {
             hint: `lightsout demo ${storyOf[fault]} --fault ${fault}`,
           });
         if (functions !== undefined && story === "functions")
-          throw new Failure("usage", "The story functions brings its own function", {
+          throw new Failure("usage", "The functions story uses its own function", {
             hint: "To run yours: lightsout demo --functions <folder>",
           });
         if (stay && shell.json)
-          throw new Failure("usage", "--json prints one result and exits, so it cannot go with --stay", { hint: "Leave one of them out" });
+          throw new Failure("usage", "--json prints one result and exits, so it cannot be used with --stay", {
+            hint: "Use only one of them",
+          });
         return shell.hooks.demo({
           json: shell.json,
           once: once === true || shell.json || (!stay && story !== undefined && story !== "scale"),

@@ -24,7 +24,7 @@ export async function printLink(shell: Shell, { code, expires, name, role, url }
   const { renderUnicodeCompact } = await import("uqr");
   shell.show({ link, name, role, expires }, () => [
     ...asIs(`${renderUnicodeCompact(link, { border: 2 })}\n${link}`),
-    `It logs one browser in as ${name} (${role}). Open it within 10 minutes, and show it to nobody else.`,
+    `This link logs one browser in as ${name} (${role}). Open it within 10 minutes, and do not share it.`,
     ...(isLoopback(hostOf(link)) ? ["Only this computer can open it. For a phone, see http.listen and http.url."] : []),
   ]);
   return "ok";
@@ -35,7 +35,7 @@ export function sessionsCommand(program: Command, shell: Shell): void {
   const sessions = program.command("sessions").description("list the browsers that are logged in, or log them out");
   sessions
     .command("list", { isDefault: true })
-    .description("list your browsers and unopened links; for an admin, everybody's")
+    .description("list your browser sessions and unused login links; admins see all users")
     .action(
       shell.action(async () => {
         const answer = await shell.client.get<{ sessions: SessionRow[] }>("/v1/sessions");

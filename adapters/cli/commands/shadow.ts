@@ -26,19 +26,19 @@ export function shadowCommand(program: Command, shell: Shell): void {
 
 function summary({ days, rows, sleep, totals }: Scorecard): string {
   const { decided, cameBackAlone, heldBack, switchedLater, open } = totals;
-  if (decided === 0) return `${days} days: nothing ${sleep ? "but sleep " : ""}would have been done`;
+  if (decided === 0) return `${days} days: nothing ${sleep ? "except sleep " : ""}would have been done`;
   const what = rows.every((row) => row.function === "node-lost") ? "fenced" : "acted on";
   const parts = [
     `${decided} would have been ${what}`,
     `${cameBackAlone} came back without help`,
-    `${switchedLater} ${switchedLater === 1 ? "was" : "were"} switched later`,
+    `${switchedLater} had a power action later`,
     ...(open > 0 ? [`${open} still open`] : []),
     ...(heldBack > 0 ? [`${heldBack} stopped by a guard at any trust level`] : []),
   ];
   return paint("bold", `${days} days: ${parts.join(", ")}`);
 }
 
-const ends = { "came-back-alone": "came back without help", "switched-later": "was switched", open: "nothing since" } as const;
+const ends = { "came-back-alone": "came back without help", "switched-later": "had a power action", open: "no change since" } as const;
 
 function line({ at, machine, function: name, heldBackBy, would, then, afterMs }: ShadowRow): string {
   const after = afterMs === undefined ? "" : ` after ${humanDuration(afterMs)}`;
@@ -51,7 +51,7 @@ function sleepLines({ machines, saved, waits }: SleepShadow): Line[] {
     .toSorted((a, b) => b.asleepMs - a.asleepMs)
     .map((one) => [one.machine, `${one.sleeps}`, humanDuration(one.asleepMs), one.saved && savingText(one.saved)]);
   const waited = waits.toReversed().map(({ at, machine, pod, waitMs }) => [pod, humanDuration(waitMs), machine, at]);
-  const unknown = "What sleep would have saved is unknown: it needs watts: in lightsout.yaml, and BMCs that measure";
+  const unknown = "Savings from sleep are unknown: they require watts: in lightsout.yaml, and BMCs that measure power draw";
   return [
     "",
     paint("bold", saved ? `Sleep would have saved ${savingText(saved)}` : unknown),

@@ -10,7 +10,7 @@ import { attentionLines } from "./attention.ts";
 export function statusCommand(program: Command, shell: Shell): void {
   program
     .command("status")
-    .description("show which machines serve and are protected, open problems, running work, and Lightsout's own health")
+    .description("show which machines are in service and protected, open problems, running work, and Lightsout's own health")
     .option("--check", "for monitors: print one line, and exit with 1 if something is wrong or unknown")
     .action(
       shell.action(async ({ check }: { readonly check?: boolean }) => {
@@ -68,7 +68,7 @@ function statusLines({
     field("Serving", `${serving} of ${total}`, ...counts({ "not serving": notServing, "off or asleep": off, unknown })),
     field("Protected", `${recover} of ${total}`, ...counts(others)),
     field("Problems", store.ok ? `${open.length}` : `at least ${Math.max(open.length, 1)}`),
-    field("Questions", `${questions ?? "unknown"}`),
+    field("Approvals", `${questions ?? "unknown"}`),
     field("Running", `${runs?.length ?? "unknown"}`),
     field(
       "Lightsout",

@@ -15,17 +15,19 @@ export function storeCommand(program: Command, shell: Shell): void {
   store
     .command("backup")
     .argument("<file>", "a new file; only you can read it")
-    .description("write all of the store to one file, whether Lightsout serves or not")
-    .option("--config <file>", "the configuration (default: lightsout.yaml; without one, the running Lightsout is asked)")
+    .description("back up the whole store to one file, whether or not Lightsout is running")
+    .option("--config <file>", "the configuration (default: lightsout.yaml; if there is none, the running server makes the backup)")
     .action(
       shell.action(async (file: string, { config }: { config?: string }) => {
         if (config !== undefined && isRemote())
-          throw new Failure("usage", "--config excludes --url and --site: each names a store", { hint: "Leave one out" });
+          throw new Failure("usage", "--config cannot be used with --url or --site: each selects a store", {
+            hint: "Use only one of them",
+          });
         const target = (): Login => targetOf(shell.hooks.env, shell.globals);
         const made = await hooks().backup({ file, config, isRemote: isRemote(), token: shell.globals.token, target });
         shell.show(made, () => [
           `Wrote ${made.file}: ${made.records} records of the site ${made.site}, from ${made.from} (${made.bytes} bytes)`,
-          ...(made.foreign > 0 ? [`Left out, because they lack the signature of this site's workers: ${made.foreign}`] : []),
+          ...(made.foreign > 0 ? [`Records skipped because no Lightsout instance of this site signed them: ${made.foreign}`] : []),
         ]);
         return "ok";
       }),
@@ -33,20 +35,20 @@ export function storeCommand(program: Command, shell: Shell): void {
   store
     .command("restore")
     .argument("<file>", "a backup of either kind of store")
-    .description("fill the empty store of a configuration from a backup; Lightsout must be stopped, and then starts frozen")
+    .description("restore a backup into an empty store; stop Lightsout first, and it will start frozen")
     .option("--config <file>", "the configuration", "lightsout.yaml")
-    .option("--stopped", "you have made sure that the Lightsout of the backup no longer runs, where this host cannot see that")
+    .option("--stopped", "confirm that the backed-up Lightsout is no longer running, if this host cannot verify that")
     .action(
       shell.action(async (file: string, { config, stopped = false }: { config: string; stopped?: boolean }) => {
         if (isRemote()) {
-          const hint = "Leave out --url and --site, and run it on the host of Lightsout with --config";
-          throw new Failure("usage", "A restore does not go through a running Lightsout", { hint });
+          const hint = "Remove --url and --site, and run the command on Lightsout's host with --config";
+          throw new Failure("usage", "A backup cannot be restored through a running server", { hint });
         }
         const done = await hooks().restore({ file, config, stopped });
         shell.show(done, () => [
           `Restored ${done.records} records of the site ${done.site} into ${done.into}, as of ${done.at}`,
-          `Lightsout starts frozen. Arms, approvals, attestations and logins are void. Open runs, which wait for your word: ${done.openRuns}`,
-          "Start it, look at `lightsout attention`, set again the holds and the trust that have changed since, then: lightsout unfreeze",
+          `Lightsout starts frozen. Network boot permissions, approvals, power-off confirmations and logins were revoked. Unfinished runs that need your decision: ${done.openRuns}`,
+          "Start Lightsout, check `lightsout attention`, reapply hold and trust changes made since the backup, then run: lightsout unfreeze",
         ]);
         return "ok";
       }),

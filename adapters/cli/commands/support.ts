@@ -17,17 +17,17 @@ export function supportCommand(program: Command, shell: Shell): void {
     .description("write one file for a bug report, with secrets removed; also works while the server is down")
     .argument("[machines...]", `cover these machines in detail (default: up to ${maxSupportMachines}, those with problems first)`)
     .option("--config <file>", "the configuration", "lightsout.yaml")
-    .option("--log <file>", "add the end of this log of Lightsout")
+    .option("--log <file>", "include the end of this Lightsout log file")
     .option("--out <file>", "the file to create (default: lightsout-support-<time>.json)")
     .option("--no-doctor", "skip the checks that contact BMCs and the cluster")
     .action(
       shell.action(async (names: readonly string[], flags: Flags) => {
         const { clock, hooks } = shell;
-        if (!hooks.support) throw new Failure("failed", "This program cannot write a bundle", { hint: "Use the command lightsout itself" });
+        if (!hooks.support) throw new Failure("failed", "This program cannot write a bundle", { hint: "Use the lightsout command" });
         const machines = [...new Set(names.map(readMachine))];
         if (machines.length > maxSupportMachines) {
           throw new Failure("usage", `A bundle covers up to ${maxSupportMachines} machines, not ${machines.length}`, {
-            hint: "Name a few that show the problem",
+            hint: "Specify a few machines that show the problem",
           });
         }
         const time = new Date(clock.now()).toISOString().replace(/[-:]|\.\d+/g, "");

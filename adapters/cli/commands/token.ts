@@ -10,7 +10,7 @@ export function tokenCommand(program: Command, shell: Shell): void {
   createCommand(token, shell);
   token
     .command("list")
-    .description("list who has a token, until when, and when and from where each was last used")
+    .description("list the tokens with their owner, expiry and last use")
     .action(
       shell.action(async () => {
         const answer = await shell.client.get<{ tokens: TokenRow[] }>("/v1/tokens");

@@ -15,26 +15,28 @@ export const trustLevels = ["observe", "ask", "auto"];
 export function trustCommand(program: Command, shell: Shell): void {
   program
     .command("trust")
-    .description("let Lightsout only observe, ask before it acts, or act by itself; without a level, show what it may do to a machine now")
+    .description(
+      "set whether Lightsout only observes, asks for approval or acts automatically; without a level, show a machine's current trust",
+    )
     .usage("[options] [machines...] [observe|ask|auto]")
     .argument(
       "[machines...]",
-      "their names, then the level: observe, ask or auto; `pool <pool>` and `rack <rack>` mean the same as the options",
+      "machine names, then the level: observe, ask or auto; `pool <pool>` and `rack <rack>` are the same as --pool and --rack",
     )
     .option("--pool <pool>", "the whole pool")
-    .option("--rack <rack>", "each machine that is in this rack now, as if it were named")
+    .option("--rack <rack>", "each machine that is currently in this rack")
     .action(
       shell.action(async (words: readonly string[], group: GroupOptions) => {
         const trust = words.at(-1);
         if (trust === undefined) throw new Failure("usage", "A machine or a level is missing", { hint: "See: lightsout trust --help" });
         if (words.length === 1 && (group.pool ?? group.rack) === undefined) return show(shell, readMachine(trust));
         if (!trustLevels.includes(trust))
-          throw new Failure("usage", `"${trust}" is not one of ${trustLevels.join(", ")}`, { hint: "Write the level last" });
+          throw new Failure("usage", `"${trust}" is not one of ${trustLevels.join(", ")}`, { hint: "Put the level last" });
         const scopes = await scopesOf(shell, words.slice(0, -1), group);
         return applyToEach(shell, scopes, async (about) => {
           const accepted = await shell.client.post<Accepted>("/v1/trust", { ...about, trust });
           const why = about.scope === "machine" ? await readWhy(shell, about.name) : undefined;
-          const less = why && why.trustInForce !== why.trust ? [paint("yellow", `For now it is ${trustLine(why)}`)] : [];
+          const less = why && why.trustInForce !== why.trust ? [paint("yellow", `The effective level is ${trustLine(why)}`)] : [];
           return { answer: accepted, lines: [`${scopeText(about)}: ${trust}`, ...less] };
         });
       }),

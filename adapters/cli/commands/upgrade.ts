@@ -22,28 +22,28 @@ export function upgradeCommand(program: Command, shell: Shell): void {
   const command = program
     .command("upgrade")
     .description("upgrade Talos to the declared version or to another, on named machines, a rack, a pool, or all")
-    .argument("[machines...]", "several are handled one at a time, until one fails")
+    .argument("[machines...]", "handled one at a time; stops at the first failure")
     .option("--pool <pool>", "every machine of a pool, starting with a canary of each hardware profile")
-    .option("--rack <rack>", "every machine in this rack, as if each were named")
-    .option("--yes", "do not ask for confirmation of all machines of a rack")
+    .option("--rack <rack>", "every machine in this rack, as if you listed their names")
+    .option("--yes", "with --rack: do not ask for confirmation")
     .option("--all", "every machine")
-    .option("--rollout", "treat the named machines as a pool: canaries first, after one question")
+    .option("--rollout", "upgrade the named machines like a pool: one approval, canaries first")
     .option("--to <version>", "the version, such as v1.13.9 (default: the declared one)")
     .option("--cold", "restart through the firmware instead of by kexec, as canaries always do")
     .option("--now", "do not wait for the end of quiet hours")
-    .option("--confirm <machine>", "for one machine: its name again; needed if it runs Lightsout or is the only control plane");
+    .option("--confirm <machine>", "for one machine, repeat its name; required if it runs Lightsout or is the only control plane");
   addSendOptions(command).action(
     shell.action(async (names: readonly string[], { pool, all, to, cold, confirm, now, rollout, ...rest }: Options) => {
       const [machine] = names;
       if ([machine, rest.rack, pool, all].filter((one) => one !== undefined).length !== 1) {
-        throw new Failure("usage", "It is not clear what to upgrade", {
-          hint: "Give one of these: a machine, --rack <rack>, --pool <pool> or --all",
+        throw new Failure("usage", "Specify what to upgrade", {
+          hint: "Use exactly one of: machine names, --rack <rack>, --pool <pool> or --all",
         });
       }
       const version = to === undefined ? undefined : readVersion(to, "v1.13.9");
       const goal = version === undefined ? "" : ` to ${version}`;
       if (rollout && rest.rack !== undefined)
-        throw new Failure("usage", "--rollout does not go with --rack", { hint: "Name the machines, or use --pool <pool>" });
+        throw new Failure("usage", "--rollout cannot be used with --rack", { hint: "Specify machine names, or use --pool <pool>" });
       if (!rollout && (names.length > 1 || rest.rack !== undefined)) {
         return sendToEach(shell, names, { what: "upgrade", type: "upgrade-requested", data: { version, cold, confirm, now } }, rest);
       }
@@ -52,10 +52,10 @@ export function upgradeCommand(program: Command, shell: Shell): void {
         return send(shell, `upgrade ${machine}${goal}`, { type: "upgrade-requested", data }, rest);
       }
       if (confirm !== undefined)
-        throw new Failure("usage", "--confirm is for one machine, and does not go with --rollout, --pool or --all", {
+        throw new Failure("usage", "--confirm is for one machine, and cannot be used with --rollout, --pool or --all", {
           hint: `lightsout upgrade ${shellWord(confirm)} --confirm ${shellWord(confirm)}`,
         });
-      const asks = "If several machines are due it asks you, and shows their order";
+      const asks = "If several machines need the upgrade, the run shows their order and asks for approval";
       const machines = machine === undefined ? undefined : names.map(readMachine);
       return send(
         shell,

@@ -24,9 +24,9 @@ function drivenAs({ plain, type }: ImportedNode["bmc"]): { readonly kind: BmcKin
 /** What Nightwatch's other keys mean for Lightsout. */
 const meanings: Readonly<Record<string, string>> = {
   elastic_eligible: "idle machines sleep if their pool has scale:, unless they are pets (docs/how-to/scale-on-demand.md)",
-  wake_policy: "write scale: in the pool, so that its machines sleep and wake (docs/how-to/scale-on-demand.md)",
-  labels: "Nightwatch uses them only as a description; write the labels that the Node should have in talos.labels",
-  iscsi_initiator_addr: "write it in storage.addresses, and the login to TrueNAS in storage.truenas",
+  wake_policy: "set scale: in the pool, so that its machines sleep and wake (docs/how-to/scale-on-demand.md)",
+  labels: "Nightwatch uses them only as a description; set the Node's labels in talos.labels",
+  iscsi_initiator_addr: "set it in storage.addresses, and the TrueNAS login in storage.truenas",
   ceph_client_addr: "Lightsout does not ask Ceph for watchers of RBD images; it waits until volume attachments are gone",
 };
 
@@ -101,8 +101,8 @@ function notesOf({ bmc, name, role }: ImportedNode, as: string): string[] {
   const driven = drivenAs(bmc);
   return [
     ...(as === name ? [] : [`${name} is renamed to ${as}: names have lower-case letters, digits, - and .`]),
-    ...(role === undefined || usable.test(role) ? [] : [`${as}: its role cannot be the name of a pool; write pool yourself`]),
-    ...(driven ? [] : [`${as}: Wake-on-LAN needs the MAC address, which Nightwatch does not know: write macs, and kind: wol`]),
+    ...(role === undefined || usable.test(role) ? [] : [`${as}: its role is not a valid pool name; set pool manually`]),
+    ...(driven ? [] : [`${as}: Wake-on-LAN needs the MAC address, which Nightwatch does not store: set macs and kind: wol`]),
     ...(driven?.plain ? [`${as}: the connection to its BMC has no TLS, so others on the network can read its password`] : []),
   ];
 }
@@ -120,9 +120,9 @@ const general = (logins: readonly string[]): string[] => [
   ...(logins.length > 0
     ? [
         `Set these where you start Lightsout, as for Nightwatch: ${logins.map((login) => login.slice("${env:".length, -1)).join(", ")}`,
-        "Nightwatch does not check certificates. Lightsout remembers the first one that it sees: compare it, or write tls.pin or tls.ca",
+        "Nightwatch does not check certificates. Lightsout pins the first certificate that it sees: verify it, or set tls.pin or tls.ca",
       ]
     : []),
-  "Nightwatch knows no uuid, serial and macs, which tell Lightsout that it acts on the right machine. When this section is in lightsout.yaml, run: lightsout init --add",
-  "Write cluster.kubeconfig and talos.talosconfig: Nightwatch is given them on its command line",
+  "Nightwatch does not store uuid, serial or macs, which Lightsout uses to verify a machine's identity. Add this section to lightsout.yaml, then run: lightsout init --add",
+  "Set cluster.kubeconfig and talos.talosconfig to the files from Nightwatch's command line",
 ];

@@ -22,9 +22,9 @@ export function talhelperSection(cluster: ImportedCluster, folder: string): { se
     ...cluster.notes,
     `Run talhelper genconfig again after each change: machines are installed from ${at("clusterconfig")}`,
     ...(withoutDisk.length > 0
-      ? [`${withoutDisk.join(", ")}: write talos.disk with the serial or wwid of its disk (talosctl get disks -o yaml)`]
+      ? [`${withoutDisk.join(", ")}: set talos.disk to the serial or wwid of its disk (talosctl get disks -o yaml)`]
       : []),
-    "talhelper knows no bmc, uuid and serial, and often no macs. When this section is in lightsout.yaml, run: lightsout init --add",
+    "talhelper does not store bmc, uuid or serial, and often lacks macs. Add this section to lightsout.yaml, then run: lightsout init --add",
   ];
   const [first, ...others] = new Set(machines.flatMap(({ registry }) => registry ?? []));
   const registry = others.length === 0 ? (first ?? publicFactory) : publicFactory;

@@ -68,7 +68,7 @@ function orderIn([started]: readonly Entry[]): Evidence[] {
   if (started?.is !== "started") return [];
   const { openedAt, reason } = fieldsOf(started.event.data);
   return [
-    ...line(started.event.lsauto ? "Caused by" : "Ordered by", started.event.lsactor && personText(started.event.lsactor), started.at),
+    ...line(started.event.lsauto ? "Caused by" : "Requested by", started.event.lsactor && personText(started.event.lsactor), started.at),
     ...(typeof openedAt === "string" ? line("Kubernetes", reason, Date.parse(openedAt)) : line("Reason", reason, started.at)),
   ];
 }
@@ -81,6 +81,6 @@ export function findingsOf(journal: readonly Entry[]): Evidence[] {
     ...line("Probes", fieldsOf(probed?.result).why, probed?.at),
     ...line("BMC", [state, firmware, typeof watts === "number" && `${watts}\u00a0W`], kept?.at),
     ...line("BMC log", log, kept?.at, "\n"),
-    ...line("Pods on it", pods, kept?.at),
+    ...line("Pods", pods, kept?.at),
   ];
 }

@@ -34,7 +34,7 @@ export function tileOf(facts: MachineFacts, member: Member, drilled: boolean, ve
     lost: isLost(status) || undefined,
     undrilled: (bmc ?? mains) && !drilled ? true : undefined,
     ...state,
-    ...(diagnosis && state.state === "ready" && { state: "fault", says: "Sick", since: timeOf(diagnosis.since) }),
+    ...(diagnosis && state.state === "ready" && { state: "fault", says: "Unhealthy", since: timeOf(diagnosis.since) }),
     ...(diagnosis && !facts.entry.quarantine && { why: diagnosis.summary }),
   };
 }
@@ -78,7 +78,7 @@ const heldBack = ({ run }: MachineFacts): string | undefined =>
 
 function atWork(facts: MachineFacts): State {
   const [why, name = ""] = [heldBack(facts), facts.run?.function];
-  return { state: "work", says: why ? "Waits" : (doing[name] ?? name), why };
+  return { state: "work", says: why ? "Waiting" : (doing[name] ?? name), why };
 }
 
 const ordered =
@@ -103,7 +103,7 @@ const conditions: Wording = {
   },
   "bmc-silent": ({ power }) => ({
     state: "fault",
-    says: power?.silent?.cause ? `BMC ${powerFailureText(power.silent)}` : "BMC silent",
+    says: power?.silent?.cause ? `BMC ${powerFailureText(power.silent)}` : "BMC not responding",
     why: power?.silent?.why,
     since: timeOf(power?.silent?.since),
   }),
@@ -114,7 +114,7 @@ const conditions: Wording = {
 };
 
 const words: Wording = {
-  asking: ({ run }, status) => ({ state: "ask", says: isLost(status) ? "Lost, asks you" : "Asks you", why: run?.reason }),
+  asking: ({ run }, status) => ({ state: "ask", says: isLost(status) ? "Lost, waiting for you" : "Waiting for you", why: run?.reason }),
   quarantined: ({ entry: { quarantine } }) => ({
     state: "fault",
     says: "Quarantined",

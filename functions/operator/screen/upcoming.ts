@@ -17,8 +17,8 @@ export function upcoming(now: number, holds: readonly Hold[], capacity: Board["c
       ),
     ),
     ...capacity.machines.flatMap(({ airsAt, name: machine, sleepsAt, wakesAt }) => [
-      ...at(sleepsAt, { machine, what: "goes to sleep, if no work comes", delay: "keep" }),
-      ...at(wakesAt, { machine, what: "wakes as ordered" }),
+      ...at(sleepsAt, { machine, what: "goes to sleep if it stays idle", delay: "keep" }),
+      ...at(wakesAt, { machine, what: "wakes as scheduled" }),
       ...at(airsAt, { machine, what: "wakes for a check", delay: "hold" }),
     ]),
     ...capacity.causes.flatMap(({ cause, until }) => at(until, { what: `${cause} ends` })),

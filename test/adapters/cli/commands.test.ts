@@ -69,11 +69,11 @@ describe("what is sent", () => {
     const { run, operator } = await createRig();
     const { exit, out } = await run("recover");
     expect(exit).toBe(0);
-    expect(out).toContain("Too many machines of the fleet are lost at once, or were a moment ago: no recovery begins");
-    expect(out).toContain("1 of 10 machines that should be on are lost\n  1 of them share switch:a, which has 5");
+    expect(out).toContain("Automatic recovery is paused: too many machines of the fleet failed at the same time");
+    expect(out).toContain("1 of 10 machines that should be on are down\n  1 of them share switch:a, which has 5");
     expect(out).toContain("To recover one anyway: lightsout recover r740-01");
     expect(operator.accepted).toEqual([]);
-    expect(await run("recover", "--all", "r740-01")).toMatchObject({ exit: 2, err: expect.stringContaining("contradict each other") });
+    expect(await run("recover", "--all", "r740-01")).toMatchObject({ exit: 2, err: expect.stringContaining("cannot be used together") });
   });
 
   it("cancel says that the run leaves its machine off, and how to switch it on", async () => {
@@ -105,7 +105,7 @@ describe("what is sent", () => {
     const attest = ["attest", "r740-01", "off", "--reason", "its cord is pulled"];
     expect(await run(...attest)).toMatchObject({
       exit: 0,
-      out: expect.stringMatching(/^r740-01 counts as off until .*, because you said so\./),
+      out: expect.stringMatching(/^r740-01 is treated as off until .*, because you said so\./),
     });
     operator.set({ word: { counts: false, power: "On" } });
     expect(await run(...attest)).toMatchObject({
@@ -123,7 +123,7 @@ describe("what is sent", () => {
     operator.why = async (machine) => ({ ...(await why(machine)), trust: "auto", trustInForce: "ask", trustWhy });
     const less = `ask: auto is set, but ${trustWhy}`;
     expect((await run("trust", "r740-01")).out).toBe(`r740-01: ${less}`);
-    expect((await run("trust", "r740-01", "auto")).out).toBe(`machine r740-01: auto\nFor now it is ${less}`);
+    expect((await run("trust", "r740-01", "auto")).out).toBe(`machine r740-01: auto\nThe effective level is ${less}`);
     expect(JSON.parse((await run("trust", "r740-01", "--json")).out)).toEqual({
       machine: "r740-01",
       trust: "auto",
@@ -201,7 +201,7 @@ describe("what is sent", () => {
   it("a second freeze shows who made the first one, and unfreeze says so if nothing was frozen", async () => {
     const { run, operator } = await createRig();
     expect((await run("freeze")).out).toBe("Frozen: Lightsout does nothing to any machine until `lightsout unfreeze`");
-    expect(await run("unfreeze")).toMatchObject({ exit: 0, out: "It was not frozen: nothing changes" });
+    expect(await run("unfreeze")).toMatchObject({ exit: 0, out: "Lightsout was not frozen. Nothing changed" });
     operator.set({ frozen: storm });
     expect((await run("freeze")).out).toContain("\nIt was already frozen by me since 2026-01-01 00:00:00: storm");
     const { accept } = operator;
@@ -209,7 +209,7 @@ describe("what is sent", () => {
       operator.set({ frozen: undefined });
       return accept(incoming);
     };
-    expect(await run("unfreeze")).toMatchObject({ exit: 0, out: "Acts are allowed again" });
+    expect(await run("unfreeze")).toMatchObject({ exit: 0, out: "Unfrozen: actions are allowed again" });
   });
 
   it("freeze works even if the previous freeze cannot be read", async () => {
@@ -292,7 +292,7 @@ describe("what is shown", () => {
       hooks: { clock: createFakeTime().clock({ wallOffsetMs: 86_400_000 }) },
     });
     operator.now = createFakeTime().clock().now;
-    expect((await run("attention")).out).toBe("Nothing needs a person");
+    expect((await run("attention")).out).toBe("Nothing needs attention");
     const off: AttentionEntry = {
       id: "off/rack a",
       severity: "urgent",
@@ -515,7 +515,7 @@ describe("approve", () => {
   it("shows the exact plan, asks, and sends the decision on it", async () => {
     const { run, operator, asked } = await rig(["y"]);
     const { exit, out } = await run("approve", "run", "--note", "go");
-    expect([exit, asked]).toEqual([0, ["Approve exactly this? [y/N] "]]);
+    expect([exit, asked]).toEqual([0, ["Approve this plan? [y/N] "]]);
     expect(out).toMatchInlineSnapshot(`
       "Cycle r740-01?
         run      run-1 (power-cycle for r740-01)
@@ -530,7 +530,10 @@ describe("approve", () => {
 
   it.each(["", "n", "yes please", "Y E S"])('"%s" does not count as an approval', async (word) => {
     const { run, operator } = await rig([word]);
-    expect(await run("approve", "run-1")).toMatchObject({ exit: 1, out: expect.stringContaining("Nothing was decided.") });
+    expect(await run("approve", "run-1")).toMatchObject({
+      exit: 1,
+      out: expect.stringContaining("No decision was made. The request is still pending."),
+    });
     expect(operator.accepted).toEqual([]);
   });
 

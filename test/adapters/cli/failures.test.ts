@@ -164,7 +164,7 @@ describe("exit codes", () => {
 
   it("hold without arguments first reports that its target is missing", async () => {
     const { run } = await createRig();
-    expect((await run("hold")).err).toContain("No machine is named");
+    expect((await run("hold")).err).toContain("No machine was specified");
     expect((await run("hold", "r740-01")).err).toContain("--reason is missing");
   });
 

@@ -39,5 +39,5 @@ test("only show falls back to a machine's latest finished run", async () => {
   for (const id of ["older", "newer"]) operator.begin(id, { status: "finished" });
   expect(JSON.parse((await run("show", "r740-01", "--json")).out).summary.run).toBe("newer");
   expect((await run("cancel", "r740-01")).err).toContain("r740-01 has no unfinished run");
-  expect((await run("approve", "r740-01", "--yes")).err).toContain("r740-01 has no open question");
+  expect((await run("approve", "r740-01", "--yes")).err).toContain("r740-01 has no pending approval");
 });

@@ -41,7 +41,7 @@ describe("login", () => {
     const login = await run("login", url);
     expect(login).toMatchObject({ exit: 0, out: expect.stringContaining(print(pair)) });
     expect(login.out).toContain(`Logged in to test at ${url} as operator-name (operator)`);
-    expect(asked).toEqual(["Is it the same? [y/N] ", "Token: "]);
+    expect(asked).toEqual(["Do the fingerprints match? [y/N] ", "Token: "]);
     expect([statSync(file).mode & 0o777, statSync(join(file, "..")).mode & 0o777]).toEqual([0o600, 0o700]);
     expect(await run("machines")).toMatchObject({ exit: 0, out: expect.stringContaining("r740-01") });
     expect([...new Set(seen)]).toEqual(["operator-name"]);

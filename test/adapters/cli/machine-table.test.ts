@@ -58,8 +58,8 @@ test("shows a line for each machine, then each reason not to act on them once", 
     gpu-03   Ready  redfish  on      ✘ 2/3     ✔     never       auto
     desk-01  ?      none     no BMC  ? 0/3     ✘     never       observe
 
-    Reasons not to act on them now:
-      gpu-02: its drill no longer counts: its firmware was 6.10 at its drill, but is 7.00 now: lightsout drill gpu-02
+    Current restrictions:
+      gpu-02: needs a new drill: its firmware was 6.10 at its drill, but is 7.00 now: lightsout drill gpu-02
       gpu-03: everything refused (identity): the BMC says it is 1234
       gpu-03, desk-01: everything refused (hold): held by alice (rack a): cables
       desk-01: everything refused (bmc): it has no BMC"
@@ -76,7 +76,7 @@ test("the wide table shows all details of a machine in its line", () => {
 
 test("a contradiction that no guard reports is shown too", () => {
   const swapped = row("desk-01", { identity: "contradicts", identityDetail: "names are swapped" });
-  expect(machineTable([swapped]).at(-1)).toBe("  desk-01: it is another machine: names are swapped");
+  expect(machineTable([swapped]).at(-1)).toBe("  desk-01: identity mismatch: names are swapped");
 });
 
 test("no line is wider than a terminal of 80 columns, and no word is lost", () => {
@@ -117,6 +117,6 @@ test("says what a limited BMC or outlet can do and prove, once for all machines 
 
 test("a live list adds what the devices answered, once for each answer", () => {
   expect(machineTable(rack, { live: true }).join("\n")).toContain(
-    "Power, as answered just now:\n  gpu-01, gpu-02, gpu-03: On\n  desk-01: no BMC\n",
+    "Live power readings:\n  gpu-01, gpu-02, gpu-03: On\n  desk-01: no BMC\n",
   );
 });

@@ -94,18 +94,18 @@ it("prints a valid section for lightsout.yaml, and what a person must add", asyn
   expect(err).toMatchInlineSnapshot(`
     "# node-1: the connection to its BMC has no TLS, so others on the network can read its password
     # Node_3 is renamed to node-3: names have lower-case letters, digits, - and .
-    # node-3: its role cannot be the name of a pool; write pool yourself
+    # node-3: its role is not a valid pool name; set pool manually
     # node-3: the connection to its BMC has no TLS, so others on the network can read its password
     # elastic_eligible of node-1, node-2 is left out: idle machines sleep if their pool has scale:, unless they are pets (docs/how-to/scale-on-demand.md)
-    # iscsi_initiator_addr of node-1, node-2 is left out: write it in storage.addresses, and the login to TrueNAS in storage.truenas
-    # wake_policy of node-1 is left out: write scale: in the pool, so that its machines sleep and wake (docs/how-to/scale-on-demand.md)
-    # labels of node-1 is left out: Nightwatch uses them only as a description; write the labels that the Node should have in talos.labels
+    # iscsi_initiator_addr of node-1, node-2 is left out: set it in storage.addresses, and the TrueNAS login in storage.truenas
+    # wake_policy of node-1 is left out: set scale: in the pool, so that its machines sleep and wake (docs/how-to/scale-on-demand.md)
+    # labels of node-1 is left out: Nightwatch uses them only as a description; set the Node's labels in talos.labels
     # ceph_client_addr of node-2 is left out: Lightsout does not ask Ceph for watchers of RBD images; it waits until volume attachments are gone
     # bmc.password of node-3 is left out: Lightsout does not know this key
     # Set these where you start Lightsout, as for Nightwatch: NIGHTWATCH_BMC_USERNAME, NIGHTWATCH_BMC_PASSWORD, NIGHTWATCH_BMC_NODE_3_PASSWORD
-    # Nightwatch does not check certificates. Lightsout remembers the first one that it sees: compare it, or write tls.pin or tls.ca
-    # Nightwatch knows no uuid, serial and macs, which tell Lightsout that it acts on the right machine. When this section is in lightsout.yaml, run: lightsout init --add
-    # Write cluster.kubeconfig and talos.talosconfig: Nightwatch is given them on its command line"
+    # Nightwatch does not check certificates. Lightsout pins the first certificate that it sees: verify it, or set tls.pin or tls.ca
+    # Nightwatch does not store uuid, serial or macs, which Lightsout uses to verify a machine's identity. Add this section to lightsout.yaml, then run: lightsout init --add
+    # Set cluster.kubeconfig and talos.talosconfig to the files from Nightwatch's command line"
   `);
   const env = { NIGHTWATCH_BMC_USERNAME: "root", NIGHTWATCH_BMC_PASSWORD: "for all", NIGHTWATCH_BMC_NODE_3_PASSWORD: "of-its-own" };
   const file = join(folder, "lightsout.yaml");

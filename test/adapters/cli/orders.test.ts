@@ -116,7 +116,7 @@ test("recover takes only the lost machines of a pool or a rack", async () => {
 
 test.each([
   ["gpus", "No machine has `gpus`", (more: boolean) => ({ gpus: [], more })],
-  ["attention", "Nothing needs a person", (more: boolean) => (more ? [waiting] : [])],
+  ["attention", "Nothing needs attention", (more: boolean) => (more ? [waiting] : [])],
 ])("%s --watch prints the list again only when it has changed", async (command, empty, answer) => {
   const { operator, run } = await rack();
   const changed = [false, false, true, true];
@@ -168,7 +168,7 @@ test("machines --watch says when its readings become old, and when a machine lea
   const sleep = async () => (pauses.length > 0 ? void pauses.shift()?.() : Promise.reject(new Error("the test is over")));
   const rig = await createRig({ hooks: { clock: { ...systemClock, sleep } } });
   expect((await rig.run("machines", "--watch")).err).toMatch(
-    /^The BMCs were last asked 10.* ago\nNo longer in this list: r740-01\nlightsout/,
+    /^The BMCs were last polled 10.* ago\nNo longer in this list: r740-01\nlightsout/,
   );
 });
 
@@ -208,12 +208,12 @@ test("a whole pool or rack is switched only after a confirmation", async () => {
   expect((await no.run("power", "off", "--pool", "gpu")).exit).toBe(1);
   expect(orders(no)).toEqual([]);
   expect((await yes.run("power", "off", "--pool", "gpu")).out).toContain("r740-01: ok");
-  expect(yes.asked).toEqual(["power off: 2 machines (r740-01, r740-02). Go on? [y/N] "]);
+  expect(yes.asked).toEqual(["power off: 2 machines (r740-01, r740-02). Continue? [y/N] "]);
 });
 
 test.each([
-  [["power", "on"], "No machine is named"],
-  [["power", "on", "r740-01", "--pool", "gpu"], "r740-01 and pool gpu contradict each other"],
+  [["power", "on"], "No machine was specified"],
+  [["power", "on", "r740-01", "--pool", "gpu"], "r740-01 and pool gpu cannot be used together"],
   [["power", "on", "r740-01", "--at-once", "0"], "whole number from 1"],
 ])("%j is wrong usage", async (argv, why) => {
   expect(await (await rack()).run(...argv)).toMatchObject({ exit: 2, err: expect.stringContaining(why) });

@@ -55,12 +55,12 @@ describe("what is sent", () => {
   });
 
   it.each([
-    ["upgrade", "Give one of these: a machine, --rack <rack>, --pool <pool> or --all"],
+    ["upgrade", "Use exactly one of: machine names, --rack <rack>, --pool <pool> or --all"],
     ["upgrade r740-01 --all", "Give one of these"],
     ["upgrade --pool gpu --all", "Give one of these"],
     ["upgrade --pool gpu --confirm r740-01", "--confirm is for one machine"],
     ["upgrade r740-01 --to 1.13", '"1.13" is not a version'],
-    ["config apply", "Give one of these: machines, --pool <pool> or --all"],
+    ["config apply", "Use exactly one of: machine names, --pool <pool> or --all"],
     ["kubernetes-upgrade", "--to"],
     ["kubernetes-upgrade --to latest", '"latest" is not a version'],
     ["restore --machine r740-01", "--snapshot"],
@@ -152,7 +152,7 @@ describe("netboot", () => {
 
   it("arms lists the permissions and how they were used", async () => {
     const { run, operator } = await createRig();
-    expect((await run("arms")).out).toBe("No machine was ever armed: all boot from disk");
+    expect((await run("arms")).out).toBe("Network boot has never been enabled: all machines boot from disk");
     operator.set({ arm });
     expect((await run("arms")).out).toMatchInlineSnapshot(`
       "r740-01  armed  run run-1, until 2026-01-01 01:00:00, abc/v1.13.9/kernel-amd64
@@ -166,7 +166,7 @@ describe("netboot", () => {
     const { run, operator } = await createRig();
     expect((await run("disarm", "r740-01")).out).toBe("r740-01 was never armed");
     operator.set({ arm });
-    expect((await run("disarm", "r740-01", "--reason", "wrong disk")).out).toBe("r740-01 is not armed: it boots from disk");
+    expect((await run("disarm", "r740-01", "--reason", "wrong disk")).out).toBe("r740-01 boots from disk: network boot is disabled");
     expect((await operator.netboot.arms())[0]).toMatchObject({ state: "disarmed", evidence: [{}, { detail: "local: wrong disk" }] });
     operator.set({ arm: { ...arm, state: "consumed" } });
     expect((await run("disarm", "r740-01")).out).toBe("r740-01 has already used its permission (run run-1): there is nothing to revoke");
@@ -186,7 +186,7 @@ it("snapshots are listed by the name that restore takes", async () => {
     lab-1.db  2026-01-01 00:00:00  4096   /srv/etcd/lab-1.db"
   `);
   operator.snapshots = async () => [];
-  expect((await run("snapshots")).out).toBe("No snapshot is kept");
+  expect((await run("snapshots")).out).toBe("No snapshots");
 });
 
 describe("import talhelper", () => {
@@ -256,8 +256,8 @@ describe("import talhelper", () => {
       # Keys of cp-01 that are not carried over, and apply only through the files that talhelper generates: networkInterfaces, patches
       # Keys of gpu-01 that are not carried over, and apply only through the files that talhelper generates: installDisk
       # Run talhelper genconfig again after each change: machines are installed from FOLDER/clusterconfig
-      # gpu-01: write talos.disk with the serial or wwid of its disk (talosctl get disks -o yaml)
-      # talhelper knows no bmc, uuid and serial, and often no macs. When this section is in lightsout.yaml, run: lightsout init --add"
+      # gpu-01: set talos.disk to the serial or wwid of its disk (talosctl get disks -o yaml)
+      # talhelper does not store bmc, uuid or serial, and often lacks macs. Add this section to lightsout.yaml, then run: lightsout init --add"
     `);
     const { machines } = parseConfig(out, { file: "lightsout.yaml", folder, env: {} });
     expect(machines.map(({ name, role, talos }) => [name, role, talos?.version, talos?.schematic?.extensions, talos?.disk])).toEqual([

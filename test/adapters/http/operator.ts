@@ -130,7 +130,7 @@ export function createFakeOperator(): FakeOperator {
       site: "lab",
       now: "2026-01-01T00:00:00.000Z",
       ok: true,
-      summary: "Nothing needs a person",
+      summary: "Nothing needs attention",
       machines: { total: 1, serving: 1, notServing: 0, off: 0, unknown: 0 },
       readiness: { recover: 1, ask: 0, observe: 0, blocked: 0, unknown: 0 },
       unprotected: [],

@@ -111,7 +111,7 @@ test("a replay of the recording gives the same readings, and nothing private is 
   const { asked, doctor, file, power } = await recording();
   const { err, exit, out } = await doctor();
   expect({ exit, err }).toEqual({ exit: 0, err: "Reading the BMC of zq-rack-7, which can take minutes" });
-  expect(out).toContain("Still in it: serial numbers, uuids, MAC addresses");
+  expect(out).toContain("Still included: serial numbers, uuids, MAC addresses");
   expect(asked.filter((one) => !one.startsWith("GET")).map((one) => one.replace(/\/\d+$/, ""))).toEqual([
     "POST /redfish/v1/SessionService/Sessions",
     "DELETE /redfish/v1/SessionService/Sessions",
@@ -153,7 +153,7 @@ test("a system that is named after its host keeps its links", async () => {
 test("names what the BMC refuses, and records the rest", async () => {
   const { doctor, file, bmc } = await recording();
   bmc.intercept = ({ url }) => (url.pathname.endsWith("/Power") ? problem(403, "InsufficientPrivilege") : undefined);
-  expect((await doctor()).out).toMatch(/Not handed out by the BMC: 1\n.*Chassis\/1\/Power.*403/);
+  expect((await doctor()).out).toMatch(/Resources that the BMC did not return: 1\n.*Chassis\/1\/Power.*403/);
   expect(readRecording(file).resources).toHaveProperty(["/redfish/v1/Systems/1/Memory/B1"]);
 });
 

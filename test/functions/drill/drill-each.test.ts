@@ -88,7 +88,7 @@ test.each([
 ])("drill --pool asks once at a terminal: %s", async (answer, exit, drilled) => {
   const rig = await start();
   const ran = await command(rig, { answers: [answer], until: "decided" });
-  expect(ran).toMatchObject({ exit, questions: ["Go on? [y/N] "], out: expect.stringContaining("Drill 3 machines") });
+  expect(ran).toMatchObject({ exit, questions: ["Continue? [y/N] "], out: expect.stringContaining("Drill 3 machines") });
   expect(ran.out.match(/Drill 3 machines/g)).toHaveLength(1);
   expect(await passed(rig)).toEqual([drilled, drilled, drilled]);
 });

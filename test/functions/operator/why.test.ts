@@ -84,6 +84,6 @@ test("what holds a machine is read from the store alone: what a release removes,
   await runtime.incidents.open("gpu-03", "gone", clock.now());
   await runtime.incidents.end("gpu-03", "cancelled: by alice", { at: clock.now(), position: 1_000_000 });
   expect((await heldByStore(world.ports.inventory.machine("gpu-03"), runtime)).own).toEqual([
-    "its recovery was ended (cancelled: by alice) and begins again now",
+    "its recovery was stopped (cancelled: by alice) and now restarts",
   ]);
 });

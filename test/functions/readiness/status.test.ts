@@ -44,7 +44,7 @@ const dependencies: [name: string, breakIt: (site: Site) => () => unknown, named
 
 async function expectAllClear(site: Site) {
   expect(await site.status()).toMatchObject({ ok: true, problems: [], unprotected: [] });
-  expect(await site.cli("status --check")).toEqual({ exit: 0, out: "OK: Nothing needs a person" });
+  expect(await site.cli("status --check")).toEqual({ exit: 0, out: "OK: Nothing needs attention" });
 }
 
 test.for(dependencies)(

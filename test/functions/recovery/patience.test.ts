@@ -223,7 +223,7 @@ test("meanwhile why says that the machine is silent, and when Lightsout acts; al
   box.hang();
   await pass(60);
   expect((await why()).answer).toMatch(
-    /^It has been silent for 1m.*If it stays silent, Lightsout recovers it in [34]m.*lightsout recover gpu-02$/,
+    /^It has not responded for 1m.*If it stays unresponsive, Lightsout recovers it in [34]m.*lightsout recover gpu-02$/,
   );
   const promised = (Date.parse((await why()).silence?.until ?? "") - rig.clock.now()) / 1000;
   expect(await untilCut()).toBeCloseTo(promised, -1);
@@ -234,7 +234,7 @@ test("meanwhile why says that the machine is silent, and when Lightsout acts; al
   await other.pass(100);
   other.rig.world.api.reachable = true;
   await other.pass(20);
-  expect((await other.why()).answer).toMatch(/^It has been silent for (19|20)s.*recovers it in 4m 4[01]s/);
+  expect((await other.why()).answer).toMatch(/^It has not responded for (19|20)s.*recovers it in 4m 4[01]s/);
   expect(other.box.did).toEqual(untouched);
   expect(await other.untilCut()).toEqual(around(280));
 });
