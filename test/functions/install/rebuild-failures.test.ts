@@ -7,7 +7,7 @@ test.each<[string, (box: FakeMachine, rig: Rig) => unknown, string, Partial<Fake
   [
     "firmware that does not boot from the network",
     (_, { world }) => Object.assign(world.netboot, { serves: false }),
-    "gpu-02 was set to boot from the network, but did not request its boot script within 300s. Network boot is now disabled. Check its console",
+    "gpu-02 was set to boot from the network, but did not request its boot script within 300s. Network boot is now disabled. Check on its console",
     { wipe: 0, install: 0 },
   ],
   [

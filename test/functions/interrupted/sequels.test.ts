@@ -334,7 +334,7 @@ describe("a rollout", () => {
     const revise = (spec: FunctionSpec) => (spec.id === "rollout" ? { ...spec, revision: 99 } : spec);
     const { box, first, runs } = await hit(story, once('intent "restart"'), { revise });
     expect([(await first()).reason, box.did.upgrade]).toEqual([
-      expect.stringMatching(/upgrade of gpu-01 \(run \w+\) of its child runs did not succeed/),
+      expect.stringMatching(/child runs did not succeed: upgrade of gpu-01 \(run \w+\)/),
       0,
     ]);
     expect((await runs())[1]?.entries.map(line).join()).not.toContain("interrupted");

@@ -98,7 +98,7 @@ test("a storm is one entry on the list of what needs a person, and ends ten minu
       actions: expect.arrayContaining([{ verb: "recover", target: "gpu-01" }]),
       hands: expect.stringContaining("Check the switches and the power that these machines share"),
       severity: "urgent",
-      what: "4 of 10 machines of the fleet stopped responding at once, which suggests a network problem. Recovery is paused",
+      what: "4 of 10 machines in the fleet stopped responding at once, which suggests a network problem. Recovery is paused",
       why: "4 of them share switch:a, which has 5 machines",
       machines: rack.slice(0, 4),
       commands: ["lightsout recover", "lightsout recover gpu-01", 'lightsout hold gpu-01 --reason "out of service"'],

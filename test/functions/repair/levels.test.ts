@@ -243,7 +243,7 @@ describe("by hand", () => {
     await pass(3);
     const run = await order();
     expect([(await rests()).reason, box.did.cordon]).toEqual([
-      expect.stringMatching(/disk is full.*A restart will not fix this\.*reboot anyway\?/),
+      expect.stringMatching(/disk is full.*A restart will not fix this.*reboot anyway\?/),
       0,
     ]);
     await rig.answer(run, true);
