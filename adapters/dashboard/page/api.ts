@@ -17,7 +17,7 @@ export async function call<Answer>([method, path, body]: Call, id?: string): Pro
   const headers = { "content-type": "application/json", ...(id && { "idempotency-key": id }) };
   const writing = method === "GET" ? {} : { method, headers, body: JSON.stringify(body ?? {}) };
   const response = await fetch(path, { ...writing, signal: AbortSignal.timeout(35_000) }).catch(() => {
-    throw new Error(`Lightsout does not answer.${id ? " The order may have arrived. If you send it again here, it counts once." : ""}`);
+    throw new Error(`Lightsout is not responding.${id ? " The request may have arrived. You can safely retry from this dialog." : ""}`);
   });
   if (response.ok) return response.json();
   if (response.status === 401) me.value = null;
@@ -26,7 +26,7 @@ export async function call<Answer>([method, path, body]: Call, id?: string): Pro
 
 /** What a failed response says, with its hint. */
 export async function problemIn(response: Response): Promise<string> {
-  const { detail = `The server answers ${response.status}`, hint } = await response.json().catch(() => ({}));
+  const { detail = `The server returned ${response.status}`, hint } = await response.json().catch(() => ({}));
   return hint ? `${detail}. ${hint}` : detail;
 }
 

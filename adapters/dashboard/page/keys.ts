@@ -41,7 +41,7 @@ const keys: readonly (readonly [key: string, written: string, what: string, pres
   ["k", "k", "Previous row", () => moveBy(-1)],
   ["x", "x", "Select the row", () => select(false)],
   ["X", "Shift x", "Select up to here", () => select(true)],
-  ["q", "q", "Go to the open question", toQuestion],
+  ["q", "q", "Go to the pending approval", toQuestion],
   ["F", "Shift f", "Go to Freeze", () => focus("[data-freeze]")],
   ["Escape", "Esc", "Close, or clear", () => shown("[data-clear]").at(-1)?.click()],
   ["?", "?", "This list", openKeys],
@@ -71,7 +71,7 @@ export function openKeys(): void {
   const rows = keys.map(
     ([, written, what]) => html`<div><dt>${written.split(" ").map((key) => html`<kbd>${key}</kbd> `)}</dt><dd>${what}</dd></div>`,
   );
-  openDialog("Keys", html`<dl class="keys">${rows}</dl><p class="small quiet">No key acts by itself: it takes you to the button.</p>`);
+  openDialog("Shortcuts", html`<dl class="keys">${rows}</dl><p class="small quiet">Shortcuts never change a machine.</p>`);
 }
 
 /** Opens the search for a machine or a run. */
@@ -95,6 +95,6 @@ function Find(): View {
   return html`<form onSubmit=${open}>
     <label>Name or id<input autofocus onInput=${({ target }: { target: HTMLInputElement }) => setText(target.value)} /></label>
     ${found.map(({ is, name, says, to }) => html`<a class="found" href=${to} onClick=${closeDialog}>${mark(is)}<b>${name}</b>${says}</a>`)}
-    ${found.length === 0 && html`<p class="quiet">Nothing matches “${text}”. Enter looks among older runs.</p>`}
+    ${found.length === 0 && html`<p class="quiet">Nothing matches “${text}”. Press Enter to search older runs.</p>`}
   </form>`;
 }

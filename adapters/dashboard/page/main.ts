@@ -23,7 +23,7 @@ function Content({ board }: { board: Board }): View {
   const { id, view } = route.value;
   const [error] = useErrorBoundary(reportError);
   if (error)
-    return say("fault", "This view cannot be shown.", `${messageOf(error)}. The command lightsout attention shows what needs you.`);
+    return say("fault", "This view cannot be shown.", `${messageOf(error)}. The command lightsout attention shows what needs attention.`);
   if (view === "") return h(Now, { board });
   if (view === "machines") return id ? h(Machine, { board, name: id }) : h(Fleet, { board });
   if (view === "runs") return id ? h(Run, { board, id }) : h(Runs, { board });

@@ -32,16 +32,16 @@ export interface Order {
   together?(machines: readonly string[], values: Values): Call;
 }
 
-const reason: Field = { name: "reason", label: "Reason", hint: "Others will read this" };
+const reason: Field = { name: "reason", label: "Reason", hint: "Visible to other users" };
 const mustSayWhy: Field = { ...reason, required: true };
-const confirm: Field = { name: "confirm", label: "The machine’s name again", hint: "Only if a guard requires it" };
-const lasts = (otherwise: string): Field => ({ name: "for", label: "For how long", hint: `Such as 30m or 2h. Empty: ${otherwise}` });
-const readyAt: Field = { name: "at", label: "Ready at, if not now", type: "datetime-local" };
+const confirm: Field = { name: "confirm", label: "Repeat the machine’s name", hint: "Only if a guard requires it" };
+const lasts = (otherwise: string): Field => ({ name: "for", label: "Duration", hint: `Such as 30m or 2h. Default: ${otherwise}` });
+const readyAt: Field = { name: "at", label: "Ready at (default: now)", type: "datetime-local" };
 const flag = (name: string, label: string): Field => ({ name, label, type: "checkbox" });
-const hard = flag("hard", "Cut the power, without a shutdown");
+const hard = flag("hard", "Force off without a graceful shutdown");
 const atOnce = flag("now", "Do not wait for the end of quiet hours");
 /** The version of Talos that an upgrade goes to. */
-export const version: Field = { name: "version", label: "Version", hint: "Such as v1.13.9. Empty: the declared one" };
+export const version: Field = { name: "version", label: "Version", hint: "Such as v1.13.9. Default: the declared version" };
 
 const event = (type: string, data: object): Call => ["POST", "v1/events", { type, data }];
 const order = (label: string, explains: string, fields: Field[], request: Order["request"]): Order => ({
@@ -59,7 +59,7 @@ const run = (label: string, explains: string, type: string, against: Order["agai
 /** Holds a machine, a pool or a rack. */
 export const hold = (scope: Hold["scope"]): Order => ({
   scope,
-  ...order("Hold", "Lightsout leaves it alone until you release it.", [mustSayWhy, lasts("until it is released")], (name, values) => [
+  ...order("Hold", "Blocks all actions until the hold ends.", [mustSayWhy, lasts("until it is released")], (name, values) => [
     "POST",
     "v1/holds",
     { scope, name, ...values },
@@ -69,14 +69,14 @@ export const hold = (scope: Hold["scope"]): Order => ({
 /** Ends a hold that the person has seen. */
 export const release = (scope: Hold["scope"]): Order => ({
   scope,
-  ...order("Release", "Ends its own hold or quarantine. Runs that wait go on.", [], (name, _, asOf) =>
+  ...order("Release", "Ends this hold or quarantine. Waiting runs continue.", [], (name, _, asOf) =>
     event("hold-released", { scope, name, asOf }),
   ),
 });
 
 const trust = (scope: "machine" | "pool"): Order => {
   const level: Field = { name: "trust", label: "Trust", choices: ["observe", "ask", "auto"] };
-  const explains = "Whether Lightsout only observes, asks first, or acts by itself.";
+  const explains = "Whether Lightsout only observes, asks for approval, or acts automatically.";
   return { scope, ...order("Set trust", explains, [level], (name, values) => ["POST", "v1/trust", { scope, name, ...values }]) };
 };
 
@@ -89,7 +89,7 @@ export const orders = {
   recover: {
     ...run(
       "Recover",
-      "Cuts its power, releases its pods and volumes, and starts it, also in a storm.",
+      "Forces the machine off, releases its pods and volumes, and powers it on, even during a mass failure.",
       "recovery-requested",
       undefined,
       confirm,
@@ -98,42 +98,42 @@ export const orders = {
   },
   repair: run(
     "Repair",
-    "Restarts its failed service, reboots it or cycles its power, until it serves.",
+    "Tries a service restart, a reboot or a power cycle until the machine is healthy.",
     "repair-requested",
     undefined,
     confirm,
   ),
-  cycle: run("Switch off and on", "Ends what runs on it.", "power-cycle", "off", hard, confirm),
-  off: run("Switch off", "It stays off until a person switches it on.", "power-off-requested", "off", hard, confirm),
-  on: run("Switch on", "Brings it into service.", "power-on-requested", "on", confirm),
+  cycle: run("Power-cycle", "Stops the machine’s workloads and restarts it.", "power-cycle", "off", hard, confirm),
+  off: run("Power off", "The machine stays off until you power it on.", "power-off-requested", "off", hard, confirm),
+  on: run("Power on", "Returns the machine to service.", "power-on-requested", "on", confirm),
   wake: {
     ...run("Wake", "It sleeps again when it is idle.", "wake-requested", "on", lasts("until it is idle, or 1h from a set time"), readyAt),
     request: (machine, values) => event(values.at ? "scale-up-requested" : "wake-requested", { machine, ...values }),
   },
-  sleep: run("Put to sleep", "Whoever needs it may wake it.", "sleep-requested", "off", flag("drain", "Evict its pods first")),
-  keep: order("Keep awake", "It does not go to sleep by itself.", [lasts("1h")], (machine, values) =>
+  sleep: run("Put to sleep", "Powers off until it is needed.", "sleep-requested", "off", flag("drain", "Evict its pods first")),
+  keep: order("Keep awake", "Prevents automatic sleep.", [lasts("1h")], (machine, values) =>
     event("scale-up-requested", { machine, ...values }),
   ),
   hold: hold("machine"),
   release: release("machine"),
   identify: order(
     "Identify",
-    "Blinks its light. Changes nothing.",
-    [{ ...lasts("30s"), hint: "At most 4m. Empty: 30s" }],
+    "Blinks the locator light. Changes nothing.",
+    [{ ...lasts("30s"), hint: "At most 4m. Default: 30s" }],
     at("POST", "v1/machines/*/identify"),
   ),
   dim: order("Stop blinking", "Turns its locator light off.", [], (name) => ["POST", path`v1/machines/${name}/identify`, { off: true }]),
-  drill: run("Drill", "Switches it off and on, and measures that.", "drill-requested", "off", atOnce, confirm),
+  drill: run("Drill", "Tests recovery with a timed power cycle.", "drill-requested", "off", atOnce, confirm),
   revive: run(
     "Revive its BMC",
-    "Tries to restart its BMC, then asks to switch its outlets off and on, once. If it runs, it is shut down first.",
+    "Tries to restart the BMC, then asks for approval to turn the outlets off and on once. A running machine is shut down first.",
     "revive-requested",
     "off",
     confirm,
   ),
   upgrade: run(
     "Upgrade",
-    "Installs another Talos.",
+    "Installs another Talos version.",
     "upgrade-requested",
     "off",
     version,
@@ -141,26 +141,31 @@ export const orders = {
     atOnce,
     confirm,
   ),
-  rebuild: { ...run("Rebuild", "Wipes it and installs it as declared.", "rebuild-requested", "off", confirm), wipes: true },
+  rebuild: { ...run("Rebuild", "Wipes and reinstalls the machine.", "rebuild-requested", "off", confirm), wipes: true },
   install: { ...run("Install", "Writes Talos to the disk of a new machine.", "install-requested", "on", confirm), wipes: true },
-  drift: order("Check for drift", "Compares it with what is declared. Repairs what drift.repair allows.", [], (machine) =>
+  drift: order("Check for drift", "Compares the machine with its declared state. Repairs what drift.repair allows.", [], (machine) =>
     event("drift-check-requested", { machine }),
   ),
   retire: order("Retire", "Stops recovering and waking it. It is not drained or powered off.", [reason, confirm], (machine, values) =>
     event("node-retired", { machine, ...values, reason: values.reason ? `retired: ${values.reason}` : "retired" }),
   ),
   attest: order(
-    "State that it is off",
-    "Check first: its volumes may then move.",
+    "Confirm power is off",
+    "Check the machine first: its volumes may be attached elsewhere afterwards.",
     [mustSayWhy, lasts("4h")],
     at("POST", "v1/machines/*/attestation"),
   ),
-  withdraw: order("Withdraw “it is off”", "Only its BMC can then prove that.", [mustSayWhy], at("DELETE", "v1/machines/*/attestation")),
-  disarm: order("Disarm", "It may no longer boot from the network.", [reason], at("DELETE", "v1/arms/*")),
+  withdraw: order(
+    "Withdraw confirmation",
+    "The machine is treated as off only if its BMC confirms it.",
+    [mustSayWhy],
+    at("DELETE", "v1/machines/*/attestation"),
+  ),
+  disarm: order("Disable network boot", "The machine boots from disk.", [reason], at("DELETE", "v1/arms/*")),
   trust: trust("machine"),
 } as const satisfies Record<string, Order>;
 
-const least: Field = { name: "to", label: "At least so many machines", type: "number", hint: "0 ends your request", required: true };
+const least: Field = { name: "to", label: "Minimum number of machines", type: "number", hint: "0 cancels your request", required: true };
 
 /** What can be ordered for a pool. */
 export const poolOrders = {
@@ -171,7 +176,7 @@ export const poolOrders = {
     ),
   },
   upgrade: {
-    ...order("Upgrade", "Canaries first, until one fails.", [reason, version, atOnce], (pool, values) =>
+    ...order("Upgrade", "Upgrades canaries first, and stops at the first failure.", [reason, version, atOnce], (pool, values) =>
       event("rollout-requested", { pool, ...values }),
     ),
     planned: true,
@@ -180,7 +185,7 @@ export const poolOrders = {
   configure: {
     ...order(
       "Apply configuration",
-      "It asks you before it changes anything.",
+      "Asks for approval before changing anything.",
       [reason, flag("reboot", "Reboot each machine that changes"), atOnce],
       (pool, values) => event("config-rollout-requested", { pool, ...values }),
     ),
@@ -197,19 +202,21 @@ export const cancelWake = (at: string): Order =>
   );
 
 /** Lets a stopped cause wake machines again. */
-export const retry = order("Try again", "This cause may wake machines again.", [], (cause) => event("scale-up-requested", { cause }));
+export const retry = order("Try again", "Allows this workload or request to wake machines again.", [], (cause) =>
+  event("scale-up-requested", { cause }),
+);
 
 /** Stops all acts. It may be tried even while the board is not current. */
 export const freeze = order(
   "Freeze everything",
-  "Lightsout switches nothing until somebody unfreezes it. Runs wait where they are, and machines keep running. " +
-    "If this does not work, a file called STOP beside lightsout.yaml does the same.",
+  "Lightsout changes nothing until you unfreeze it. Runs pause, and machines keep running. " +
+    "If this does not work, create a file named STOP next to lightsout.yaml.",
   [mustSayWhy],
   at("POST", "v1/freeze"),
 );
 
 /** Ends the freeze that the person has seen. */
-export const unfreeze = order("Unfreeze", "The runs that wait go on at once.", [reason], (_, values, asOf) =>
+export const unfreeze = order("Unfreeze", "Waiting runs continue immediately.", [reason], (_, values, asOf) =>
   event("freeze-released", { ...values, asOf }),
 );
 
@@ -219,7 +226,7 @@ const halfInstalled: Field = { ...confirm, hint: "Only if it would be left half 
 export const stop = ({ function: name, id }: RunLine): Order =>
   order(
     "Stop at the next step",
-    `Ends this run of ${name}. An act that has begun is finished first. A machine that it has switched off stays off.`,
+    `Ends this run of ${name}. An action in progress finishes first. A machine that the run powered off stays off.`,
     [reason, halfInstalled],
     at("POST", path`v1/runs/${id}/cancel`),
   );
@@ -229,8 +236,8 @@ export function resumptions(id: string, step: string): Order[] {
   const answer = (word: string, label: string, explains: string, ...fields: Field[]) =>
     order(label, explains, fields, (_, values) => ["POST", path`v1/runs/${id}/resume`, { step, word, ...values }]);
   return [
-    answer("happened", "It happened", `You have seen that “${step}” took effect. The run goes on.`),
-    answer("did-not-happen", "It did not happen", `You have seen that “${step}” had no effect. The run may try it again.`),
+    answer("happened", "It happened", `You confirm that “${step}” took effect. The run continues.`),
+    answer("did-not-happen", "It did not happen", `You confirm that “${step}” had no effect. The run may try it again.`),
     answer("abandon", "Abandon the run", "The run ends, and leaves the machine as it is.", halfInstalled),
   ];
 }

@@ -27,8 +27,8 @@ interface Answer {
 /** Sends one order. Returns its run, and what the person must know about it. */
 export async function send(request: Call, id: string): Promise<{ readonly run: string | undefined; readonly warning: string | undefined }> {
   const { counts, off, power, runs } = await call<Answer>(request, id);
-  if (counts === false) throw new Error(`Your statement does not count: the machine shows signs of life (its power: ${power})`);
-  return { run: runs?.[0], warning: off && `The run has switched ${off} off, and it stays off.` };
+  if (counts === false) throw new Error(`Your confirmation has no effect: the machine shows signs of life (power: ${power})`);
+  return { run: runs?.[0], warning: off && `The run powered off ${off}, and it stays off.` };
 }
 
 const warnBeforeLeaving = (event: Event) => event.preventDefault();
@@ -36,7 +36,7 @@ const warnBeforeLeaving = (event: Event) => event.preventDefault();
 /** Sends an order to one machine after the other, as the command does: each run must end well before the next one starts. */
 export async function sendToEach(label: string, machines: readonly string[], requestOf: (machine: string) => Call, id: string) {
   const over = new AbortController();
-  const stop = () => over.abort(new Error("you stopped the series; a run that has begun goes on"));
+  const stop = () => over.abort(new Error("you skipped the remaining machines; the current run continues"));
   addEventListener("beforeunload", warnBeforeLeaving);
   let done = 0;
   try {
@@ -53,7 +53,7 @@ export async function sendToEach(label: string, machines: readonly string[], req
     notice.value = `${label}: done for ${count(done, "machine")}.`;
   } catch (error) {
     const left = some(machines.slice(done + 1), 8);
-    notice.value = joined([`${label} ended at ${machines[done]}: ${messageOf(error)}`, left && `Not started: ${left}`], ". ");
+    notice.value = joined([`${label} stopped at ${machines[done]}: ${messageOf(error)}`, left && `Not started: ${left}`], ". ");
   } finally {
     series.value = undefined;
     removeEventListener("beforeunload", warnBeforeLeaving);

@@ -15,7 +15,7 @@ import { clock, span } from "./words.ts";
 /** What surrounds every view. On a phone, the navigation and Freeze are at the bottom. */
 export function shell(content: View): View {
   const { frozen, questions = [], site } = board.value ?? {};
-  const asks = questions.length > 0 && html`<span class="n">${questions.length}<span class="hide"> to answer</span></span>`;
+  const asks = questions.length > 0 && html`<span class="n">${questions.length}<span class="hide"> pending</span></span>`;
   const links = views.map(
     ({ mark: is, name, view }) => html`<a href="#/${view}" aria-current=${view === route.value.view ? "page" : undefined}>
     ${mark(is)}${name}${view === "" && asks}
@@ -46,7 +46,7 @@ export function shell(content: View): View {
 
 const footer = ({ name, role }: { name: string; role: string }) =>
   html`<footer class="small faint">
-    ${name}, ${role}<button class="btn-text" onClick=${openKeys}>Keys</button>
+    ${name}, ${role}<button class="btn-text" onClick=${openKeys}>Shortcuts</button>
     ${role === "admin" && html`<a class="to" href="#/audit">Audit log</a>`}
     ${name !== "local" && html`<button class="btn-text" onClick=${logOut}>Log out</button>`}
   </footer>`;
@@ -55,21 +55,21 @@ const banner = (is: Mark, fact: string, more: View, button?: View) =>
   html`<p class="banner banner-${is}">${mark(is)}<span><b>${fact}</b> ${more}</span>${button}</p>`;
 
 function connectionBanner(): View {
-  const known = board.value ? `This is what it said at ${clock(now.value, true)}.` : "";
+  const known = board.value ? `Showing data from ${clock(now.value, true)}.` : "";
   if (silentMs.value !== undefined)
     return banner(
       "fault",
-      `No word from Lightsout for ${span(silentMs.value, true)}.`,
-      `${known} This page keeps trying. ${refusal.value ?? ""}`,
+      `No response from Lightsout for ${span(silentMs.value, true)}.`,
+      `${known} Reconnecting. ${refusal.value ?? ""}`,
     );
   if (stale.value !== undefined) return banner("fault", "Lightsout cannot read its store.", `${known} (${stale.value})`);
   const { store } = board.value?.troubles ?? {};
-  return store && banner("fault", "The store does not work.", store);
+  return store && banner("fault", "The store is failing.", store);
 }
 
 function seriesBanner({ run, stop, text }: NonNullable<typeof series.value>): View {
   const more = html`Keep this page open. ${run && html`<a class="to" href=${toRun(run)}>Show its run</a>`}`;
-  return banner("work", text, more, html`<button onClick=${stop}>Start no more</button>`);
+  return banner("work", text, more, html`<button onClick=${stop}>Skip the rest</button>`);
 }
 
 function Banners(): View {

@@ -56,8 +56,8 @@ export const byWhom = (name: string): string => (name === "local" ? "" : ` by ${
 const statuses: Readonly<Record<RunLine["status"], string>> = {
   queued: "Queued",
   running: "Running",
-  waiting: "Waits",
-  asking: "Asks",
+  waiting: "Waiting",
+  asking: "Needs approval",
   parked: "Parked",
   ok: "Done",
   failed: "Failed",

@@ -29,13 +29,13 @@ export const bootLines = (boots: MachineDetails["boots"]): Line[] =>
     key: String(at),
     at,
     is: "wake",
-    what: `${cold ? "Cold boot" : run ? "Restart" : "Boot without a run"}${tookMs === undefined ? "" : ` in ${span(tookMs)}`}`,
+    what: `${cold ? "Cold boot" : run ? "Restart" : "Boot outside Lightsout"}${tookMs === undefined ? "" : ` in ${span(tookMs)}`}`,
     to: run && toRun(run),
   }));
 
 /** What its BMC or its outlets can do. */
 export function way({ can, key, limits, name, proves }: MachineRow["ways"][number]): View {
-  const told = { by: name, can: can.join(", "), proves: proves.join(", ") || "nothing", but: limits.join("; ") };
+  const told = { type: name, supports: can.join(", "), confirms: proves.join(", ") || "nothing", limits: limits.join("; ") };
   return section(key === "bmc" ? "Power method" : "Outlets", tree(told));
 }
 
@@ -51,7 +51,7 @@ export function about({ id, system, versions: { drift } }: Tile, row: MachineRow
     failover: why?.failover?.text,
     toShortenFailover: why?.failover?.shorten.join("; ") || undefined,
     certificate: pinned,
-    attested: why?.attested,
+    confirmedOff: why?.attested,
     pendingCleanup: left,
     lastCrash: why?.lastCrash?.line && `${why.lastCrash.line}, ${age(Date.parse(why.lastCrash.start))} ago`,
     refusedBoots: why?.refusedBoots,
@@ -59,15 +59,15 @@ export function about({ id, system, versions: { drift } }: Tile, row: MachineRow
   const link = (label: string, content: View) =>
     html`<button class="btn-text" onClick=${() => openDialog(`${label}: ${id}`, content)}>${label}</button>`;
   const links = [
-    bmc !== "none" && [link("Ask its BMC now", h(LiveReading, { id })), link("BMC log", h(EventLog, { id }))],
+    bmc !== "none" && [link("Query BMC", h(LiveReading, { id })), link("BMC log", h(EventLog, { id }))],
     mayAct.value && [link("Declared configuration", h(Declared, { id })), link("Differences", h(Differences, { id, drift }))],
     html`<a class="to small" href=${path`#/report?machine=${id}`}>Outages</a>`,
     me.value?.role === "admin" && html`<a class="to small" href=${path`#/audit/${id}`}>Audit log</a>`,
   ];
-  return section("About it", html`<p class="bar">${links}</p>${tree(known)}`);
+  return section("Details", html`<p class="bar">${links}</p>${tree(known)}`);
 }
 
-const reading = html`<p class="quiet">Reading…</p>`;
+const reading = html`<p class="quiet">Loading…</p>`;
 
 function Declared({ id }: { id: string }): View {
   const { data, error } = useRead<{ text: string }>(path`v1/machines/${id}/config`);
@@ -80,6 +80,6 @@ function Differences({ drift, id }: { id: string; drift: string | undefined }): 
     data &&
     (data.differences.length > 0
       ? html`<pre tabindex="0">${data.differences.join("\n")}</pre>`
-      : html`<p>Its machine configuration is as declared.</p>`);
+      : html`<p>The running configuration matches the declared configuration.</p>`);
   return [drift && html`<p>It ${drift}.</p>`, problem(error) ?? found ?? reading];
 }

@@ -12,7 +12,7 @@ export function freezeTexts({ attention, frozen }: Board): readonly [fact: strin
   if (!frozen) return undefined;
   const { by, reason, since } = frozen;
   const waits = attention.find(({ id }) => id === freezeEntry)?.why;
-  const effect = joined(["Nothing is switched. What you approve waits until it is lifted.", waits && `${waits}.`], " ");
-  if (since === "") return [`Frozen: ${reason}.`, `${effect} Remove the file to lift it.`, undefined];
+  const effect = joined(["All actions wait until the freeze ends, even if you approve them.", waits && `${waits}.`], " ");
+  if (since === "") return [`Frozen: ${reason}.`, `${effect} Remove the file to unfreeze.`, undefined];
   return [`Frozen${byWhom(by)} since ${when(Date.parse(since))}: ${reason}.`, effect, orderButton(unfreeze, [""], "")];
 }

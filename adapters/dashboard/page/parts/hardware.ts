@@ -21,7 +21,7 @@ export function faultyParts({ faults }: HardwareRow): View {
 /** The health of each kind of part, and the versions of the firmware. */
 export function hardware({ firmware, parts, readAt, stale, system }: HardwareRow): View {
   const told = {
-    supplies: parts.supply,
+    powerSupplies: parts.supply,
     fans: parts.fan,
     memory: parts.memory,
     drives: parts.drive,

@@ -69,7 +69,7 @@ export function attentionLine(entry: AttentionEntry): Line {
   const toMachines = machines.length > 1 ? `#/machines?${new URLSearchParams({ about: id })}` : machines[0] && toMachine(machines[0]);
   const to = run ? toRun(run) : toMachines;
   const revives = actions?.some(({ args, target, verb }) => verb === "revive" && target === machines[0] && !args);
-  const below = html`${why}${hands && html`<p>By hand: ${hands}</p>`}${commands.map((command) => html`<code>${command}</code>`)}`;
+  const below = html`${why}${hands && html`<p>Manual step: ${hands}</p>`}${commands.map((command) => html`<code>${command}</code>`)}`;
   return {
     key: id,
     at: Date.parse(since),

@@ -58,7 +58,7 @@ export const mark = (name: Mark, label?: string): View =>
 /** What the four lamps stand for. */
 export const lampNames = ["BMC works", "Powered", "Ready", "In use"] as const;
 /** What each state of a lamp says. */
-export const lampWords = { on: "yes", off: "no", bad: "no, and it should be", unknown: "unknown", work: "on its way" } as const;
+export const lampWords = { on: "yes", off: "no", bad: "no (unexpected)", unknown: "unknown", work: "in progress" } as const;
 const bars = { on: "0v11", off: "9v2", bad: "0v7m0 1.5V11", unknown: "4.5v2", work: "0v3m0 1v3m0 1v3" };
 
 /** A machine's lamps. Each state has a shape of its own. */

@@ -67,7 +67,7 @@ function OrderForm({ asOf, id, order, targets }: { order: Order; targets: readon
   const toPlan = order.planned ? targets : [];
   const plans = usePlans(toPlan, (target) => order.request(target, values, asOf), JSON.stringify({ ...values, reason: undefined }));
   const going = targets.filter((target) => !many || plans.get(target)?.is !== "refuse");
-  const blocked = isSeries && series.value ? "This page is still sending another order to several machines." : undefined;
+  const blocked = isSeries && series.value ? "This page is still sending another request to several machines." : undefined;
   const taken = toPlan.filter((target) => tiles.value.get(target)?.run);
   const isComplete = plans.size === toPlan.length && going.length > 0 && typed === proof;
   const isReady = isComplete && !state.busy && !blocked && (isLive.value || order === freeze);
@@ -88,13 +88,13 @@ function OrderForm({ asOf, id, order, targets }: { order: Order; targets: readon
   };
   const read = ({ currentTarget }: { currentTarget: HTMLFormElement }) => setValues(valuesOf(currentTarget, fields));
 
-  const how = many && (order.planned ? "One at a time, until one fails." : joined(targets));
+  const how = many && (order.planned ? "One machine at a time; stops at the first failure." : joined(targets));
   return html`<form onSubmit=${submit} onInput=${read} autocomplete="off">
     <p class="quiet">${order.explains} ${how} ${isSeries && order.planned && "Keep this page open."}</p>
     ${fields.map(input)}
     ${order.fields.includes(version) && html`<p class="marked">${upgradeText(machinesOf(order, targets))}</p>`}
     ${order.planned && html`<div class="preview" role="status">${preview(targets, plans)}</div>`}
-    ${taken.length > 0 && html`<p class="marked">Another run has ${some(taken)}. Your order waits for it, or replaces it.</p>`}
+    ${taken.length > 0 && html`<p class="marked">Another run is active on ${some(taken)}. Yours waits for it or replaces it.</p>`}
     ${problem(state.error ?? blocked)}
     <div class="btns">
       <button class="btn-ink btn-big" disabled=${!isReady}>${order.label}${many && `: ${going.length} of ${targets.length}`}</button>

@@ -57,16 +57,16 @@ export function evidenceList(evidence: readonly Evidence[]): View {
 export function questionBox(shown: Shown): View {
   const { because, details, evidence, id, rollout, steps, usualMs } = shown.card;
   const list = steps.map(
-    ({ is, what }) => html`<li class="marked is-${is}">${mark(is, is === "act" ? "changes something" : "only looks")}${what}</li>`,
+    ({ is, what }) => html`<li class="marked is-${is}">${mark(is, is === "act" ? "changes something" : "read-only")}${what}</li>`,
   );
-  const why = html`${evidenceList(evidence)}${because && html`<p class="because"><b>Why you are asked:</b> ${because}</p>`}`;
+  const why = html`${evidenceList(evidence)}${because && html`<p class="because"><b>Why approval is needed:</b> ${because}</p>`}`;
   const plan = section("If you approve", html`<ol>${list}</ol>`, usualMs && `about ${span(usualMs)}`);
-  return html`<section class="ask" key=${id} aria-label="The question">
+  return html`<section class="ask" key=${id} aria-label="Approval request">
     ${steps.length > 0 && html`<div class="plan">${plan}</div>`}
     <div class="why stack">
-      ${rollout && section("Exactly what you approve", h(Rollout, rollout))}
-      ${!isEmpty(details) && section("Exactly what you approve", h(Details, { details }))}
-      ${(evidence.length > 0 || because) && section("What Lightsout knows", why)}
+      ${rollout && section("What you are approving", h(Rollout, rollout))}
+      ${!isEmpty(details) && section("What you are approving", h(Details, { details }))}
+      ${(evidence.length > 0 || because) && section("Evidence", why)}
     </div>
     ${shown.isOpen ? h(Answer, shown.card) : h(Answered, shown)}
   </section>`;
@@ -87,7 +87,7 @@ function Answer({ digest, except, from, id, machine, mustType, run, step, until 
     return () => clearTimeout(timer);
   }, []);
   if (!mayAct.value)
-    return html`<div class="answer"><p class="quiet">You have read-only access. Who can answer: ${from}, until ${when(until)}.</p></div>`;
+    return html`<div class="answer"><p class="quiet">You have read-only access. Who can approve: ${from}, until ${when(until)}.</p></div>`;
 
   const isOwn = except === me.value?.name;
   const mayRefuse = isLive.value && !state.waits;
@@ -102,16 +102,16 @@ function Answer({ digest, except, from, id, machine, mustType, run, step, until 
   };
   // On a phone the buttons stay while the page scrolls, so they can appear below a line about another machine.
   const terms = isOwn
-    ? "You ordered this, so another person must approve it."
-    : html`For <b>${machine ?? "the plan above"}</b> only, until ${when(until)}. No answer means no.`;
-  const offline = html`Your answer cannot reach it now. On its host: <code>lightsout approve ${run}</code>`;
+    ? "You requested this, so another person must approve it."
+    : html`For <b>${machine ?? "the plan above"}</b> only, until ${when(until)}. After that, the request expires.`;
+  const offline = html`Lightsout is unreachable. On its host, run: <code>lightsout approve ${run}</code>`;
   return html`<div class="answer">
     ${mustType && textField(`This wipes disks. Type “${mustType}”`, setTyped)}
-    ${note !== undefined && textField("Note, kept with your answer", setNote)}
+    ${note !== undefined && textField("Note, saved with your decision", setNote)}
     ${problem(state.error)}
     <button class="btn-lamp btn-big" data-answer aria-disabled=${!mayApprove} onClick=${() => mayApprove && decide(true)}>Approve</button>
-    <button class="btn-big" aria-disabled=${!mayRefuse} onClick=${() => mayRefuse && decide(false)}>Refuse</button>
-    <p class="small quiet">${state.accepted ? "Your answer is stored. The run reads it next." : isLive.value ? terms : offline}</p>
+    <button class="btn-big" aria-disabled=${!mayRefuse} onClick=${() => mayRefuse && decide(false)}>Decline</button>
+    <p class="small quiet">${state.accepted ? "Your decision was saved." : isLive.value ? terms : offline}</p>
     <span class="extras">
       ${note === undefined && html`<button class="btn-text" onClick=${() => setNote("")}>Add a note</button>`}
       ${machine && orderButton(orders.hold, [machine], "btn-text", "I will handle it myself")}
@@ -124,15 +124,15 @@ function textField(label: string, onText: (text: string) => void): View {
   return html`<label>${label}<input data-answer autocapitalize="none" autocomplete="off" onInput=${read} /></label>`;
 }
 
-const lapses = { unanswered: "No answer in time", overtaken: "The question no longer matters" };
+const lapses = { unanswered: "The request expired", overtaken: "Approval is no longer needed" };
 
 function Answered({ card, next, others }: Shown): View {
   const { data } = useRead<RunDetails>(path`screen/runs/${card.run}`, `${refreshCount.value}`);
   const { approved, at = 0, lapsed, who } = data?.decisions.find((one) => one.digest === card.digest && one.at >= card.at) ?? {};
-  const closed = who === undefined ? "This question is closed" : lapsed && lapses[lapsed];
-  const text = closed ?? `${who === me.value?.name ? "You" : who} ${approved ? "approved" : "refused"} this at ${clock(at)}`;
+  const closed = who === undefined ? "This request is closed" : lapsed && lapses[lapsed];
+  const text = closed ?? `${who === me.value?.name ? "You" : who} ${approved ? "approved" : "declined"} this at ${clock(at)}`;
   return html`<div class="answer answered">
     <p role="status"><b>${text}.</b> <a class="to" href=${toRun(card.run)}>Show the run</a></p>
-    ${others.length > 0 && html`<button data-answer onClick=${next}>Show the next question</button>`}
+    ${others.length > 0 && html`<button data-answer onClick=${next}>Show the next request</button>`}
   </div>`;
 }

@@ -9,10 +9,10 @@ export const maxBlocks = 24;
 
 /** The states, the worst first. */
 export const stateNames: Readonly<Record<Tile["state"], string>> = {
-  ask: "Asks you",
+  ask: "Waiting for you",
   lost: "Lost",
   fault: "Fault",
-  work: "At work",
+  work: "In progress",
   held: "Held",
   unknown: "Unknown",
   off: "Off",

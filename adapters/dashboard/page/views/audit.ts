@@ -13,7 +13,7 @@ export function Audit({ machine }: { machine: string }): View {
   if (me.value?.role !== "admin") return say("refuse", "Only an admin may read the audit log.", `You are logged in as ${me.value?.role}.`);
   const command = html`<code>lightsout audit${machine && ` --machine ${machine}`} --format csv</code>`;
   return html`${machine && html`<p class="crumb small faint"><a class="to" href=${toMachine(machine)}>${machine}</a> / Audit log</p>`}
-    ${say("runs", machine ? `Who did what to ${machine}` : "Who did what", html`The newest first. To export it: ${command}`)}
+    ${say("runs", machine ? `Who did what to ${machine}` : "Who did what", html`Newest first. To export it: ${command}`)}
     ${h(Page, { address: path`v1/audit?limit=50` + (machine && path`&machine=${machine}`), isFirst: true })}`;
 }
 
@@ -21,14 +21,14 @@ export function Audit({ machine }: { machine: string }): View {
 function Page({ address, before, isFirst }: { address: string; before?: number; isFirst: boolean }): View {
   const { data, error } = useRead<AuditPage>(before ? `${address}&before=${before}` : address);
   const [isWanted, setWanted] = useState(false);
-  if (!data) return problem(error) ?? html`<p class="empty">Reading…</p>`;
+  if (!data) return problem(error) ?? html`<p class="empty">Loading…</p>`;
   const { entries, next } = data;
   const isEmpty = entries.length === 0;
-  if (next === undefined) return isEmpty ? isFirst && html`<p class="empty">It has no entry.</p>` : lineList(entries.map(lineOf));
+  if (next === undefined) return isEmpty ? isFirst && html`<p class="empty">No entries.</p>` : lineList(entries.map(lineOf));
   const older =
     isEmpty || isWanted
       ? h(Page, { address, before: next, isFirst: isFirst && isEmpty })
-      : html`<button onClick=${() => setWanted(true)}>Show older ones</button>`;
+      : html`<button onClick=${() => setWanted(true)}>Show older entries</button>`;
   return [!isEmpty && lineList(entries.map(lineOf)), older];
 }
 

@@ -25,16 +25,16 @@ export function Capacity({ board }: { board: Board }): View {
   const others = causes.filter(({ cause, state }) => state === "stopped" || !pending.some(({ workload }) => workload === cause));
   const size = pools.reduce((sum, pool) => sum + pool.size, 0);
   const sleepers = lines(
-    "Who sleeps, and what comes next",
+    "Sleep and wake status",
     machines.map(machineLine),
     size > machines.length && `${machines.length} of ${figure(size)}`,
   );
   return html`${sentence(board)}
     <div class="cols">
       <div>
-        ${lines("Pods that wait for a machine", waiting)}
+        ${lines("Pods waiting for a machine", waiting)}
         ${work && h(Candidates, { pod: work.pod, version: JSON.stringify([refreshCount.value, causes]) })}
-        ${lines("What wakes machines", others.map(causeLine))}
+        ${lines("Wake requests", others.map(causeLine))}
         ${sleepers}
       </div>
       <div>
@@ -48,24 +48,24 @@ export function Capacity({ board }: { board: Board }): View {
 function sentence({ capacity: { halted, machines, pools, ups }, frozen, pending }: Board): View {
   const battery = ups.find(({ on }) => on === "battery");
   if (battery) return say("fault", `${battery.name} is on battery.`, upsLine(battery).below);
-  if (halted && frozen) return say("asleep", "No machine wakes or sleeps.");
-  if (halted) return say("fault", "No machine wakes or sleeps.", halted);
+  if (halted && frozen) return say("asleep", "Scaling is paused.");
+  if (halted) return say("fault", "Scaling is paused.", halted);
   if (pools.length === 0)
     return say(
       "asleep",
-      "No pool scales.",
-      html`To let idle machines sleep, write <code>scale: { min: 1 }</code> in a pool of lightsout.yaml.`,
+      "No pool has scaling enabled.",
+      html`To let idle machines sleep, set <code>scale: { min: 1 }</code> for a pool in lightsout.yaml.`,
     );
   const asleep = pools.reduce((sum, pool) => sum + pool.asleep, 0);
-  const sleeping = asleep > 0 ? `${count(asleep, "machine sleeps", "machines sleep")}.` : "No machine sleeps.";
+  const sleeping = asleep > 0 ? `${count(asleep, "machine is asleep", "machines are asleep")}.` : "No machines are asleep.";
   const [first, second] = machines.filter(({ state }) => state === "waking");
   if (first && second) return say("work", `${first.name} and others are waking`, sleeping);
   if (first) {
     const ready = first.readyAt && `It is ${readyText(first.readyAt)}.`;
     return say("work", joined([first.name, "is waking", first.why], " "), joined([ready, sleeping], " "));
   }
-  if (pending.length > 0) return say("wait", "Pods wait for a machine.", sleeping);
-  return say(asleep > 0 ? "asleep" : "check", sleeping, "No pod waits for a machine.");
+  if (pending.length > 0) return say("wait", "Pods are waiting for a machine.", sleeping);
+  return say(asleep > 0 ? "asleep" : "check", sleeping, "No pods are waiting for a machine.");
 }
 
 function pendingLine({ needs, pods, workload }: PendingWork, causes: readonly CauseRow[]): Line {
@@ -79,7 +79,7 @@ function pendingLine({ needs, pods, workload }: PendingWork, causes: readonly Ca
     key: workload,
     is: gets ? "work" : "wait",
     subject: workload,
-    what: gets ?? (cause ? "waits, and no machine is waking for it" : "waits"),
+    what: gets ?? (cause ? "is pending, and no machine is waking for it" : "is pending"),
     below,
     more: cause && age(Date.parse(cause.since)),
   };
@@ -97,7 +97,7 @@ function Candidates({ pod, version }: { pod: string; version: string }): View {
   const { data, error } = useRead<WhyPod>(path`v1/pods/${namespace}/${name}/why`, version);
   if (!data) return problem(error);
   const { answer, machine, others, why } = data;
-  return lines(`Who could wake for ${pod}`, [
+  return lines(`Candidates for ${pod}`, [
     { key: "answer", is: machine ? "wake" : "wait", what: answer, below: why, more: machine && bootOf(machine) },
     ...others.map(({ machines, why }): Line => ({ key: why, is: "refuse", subject: `${some(machines)}:`, what: why })),
   ]);
@@ -114,13 +114,13 @@ const causeLine = ({ at, cause, detail, machine, since, state, until }: CauseRow
 });
 
 const stateViews: Readonly<Record<CapacityRow["state"], readonly [Mark, string, Order?]>> = {
-  serving: ["ready", "serves", orders.sleep],
+  serving: ["ready", "is in service", orders.sleep],
   waking: ["work", "is waking"],
   returning: ["work", "is coming back"],
   leaving: ["work", "is going to sleep"],
-  asleep: ["asleep", "sleeps", orders.wake],
-  away: ["off", "is away"],
-  unknown: ["unknown", "cannot be seen"],
+  asleep: ["asleep", "is asleep", orders.wake],
+  away: ["off", "is unavailable"],
+  unknown: ["unknown", "is in an unknown state"],
 };
 
 function machineLine({ name, next, readyAt, since, sleepsAt, state, wakesAt, watts: drawn, why }: CapacityRow): Line {
@@ -129,7 +129,7 @@ function machineLine({ name, next, readyAt, since, sleepsAt, state, wakesAt, wat
   return {
     ...{ key: name, is, subject: name, to: toMachine(name) },
     what: sleepsAt
-      ? `goes to sleep at ${when(Date.parse(sleepsAt))}, if no work comes`
+      ? `goes to sleep at ${when(Date.parse(sleepsAt))} if it stays idle`
       : joined([does, since && `since ${when(Date.parse(since))}`], " "),
     below: joined([why, next, readyAt && readyText(readyAt), wakesAt && `timed wake at ${when(Date.parse(wakesAt))}`], "; "),
     more: joined([bootOf(name), watts(drawn)]),
@@ -146,7 +146,7 @@ const poolLine = ({ asleep, awake, by, minimum, name, size }: Board["capacity"][
 
 const upsLine = ({ charge, name, on, runtimeMs, watts: drawn, why }: UpsRow): Line => ({
   ...{ key: name, is: on === "mains" ? "check" : "fault", subject: name },
-  what: on === "unknown" ? "cannot be read" : `is on ${on}`,
+  what: on === "unknown" ? "cannot be read" : `is on ${on === "mains" ? "utility power" : on}`,
   below: joined([
     why,
     charge !== undefined && `${charge} % charged`,

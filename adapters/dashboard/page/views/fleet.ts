@@ -40,11 +40,11 @@ export function Fleet({ board }: { board: Board }): View {
   }, [machines, text, state, about, entry]);
   const columns = useMemo(() => allColumns.filter(({ has }) => machines.some(has)), [machines]);
   if (machines.length === 0) return noMachines;
-  const answer = questions.length > 0 && html`<a class="btn btn-lamp" href="#/">Go to the questions</a>`;
+  const answer = questions.length > 0 && html`<a class="btn btn-lamp" href="#/">Go to pending approvals</a>`;
   return html`<div class="fleet">
     ${sayState(board, "", answer)}
     <div class="bar">${filterBox("Filter machines", "Name, rack, pool, state, model, version")}${stateButtons(found, state)}</div>
-    ${about && html`<p class="bar quiet">${entry?.what ?? "That is over."} ${clearFilter}</p>`}
+    ${about && html`<p class="bar quiet">${entry?.what ?? "This problem is resolved."} ${clearFilter}</p>`}
     ${found.length > 0 && (groupOrders(text) ?? poolUpgrades(found))}
     ${versionCounts(found)}
     ${machines.length > maxBlocks && h(FleetMap, { machines, shown })}
@@ -108,7 +108,7 @@ function Table({ columns, rows, text }: { rows: readonly Tile[]; text: string; c
   const table = html`<table>
     <thead><tr>
       <td>${checkbox(`Select all ${figure(rows.length)}`, isAll, () => set(names, !isAll))}</td>
-      ${["Machine", "Status", "Lamps", ...columns.map(({ head }) => head)].map((head) => html`<th>${head}</th>`)}
+      ${["Machine", "Status", "Health", ...columns.map(({ head }) => head)].map((head) => html`<th>${head}</th>`)}
     </tr></thead>
     <tbody>${rows.slice(0, limit).map((tile) => row(tile, columns, picked.has(tile.id), (event) => toggle(tile.id, event)))}</tbody>
   </table>
@@ -192,10 +192,10 @@ function Selection({ clear, hidden, selected }: { selected: readonly string[]; h
   ];
   return html`<div class="bulk" role="region" aria-label="Selected machines">
     <b>${figure(selected.length)} selected</b>
-    ${hidden > 0 && html`<span class="small quiet">${figure(hidden)} left out by the filter</span>`}
+    ${hidden > 0 && html`<span class="small quiet">${figure(hidden)} hidden by the filter</span>`}
     ${[areDown ? recover : cycle, orders.hold, release, ...(all ? rare : [])].map((order) => orderButton(order, selected, "btn-soft"))}
     <button class="btn-soft" aria-expanded=${all} onClick=${() => setAll(!all)}>${all ? "Fewer" : "More"}</button>
-    <span class="small quiet">${free && `The guards would let ${free.length} of ${selected.length} go off now.`}</span>
+    <span class="small quiet">${free && `Guards allow powering off ${free.length} of ${selected.length} now.`}</span>
     <button class="btn-text" data-clear onClick=${clear}>Clear</button>
   </div>`;
 }

@@ -74,7 +74,7 @@ export function Login(): View {
   return html`<main class="login">
     ${say("now", "Log in to Lightsout")}
     ${signOnUrl && html`<p class="sign-on">${signOnOffer(signOnUrl)}</p>`}
-    <p class="quiet">${signOnUrl ? "Or run" : "Run"} this where the command is logged in. Then open its link, or scan its code with your phone.</p>
+    <p class="quiet">${signOnUrl ? "Or run" : "Run"} this where the CLI is logged in. Then open the link, or scan the QR code with your phone.</p>
     <pre>lightsout login --browser</pre>
     <form onSubmit=${submit}>
       <label>Or paste that link, or a token<input name="token" type="password" autocomplete="current-password" required /></label>

@@ -24,7 +24,8 @@ export function Machine({ board, name }: { board: Board; name: string }): View {
   const { data: story, error } = useRead<MachineDetails>(tile && path`screen/machines/${name}`, version);
   const shown = useQuestion(board.questions.filter(({ machine }) => machine === name));
   const all = html`<a class="to" href="#/machines">Machines</a>`;
-  if (!tile) return say("unknown", `There is no machine named “${name}”.`, html`It may have left lightsout.yaml. See all ${all}.`);
+  if (!tile)
+    return say("unknown", `There is no machine named “${name}”.`, html`It may have been removed from lightsout.yaml. See all ${all}.`);
   const row = list.data?.machines[0];
   const holds = board.holds.filter((hold) => hold.scope === "all" || hold.name === { ...tile, machine: name }[hold.scope]);
   // The hold that the sentence names is not listed again.
@@ -47,15 +48,15 @@ export function Machine({ board, name }: { board: Board; name: string }): View {
         ${versions(tile)}
       </div>
       <div>
-        ${lines("Needs you", board.attention.filter(({ id, machines }) => id !== freezeEntry && machines.includes(name)).map(attentionLine))}
+        ${lines("Needs attention", board.attention.filter(({ id, machines }) => id !== freezeEntry && machines.includes(name)).map(attentionLine))}
         ${why?.status?.diagnosis && diagnosisLines(why.status.diagnosis)}
-        ${story && lines("Faults of its GPUs", faultLines(story.gpus))}
+        ${story && lines("GPU faults", faultLines(story.gpus))}
         ${row?.hardware && faultyParts(row.hardware)}
         ${!hold && lines("Held", holds.map(holdLine))}
         ${story && chart(story, tile)}
-        ${lines("What comes next", board.next.filter(({ machine }) => machine === name).map(nextLine))}
-        ${story && lines("What happened, and why", story.runs.map(runLine))}
-        ${story && lines("Boots", bootLines(story.boots), "until its Node was Ready")}
+        ${lines("Upcoming", board.next.filter(({ machine }) => machine === name).map(nextLine))}
+        ${story && lines("History", story.runs.map(runLine))}
+        ${story && lines("Boots", bootLines(story.boots), "time until Ready")}
         ${row && about(tile, row, why)}
         ${row && guards(row, why)}
         ${row?.hardware && hardware(row.hardware)}
@@ -106,7 +107,7 @@ function fourLamps(tile: Tile, list: MachineList | undefined, story: MachineDeta
     );
   };
   const details = [
-    [list?.machines[0]?.bmc === "none" ? "it has no BMC" : list?.readAt && `BMC asked within ${age(Date.parse(list.readAt))}`],
+    [list?.machines[0]?.bmc === "none" ? "it has no BMC" : list?.readAt && `polled in the last ${age(Date.parse(list.readAt))}`],
     [since("powered", tile.lamps[1]), watts(tile.watts)],
     [since("ready", tile.lamps[2])],
     [tile.pods !== undefined && count(tile.pods, "pod")],
@@ -153,7 +154,7 @@ function actions(tile: Tile, { capacity, holds }: Board, row: MachineRow | undef
     // Each objection is said once. The page has said a hold or a freeze already.
     const own = judged && objectionIn(judged.filter((one) => !isSaidAbove(one) && !said.has(one.reason)));
     said.add(own?.reason);
-    const text = own?.text ?? joined([isFree && !blocked && "No guard blocks.", explains], " ");
+    const text = own?.text ?? joined([isFree && !blocked && "Allowed.", explains], " ");
     return html`<li key=${label}>${orderButton(order, [id], "btn-soft")}${mark(is, blocked && !own ? "A guard blocks this" : undefined)}<span class="small quiet">${text}</span></li>`;
   };
   const list = (some: Order[]) => html`<ul class="acts">${some.map(action)}</ul>`;
@@ -169,7 +170,7 @@ function faultLines(gpus: readonly GpuRow[]): Line[] {
     .map(({ at, cause, ended, gpu, id, remedy, why }) => ({
       ...{ key: id, at, subject: gpu.address, what: cause },
       is: ended && ended.how !== "given-up" ? "check" : remedy === "report" ? "look" : "fault",
-      below: joined([gpu.serial && `serial ${gpu.serial}`, gpu.state === "lemon" && "set aside", ended?.why ?? why]),
+      below: joined([gpu.serial && `serial ${gpu.serial}`, gpu.state === "lemon" && "out of service", ended?.why ?? why]),
       more: ended?.how ?? remedy,
     }));
 }
@@ -178,14 +179,14 @@ function guards({ name, objections, readiness }: MachineRow, why: Why | undefine
   const against = objections.filter((one) => one.against.includes("recovery"));
   const others = against.filter((one) => !isSaidAbove(one));
   const { act, verdicts = [] } = why?.runs.find((run) => run.act) ?? {};
-  const now = against.length === 0 ? html`<p class="small quiet">No guard blocks.</p>` : others.length > 0 && verdictList(others);
+  const now = against.length === 0 ? html`<p class="small quiet">All guards allow recovery.</p>` : others.length > 0 && verdictList(others);
   // A guard's reason is shown with the guard.
   const below = against.some(({ reason }) => reason === readiness?.reason) ? undefined : readiness?.reason;
   const then = verdicts.filter((one) => one.says === "allow" || !against.some(({ reason }) => reason === one.reason));
   return [
     readiness && lines("If it hangs now", [{ ...readinessLooks[readiness.state], key: name, subject: name, below }]),
-    now && section("Guards, about a recovery now", now),
-    act && section(`Guards, before “${act.step}”`, verdictList(then), `${age(Date.parse(act.at))} ago`),
+    now && section("Recovery guards", now),
+    act && section(`Guards before “${act.step}”`, verdictList(then), `${age(Date.parse(act.at))} ago`),
   ];
 }
 
@@ -198,5 +199,5 @@ function chart({ powered, ready, runs, watts: drawn }: MachineDetails, tile: Til
     ${drawn.length > 0 && html`<span>Watts</span>${curve(drawn, tile.watts, axis, watts)}`}
     <span />${tickLabels(axis)}
   </div>`;
-  return section(`Since ${when(axis.from)}`, body, "blank: not known");
+  return section(`Since ${when(axis.from)}`, body, "gaps mean no data");
 }

@@ -21,7 +21,7 @@ const isOld = () => (silentMs.value ?? stale.value) !== undefined;
 
 /** The state of the site in one sentence. It says "All well" only about a fleet that was just seen to be so. */
 function headline({ attention, capacity, frozen, machines, questions, runs, troubles }: Board): [Mark, string] {
-  if (isOld()) return ["unknown", `Nothing is known since ${clock(now.value)}.`];
+  if (isOld()) return ["unknown", `No data since ${clock(now.value)}.`];
   const are = (test: (tile: Tile) => unknown, one: string, many: string) => {
     const found = machines.filter(test);
     return found.length > 1 ? `${count(found.length, "machine")} ${many}.` : found[0] && `${found[0].id} ${one}.`;
@@ -30,16 +30,16 @@ function headline({ attention, capacity, frozen, machines, questions, runs, trou
   const run = runs.find(({ open }) => open);
   const sentences: [Mark, string | false | null | undefined][] = [
     [entry ? markOfEntry(entry) : "fault", entry?.what],
-    ["lost", are(({ lost, state }) => lost && state !== "held" && state !== "work", "is lost", "are lost")],
-    ["ask", questions.length > 0 && `${count(questions.length, "question waits", "questions wait")} for an answer.`],
+    ["lost", are(({ lost, state }) => lost && state !== "held" && state !== "work", "stopped responding", "stopped responding")],
+    ["ask", questions.length > 0 && `${count(questions.length, "request is", "requests are")} waiting for approval.`],
     ["fault", troubles.store && "Lightsout cannot act without its store."],
-    ["unknown", troubles.cluster && "Lightsout cannot see the cluster."],
+    ["unknown", troubles.cluster && "Lightsout cannot reach the cluster."],
     ["fault", are(({ state }) => state === "fault", "has a fault", "have a fault")],
     ["held", are(({ trouble }) => trouble, "is held, and has a fault", "are held, and have a fault")],
     ["freeze", frozen && "Everything is frozen."],
-    ["fault", capacity.pools.length > 0 && capacity.halted && "No machine wakes or sleeps."],
+    ["fault", capacity.pools.length > 0 && capacity.halted && "Scaling is paused."],
     ["work", run && `${run.says}.`],
-    ["unknown", are(({ state }) => state === "unknown", "is not known to serve", "are not known to serve")],
+    ["unknown", are(({ state }) => state === "unknown", "is in an unknown state", "are in an unknown state")],
     ["unknown", are(({ unprotected }) => unprotected, "may not be recovered if it hangs", "may not be recovered if they hang")],
     ["differs", are(({ versions }) => versions.drift, "does not run its declared version", "do not run their declared versions")],
   ];
@@ -50,13 +50,13 @@ function headline({ attention, capacity, frozen, machines, questions, runs, trou
 /** What the lost machines share, or else how many machines do what. */
 function fleetSummary({ common, machines }: Board): string {
   if (isOld()) return "Everything below is from that time.";
-  const shared = common.map(({ lost, of, what }) => `${lost} of the lost machines share ${what}, which has ${figure(of)}.`);
+  const shared = common.map(({ lost, of, what }) => `${lost} unresponsive machines share ${what} (${figure(of)} machines in total).`);
   // A machine with a faulty BMC or an open question is up all the same.
   const byState = Object.groupBy(machines, ({ lamps: [, , ready], state }) => (ready === "on" && state !== "held" ? "ready" : state));
   const part = (state: Tile["state"], one: string, many: string) => byState[state] && count(byState[state].length, one, many);
   const parts = [
     part("ready", "machine is up", "machines are up"),
-    part("asleep", "sleeps", "sleep"),
+    part("asleep", "is asleep", "are asleep"),
     part("off", "is off", "are off"),
     part("held", "is held", "are held"),
   ];
@@ -89,9 +89,9 @@ export function Now({ board }: { board: Board }): View {
   const needs = [...(shown?.others ?? []).map(questionLine), ...due.map(attentionLine)];
   const [is] = headline(board);
   const isCalm = is === "check" || is === "work" || (shown && is !== "unknown");
-  const nothing = isCalm ? `Nothing ${shown ? "else " : ""}needs you.` : "";
+  const nothing = isCalm ? `Nothing ${shown ? "else " : ""}needs attention.` : "";
   const other = shown ? "other " : "";
-  const more = `${needs.length === 0 ? nothing : `${count(needs.length, `${other}thing needs`, `${other}things need`)} you.`} ${otherViewers()}`;
+  const more = `${needs.length === 0 ? nothing : `${count(needs.length, `${other}item needs`, `${other}items need`)} attention.`} ${otherViewers()}`;
   const working = runs.filter(({ open, status }) => open && status !== "asking" && status !== "parked");
   const allRuns = html`<a class="to" href="#/runs">All runs</a>`;
   const done = runs.filter((run) => !run.open && !(run.status === "ok" && run.function === "scale-up")).slice(0, maxLines);
@@ -107,12 +107,12 @@ export function Now({ board }: { board: Board }): View {
     <div class="cols">
       <div>
         ${shown && questionBox(shown)}
-        ${lines("Needs you", needs)}
+        ${lines("Needs attention", needs)}
         ${firstLines("Faults", faulty, faultLine, "#/machines")}
-        ${firstLines("Not as declared", drifted, driftLine, "#/machines?q=declared")}
-        ${firstLines("At work", working, runLine, "#/runs")}
-        ${lines("What comes next", next.map(nextLine))}
-        ${lines("What was done", done.map(runLine), allRuns) || section("What was done", html`<p class="empty">No run has ended yet.</p>`)}
+        ${firstLines("Version drift", drifted, driftLine, "#/machines?q=declared")}
+        ${firstLines("In progress", working, runLine, "#/runs")}
+        ${lines("Upcoming", next.map(nextLine))}
+        ${lines("Recent activity", done.map(runLine), allRuns) || section("Recent activity", html`<p class="empty">No finished runs yet.</p>`)}
         ${firstLines("Held", holds, holdLine, "#/machines?state=held")}
         ${lines("Not urgent", [...news.map(attentionLine), ...(is === "check" || is === "differs" ? drillLines(machines) : [])])}
       </div>
@@ -126,7 +126,7 @@ export function Now({ board }: { board: Board }): View {
 
 /** The beginning of a list, with a link to the view that has all of it. */
 function firstLines<Item>(title: string, items: readonly Item[], lineOf: (item: Item) => Line, all: string): View {
-  const link = items.length > maxLines && html`<a class="to" href=${all}>${figure(items.length)} in all</a>`;
+  const link = items.length > maxLines && html`<a class="to" href=${all}>${figure(items.length)} in total</a>`;
   return lines(title, items.slice(0, maxLines).map(lineOf), link);
 }
 
@@ -204,7 +204,7 @@ export function power({ capacity: { saved, watts: drawn }, history, machines }: 
   return html`<section aria-label="Power">
     <dl class="figures">
       ${drawn.now !== undefined && amount("Now", watts(drawn.now), joined([measured, drawn.limit && `power cap ${watts(drawn.limit)}`]))}
-      ${saved && amount("Saved by sleep", energy(saved.kWh), joined(["in all", saved.money && `worth ${figure(saved.money, 2)}`]))}
+      ${saved && amount("Saved by sleep", energy(saved.kWh), joined(["in total", saved.money && `worth ${figure(saved.money, 2)}`]))}
     </dl>
     ${graph(history.watts, drawn.now, watts)}
   </section>`;

@@ -74,7 +74,7 @@ function figures({ total }: OutageReport): View {
   const { asleepMs, endedWithoutPerson, savedKWh, unplannedOutages, waitingMs } = total;
   return html`<dl class="report-figures">
     ${durations("Time to recover", total.timeToRecover)}${durations("Time to free pods", total.timeToFreePods)}
-    ${item("Waiting for a person", span(waitingMs), unplannedOutages > 0 && `${endedWithoutPerson} of ${unplannedOutages} needed nobody`)}
+    ${item("Waiting for an operator", span(waitingMs), unplannedOutages > 0 && `${endedWithoutPerson} of ${unplannedOutages} needed no operator`)}
     ${item("Saved by sleep", savedKWh === undefined ? "–" : energy(savedKWh), asleepMs > 0 && `${span(asleepMs)} asleep`)}
   </dl>`;
 }
@@ -122,7 +122,7 @@ function timeline(report: OutageReport, since: string): View {
 function endText({ abandoned, endedBy }: OutageRow): string {
   if (!endedBy) return "still down";
   if (abandoned) return "taken out of service";
-  if (endedBy.kind === "person") return `ended${byWhom(endedBy.name ?? "local") || " by a person"}`;
+  if (endedBy.kind === "person") return `ended${byWhom(endedBy.name ?? "local") || " by an operator"}`;
   return endedBy.kind === "itself" ? "returned by itself" : "ended by Lightsout";
 }
 
@@ -130,7 +130,7 @@ function outageLine(outage: OutageRow): Line {
   const { causedBy, durationMs, end, endedBy, evidence, machine, planned, start, summary, waitingMs } = outage;
   const run = endedBy?.run ?? causedBy?.run;
   const duration = durationMs === undefined ? "unknown duration" : span(durationMs);
-  const facts = joined([duration, endText(outage), waitingMs > 0 && `waited ${span(waitingMs)} for a person`]);
+  const facts = joined([duration, endText(outage), waitingMs > 0 && `waited ${span(waitingMs)} for an operator`]);
   const ended = end ? "look" : "lost";
   return {
     key: `${machine} ${start}`,

@@ -15,13 +15,13 @@ export function Runs({ board: { runs } }: { board: Board }): View {
     words.every((word) => [run.id, run.function, run.key, run.status, run.reason, run.cause].join(" ").toLowerCase().includes(word));
   const list = (title: string, some: readonly RunLine[], aside?: string) => lines(title, some.filter(matches).map(runLine), aside);
   const lists = [
-    list("Waits for a person", ask),
-    list("At work", work),
-    list("Ended", data ?? ended, text ? "up to 100 of the last 2,000" : "up to the last 50"),
+    list("Waiting for you", ask),
+    list("In progress", work),
+    list("Finished", data ?? ended, text ? "up to 100 of the last 2,000" : "up to the last 50"),
   ];
-  const working = work.length > 0 ? `${count(work.length, "run is", "runs are")} at work.` : "No run is at work.";
-  const waiting = `${count(ask.length, "run waits", "runs wait")} for a person.`;
-  const empty = text ? noMatch(text) : html`<p class="empty">A run begins when a machine is lost, or when somebody orders something.</p>`;
+  const working = work.length > 0 ? `${count(work.length, "run is", "runs are")} in progress.` : "No runs are in progress.";
+  const waiting = `${count(ask.length, "run is", "runs are")} waiting for you.`;
+  const empty = text ? noMatch(text) : html`<p class="empty">A run starts when a machine fails or you request an action.</p>`;
   return html`${ask.length > 0 ? say("ask", waiting, working) : say(work.length > 0 ? "work" : "check", working)}
     <div class="stack">
       ${filterBox("Filter runs", "Machine, function, id, or “failed”")}${problem(error)}${lists.some(Boolean) ? lists : empty}
