@@ -132,7 +132,7 @@ describe.skipIf(!program)("the doctor's report on a nats-server", () => {
     await store.close();
     expect(one(await ask(login(shared.url), { TOKEN: "t0ken" }), "store", "events")).toMatchObject({
       result: "failure",
-      seen: expect.stringContaining("another key"),
+      seen: expect.stringContaining("a different key"),
       todo: expect.stringContaining("store.nats.eventKeys"),
     });
   });

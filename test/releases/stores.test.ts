@@ -113,7 +113,7 @@ function opens(open: () => ReturnType<typeof upgrade>): void {
     expect(await settings.trust("machine", "held")).toBe("observe");
     expect(await settings.drill("drilled")).toMatchObject({ run: (await site.runOf("drilled")).run, bootMs: expect.any(Number) });
     expect(await ledger.of("switched-off")).toMatchObject({ want: "off", by: "alice", left: { obligations: [{ kind: "cordon" }] } });
-    expect((await ledger.of("failed")).quarantine?.reason).toContain("power-cycle ended failed");
+    expect((await ledger.of("failed")).quarantine?.reason).toMatch(/power-cycle ended (with status )?failed/);
     expect(await incidents.of("lost-asking")).toMatchObject({ state: "open", reason: "seen to go" });
     for (const [machine, reason] of [
       ["switched-off", /^ok/],
