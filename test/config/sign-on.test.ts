@@ -5,7 +5,7 @@ import { checkSignOn } from "#config/doctor/sign-on.ts";
 import { parseConfig } from "#config/load.ts";
 import { controllerHealth, isBroken, systemClock } from "#events";
 import { createRig, tokens } from "#test/adapters/http/rig.ts";
-import { startPeople } from "#test/adapters/notify/site.ts";
+import { startPeople, textOf } from "#test/adapters/notify/site.ts";
 import { clientSecret, startProvider } from "#test/peers/oidc-provider.ts";
 
 const url = "https://lightsout.example/below";
@@ -70,10 +70,27 @@ test("the scope groups is requested only from a provider that lists it", async (
   expect(await scopeWith({ scopes: ["roles"] })).toBe("openid roles");
 });
 
-test("a lasting outage of the provider is one normal message, which ends with it", async () => {
+async function startSite() {
   // Each check uses a real socket, so the fake time must wait for it.
-  const controller = (one) => (one.name === "sign-on" ? { ...one, reconcile: (round) => inRealTime(one.reconcile(round)) } : one);
-  const { config, inRealTime, pager, pass, phones, process } = await startPeople({ controller });
+  const controller = (one) => (one.name === "sign-on" ? { ...one, reconcile: (round) => site.inRealTime(one.reconcile(round)) } : one);
+  const site = await startPeople({ controller });
+  return site;
+}
+
+test("a wrong client secret is one message that names the setting, and ends when it is corrected", async () => {
+  const { config, pass, phones, process } = await startSite();
+  await process.reload({ ...config, http: configWith({ clientSecret: `\${env:WRONG}` }).http });
+  await pass(27);
+  expect(phones.of("sam")).toMatchObject([{ severity: "normal", help: "lightsout help problem sign-on" }]);
+  expect(textOf(phones.of("sam")[0])).toMatch(/rejects the client lightsout.*clientSecret/s);
+  expect(textOf(phones.of("sam")[0])).not.toContain("not the secret");
+  await process.reload({ ...config, http: configWith().http });
+  await pass(10);
+  expect(phones.of("sam")).toMatchObject([{ over: true }]);
+});
+
+test("a lasting outage of the provider is one normal message, which ends with it", async () => {
+  const { config, pager, pass, phones, process } = await startSite();
   provider.faults = { down: true };
   await process.reload({ ...config, http: configWith().http });
   await pass(12);

@@ -1,5 +1,6 @@
 import { helpSections, type ProblemHelp } from "#events/attention/help/mod.ts";
-import { code } from "./markdown.ts";
+import { diagnosisMeanings } from "#functions/diagnosis/codes.ts";
+import { code, table } from "./markdown.ts";
 
 /** The troubleshooting entries as Markdown. Each kind is a heading, so that pages can link to it. */
 export const problems = (): string =>
@@ -11,3 +12,10 @@ function paragraphs(kind: string, { causes, meaning, notes, steps }: ProblemHelp
   const list = steps.map(({ command, text }) => (command === undefined ? `- ${text}.` : `- ${text}: ${code(command)}`));
   return [`### ${kind}`, meaning, `Likely causes: ${causes}`, list.join("\n"), ...(notes ? [notes.join(" ")] : [])];
 }
+
+/** The table of diagnosis codes. */
+export const diagnoses = (): string =>
+  table(
+    ["code", "meaning"],
+    Object.entries(diagnosisMeanings).map(([name, meaning]) => [code(name), meaning]),
+  );

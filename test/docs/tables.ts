@@ -13,7 +13,7 @@ import { functionApi } from "./function-api.ts";
 import { code, table } from "./markdown.ts";
 import { metrics } from "./metrics.ts";
 import { files, read } from "./pages.ts";
-import { problems } from "./problems.ts";
+import { diagnoses, problems } from "./problems.ts";
 
 /** The pages in docs/ that have generated parts. */
 export const generatedPages = [
@@ -46,6 +46,7 @@ export async function tables(): Promise<Readonly<Record<string, string>>> {
     kinds: kinds(),
     ...(await metrics()),
     problems: problems(),
+    diagnoses: diagnoses(),
     ...promises(),
   };
 }

@@ -34,6 +34,7 @@ export const attentionRoutes: readonly Route[] = [
     needs: "viewer",
     summary: "the troubleshooting entry for a kind of problem: its meaning, likely causes and what to do",
     responses: { 200: problemHelp },
+    errors: ["problemKind"],
     async handle({ param }) {
       const help = findProblemHelp(param("kind"));
       if (!help)

@@ -2,9 +2,13 @@ import { type Controller, lightsout, type Problem } from "#events";
 import { ProblemError } from "../problem.ts";
 import { redirectUriOf, type SignOnSettings } from "./settings.ts";
 
+/** A check of the secret leaves a failed token request in the provider's log, so it runs only once an hour while all is well. */
+const roundsPerSecretCheck = 12;
+
 /** Checks that the provider responds and accepts the client secret, so that you learn of a failure before somebody needs to log in. */
 export function signOnController(settings: SignOnSettings, publicUrl?: string): Controller {
   let problems: readonly Problem[] | undefined;
+  let goodRounds = 0;
   return {
     name: "sign-on",
     task: "check the single sign-on provider",
@@ -15,9 +19,11 @@ export function signOnController(settings: SignOnSettings, publicUrl?: string): 
       const { discover } = await import("./provider.ts");
       try {
         const provider = await discover(settings, signal);
-        if (publicUrl !== undefined) await provider.checkClient(redirectUriOf(publicUrl));
+        if (publicUrl !== undefined && goodRounds % roundsPerSecretCheck === 0) await provider.checkClient(redirectUriOf(publicUrl));
+        goodRounds += 1;
         problems = [];
       } catch (error) {
+        goodRounds = 0;
         // An outage of the provider must not make Lightsout itself unhealthy.
         if (!(error instanceof ProblemError)) throw error;
         if (!signal.aborted) problems = [unavailable(error)];
