@@ -8,7 +8,7 @@ export type ReadinessState = (typeof readinessStates)[number];
 /** The recovery readiness of one machine. Only `recover` has no code and no reason. */
 export interface Readiness {
   readonly state: ReadinessState;
-  /** The cause, for programs: the name or code of a guard, or a dependency such as `bmc-login`. docs/concepts/status.md lists them. */
+  /** The cause, for programs: the name or code of a guard, or a dependency such as `bmc-login`. docs/how-to/check-readiness.md lists them. */
   readonly code?: string;
   readonly reason?: string;
 }
