@@ -27,7 +27,7 @@ export async function copyConfig(asked: { config: string; folder: string }, env:
   if (!existsSync(target))
     throw new Failure("failed", `${target} does not exist`, { hint: "Create it as docs/getting-started/install.md shows" });
   if (existsSync(copy))
-    throw new Failure("failed", `${copy} exists already and is not overwritten`, { hint: "Edit it, or remove it first" });
+    throw new Failure("failed", `${copy} already exists and was not overwritten`, { hint: "Edit it, or remove it first" });
   const references = new Set<string>();
   // Offline, because root copies files that belong to another user.
   const options = { env, offline: { onReference: (text: string) => void references.add(text) } };
@@ -87,7 +87,7 @@ function environmentFile(references: readonly string[], env: Environment): strin
   const names = references.flatMap((text) => /^\$\{env:(.*)\}$/.exec(text)?.[1]?.trim() ?? []);
   const missing = names.filter((name) => !Object.hasOwn(env, name) || !env[name]);
   if (missing.length > 0)
-    throw new Failure("failed", `The environment lacks ${listed(missing)}`, {
+    throw new Failure("failed", `Missing environment variables: ${listed(missing)}`, {
       hint: "Export each in this shell; sudo does not pass them on",
     });
   return names.map((name) => `${name}="${env[name]?.replace(/["\\`$]/g, "\\$&")}"\n`).join("");
@@ -102,5 +102,5 @@ async function share(path: string, owner: Pick<Stats, "uid" | "gid">): Promise<v
 }
 
 function failed(error: unknown): never {
-  throw new Failure("failed", `The copy has failed: ${messageOf(error)}`, { hint: "Run this command as root" });
+  throw new Failure("failed", `The copy failed: ${messageOf(error)}`, { hint: "Run this command as root" });
 }

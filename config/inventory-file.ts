@@ -115,7 +115,7 @@ function unknownPools(machines: Raw, config: Raw, which: "all" | "misspelled"): 
     found.push({
       path: ["machines", index, "pool"],
       message: `${shown(pool)} is not in pools, so its machines get only the defaults`,
-      fix: `${near === undefined ? `Known: ${listed(known)}.` : `Did you mean ${near}?`} If it is right, write "${pool}:" in pools`,
+      fix: `${near === undefined ? `Known: ${listed(known)}.` : `Did you mean ${near}?`} If the name is correct, add "${pool}:" to pools`,
     });
   }
   return found;
@@ -134,8 +134,8 @@ function openTable(given: string, document: Document, from: From): { name: strin
   };
   if (!/\.(csv|tsv|txt)$/i.test(given)) {
     const fix = /\.(xls[xmb]?|ods|numbers)$/i.test(given)
-      ? 'This is a workbook: in the spreadsheet, save it as "CSV UTF-8", and name that file'
-      : "Write the machines here, or name a file such as ./machines.csv";
+      ? 'This is a spreadsheet workbook. Save it as "CSV UTF-8", and use that file'
+      : "List the machines here, or specify a file such as ./machines.csv";
     return refused(document.locate({ path: ["machines"], message: `${shown(given)} is not a CSV file`, fix }));
   }
   from.onFile?.(path);

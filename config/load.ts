@@ -63,7 +63,7 @@ export function loadConfig(path: string, options: LoadOptions): LoadedConfig {
     kind: "configuration",
     name: path,
     anyOwner: options.offline !== undefined,
-    whenAbsent: "Create it with: lightsout init; or name yours with --config",
+    whenAbsent: "Create it with lightsout init, or specify another file with --config",
   });
   if ("message" in read) throw new ConfigError(path, [{ file: path, line: 1, column: 1, path: "", ...read }]);
   return { file, ...parse(read.bytes, { ...options, file: path, folder: dirname(file) }) };

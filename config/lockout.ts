@@ -4,6 +4,6 @@ import type { Config } from "./schema/schema.ts";
 export function lockoutWarnings({ http: { tokens } }: Config, now: number): { readonly message: string; readonly fix: string }[] {
   const hasAdmin = tokens.some(({ expires = Infinity, program, role }) => role === "admin" && !program && expires > now);
   if (tokens.length === 0 || hasAdmin) return [];
-  const message = "No person has a valid admin token in http.tokens, and root needs a token too";
+  const message = "Nobody has a valid admin token in http.tokens, and root needs a token too";
   return [{ message, fix: "Create one on Lightsout's host: lightsout token create <name> --role admin" }];
 }

@@ -9,7 +9,7 @@ export const renewKubeconfig = ({
   isOfAccount,
 }: Pick<KubeCredential, "isOfAccount">): { readonly hands: string; readonly command: Command } => ({
   hands: isOfAccount
-    ? "Renew it in the folder of lightsout.yaml, with an administrator's kubeconfig as your current one"
-    : "Replace the file. Or give Lightsout an account of its own, in the folder of lightsout.yaml, and name its file in cluster.kubeconfig",
+    ? "Renew it from the folder that contains lightsout.yaml, using an administrator's kubeconfig"
+    : "Replace the file, or create a service account from the folder that contains lightsout.yaml and set cluster.kubeconfig to its file",
   command: lightsout("init", undefined, "--cluster"),
 });

@@ -13,7 +13,7 @@ export async function personLink({ config: file, person }: { config: string; per
   const running = await findRunning(config, at, undefined);
   if (!running) {
     throw new LightsoutError("LO_LOGIN_SERVER", `The Lightsout of ${file} does not answer at ${at.host}:${at.port}`, {
-      hint: "Run this on its host, as root or as its user, with the same STATE_DIRECTORY; `lightsout doctor` says more",
+      hint: "Run this on Lightsout's host, as root or as Lightsout's user, with the same STATE_DIRECTORY. For details, run `lightsout doctor`",
     });
   }
   const ask = (proof: string) => createClient(running).post<Link>(`/v1/people/${segment(person)}/links`, { proof });

@@ -19,8 +19,8 @@ const route = "/v1/store/backup";
 export async function backup(asked: BackupOptions, env: Environment): Promise<BackupResult> {
   const file = resolve(asked.file);
   if (await lstat(file).catch(() => undefined)) {
-    throw new LightsoutError("LO_BACKUP_FILE", `${file} exists, and a backup replaces nothing`, {
-      hint: "Name a new file, such as lightsout-$(date +%F).backup",
+    throw new LightsoutError("LO_BACKUP_FILE", `${file} already exists, and a backup never overwrites a file`, {
+      hint: "Specify a new file, such as lightsout-$(date +%F).backup",
     });
   }
   const configFile = asked.config ?? (asked.isRemote || !existsSync("lightsout.yaml") ? undefined : "lightsout.yaml");
@@ -94,15 +94,15 @@ async function checkPrivate(handle: FileHandle, file: string): Promise<void> {
 async function checkReceived(bytes: AsyncIterable<Uint8Array>, site: string | undefined): Promise<Contents> {
   const contents = await checkBackup(bytes, "The backup that Lightsout sent").catch((error: unknown) => {
     if (error instanceof LightsoutError && error.code === "LO_HTTP_PATH") {
-      throw new LightsoutError("LO_UNSUPPORTED", "The Lightsout that runs is too old to make a backup", {
+      throw new LightsoutError("LO_UNSUPPORTED", "The running Lightsout is too old to make a backup", {
         hint: "Stop it, and run this command again on its host: it reads older stores without changing them",
       });
     }
     if (!(error instanceof LightsoutError) || error.code !== "LO_BACKUP_DAMAGED") throw error;
-    throw new LightsoutError(error.code, error.message, { hint: "No file was written. See the log of Lightsout, and try again" });
+    throw new LightsoutError(error.code, error.message, { hint: "No file was written. Check the Lightsout log, and try again" });
   });
   if (site === undefined || contents.header.site === site) return contents;
-  throw new LightsoutError("LO_STORE_SITE", `The Lightsout that answered serves the site ${contents.header.site}, not ${site}`, {
-    hint: "No file was written. Name the right one with --url",
+  throw new LightsoutError("LO_STORE_SITE", `This Lightsout instance serves the site ${contents.header.site}, not ${site}`, {
+    hint: "No file was written. Specify the correct instance with --url",
   });
 }

@@ -71,7 +71,7 @@ export async function* decodeBackup(bytes: AsyncIterable<Uint8Array>, what: stri
   let ended = false;
   for await (const line of linesOf(bytes)) {
     number += 1;
-    if (ended) throw damaged(`is damaged: line ${number} follows its end`);
+    if (ended) throw damaged(`is damaged: line ${number} comes after the end of the backup`);
     const text = line.toString();
     const value = jsonOf(text);
     if (number === 1) {
@@ -87,7 +87,7 @@ export async function* decodeBackup(bytes: AsyncIterable<Uint8Array>, what: stri
     hash.update(line);
     yield parsed.data;
   }
-  if (!ended) throw damaged(number === 0 ? "is empty" : `is cut off at line ${number}: its checksum is missing`);
+  if (!ended) throw damaged(number === 0 ? "is empty" : `is truncated at line ${number}: its checksum is missing`);
 }
 
 /** Whether each record follows its stream or the record before it, at a position that the stream has had. */

@@ -15,17 +15,21 @@ import type { Header } from "./format.ts";
 export async function checkOldSite(config: Config, header: Header, env: Environment, stopped: boolean): Promise<void> {
   const seen = await seenRunning(config, header, env);
   if (seen !== undefined) {
-    throw new LightsoutError("LO_STORE_SERVING", `Lightsout still runs: ${seen}. Two of them would act on the same machines`, {
-      hint: "Stop it first. For a move, make a new backup after that, so that nothing is lost",
-    });
+    throw new LightsoutError(
+      "LO_STORE_SERVING",
+      `Lightsout is still running: ${seen}. Two instances with separate stores would act on the same machines`,
+      {
+        hint: "Stop it first. If you are migrating, make a new backup after stopping it, so that no data is lost",
+      },
+    );
   }
   const doubtful = stopped ? [] : header.workers.flatMap((worker) => mayRun(worker) ?? []);
   if (doubtful.length === 0) return;
   throw new LightsoutError(
     "LO_STORE_SERVING",
-    `Lightsout ran when the backup was made, and may still run: ${listed([...new Set(doubtful)])}`,
+    `Lightsout was running when the backup was made, and may still be running: ${listed([...new Set(doubtful)])}`,
     {
-      hint: "Two of them would act on the same machines. Make sure that it is stopped and does not start again, then add --stopped",
+      hint: "Both instances would act on the same machines. Make sure that the old one is stopped and will not restart, then add --stopped",
     },
   );
 }
@@ -34,7 +38,7 @@ async function seenRunning(config: Config, { from }: Header, env: Environment): 
   const pid = from.kind === "embedded" && from.host === hostname() ? ownerOf(from.where) : undefined;
   if (pid !== undefined) return `process ${pid} has ${from.where} open`;
   const running = await findRunning(config, listenOf(config, env.LIGHTSOUT_LISTEN), env.LIGHTSOUT_TOKEN);
-  return servesSite(running, config.site) ? `it answers at ${running.url}` : undefined;
+  return servesSite(running, config.site) ? `it responds at ${running.url}` : undefined;
 }
 
 /** Where a worker may still run. `undefined` if it has ended. */

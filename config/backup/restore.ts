@@ -38,7 +38,7 @@ export async function restore(asked: RestoreOptions, env: Environment): Promise<
     const { header, records } = contents;
     if (header.site !== config.site) {
       throw new LightsoutError("LO_STORE_SITE", `${file} is a backup of the site ${header.site}, not ${config.site}`, {
-        hint: `Write site: ${header.site} in ${asked.config}; the ids of runs depend on it`,
+        hint: `Set site: ${header.site} in ${asked.config}, because run IDs depend on it`,
       });
     }
     await checkOldSite(config, header, env, asked.stopped);
@@ -52,8 +52,8 @@ export async function restore(asked: RestoreOptions, env: Environment): Promise<
       const into = config.store.kind === "embedded" ? config.store.path : config.store.servers.join(", ");
       return { file, site: header.site, into, at: header.at, records, openRuns: open.length };
     } catch (cause) {
-      throw new LightsoutError("LO_STORE_RESTORING", `The restore has not ended: ${explain(cause)}`, {
-        hint: "Lightsout does not start on this store. Mend the cause, and run the restore again",
+      throw new LightsoutError("LO_STORE_RESTORING", `The restore did not complete: ${explain(cause)}`, {
+        hint: "Lightsout will not start with this store. Fix the cause, and run the restore again",
         cause,
       });
     } finally {
@@ -71,7 +71,7 @@ async function openBackup(file: string): Promise<FileHandle> {
     return await open(file);
   } catch (cause) {
     throw new LightsoutError("LO_BACKUP_FILE", `${file} cannot be read: ${messageOf(cause)}`, {
-      hint: "Name a file that `lightsout store backup` has written, and that belongs to this user",
+      hint: "Specify a file created by `lightsout store backup` and owned by this user",
       cause,
     });
   }

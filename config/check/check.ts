@@ -42,7 +42,7 @@ function chosen(machines: readonly MachineConfig[], name: string | undefined): r
   if (name === undefined || found.length > 0) return found;
   const [near] = nearest(name, new Set(machines.map((machine) => machine.name)), 1);
   throw new LightsoutError("LO_UNKNOWN_MACHINE", `The file has no machine ${name}`, {
-    hint: near ? `Did you mean ${near}?` : "Leave the name out to check all machines",
+    hint: near ? `Did you mean ${near}?` : "Omit the name to check all machines",
   });
 }
 
@@ -74,7 +74,8 @@ async function checkMachines({ config, file }: LoadedConfig, asked: readonly Mac
     if (verdict.incomplete === undefined || problems.length > 0)
       machines.push({ machine: name, problems: problems.toSorted((a, b) => a.level.localeCompare(b.level)) });
     if (verdict.incomplete !== undefined) gaps.push({ what: "the machine configuration", why: verdict.incomplete, machine: name });
-    if (verdict.lacksSecrets) gaps.push({ what: "the cluster's secrets", why: "the base lacks them, or has placeholders", machine: name });
+    if (verdict.lacksSecrets)
+      gaps.push({ what: "the cluster's secrets", why: "the base configuration lacks them, or has placeholders", machine: name });
     if (verdict.incomplete === undefined && (machine.talos?.schematic ?? machine.talos?.installer) === undefined)
       gaps.push({ what: "the installer", why: "no schematic or installer is declared", machine: name });
     for (const { fix, message } of verdict.standIns ?? []) standIns.set(message, fix);
@@ -91,7 +92,7 @@ const missingJob = (job: string): MachineProblems["problems"][number] => ({
   code: "unreadable",
   level: "error",
   path: "",
-  message: `The Job ${job} is not here, so Lightsout would not start`,
+  message: `The Job file ${job} does not exist, so Lightsout would not start`,
   fix: "Commit it, or correct its path",
 });
 
@@ -106,11 +107,11 @@ function beyondTheFile({ config, file }: LoadedConfig, references: readonly stri
   const extensions = new Set(config.machines.flatMap(({ talos }) => talos?.schematic?.extensions ?? []));
   const gap = (what: string, why: string): NotChecked => ({ what, why, machines: [] });
   return [
-    ...(references.length > 0 ? [gap(`the secrets ${listed(references)}`, "this check reads none")] : []),
-    ...(names.length > 0 ? [gap(`the files ${listed(names)}`, "they are not here")] : []),
+    ...(references.length > 0 ? [gap(`the secrets ${listed(references)}`, "config check does not read secrets")] : []),
+    ...(names.length > 0 ? [gap(`the files ${listed(names)}`, "not found on this host")] : []),
     ...(extensions.size > 0 ? [gap(`the extensions ${listed([...extensions])}`, "only the Image Factory knows which exist")] : []),
-    ...(config.functions === undefined ? [] : [gap("your own functions and their events", "this check runs no code")]),
-    gap("logins, devices and the permissions of files", "lightsout doctor checks them where Lightsout runs"),
-    gap("whether machines can get there from what they run", "the plan of the rollout shows that"),
+    ...(config.functions === undefined ? [] : [gap("your own functions and their events", "config check does not run your code")]),
+    gap("credentials, devices and file permissions", "run lightsout doctor on Lightsout's host"),
+    gap("the upgrade path from the running versions", "run the upgrade with --plan"),
   ];
 }

@@ -14,7 +14,13 @@ export function createVersionCheck(machines: readonly MachineConfig[]): (machine
     if (kubernetes === undefined || oldest === undefined) return problems;
     const skew = (message: string): ConfigProblem[] => [
       ...problems,
-      { code: "version-skew", level: "error", path: "talos.kubernetes", message, fix: "Declare one version of Kubernetes for all" },
+      {
+        code: "version-skew",
+        level: "error",
+        path: "talos.kubernetes",
+        message,
+        fix: "Declare the same Kubernetes version for all machines",
+      },
     ];
     // Kubernetes lets API servers be one minor version apart, but no kubelet be newer than any of them.
     if (isOlderMinor(oldest, kubernetes))
@@ -27,13 +33,13 @@ export function createVersionCheck(machines: readonly MachineConfig[]): (machine
 function withTalos(version: string, kubernetes: string | undefined): ConfigProblem[] {
   const range = kubernetesOf(version);
   if (!range) {
-    const effect = isNewerThanKnown(version) ? "asks before it upgrades a machine to it" : "upgrades no machine to it";
+    const effect = isNewerThanKnown(version) ? "asks for approval before upgrading a machine to it" : "will not upgrade machines to it";
     const message = `Lightsout does not know Talos ${version}, and ${effect}`;
     return [{ code: "talos-unknown", level: "warning", path: "talos.version", message, fix: "Correct the version, or update Lightsout" }];
   }
   const minor = minorOf(kubernetes) ?? -1;
   if (kubernetes === undefined || (minor >= range[0] && minor <= range[1])) return [];
-  const message = `Talos ${version} runs Kubernetes 1.${range[0]} to 1.${range[1]}, and ${kubernetes} is declared`;
-  const fix = "Set talos.kubernetes to one of these, or choose another Talos";
+  const message = `Talos ${version} supports Kubernetes 1.${range[0]} to 1.${range[1]}, but ${kubernetes} is declared`;
+  const fix = "Set talos.kubernetes to a supported version, or choose another Talos version";
   return [{ code: "kubernetes-version", level: "error", path: "talos.kubernetes", message, fix }];
 }

@@ -8,16 +8,21 @@ const name = "sign of life";
 /** Checks that something can prove the return of a machine. */
 export async function checkAlive({ alive, bmc }: MachineConfig, hasCluster: boolean): Promise<Finding[]> {
   if (hasCluster)
-    return alive === undefined ? [] : [warning(name, `${alive} is not used: its Node proves that it is back`, "Remove alive")];
+    return alive === undefined
+      ? []
+      : [warning(name, `${alive} is not used, because Lightsout checks the machine's Node instead`, "Remove alive")];
   if (alive === undefined) {
-    const seen = "none is named, and there is no cluster: nothing proves that it has booted, and it can pass no drill";
+    const seen =
+      "no liveness check or cluster is configured, so Lightsout cannot verify that the machine has booted, and drills cannot pass";
     const signs = `${driverAtMachine(bmc?.kind) ? "" : "ping, "}a port such as tcp:22, or a URL`;
-    return bmc ? [warning(name, seen, `Write cluster.kubeconfig, or name a sign of life in the key alive: ${signs}`)] : [];
+    return bmc ? [warning(name, seen, `Set cluster.kubeconfig, or set alive to ${signs}`)] : [];
   }
   try {
     const { answered, seen } = await probeAlive(alive);
     return [
-      answered ? ok(name, `${alive} answers (${seen})`) : warning(name, `${alive} is silent (${seen})`, "Correct alive, unless it is off"),
+      answered
+        ? ok(name, `${alive} responds (${seen})`)
+        : warning(name, `${alive} is not responding (${seen})`, "If the machine is powered on, correct its alive setting"),
     ];
   } catch (error) {
     return [broken(name, error)];

@@ -12,7 +12,7 @@ export function checkApiVersion(spec: FunctionSpec): Finding[] {
   const oldHandler = guessedOldResult(spec);
   const unclear = countUnclearResults(readSources(file).join(";\n")) - countUnclearResults(oldHandler ?? "");
   const guesses = [
-    gatesEarly && "Lightsout guesses that it does not await permit.gate(), and passes the gate before each act begins",
+    gatesEarly && "Lightsout guesses that it does not await permit.gate(), and passes the gate before each action starts",
     oldHandler && "Lightsout guesses that it expects text from takeOutOfService, and returns text",
     unclear > 0 &&
       `Lightsout cannot tell how it uses the result of takeOutOfService, and guesses ${oldHandler ? "text" : "an object"}. If that is wrong, a run may end ok without acting`,

@@ -14,14 +14,14 @@ export async function checkAutoscaler({ autoscaler, machines, scale }: Config, n
     const counts = [...new Set(byPool.get(name)?.map(({ gpus }) => `${gpus}`))];
     if (counts.length <= 1) return ok(`pool ${name}`, "cluster-autoscaler scales it");
     const seen = `its machines differ in their GPUs (${listed(counts)}), but cluster-autoscaler treats them as identical`;
-    return warning(`pool ${name}`, seen, "Make a pool for each kind of machine, or write scale.by: lightsout");
+    return warning(`pool ${name}`, seen, "Create a pool for each kind of machine, or set scale.by: lightsout");
   });
-  if (pools.length === 0) pools.push(warning("pools", "cluster-autoscaler scales no pool", "Write scale: { min: 1 } in a pool"));
+  if (pools.length === 0) pools.push(warning("pools", "no pool is scaled by cluster-autoscaler", "Set scale: { min: 1 } in a pool"));
   return [...(await checkTls(autoscaler, now).catch((error: unknown) => [broken("TLS", error)])), ...pools];
 }
 
 async function checkTls({ tls }: AutoscalerConfig, now: number): Promise<Finding[]> {
-  if (!tls) return [warning("TLS", "every user of this host can wake machines and put them to sleep", "Write autoscaler.tls")];
+  if (!tls) return [warning("TLS", "every user of this host can wake machines and put them to sleep", "Set autoscaler.tls")];
   const texts = await readMutualTls(tls);
   return (["cert", "ca"] as const).map((part) =>
     judgeExpiry("TLS", tls[part], Date.parse(new X509Certificate(texts[part]).validTo), now, "Renew it; no restart is needed"),

@@ -20,8 +20,8 @@ export async function checkReceiver({ bmcEvents }: Config, runs: boolean, now: n
     ];
   return [
     url === undefined && isLoopback(listen.host)
-      ? warning("receiver", `no BMC can reach ${listen.host}`, "Write this host's address in their network as bmcEvents.listen")
-      : ok("receiver", `BMCs are told to send to ${receiverUrl(bmcEvents)}`),
+      ? warning("receiver", `no BMC can reach ${listen.host}`, "Set bmcEvents.listen to this host's address on the BMC network")
+      : ok("receiver", `BMC subscriptions point to ${receiverUrl(bmcEvents)}`),
     ...(tls ? [judgeExpiry("TLS", tls.cert, validToDate.getTime(), now, "Renew it, and restart Lightsout")] : []),
   ];
 }
@@ -42,15 +42,27 @@ export function subscriptionCheck(config: Config, runs: boolean): SubscriptionCh
     const listed = await events
       ?.subscriptions(signal)
       .catch((error) => (error instanceof UnsupportedError ? undefined : Promise.reject(error)));
-    if (!listed) return [ok(name, "its BMC cannot send any; its power is read every minute")];
-    if (listed.off !== undefined) return [failure(name, "events are turned off at its BMC", listed.off)];
+    if (!listed) return [ok(name, "the BMC cannot send events; the power state is polled every minute")];
+    if (listed.off !== undefined) return [failure(name, "events are disabled on the BMC", listed.off)];
     const { kept, surplus } = destinations.sort(machine, listed.subscriptions);
     const why = kept && undeliverable(machine, kept, !config.bmcEvents?.tls);
-    if (why) return [failure(name, why, "Write bmcEvents.tls")];
+    if (why) return [failure(name, why, "Set bmcEvents.tls")];
     if (kept) return [ok(name, "its BMC has the subscription")];
-    if (!runs) return [ok(name, "its BMC can send them; Lightsout subscribes when it runs")];
+    if (!runs) return [ok(name, "the BMC supports events; Lightsout subscribes when it starts")];
     return surplus.some(({ active }) => !active)
-      ? [warning(name, "its BMC has stopped sending after failed deliveries", "Let it reach the receiver; Lightsout subscribes again")]
-      : [warning(name, "its BMC has no subscription for this receiver", "A hold or a freeze delays it; else see `lightsout attention`")];
+      ? [
+          warning(
+            name,
+            "its BMC has stopped sending after failed deliveries",
+            "Make sure that the BMC can reach the receiver; Lightsout then subscribes again",
+          ),
+        ]
+      : [
+          warning(
+            name,
+            "its BMC has no subscription for this receiver",
+            "A hold or freeze delays the subscription. Otherwise, see `lightsout attention`",
+          ),
+        ];
   };
 }

@@ -15,8 +15,8 @@ const noCertificate = { findings: [], trusted: true };
 /** Checks a machine's BMC: certificate, login, power, identity, abilities, account and events. Only reads. */
 export async function checkBmc(machine: MachineConfig, context: BmcContext, checkEvents: SubscriptionCheck): Promise<readonly Finding[]> {
   const { bmc, name } = machine;
-  if (!bmc && machine.mains) return [ok("BMC", "none: its outlets switch it")];
-  if (!bmc) return [ok("BMC", "none: Lightsout watches, cordons and drains this machine, and asks a person to switch its power")];
+  if (!bmc && machine.mains) return [ok("BMC", "none: power is controlled through its outlets")];
+  if (!bmc) return [ok("BMC", "none: Lightsout monitors, cordons and drains this machine, but asks you to power it on or off")];
   const { powers, withinMs } = context;
   const plain = "tls" in bmc && bmc.tls.verify === "plain";
   const certificate = "tls" in bmc && !plain ? await checkCertificate(name, bmc, context) : noCertificate;
@@ -26,16 +26,16 @@ export async function checkBmc(machine: MachineConfig, context: BmcContext, chec
   if ("error" in state) return [...certificate.findings, await unanswered(bmc, state.error, withinMs)];
   const { raw, state: proven, seems: power = proven, todo } = state.found;
   context.states.set(name, proven);
-  const reaction = "user" in bmc ? `accepts the login of ${bmc.user}` : "cannot be asked";
+  const reaction = "user" in bmc ? `accepts the login of ${bmc.user}` : "cannot be queried";
   const description = `${drivers[bmc.kind].name} at ${bmc.address} ${reaction}; power ${raw}`;
   const found = [
     todo !== undefined || power === "unknown"
-      ? warning("BMC", description, todo ?? "Neither on nor off: run doctor again, or look at the machine")
+      ? warning("BMC", description, todo ?? "The power state is unknown. Run doctor again, or check the machine")
       : ok("BMC", description),
   ];
   if (plain)
     found.push(
-      warning("encryption", "plain HTTP: others on the network can read the password", "Turn on HTTPS at the BMC, and remove tls.plain"),
+      warning("encryption", "plain HTTP: others on the network can read the password", "Enable HTTPS on the BMC, and remove tls.plain"),
     );
 
   const read = async <T>(what: string, work: (signal: AbortSignal) => Promise<T>, judge: (value: T) => readonly Finding[]) => {
@@ -66,9 +66,13 @@ export async function checkBmc(machine: MachineConfig, context: BmcContext, chec
 function checkIdentity(machine: MachineConfig, identity: BmcIdentity): Finding {
   const { configured, firmware, manufacturer, model, serial, uuids } = identity;
   if (configured !== undefined) {
-    const seen = `the device cannot tell which machine ${configured} is: only a drill shows that it is ${machine.name}`;
+    const seen = `the device does not report the identity of ${configured}: only a drill can verify that it is ${machine.name}`;
     if (machine.uuid !== undefined) return ok("identity", seen);
-    return warning("identity", `${seen}. Without a uuid its Node cannot be matched, so acts on it ask first`, "Write its uuid");
+    return warning(
+      "identity",
+      `${seen}. Without a uuid its Node cannot be matched, so actions on it need approval`,
+      "Set the machine's uuid",
+    );
   }
   const uuid = uuids.find((one) => !isPlaceholderUuid(one));
   const usable = serial !== undefined && !isPlaceholderSerial(serial) ? serial : undefined;
@@ -79,14 +83,14 @@ function checkIdentity(machine: MachineConfig, identity: BmcIdentity): Finding {
   if (machine.uuid === undefined && machine.serial === undefined) {
     const todo =
       uuid === undefined && usable === undefined
-        ? "Set a uuid or a serial at the BMC: until then acts on it are refused"
-        : `Write ${uuid === undefined ? `serial: ${usable}` : `uuid: ${uuid}`} for ${machine.name}`;
-    return warning("identity", `${box}: ${reported}; lightsout.yaml has neither, so acts on it are refused`, todo);
+        ? "Set a uuid or a serial on the BMC. Until then, actions on this machine are refused"
+        : `Set ${uuid === undefined ? `serial: ${usable}` : `uuid: ${uuid}`} for ${machine.name}`;
+    return warning("identity", `${box}: ${reported}; lightsout.yaml has neither, so actions on this machine are refused`, todo);
   }
   const cannotTell = (machine.uuid === undefined || uuid === undefined) && (machine.serial === undefined || usable === undefined);
   const seen = `${box}: ${reason}`;
   return cannotTell
-    ? warning("identity", `${seen} (${reported})`, "Write what the BMC reports, or correct it at the BMC")
+    ? warning("identity", `${seen} (${reported})`, "Use the value that the BMC reports, or correct it on the BMC")
     : failure("identity", seen, "Correct the BMC's address, or uuid and serial of this machine");
 }
 
@@ -95,7 +99,11 @@ function checkAbilities({ address, kind }: AnyBmc, has: ReadonlySet<Capability>)
   // A capability that no device of this kind has is not a fault.
   const lacks = (["on", "off"] as const).filter((one) => !has.has(one) && drivers[kind].can.includes(one));
   if (lacks.length === 0) return ok("abilities", seen);
-  return warning("abilities", `missing: ${lacks.join(", ")}; ${seen}`, "Update the BMC's firmware; without these Lightsout asks a person");
+  return warning(
+    "abilities",
+    `missing: ${lacks.join(", ")}; ${seen}`,
+    "Update the BMC's firmware. Until then, these operations need an operator",
+  );
 }
 
 function checkAbout(user: string | undefined, { account, checks = [], clock }: BmcAbout, now: number): readonly Finding[] {
@@ -108,21 +116,22 @@ function checkAbout(user: string | undefined, { account, checks = [], clock }: B
 
 /** The boot server refuses a machine that boots from a card that `macs` lacks. */
 function checkMacs({ macs, name }: MachineConfig, { linkMacs = [], macs: reported }: BmcAbout): readonly Finding[] {
-  const todo = `Take it out of the macs of ${name}`;
+  const todo = `Remove it from the macs of ${name}`;
   const links = macs.filter((mac) => linkMacs.includes(mac));
   if (links.length > 0)
-    return links.map((mac) => warning("macs", `${mac} is the link between the host and its BMC, and no network card`, todo));
+    return links.map((mac) => warning("macs", `${mac} is the internal link between the host and its BMC, not a network card`, todo));
   if (macs.length === 0 || reported.length === 0 || macs.some((mac) => reported.includes(mac))) return [];
   const fix = `If its mainboard or network card was replaced, update the macs of ${name} with lightsout replace. Some BMCs do not list add-in cards`;
   return [warning("macs", `the inventory has ${macs.join(", ")}, but the BMC reports ${reported.join(", ")}`, fix)];
 }
 
 function checkAccount(user: string, account: BmcAbout["account"]): Finding {
-  if (!account) return ok("account", `the BMC does not show ${user} its own rights`);
+  if (!account) return ok("account", `the BMC does not let ${user} read its own permissions`);
   const { may, needs, role } = account;
   const is = `${user} is ${role}`;
-  if (may === "too-little") return failure("account", `${is}, which is not allowed to switch power`, `Give it ${needs} at the BMC`);
+  if (may === "too-little")
+    return failure("account", `${is}, which is not allowed to control power`, `Grant the account ${needs} on the BMC`);
   if (may === "too-much")
-    return warning("account", `${is}, which has more rights than needed`, `Give Lightsout an account of its own with ${needs}`);
-  return ok("account", may === "enough" ? `${is}, which has exactly the rights that are needed` : is);
+    return warning("account", `${is}, which has more permissions than needed`, `Give Lightsout a dedicated account with ${needs}`);
+  return ok("account", may === "enough" ? `${is}, which has exactly the required permissions` : is);
 }

@@ -49,7 +49,7 @@ export async function checkCertificate(
     const ifNew = renewal
       ? `It may have renewed its certificate. ${renewal.todo}`
       : "If this BMC got a new certificate, pin the new fingerprint";
-    const todo = `${ifNew}; if ${renewal ? "that fails too" : "not"}, somebody intercepts the connection`;
+    const todo = `${ifNew}; if ${renewal ? "that fails too" : "not"}, someone is intercepting the connection`;
     return { findings: [failure("certificate", `${shown}, but ${pin} is pinned`, todo)], trusted: false };
   }
   const trust =
@@ -57,7 +57,7 @@ export async function checkCertificate(
       ? `every connection verifies it with ${tls.ca ?? "the CAs that Node.js knows"}`
       : pin === undefined
         ? "nothing is pinned yet: `lightsout serve` pins the first certificate that it sees"
-        : "it is the pinned one";
+        : "it matches the pinned fingerprint";
   const findings = [
     ok("certificate", `${shown}; ${trust}${issuer === undefined ? "" : `; issued by ${issuer}`}`),
     ...(renewal ? [warning("certificate renewal", renewal.seen, renewal.todo)] : []),
@@ -66,8 +66,7 @@ export async function checkCertificate(
   return { findings, trusted: true };
 }
 
-const unread =
-  "Set LIGHTSOUT_TOKEN, so that the running Lightsout may report it; or run doctor again when the store answers; or write bmc.tls.pin";
+const unread = "Set LIGHTSOUT_TOKEN so that doctor can query the running Lightsout, retry when the store is available, or set bmc.tls.pin";
 
 /** A pinned certificate is accepted after its expiry date too, so an expired one is only a warning. */
 function expiryFindings(tls: WithTls["tls"], validTo: number, now: number): readonly Finding[] {
@@ -93,7 +92,7 @@ export async function unanswered({ address, kind, port }: AnyBmc, error: unknown
   if (other) {
     const { name, service = name }: PowerDriver = drivers[kind];
     const speaks = `${driverOf(other.kind).name}${other.maker === undefined ? "" : ` (${other.maker})`}`;
-    return { ...finding, todo: `It speaks ${speaks}: write kind: ${other.kind}, or turn on ${service} at the BMC` };
+    return { ...finding, todo: `The device supports ${speaks}: set kind: ${other.kind}, or enable ${service} on the BMC` };
   }
   return finding;
 }

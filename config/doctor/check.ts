@@ -61,7 +61,7 @@ const apart = 120_000;
 /** Compares another clock with the clock of this host. */
 export function judgeClock(whose: string, at: number, now: number): Finding {
   const off = at - now;
-  if (Math.abs(off) <= apart) return ok("clock", `${whose} and this host agree`);
+  if (Math.abs(off) <= apart) return ok("clock", `${whose} and this host are in sync`);
   const seen = `${whose} is ${humanDuration(Math.abs(off))} ${off > 0 ? "ahead of" : "behind"} this host`;
   return warning("clock", seen, "Synchronise both by NTP: certificates and evidence are checked against these clocks");
 }

@@ -30,9 +30,9 @@ export async function checkCluster(config: Config, options: { withinMs: number; 
   const { context, kubeconfig: file } = config.cluster ?? {};
   const now = options.now();
   if (file === undefined) {
-    const seen = "none is configured: Lightsout does not see which machines are lost, and drains nothing";
+    const seen = "no cluster is configured, so Lightsout cannot detect unresponsive machines or drain Nodes";
     return {
-      findings: [warning("kubeconfig", seen, "Write cluster.kubeconfig, for the account in deploy/kubernetes/rbac.yaml")],
+      findings: [warning("kubeconfig", seen, "Set cluster.kubeconfig, using the account in deploy/kubernetes/rbac.yaml")],
       absent: true,
       now,
     };
@@ -97,16 +97,16 @@ async function inspect(
 async function checkGpuPolicy(cluster: KubernetesCluster, withinMs: number): Promise<Finding> {
   const has = await tryWithin(withinMs, (signal) => cluster.hasGpuPolicy(signal));
   if ("error" in has) return broken("GPU pods", has.error);
-  if (has.found) return ok("GPU pods", "a machine with a faulty GPU takes no new GPU pods, and all other pods");
-  const seen = "without the policy for GPU pods, a machine with a faulty GPU takes no new pods at all";
+  if (has.found) return ok("GPU pods", "a machine with a faulty GPU rejects new GPU pods, but still accepts other pods");
+  const seen = "without the policy for GPU pods, a machine with a faulty GPU accepts no new pods at all";
   return warning("GPU pods", seen, "kubectl apply -f deploy/kubernetes/gpu-pods.yaml");
 }
 
 /** What a site loses without the permissions that Lightsout can do without. */
 const losses: Partial<Record<NonNullable<Permission["only"]>, string>> = {
-  gpus: "faults that a DRA driver marks on GPUs are not seen",
-  volumes: "volumes that are not bound yet are not seen, so a pod may wake a machine that cannot have its volume,",
-  podEvents: "no Event tells a pending pod which machine wakes for it, and by when,",
+  gpus: "GPU faults reported by a DRA driver are not detected",
+  volumes: "unbound volumes are not visible, so a pod may wake a machine that cannot mount its volume,",
+  podEvents: "pending pods get no Event that says which machine is waking for them and when it will be ready,",
   longhornDisks: "lost Longhorn disks are not noticed",
   longhornNodes: "a machine that runs Longhorn keeps its Node while it sleeps",
 };
@@ -146,7 +146,7 @@ async function checkPermissions(
     );
   }
   if (!administrator) return ok("permissions", `all ${needed.length} needed permissions are granted`);
-  const seen = "this account may do everything in the cluster, and read all of its secrets";
+  const seen = "this account has full access to the cluster, including all secrets";
   return warning(
     "permissions",
     seen,

@@ -26,7 +26,7 @@ export function readConfig(file: string, env: Environment): LoadedConfig | { rea
         name: absent ? file : `${where}:${line}:${column}`,
         result: "failure",
         seen: path === "" ? message : `${path}: ${message}`,
-        todo: absent ? "Create it with: lightsout init; or name yours with --config" : fix,
+        todo: absent ? "Create it with lightsout init, or specify another file with --config" : fix,
       })),
     };
   }
@@ -63,12 +63,12 @@ async function checkFunctions({ functions: folder }: Config): Promise<Finding[]>
   const functions = await loadFunctions(folder);
   const own = functions.flatMap((spec) => (isBuiltin(spec) ? [] : spec.id));
   const shadowed = shadowedBy(functions);
-  const instead = shadowed.length === 0 ? "" : `; in place of Lightsout's: ${listed(shadowed)}`;
+  const instead = shadowed.length === 0 ? "" : `; overriding built-in functions: ${listed(shadowed)}`;
   return [ok("functions", `${folder} has ${own.length === 0 ? "none" : listed(own)}${instead}`), ...functions.flatMap(checkApiVersion)];
 }
 
 function checkMachines({ machines }: Config): Finding {
-  if (machines.length === 0) return warning("machines", "there are none", "Add the first: lightsout init <address of its BMC> --add");
+  if (machines.length === 0) return warning("machines", "there are none", "Add a machine: lightsout init <BMC address> --add");
   const without = machines.filter(({ bmc }) => bmc === undefined).map(({ name }) => name);
   const pools = counted(machines.map(({ pool }) => pool));
   const bmcs = without.length === 0 ? "all with a BMC" : `without a BMC: ${listed(without)}`;

@@ -13,8 +13,8 @@ export async function checkEtcd(config: Config, inventory: Inventory, { nodes }:
   const etcd = await openEtcd(config, addressesOf(inventory, seenAt));
   if (!etcd) {
     if (names.length === 0 || config.talos?.talosconfig !== undefined) return [];
-    const seen = "Lightsout cannot ask etcd, so it asks a person before it takes a control plane down, also in a recovery";
-    return [warning("health", seen, "Write talos.talosconfig; or, without Talos, etcd with ca, cert and key")];
+    const seen = "Lightsout cannot query etcd, so it asks for approval before taking a control plane down, even during a recovery";
+    return [warning("health", seen, "Set talos.talosconfig. Without Talos, set etcd.ca, etcd.cert and etcd.key")];
   }
   const check = async (name: string, signal: AbortSignal): Promise<Finding> => {
     const there = etcd.of(name);
@@ -27,12 +27,12 @@ export async function checkEtcd(config: Config, inventory: Inventory, { nodes }:
     if (own !== memberNameOf(inventory.machine(name), members))
       return failure(
         name,
-        `the member ${own} answers, which has neither its name nor its address`,
-        `Write the address of its peer URL for ${name}`,
+        `the responding member ${own} matches neither the machine's name nor its address`,
+        `Set the address of ${name} to the one in its etcd peer URL`,
       );
-    if (alarms[0]) return failure(name, `etcd has an alarm: ${alarms[0].alarm}`, "Remove its cause, then: etcdctl alarm disarm");
+    if (alarms[0]) return failure(name, `etcd has an alarm: ${alarms[0].alarm}`, "Fix the cause, then run: etcdctl alarm disarm");
     if (leader !== undefined && errors.length === 0) return ok(name, `the member ${own} is healthy, one of ${members.length}`);
-    return failure(name, `the member ${own} is not healthy: ${errors.join(", ") || "it knows no leader"}`, "See the log of etcd");
+    return failure(name, `the member ${own} is not healthy: ${errors.join(", ") || "it has no leader"}`, "Check the etcd log");
   };
   return (await Promise.all(names.map((name) => findings(name, withinMs, async (signal) => [await check(name, signal)])))).flat();
 }

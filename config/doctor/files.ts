@@ -18,11 +18,9 @@ export function checkFiles({ config, secretFiles }: Pick<LoadedConfig, "config" 
   const troubles = [...all.flatMap((named) => judge(named) ?? []), ...foreignFiles(config)];
   if (troubles.length > 0) return troubles;
   const there = all.filter(({ path }) => existsSync(path));
-  if (there.length === 0) return [ok("files", "it needs no other file to start")];
+  if (there.length === 0) return [ok("files", "no other files are needed to start")];
   const secret = there.filter((named) => named.secret).length;
-  return [
-    ok("files", `${there.length} of the files that it names can be read; ${secret} of them are secret, and protected from other users`),
-  ];
+  return [ok("files", `${there.length} of the referenced files can be read; ${secret} of them are secret, and protected from other users`)];
 }
 
 /** Finds bases and patches that are encrypted, templates, or the input of another tool. */
@@ -53,10 +51,10 @@ function judge({ path, needed, secret, what }: Named): Finding | undefined {
 /** Warns if the STOP file exists. */
 export function checkStop(stopFile: string): Finding {
   const found = statSync(stopFile, { throwIfNoEntry: false });
-  if (!found) return ok("STOP file", `${stopFile} does not exist: acts are allowed`);
+  if (!found) return ok("STOP file", `${stopFile} does not exist: actions are allowed`);
   return warning(
     "STOP file",
-    `${stopFile} has existed since ${found.mtime.toISOString()}: it stops every act`,
+    `${stopFile} has existed since ${found.mtime.toISOString()}: all actions are blocked`,
     `When it is safe: rm ${shellWord(stopFile, "path")}`,
   );
 }

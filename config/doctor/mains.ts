@@ -45,38 +45,51 @@ async function checkOutlet(outlet: OpenOutlet, hasId: boolean, withinMs: number)
   if ("error" in read) return { state: "unknown", findings: [broken("outlet", read.error)] };
   const { about, id, raw, state, todo, watts } = read.found;
   const is = `${outlet.name} is ${state} (${raw})${watts === undefined ? "" : `, ${Math.round(watts)} W`}`;
-  const which = id === undefined ? "" : hasId ? `; it is ${id}` : `; with id: "${id}" no other device at this address is switched`;
+  const which =
+    id === undefined
+      ? ""
+      : hasId
+        ? `; device ID ${id}`
+        : `; set id: "${id}" so that Lightsout never controls another device at this address`;
   const first =
     state === "unknown"
-      ? warning("outlet", is, todo ?? "Such a state proves nothing: check the plug and its radio link")
+      ? warning("outlet", is, todo ?? "The outlet's state cannot be verified. Check the plug and its wireless connection")
       : ok("outlet", is + which);
   return { state, watts, findings: [first, ...judgeSettings(outlet.name, about)] };
 }
 
 function* judgeSettings(outlet: string, { afterOutage, timers, unprotected }: OutletAbout): Iterable<Finding> {
   if (unprotected !== undefined) {
-    const todo = "Protect it at the device, and write the login in mains";
-    yield warning("outlet login", `others on the network can switch ${outlet}: ${unprotected}`, todo);
+    const todo = "Enable authentication on the device, and add the credentials to mains";
+    yield warning("outlet login", `others on the network can control ${outlet}: ${unprotected}`, todo);
   }
   if (timers.length > 0)
-    yield failure("outlet timers", `${outlet} switches by itself: ${timers.join(", ")}`, "Turn these timers off at the device");
+    yield failure(
+      "outlet timers",
+      `${outlet} has timers that turn it on or off: ${timers.join(", ")}`,
+      "Disable these timers on the device",
+    );
   if (!afterOutage) return;
   const { does, setting, todo } = afterOutage;
-  const what = { last: "returns to its last state", on: "goes on", off: "stays off", other: "may stay off" }[does];
+  const what = { last: "returns to its last state", on: "turns on", off: "stays off", other: "may stay off" }[does];
   const seen = `after a power failure ${outlet} ${what} (${setting})`;
   yield does === "last" || does === "on" ? ok("outlet after outage", seen) : warning("outlet after outage", seen, todo);
 }
 
 /** Compares the outlets with the BMC, to find outlets that feed another machine without switching them. */
 function* compare(machine: string, outlets: readonly Seen[], byBmc: PowerStatus["state"] | undefined): Iterable<Finding> {
-  const todo = `Follow the cords of ${machine}, and correct mains`;
+  const todo = `Trace the power cables of ${machine}, and correct its mains setting`;
   const off = outlets.filter(({ state }) => state === "off").length;
   if (off === outlets.length && (byBmc === "on" || byBmc === "off")) {
-    yield failure("mains", `all its outlets are off, but its BMC answers and reports power ${byBmc}`, todo);
+    yield failure("mains", `all its outlets are off, but its BMC responds and reports power ${byBmc}`, todo);
     return;
   }
   if (off > 0 && off < outlets.length)
-    yield warning("mains", `${off} of its ${outlets.length} outlets ${off === 1 ? "is" : "are"} off`, "Switch it on at the device");
+    yield warning(
+      "mains",
+      `${off} of its ${outlets.length} outlets ${off === 1 ? "is" : "are"} off`,
+      "Turn the outlet on at the plug or PDU",
+    );
   // Without a meter at every outlet this is NaN, and fits every state.
   const watts = Math.round(outlets.reduce((sum, outlet) => sum + (outlet.watts ?? Number.NaN), 0));
   const seen = `its BMC reports power ${byBmc}, and its outlets deliver ${watts} W`;

@@ -12,13 +12,15 @@ export async function checkMqtt({ mqtt, scale, site }: Config, signal: AbortSign
   });
   const found = [ok("broker", `${mqtt.url} lets ${mqtt.user ?? "Lightsout"} publish`)];
   if (mqtt.url.startsWith("mqtt:") && !isLoopback(hostOf(mqtt.url)))
-    found.push(warning("encryption", "others on the network can read the login, and press the buttons", "Write mqtts:// in mqtt.url"));
+    found.push(warning("encryption", "others on the network can read the login, and press the buttons", "Use mqtts:// in mqtt.url"));
   if (!mqtt.wake && !mqtt.sleep) return found;
   if (mqtt.user === undefined && mqtt.tls?.cert === undefined)
-    found.push(warning("login", "the broker needs no login, so anybody who reaches it can press the buttons", "Give the broker users"));
+    found.push(
+      warning("login", "the broker needs no login, so anybody who reaches it can press the buttons", "Enable authentication on the broker"),
+    );
   if (Object.keys(scale).length === 0)
     found.push(
-      warning("buttons", "no pool scales, so no machine sleeps or wakes", "Write scale: { by: orders } in a pool, or mqtt.wake: false"),
+      warning("buttons", "no pool scales, so no machine sleeps or wakes", "Set scale: { by: orders } in a pool, or mqtt.wake: false"),
     );
   return found;
 }

@@ -11,11 +11,11 @@ export async function checkNatsTriggers(config: Config): Promise<Finding[]> {
   const subject = await probeIngress({ ...natsAddress(connection), failsFast: true }, config.site);
   const found = [ok("server", `${connection.servers.join(", ")} lets Lightsout receive events on ${subject}.<type>.<machine>`)];
   if (!isPrivate(connection))
-    found.push(warning("encryption", "TLS is not required, so others on the network may read events", "Turn on TLS, and write tls://"));
+    found.push(warning("encryption", "TLS is not required, so others on the network may read events", "Enable TLS, and use tls://"));
   if (!config.nats.operatorEvents) return found;
   if (!connection.auth && !connection.tls?.cert) {
     const seen = "the server needs no login, so anybody who reaches it can read the tokens of programs";
-    found.push(warning("login", seen, "Give the server users, as in deploy/nats/nats-server.conf"));
+    found.push(warning("login", seen, "Configure users on the server, as in deploy/nats/nats-server.conf"));
   }
   if (!config.http.tokens.some(({ program, role }) => program && role !== "viewer"))
     found.push(warning("tokens", "no program's token has the role operator", "Create one with `lightsout token --program`"));

@@ -65,18 +65,18 @@ function encryptionOf({ encrypted }: NatsInspection, store: NatsStore): Finding 
   const seen = auth
     ? "the server does not require TLS: others on the network can read the login"
     : "neither TLS nor a login: anyone who reaches the server can send events and change claims";
-  return warning("encryption", seen, "Configure a tls block and users on the servers, and write tls://… and store.nats.auth");
+  return warning("encryption", seen, "Configure a tls block and users on the servers, then use tls://… and set store.nats.auth");
 }
 
-const users = "Create one user for the workers and one for each other program, as in deploy/nats/nats-server.conf (docs/how-to/nats.md)";
+const users = "Create one user for Lightsout and one for each other program, as in deploy/nats/nats-server.conf (docs/how-to/nats.md)";
 
 function rightsOf({ anybody, everything }: NatsRights, store: NatsStore): Finding {
   if (anybody) {
-    const seen = "anyone who reaches the server can do without a login what workers do: lift a freeze, end a hold, trust a machine";
+    const seen = "anyone who can reach the server can lift a freeze, end a hold or trust a machine without logging in";
     return isLocal(store) ? warning("rights", seen, users) : failure("rights", seen, users);
   }
-  if (!everything) return ok("rights", "this login has only the rights that a worker needs, and the server requires a login");
-  const seen = "this login may do everything in its account, and so may every other program there without limited rights";
+  if (!everything) return ok("rights", "this user has only the permissions that Lightsout needs, and the server requires a login");
+  const seen = "this user has full access to its account, as does every other unrestricted user in that account";
   return warning("rights", seen, users);
 }
 
@@ -88,9 +88,9 @@ export async function warnOfRights(store: NatsStore, site: string, log: Pick<Run
 
 function signedOf({ foreignKey, signed }: NatsInspection): Finding {
   if (foreignKey !== undefined) return broken("events", foreignKey);
-  if (signed) return ok("events", "they are signed: only events from workers of this site count");
-  const seen = "they are not signed: any program that may write into the stream can approve in a person's name";
-  return warning("events", seen, `${users}; or write store.nats.eventKeys`);
+  if (signed) return ok("events", "events are signed: only those from this site's Lightsout instances are accepted");
+  const seen = "events are not signed: any program that can write to the stream can approve in an operator's name";
+  return warning("events", seen, `${users}; or set store.nats.eventKeys`);
 }
 
 function streamsOf({ inMemory: volatile, missing, present, servers, unsafe }: NatsInspection, { replicas }: NatsStore): Finding[] {
@@ -101,7 +101,7 @@ function streamsOf({ inMemory: volatile, missing, present, servers, unsafe }: Na
           failure(
             "replicas",
             `${copies} are configured, but the cluster has ${servers} server${servers === 1 ? "" : "s"}`,
-            "Start more servers in one cluster, or write fewer replicas",
+            "Add servers to the cluster, or reduce replicas",
           ),
         ]
       : [];
@@ -112,7 +112,7 @@ function streamsOf({ inMemory: volatile, missing, present, servers, unsafe }: Na
   if (risks.length > 0) return [...few, ...risks];
   const made =
     present === 0
-      ? "none exists yet: the first start creates them"
+      ? "none exist yet; Lightsout creates them on first start"
       : `${present} exist and are configured correctly${missing === 0 ? "" : `, ${missing} will be created`}`;
   return [...few, ok("streams", `${made}; ${copies}`)];
 }
@@ -125,13 +125,13 @@ function limitsOf({ limitBytes, usedBytes }: NatsInspection): Finding {
 }
 
 function syncOf({ sync }: NatsInspection, { replicas }: NatsStore): Finding {
-  if (sync === "always") return ok("sync", "the server syncs its disk before every answer (sync_interval: always)");
+  if (sync === "always") return ok("sync", "the server syncs its disk before every acknowledgement (sync_interval: always)");
   const often =
     sync === undefined
       ? "the server does not report how often it syncs its disk (default: every 2 minutes)"
       : `the server syncs its disk every ${Math.round(sync / 1000)} s`;
   if (replicas > 1) return ok("sync", `${often}; ${replicas} replicas make up for that, unless all of them lose power at once`);
   const todo =
-    "Write sync_interval: always in the jetstream block of the server (2.10 or newer), or run three servers; doctor can read this setting only through the monitoring port 8222";
+    "Set sync_interval: always in the jetstream block of the server (2.10 or newer), or run three servers; doctor can read this setting only through the monitoring port 8222";
   return warning("sync", `${often}: with one replica a power cut can lose the last records`, todo);
 }

@@ -36,9 +36,9 @@ export function checkBootNetwork(config: Config, interfaces: ReturnType<typeof n
   const { http, machines, netboot } = config;
   const host = netboot?.listen.host ?? "127.0.0.1";
   if (isLoopback(host)) return [];
-  const apart = "docs/concepts/security.md explains how to separate it";
+  const apart = "docs/concepts/security.md explains how to isolate that network";
   if (everywhere.includes(host)) {
-    const todo = `Write this host's address in the boot network as netboot.listen; ${apart}`;
+    const todo = `Set netboot.listen to this host's address on the boot network; ${apart}`;
     return [warning("boot network", `the boot server listens on every network of this host (${host})`, todo)];
   }
   const cidr = Object.values(interfaces)
@@ -68,20 +68,20 @@ async function checkAssets(config: Config, { assets: folder, source }: NonNullab
     return failure(
       "assets",
       `${blocked} cannot be written by this user`,
-      "Give the user that runs Lightsout write access, or name another netboot.assets",
+      "Give the user that runs Lightsout write access, or change netboot.assets",
     );
   const wanted = wantedAssets(config);
   if (wanted.length === 0) return ok("assets", `${folder} can be written; no machine has a declared version and schematic`);
   const cached = createAssets({ folder });
   const missing: string[] = [];
   for (const path of wanted) if (!(await cached.find(path))) missing.push(path);
-  const seen = `${wanted.length - missing.length} of ${wanted.length} files that the declared machines boot are in ${folder}`;
+  const seen = `${wanted.length - missing.length} of ${wanted.length} required boot files are in ${folder}`;
   if (missing.length === 0) return ok("assets", seen);
   if (source !== undefined) return ok("assets", `${seen}; the others are downloaded from ${source} when needed`);
   return warning(
     "assets",
     `${seen}, and there is no source for the others: ${missing.slice(0, 3).join(", ")}`,
-    "Put them there with their SHA256SUMS, or write netboot.source",
+    "Add the files with their SHA256SUMS, or set netboot.source",
   );
 }
 

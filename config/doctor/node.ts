@@ -12,7 +12,7 @@ export function checkNode(machine: MachineConfig, nodes: ReadonlyMap<string, Nod
       warning(
         "Node",
         `the cluster has no Node ${machine.node}`,
-        `Write node: <name> for ${machine.name} as \`kubectl get nodes\` prints it; ignore this if it is not installed yet`,
+        `Set node: <name> for ${machine.name} as \`kubectl get nodes\` prints it; ignore this if it is not installed yet`,
       ),
     ];
   return [identityOf(machine, node), lifeOf(node, now)];
@@ -23,14 +23,14 @@ function identityOf({ uuid }: MachineConfig, { name, systemUUID }: NodeView): Fi
     return warning(
       "Node",
       `${name} reports no usable uuid (${systemUUID || "none"})`,
-      "Nothing links the Node to the machine, so Lightsout asks a person before it disrupts it",
+      "The Node cannot be matched to the machine, so Lightsout asks for approval before disrupting it",
     );
   if (uuid === undefined) return ok("Node", `${name} runs on ${systemUUID}; the inventory has no uuid to compare`);
   if (sameUuid(systemUUID, uuid)) return ok("Node", `${name} runs on this machine: the uuids agree`);
   return failure(
     "Node",
     `${name} runs on ${systemUUID}, the inventory says ${uuid}: names are swapped, or the uuid is wrong`,
-    "Correct node or uuid of this machine before anything is done to it",
+    "Correct this machine's node or uuid before you run any action on it",
   );
 }
 
@@ -39,7 +39,11 @@ function lifeOf({ leaseRenewed, leaseSeconds = 40, name, ready, readyReason }: N
     return warning("life", `${name} is not Ready${readyReason === undefined ? "" : ` (${readyReason})`}`, `kubectl describe node ${name}`);
   const at = Date.parse(leaseRenewed ?? "");
   if (!Number.isFinite(at))
-    return warning("life", `${name} is Ready and has no lease`, "Without a lease Lightsout cannot see that it is lost: check its kubelet");
+    return warning(
+      "life",
+      `${name} is Ready and has no lease`,
+      "Check the kubelet. Without a lease, Lightsout cannot detect that the Node has stopped responding",
+    );
   const age = now - at;
   // The kubelet renews the lease with the time of its own clock.
   if (Math.abs(age) <= Math.max(leaseSeconds * 1000, 60_000)) return ok("life", `${name} is Ready, and renews its lease`);

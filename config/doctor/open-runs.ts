@@ -26,12 +26,12 @@ const maxListed = 1000;
 
 /** In the order in which they are shown. */
 const outlooks: Readonly<Record<Exclude<Outlook, "goes-on"> | "stranded", string>> = {
-  stranded: "could not go on, because this version has no such function",
-  parks: "would be made safe, and park until a person finishes or undoes it",
-  "stays-parked": "would stay parked, and not go on where it is",
-  finishes: "would be made safe and brought to an end without its remaining steps, and park if that is not possible",
-  "follows-children": "would begin anew when the runs that it has ordered have ended, and park if one of them fails",
-  anew: "would begin anew, and ask its questions again",
+  stranded: "could not continue, because this version has no such function",
+  parks: "would be brought to a safe state, then pause until you finish or undo it",
+  "stays-parked": "would stay parked, and could not resume from its current step",
+  finishes: "would be brought to a safe state and end without its remaining steps, or pause if that is not possible",
+  "follows-children": "would restart after its child runs end, or pause if one of them fails",
+  anew: "would restart, and repeat its approval requests",
 };
 
 /** Says what this version would do with each run that is open now. Finds nothing if there is none, or if the check of the store has failed. */
@@ -53,14 +53,16 @@ function judgeOpenRuns(runs: readonly OpenRun[], functions: readonly FunctionSpe
   });
   const disturbed = Object.entries(outlooks).flatMap(([outlook, text]) =>
     (groups.get(outlook as keyof typeof outlooks) ?? []).map(({ function: id, key, run }) =>
-      warning(name, `${id} of ${key} (run ${run}) ${text}`, `Let it end before you upgrade, if you can: lightsout show ${run}`),
+      warning(name, `${id} of ${key} (run ${run}) ${text}`, `If possible, let the run finish before you upgrade: lightsout show ${run}`),
     ),
   );
   const [more, calm] = [disturbed.length - maxNamed, groups.get("goes-on")?.length ?? 0];
   return [
     ...disturbed.slice(0, maxNamed),
-    ...(more > 0 ? [warning(name, `${more} more would not go on where they are`, "Let them end before you upgrade: lightsout runs")] : []),
-    ...(calm > 0 ? [ok(name, `${calm} would go on undisturbed with this version`)] : []),
+    ...(more > 0
+      ? [warning(name, `${more} more could not resume from their current step`, "Let these runs finish before you upgrade: lightsout runs")]
+      : []),
+    ...(calm > 0 ? [ok(name, `${calm} would continue normally with this version`)] : []),
   ];
 }
 

@@ -20,7 +20,7 @@ export async function checkNotifications(config: Config, withinMs: number, isTru
 
 const checkAddress = ({ chat, name, person }: Recipient, withinMs: number) =>
   findings(name, withinMs, async (signal) => {
-    const seen = (await chat.check?.(person, signal)) ?? "not checked, because that needs a message";
+    const seen = (await chat.check?.(person, signal)) ?? "cannot be checked without sending a message";
     return [ok(name, `${seen}. Try it with: lightsout notify test ${person}`)];
   });
 
@@ -31,21 +31,21 @@ function* judgeLists(config: Config, chats: readonly Chat[], mayAct: boolean): I
     if (mayAct)
       yield warning(
         "told",
-        "Lightsout may act, but nobody is told when it asks or fails",
-        "Write people, as docs/how-to/notifications.md shows",
+        "Lightsout may act, but nobody is notified of approval requests or failures",
+        "Add people to the configuration; see docs/how-to/notifications.md",
       );
     return;
   }
   for (const [list, people] of Object.entries({ urgent, normal })) {
-    yield people.length > 0 ? ok(list, people.join(", ")) : warning(list, "nobody is on this list", `Name somebody in notify.${list}`);
+    yield people.length > 0 ? ok(list, people.join(", ")) : warning(list, "nobody is on this list", `Add someone to notify.${list}`);
   }
   const canAnswer = (person: string) => roles.get(person) !== "viewer" && chats.some((chat) => chat.listen && chat.people.includes(person));
   if (!told.some(canAnswer)) {
     const todo = "Give one of them role: operator, and an address on a service that has buttons";
-    yield warning("answers", `nobody who is told can answer from a message: ${listed(told)}`, todo);
+    yield warning("answers", `none of the recipients can approve from a notification: ${listed(told)}`, todo);
   }
   if (url === undefined)
-    yield warning("links", "messages have no link to the dashboard", "Write http.url: the address that a phone can open");
+    yield warning("links", "messages have no link to the dashboard", "Set http.url to a dashboard address that your phone can open");
 }
 
 function judgeHeartbeat(config: Config, mayAct: boolean): Finding[] {
@@ -58,6 +58,6 @@ function judgeHeartbeat(config: Config, mayAct: boolean): Finding[] {
   }
   const url = URL.parse(heartbeat.reveal());
   return url && /^https?:$/.test(url.protocol) && !url.username && !url.password
-    ? [ok("heartbeat", `it goes to ${url.host}`)]
-    : [failure("heartbeat", "notify.heartbeat is not a URL without a login", "Copy the push URL from your monitor")];
+    ? [ok("heartbeat", `sent to ${url.host}`)]
+    : [failure("heartbeat", "notify.heartbeat must be a URL without credentials", "Copy the push URL from your monitor")];
 }

@@ -61,7 +61,7 @@ function redfishOf(machine: string, bmc: MachineConfig["bmc"]): RedfishBmc {
   if (bmc?.kind === "redfish") return bmc;
   const why = bmc ? `only Redfish can be recorded, and its bmc is ${drivers[bmc.kind].name}` : "it has no bmc";
   throw new UnsupportedError(machine, "a recording", why, {
-    hint: "If its BMC speaks Redfish, give it a bmc with kind: redfish in a copy of lightsout.yaml, and name that with --config",
+    hint: "If the BMC supports Redfish, set bmc.kind: redfish in a copy of lightsout.yaml, and pass the copy with --config",
   });
 }
 
@@ -80,9 +80,9 @@ function assertFree(file: string): void {
     accessSync(dirname(file), constants.W_OK);
     if (!lstatSync(file, { throwIfNoEntry: false })) return;
   } catch (error) {
-    throw notRecorded(`${file} cannot be written: ${explain(error)}`, "Name a file in a folder that you may write to");
+    throw notRecorded(`${file} cannot be written: ${explain(error)}`, "Specify a file in a folder that you can write to");
   }
-  throw notRecorded(`${file} exists already`, "Name a file that does not exist, such as bmc.json.gz");
+  throw notRecorded(`${file} already exists`, "Specify a new file, such as bmc.json.gz");
 }
 
 function save(file: string, resources: Recording["resources"]): void {
@@ -90,6 +90,6 @@ function save(file: string, resources: Recording["resources"]): void {
   try {
     writeFileSync(file, /\.gz$/i.test(file) ? gzipSync(json) : json, { flag: "wx", mode: 0o600 });
   } catch (error) {
-    throw new LightsoutError("LO_RECORDING", `${file} could not be written: ${explain(error)}`, { hint: "Name another file" });
+    throw new LightsoutError("LO_RECORDING", `${file} could not be written: ${explain(error)}`, { hint: "Specify another file" });
   }
 }

@@ -20,9 +20,9 @@ export function checkScale(config: Config, inventory: Inventory): Finding[] {
       why ? warning(name, `${listed(same.map((one) => one.name))} can never sleep: ${why}`, "Ignore this if it is intended") : [],
     );
     const found = [
-      ...(config.cluster ? [] : [warning(name, "without a cluster no machine wakes or sleeps", "Write cluster.kubeconfig")]),
+      ...(config.cluster ? [] : [warning(name, "without a cluster no machine wakes or sleeps", "Set cluster.kubeconfig")]),
       ...(most > size || min === size
-        ? [warning(name, `its minimum is ${most} and its size ${size}, so none is left to sleep`, "Lower min")]
+        ? [warning(name, `the pool's minimum is ${most} and its size is ${size}, so no machine can sleep`, "Lower min")]
         : []),
       ...never,
     ];
@@ -40,7 +40,7 @@ export function findSleepers(
   { nodes }: ClusterSeen,
   asleep: readonly string[] | undefined,
 ): Map<string, Finding> {
-  if (asleep) return new Map(asleep.map((name) => [name, ok("sleep", "it sleeps, so its Node and its Talos are not checked")]));
+  if (asleep) return new Map(asleep.map((name) => [name, ok("sleep", "the machine is asleep, so its Node and Talos are not checked")]));
   const ready = new Set(nodes?.filter((node) => node.ready === "true").map(({ name }) => name));
   const unsure = warning(
     "sleep",
@@ -60,9 +60,9 @@ export async function checkNightwatch({ http, nightwatch, scale }: Config, api: 
   const trouble = api.runs ? undefined : await bindable(listen);
   if (trouble) return [failure(name, `Lightsout cannot listen on ${place} (${trouble})`, listenHint(trouble, "nightwatch.listen"))];
   if (tls && !hasTls(http.tls, api.host))
-    return [failure(name, "it needs the certificate of the API, which has none", "Write http.tls: on")];
+    return [failure(name, "nightwatch.tls uses the API's certificate, but the API has no TLS", "Set http.tls: on")];
   if (Object.keys(scale).length === 0)
-    return [warning(name, "no pool scales, so no machine can sleep", "Write scale: { by: orders } in a pool")];
+    return [warning(name, "no pool scales, so no machine can sleep", "Set scale: { by: orders } in a pool")];
   if (tls || isLoopback(listen.host)) return [ok(name, `its API is at ${place}`)];
-  return [warning(name, `others on the network can read the token that is sent to ${place}`, "Write nightwatch.tls: true")];
+  return [warning(name, `others on the network can read the token that is sent to ${place}`, "Set nightwatch.tls: true")];
 }

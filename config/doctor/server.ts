@@ -126,7 +126,7 @@ export async function checkServer(
       : isLoopback(at.host)
         ? ok(
             "access",
-            `${place} is loopback and has no tokens: root and the user that runs Lightsout may do everything, other users of this host may read`,
+            `${place} is loopback and has no tokens: root and the user that runs Lightsout have full access, other users of this host have read access`,
           )
         : failure("access", `${place} is reachable from other hosts, and there are no tokens`, "Create one with: lightsout token");
   const ending = tokens.flatMap(({ expires, name }) => {
@@ -156,47 +156,49 @@ async function checkTls(tls: ApiTls, { host, port }: Listen, now: number): Promi
   if (!hasTls(tls, host)) {
     if (isLoopback(host)) return ok("TLS", "off: only this host can reach the API");
     const seen = `off, and ${host}:${port} is reachable from other hosts: others on the network can read tokens and use them`;
-    return warning("TLS", seen, "Remove http.tls: off; or listen on 127.0.0.1 behind a proxy that speaks TLS");
+    return warning("TLS", seen, "Remove http.tls: off, or listen on 127.0.0.1 behind a proxy that terminates TLS");
   }
   const certificate = await readCertificate(tls);
   if (!certificate) {
-    if (tls.kind === "self-signed") return ok("TLS", `on; the first start creates the key and the certificate in ${tls.file}`);
+    if (tls.kind === "self-signed") return ok("TLS", `on; Lightsout creates the key and certificate on first start, in ${tls.file}`);
     return failure("TLS", `${tls.cert} contains no readable certificate`, "Correct http.tls");
   }
   const what =
-    tls.kind === "self-signed" ? `on; its own certificate, ${fingerprintOf(certificate)},` : `on; the certificate in ${tls.cert}`;
-  const renew = tls.kind === "self-signed" ? "Restart Lightsout: it then renews it" : "Renew it: Lightsout then reads it again";
+    tls.kind === "self-signed" ? `on; the self-signed certificate, ${fingerprintOf(certificate)},` : `on; the certificate in ${tls.cert}`;
+  const renew =
+    tls.kind === "self-signed" ? "Restart Lightsout to renew the certificate" : "Renew the certificate; Lightsout reloads it automatically";
   return judgeExpiry("TLS", what, certificate.validToDate.getTime(), now, renew);
 }
 
 async function checkListener(at: Listen, running: Running | undefined, config: Config): Promise<Finding> {
   if (running) return running.about ? checkRunning(running, running.about, config.site) : checkSilent(running, config);
   const trouble = await bindable(at);
-  if (trouble === undefined) return ok("listener", `no Lightsout runs here; ${at.host}:${at.port} is free`);
+  if (trouble === undefined) return ok("listener", `Lightsout is not running here; ${at.host}:${at.port} is free`);
   return failure("listener", `Lightsout cannot listen on ${at.host}:${at.port} (${trouble})`, listenHint(trouble, "http.listen"));
 }
 
 function checkRunning({ ok: well, url }: Running, about: NonNullable<Running["about"]>, site: string): Finding {
   if (about.site !== site) {
-    const todo = "Stop it, or give one of the two another http.listen";
+    const todo = "Stop that instance, or give the two sites different http.listen addresses";
     return failure("listener", `${url} is served by a Lightsout of site ${about.site}, but this configuration is for site ${site}`, todo);
   }
-  const runs = `Lightsout ${about.version} runs at ${url}`;
+  const runs = `Lightsout ${about.version} is running at ${url}`;
   if (!about.upToDate) {
     const todo = "Correct the problems above, or see its log; Lightsout reads the file again when it changes";
-    return warning("listener", `${runs}, but does not use the newest version of its file`, todo);
+    return warning("listener", `${runs}, but has not loaded the latest configuration`, todo);
   }
   if (well) return ok("listener", `${runs} and is healthy`);
-  return warning("listener", `${runs} and is not healthy`, "See lightsout runs, and its log");
+  return warning("listener", `${runs} and is not healthy`, "Check `lightsout runs` and the Lightsout log");
 }
 
 /** Without a valid token, Lightsout only reveals whether it is healthy. */
 function checkSilent({ ok: well, url }: Running, { site, store }: Config): Finding {
   if (store.kind === "embedded" && ["absent", "free"].includes(inspectStore(store.path, { site, keys: [] }).is)) {
-    const todo = "Set a token in LIGHTSOUT_TOKEN to see its site. If that is another, give one of the two another http.listen";
-    return warning("listener", `another Lightsout runs at ${url}: no process has ${store.path} open`, todo);
+    const todo =
+      "Set a token in LIGHTSOUT_TOKEN to see its site. If it serves another site, give the two sites different http.listen addresses";
+    return warning("listener", `another Lightsout is running at ${url}: no process has ${store.path} open`, todo);
   }
-  const seen = `a Lightsout runs at ${url} and is ${well ? "" : "not "}healthy`;
+  const seen = `a Lightsout instance is running at ${url} and is ${well ? "" : "not "}healthy`;
   const todo = "Set a token in LIGHTSOUT_TOKEN to see its site and what is wrong";
   return well ? ok("listener", `${seen}; set a token in LIGHTSOUT_TOKEN to see more`) : warning("listener", seen, todo);
 }
@@ -204,7 +206,7 @@ function checkSilent({ ok: well, url }: Running, { site, store }: Config): Findi
 /** What to do if Lightsout cannot listen on an address. */
 export const listenHint = (code: string, key: string): string =>
   code === "EADDRINUSE"
-    ? `Another program has the port: stop it, or choose another in ${key}`
+    ? `Another program is using the port: stop it, or choose another port in ${key}`
     : code === "EADDRNOTAVAIL"
       ? `This host has no such address: correct ${key}`
       : code === "EACCES"

@@ -19,9 +19,17 @@ export function checkWatts({ machines, watts: { limit = Infinity, perRack = Infi
     return names.length === 0 ? [] : [warning("watts", `${what}: ${listed(names)}`, todo)];
   };
   return [
-    ...warn(({ bmc, watts }) => !bmc && watts === undefined, "without a BMC their draw is a guess", "Declare it with the key watts"),
-    ...warn(({ watts = 0 }) => watts > least, `they draw more than ${least} W, and are never switched on`, "Raise the limit"),
-    ...warn(({ rack }) => perRack < Infinity && rack === undefined, "they have no rack, and count as one", "Write the rack of each"),
+    ...warn(
+      ({ bmc, watts }) => !bmc && watts === undefined,
+      "these machines have no BMC, so their power draw is estimated",
+      "Set watts for each machine",
+    ),
+    ...warn(({ watts = 0 }) => watts > least, `these machines draw more than ${least} W, and will never be powered on`, "Raise the limit"),
+    ...warn(
+      ({ rack }) => perRack < Infinity && rack === undefined,
+      "these machines have no rack, and are treated as one rack",
+      "Set rack for each machine",
+    ),
   ];
 }
 
@@ -35,7 +43,7 @@ export function checkExtensions({ machines }: Config): Finding[] {
       warning(
         "extensions",
         `${JSON.stringify(extension)} is not the name of an extension, so there is no image for ${listed(some.map(({ name }) => name))}`,
-        "Write each one like siderolabs/intel-ucode, as an item of its own",
+        "List each extension as a separate item, such as siderolabs/intel-ucode",
       ),
   );
 }
@@ -44,8 +52,8 @@ export function checkExtensions({ machines }: Config): Finding[] {
 function checkRepair(config: Config): Finding[] {
   const names = machinesOf(config).flatMap((machine) => (machine.repair === "power-cycle" && !cycleOf(machine) ? machine.name : []));
   if (names.length === 0) return [];
-  const seen = `power-cycle is allowed, but no BMC or outlet can switch off ${listed(names)}`;
-  return [warning("repair", seen, "Write bmc or mains for each, or repair: reboot")];
+  const seen = `power-cycle is allowed, but no BMC or outlet can power off ${listed(names)}`;
+  return [warning("repair", seen, "Set bmc or mains for each machine, or use repair: reboot")];
 }
 
 function checkGrace({ grace }: Config): Finding[] {
@@ -59,7 +67,7 @@ function checkPatience({ machines }: Config): Finding[] {
     bootTime && patience && milliseconds(patience) < milliseconds(bootTime) ? name : [],
   );
   if (names.length === 0) return [];
-  const seen = `it is shorter than bootTime, so a machine that restarts by itself may be cut while it boots: ${listed(names)}`;
+  const seen = `the grace period is shorter than bootTime, so a rebooting machine may be forced off while it boots: ${listed(names)}`;
   return [warning("patience", seen, "Raise patience, or remove it so that it is learned")];
 }
 
@@ -69,8 +77,10 @@ function checkNeeds({ cluster, machines, upgrade }: Config): Finding[] {
   const proposesNothing = upgrade.propose && !machines.some(({ talos }) => talos);
   return [
     ...(checked.length > 0
-      ? [warning("checks", `without a cluster, those of ${listed(checked)} cannot pass`, "Write cluster.kubeconfig")]
+      ? [warning("checks", `without a cluster, the checks of ${listed(checked)} cannot pass`, "Set cluster.kubeconfig")]
       : []),
-    ...(proposesNothing ? [warning("upgrade.propose", "nothing is declared that it could propose", "Write talos.version")] : []),
+    ...(proposesNothing
+      ? [warning("upgrade.propose", "no version or configuration is declared, so no rollout can be proposed", "Set talos.version")]
+      : []),
   ];
 }

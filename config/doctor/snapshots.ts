@@ -16,13 +16,13 @@ export async function checkSnapshots(config: Config, signal: AbortSignal): Promi
       failure(
         "place",
         `${blocked} cannot be written by this user`,
-        "Give the user that runs Lightsout write access, or name another snapshots.to",
+        "Give the user that runs Lightsout write access, or change snapshots.to",
       ),
     ];
   const storage = await openSnapshots(config, systemClock);
   const kept = (await storage.list(signal)).filter(({ name }) => isOfSite(name, config.site));
   const [newest] = kept;
   const where = "folder" in to ? to.folder : `s3://${to.s3.bucket}${to.s3.prefix === undefined ? "" : `/${to.s3.prefix}`}`;
-  const seen = newest === undefined ? "it has none yet" : `it has ${kept.length}, the newest from ${new Date(newest.at).toISOString()}`;
+  const seen = newest === undefined ? "no snapshots yet" : `${kept.length} stored, the newest from ${new Date(newest.at).toISOString()}`;
   return [ok("place", `${where} can be listed: ${seen}`)];
 }

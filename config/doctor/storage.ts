@@ -46,19 +46,20 @@ export async function checkStorage(
           ...new Set(uses.flatMap(({ client, initiator = client }) => (ours.has(client) || ours.has(initiator) ? [] : client))),
         ];
         if (withoutIqn.length > 0 && uses.some(({ client, initiator }) => client === initiator)) {
-          const todo = "Write it in storage.addresses: a machine without one does not count as detached meanwhile";
+          const todo = "Add the IQN to storage.addresses. While such sessions exist, a machine without an IQN is not treated as detached";
           gaps.push(warning(name, `it lists sessions only by their initiators, and no IQN is known for ${some(withoutIqn)}`, todo));
         }
         const pin = first.has(name) ? `; its certificate, sha256 ${first.get(name)}, will be pinned on first use` : "";
         if (others.length === 0) return ok(name, `it can be read; clients: ${some(listed) || "none"}${pin}`);
-        const todo = "If one of them is a machine, write it in storage.addresses: the gate does not protect that machine otherwise";
+        const todo =
+          "If a client is one of your machines, add its address to storage.addresses. Otherwise the gate does not protect that machine";
         return warning(name, `these clients are not known machines: ${some(others)}${pin}`, todo);
       } catch (error) {
         if (!unchecked.has(name)) return broken(name, error);
         return warning(
           name,
-          "the pinned fingerprint cannot be read from the store, so it was not asked",
-          "Write its fingerprint in tls.pin",
+          "not checked, because the pinned fingerprint cannot be read from the store",
+          "Set tls.pin to the certificate's fingerprint",
         );
       }
     }),
@@ -69,7 +70,7 @@ export async function checkStorage(
       warning(
         "addresses",
         `no IP address is known for ${some(without)}`,
-        "Write it in storage.addresses: a machine without one never counts as detached",
+        "Add the address to storage.addresses. A machine without an address is never treated as detached",
       ),
     );
   if (unknown.length > 0)

@@ -37,14 +37,14 @@ function checkPlace(path: string, { folder, volatile, shared, writable }: StoreF
       `Give the user that runs Lightsout write access to it and to ${folder}`,
     );
   if (shared !== undefined) {
-    const todo = "Name a file on a local disk of this host (ext4, xfs, zfs, btrfs)";
+    const todo = "Use a file on a local disk of this host (ext4, xfs, zfs, btrfs)";
     return failure("place", `${path} is on ${shared}, where file locks and syncs are not reliable`, todo);
   }
   if (volatile === undefined) return ok("place", `${path}, on a local file system, writable by this user`);
   return warning(
     "place",
-    `${path} is on ${volatile}: Lightsout loses everything that it knows when this host restarts`,
-    "Name a file on a disk",
+    `${path} is on ${volatile}: Lightsout loses all its state when this host restarts`,
+    "Use a file on a persistent disk",
   );
 }
 
@@ -53,7 +53,7 @@ const least = 96 * MiB;
 
 function checkDiskSpace({ folder, freeBytes }: StoreFolder): Finding {
   const seen = `${formatBytes(freeBytes)} free`;
-  const todo = `Free space on ${folder}: below 64 MiB Lightsout refuses events`;
+  const todo = `Free up space on ${folder}: below 64 MiB Lightsout refuses events`;
   if (freeBytes < least) return failure("disk space", seen, todo);
   return freeBytes < 1024 * MiB ? warning("disk space", seen, todo) : ok("disk space", seen);
 }
@@ -63,7 +63,10 @@ function readEmbedded(path: string, { machines, running, site }: StoreQuery): St
   try {
     const found = inspectStore(path, { site, keys: machines.map(pinKey) });
     if (found.is === "absent") {
-      return seen(ok("file", "it does not exist yet: the first start creates it, in WAL mode, and syncs every commit"), new Map());
+      return seen(
+        ok("file", "the store does not exist yet; Lightsout creates it on first start, in WAL mode, and syncs every commit"),
+        new Map(),
+      );
     }
     if (found.is === "free") {
       const { journal, schema, settings } = found;
@@ -76,12 +79,12 @@ function readEmbedded(path: string, { machines, running, site }: StoreQuery): St
       return seen(warning("file", `${whose} has it open, and the Lightsout at ${running.url} reports its state only with a token`, todo));
     }
     if (running?.about?.store === undefined) {
-      const todo = "See what that process is (ps), and stop it; or start it with this configuration";
+      const todo = "Identify the process with ps, then stop it or restart it with this configuration";
       return seen(failure("file", `${whose} has it open, and no Lightsout answers at the address of this configuration`, todo));
     }
     const { detail, ok: well } = running.about.store;
     const description = `${whose} has it open, so it was not read; the Lightsout at ${running.url} says: ${detail}`;
-    return seen(well ? ok("file", description) : failure("file", description, "See the log of that Lightsout"));
+    return seen(well ? ok("file", description) : failure("file", description, "Check that instance's log"));
   } catch (error) {
     return seen(broken("file", error));
   }

@@ -33,7 +33,7 @@ export async function openTalosFor(
       "its certificate",
       expiresAt,
       options.now,
-      "Make a new one: talosctl config new while this one is valid, else talosctl gen config --with-secrets --output-types talosconfig",
+      "Create a new talosconfig: talosctl config new while this one is valid, otherwise talosctl gen config --with-secrets --output-types talosconfig",
     );
     return { findings: [login, judgeRoles(roles)], talos };
   } catch (error) {
@@ -88,10 +88,10 @@ export async function checkTalos(
 function judge({ serial, talos, uuid }: MachineConfig, tag: string, found: SystemInformation): Finding {
   const { differs } = compareIdentity({ serial, uuid }, found);
   if (differs !== undefined)
-    return failure("Talos", `the machine that answers has ${differs}`, "Correct the address, uuid or serial of this machine");
+    return failure("Talos", `the machine at this address has ${differs}`, "Correct the address, uuid or serial of this machine");
   const declared = talos?.version;
   return ok(
     "Talos",
-    `${tag} answers and is this machine${declared === undefined || declared === tag ? "" : `; ${declared} is declared (lightsout upgrade)`}`,
+    `${tag} responds, and its identity matches${declared === undefined || declared === tag ? "" : `; ${declared} is declared (lightsout upgrade)`}`,
   );
 }

@@ -21,21 +21,27 @@ function* judgeReceivers({ alertmanager, http, webhooks = {} }: Config): Iterabl
   const rules = Object.keys(alertmanager?.alerts ?? {});
   if (rules.length === 0) return;
   yield http.tokens.some(({ role }) => role === "operator")
-    ? ok("rules", `/v1/alerts takes ${listed(rules)}`)
+    ? ok("rules", `/v1/alerts accepts ${listed(rules)}`)
     : warning("rules", "no token has the role operator, which a sender of alerts needs", "Create one with `lightsout token`");
 }
 
 function judgeAddresses({ alertmanager, machines }: Config): Finding[] {
   const without = machines.filter(({ address }) => address === undefined).map(({ name }) => name);
   if (!alertmanager?.machineLabels.includes("instance") || without.length === 0) return [];
-  return [warning("labels", `an IP address in the label instance does not find ${listed(without)}`, "Write the address of each")];
+  return [
+    warning(
+      "labels",
+      `alerts with an IP address in the instance label cannot be matched to ${listed(without)}`,
+      "Set address for each machine",
+    ),
+  ];
 }
 
 async function checkSilences(config: Config, signal: AbortSignal): Promise<Finding[]> {
   const silences = openSilences(config, config.site);
   if (!silences) return [];
   try {
-    return [ok("silences", `${config.alertmanager?.url} answers, and has ${(await silences.list(signal)).length} of this site`)];
+    return [ok("silences", `${config.alertmanager?.url} responds; silences for this site: ${(await silences.list(signal)).length}`)];
   } catch (error) {
     return [broken("silences", error)];
   } finally {

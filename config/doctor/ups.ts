@@ -23,12 +23,16 @@ function judgeStatus(name: string, reading: UpsReading): Finding {
   const text = readingText(reading);
   const doubt = doubtOf(reading);
   if (doubt) return failure(name, `${text}: ${doubt.why}`, doubt.remedy);
-  if (supplyOf(reading) !== "mains") return warning(name, text, "It does not report mains: check it");
+  if (supplyOf(reading) !== "mains") return warning(name, text, "The UPS does not report utility power. Check its power supply");
   if (dischargesOnMains(reading))
-    return warning(name, `${text}: it reports mains and a discharge, which counts as mains`, `If mains has failed, ${dischargeRemedy}`);
+    return warning(
+      name,
+      `${text}: the UPS reports utility power while discharging, which is treated as being on utility power`,
+      `If utility power has failed, ${dischargeRemedy}`,
+    );
   if (!reading.hidesOutages) return ok(name, text);
-  const todo = `Pull its plug for a moment. If it then reports OL DISCHRG, ${dischargeRemedy}`;
-  return warning(name, `${text}: models of this series report mains during a power failure`, todo);
+  const todo = `Briefly unplug the UPS. If it then reports OL DISCHRG, ${dischargeRemedy}`;
+  return warning(name, `${text}: models of this series report utility power even during a power failure`, todo);
 }
 
 function* judgeReading({ name, off }: Supply, reading: UpsReading): Iterable<Finding> {
@@ -37,17 +41,21 @@ function* judgeReading({ name, off }: Supply, reading: UpsReading): Iterable<Fin
   if (status.includes("RB")) yield warning(name, "its battery is worn out", "Replace the battery");
   if (charge === undefined) {
     yield off.some((stage) => stage.charge !== undefined)
-      ? failure(name, "it reports no charge, which a stage needs", "Use after in that stage")
-      : warning(name, "it reports no charge, so back.charge has no effect", "Make back.after long enough to charge it");
+      ? failure(name, "a stage uses charge, but the UPS does not report it", "Use the `after` key in that stage instead")
+      : warning(
+          name,
+          "the UPS does not report its charge, so back.charge has no effect",
+          "Make back.after long enough to recharge the battery",
+        );
   }
   const needed = off.flatMap(({ runtime }) => (runtime === undefined ? [] : milliseconds(runtime)));
   if (runtimeMs === undefined && needed.length > 0)
-    yield failure(name, "it reports no runtime, which a stage needs", "Use after in that stage");
+    yield failure(name, "a stage uses runtime, but the UPS does not report it", "Use the `after` key in that stage instead");
   if (runtimeMs !== undefined && needed.some((ms) => ms >= runtimeMs))
     yield warning(
       name,
-      "it has less runtime than a stage demands, so that stage begins after 30s on battery",
-      "Lower runtime, or the load",
+      "the battery runtime is already below a stage's threshold, so that stage starts after 30s on battery",
+      "Lower the stage's runtime, or reduce the load",
     );
 }
 
@@ -61,8 +69,8 @@ function judgeStages({ feeds, name, off }: Supply, machines: readonly MachineCon
   const early = shed.filter((machine) => machine.role === "control-plane" && stageOf(machine) < off.length - 1);
   const byHand = shed.filter(({ bmc }) => !bmc);
   return [
-    ...about(left, "these machines run until the battery is empty", "Name their pools in a stage"),
-    ...about(early, "control planes go off before the last stage", "Move their pool to the last stage"),
-    ...about(byHand, "these machines have no BMC to switch them on again", "Set their firmware to start with mains"),
+    ...about(left, "these machines run until the battery is empty", "Add their pools to a stage"),
+    ...about(early, "control planes are shut down before the last stage", "Move their pool to the last stage"),
+    ...about(byHand, "these machines have no BMC to power them back on", "Set their firmware to power on when AC power returns"),
   ];
 }

@@ -59,15 +59,15 @@ async function chooseListed(setup: Setup, bmc: Bmc) {
   const vms = await listThrough(setup, bmc);
   if (!vms) return undefined;
   const all = vms.map((one) => ({ ...one, id: Object.values(one.keys).join() }));
-  if (all.length === 0) throw new Failure("failed", `${bmc.address} lists no VM`, { hint: "Give the token the right VM.Audit on them" });
+  if (all.length === 0) throw new Failure("failed", `${bmc.address} lists no VM`, { hint: "Grant the token VM.Audit on the VMs" });
   const known = new Map(machinesIn(draft).flatMap(({ bmc: own, name }) => (own && isAt(own, bmc) ? [[unit(own), name] as const] : [])));
   for (const { id, keys, name, state } of all) {
     const machine = known.get(unit({ ...bmc, ...keys }));
     asked.say(`  ${id} ${name}, ${state}${machine === undefined ? "" : `; it is in the file as ${machine}`}`);
   }
-  const hint = `Name them with --vm: ${all.map(({ id, name }) => `${id} (${name})`).join(", ")}`;
-  const question = "Which VMs? Their numbers, with spaces between them";
-  const words = asked.vm ?? [await askFor(asked.terminal, question, "", noTerminal(`No VM of ${bmc.address} is chosen`, hint))];
+  const hint = `Select VMs with --vm: ${all.map(({ id, name }) => `${id} (${name})`).join(", ")}`;
+  const question = "Which VMs? Enter their numbers, separated by spaces";
+  const words = asked.vm ?? [await askFor(asked.terminal, question, "", noTerminal(`No VM of ${bmc.address} was selected`, hint))];
   const chosen = words
     .flatMap((word) => word.match(/[^\s,]+/g) ?? [])
     .map((word) => {
@@ -76,7 +76,7 @@ async function chooseListed(setup: Setup, bmc: Bmc) {
       return vm;
     });
   if (chosen.length > 1 && asked.name !== undefined)
-    throw new Failure("usage", `--name is for one machine, but ${chosen.length} VMs are chosen`, { hint: "Leave it out" });
+    throw new Failure("usage", `--name is for one machine, but ${chosen.length} VMs are selected`, { hint: "Omit --name" });
   return chosen;
 }
 
@@ -99,11 +99,11 @@ export async function read(bmc: Bmc, clock: Clock, { withDrives = false } = {}) 
       ...(uuid === undefined && uuids.length > 0
         ? [`its uuid (${uuids[0]}) is a manufacturer's placeholder and does not identify it`]
         : []),
-      ...(sharedSerials ? [`its serial (${sharedSerials[0]}) is that of the other systems of this BMC too, and does not identify it`] : []),
+      ...(sharedSerials ? [`its serial (${sharedSerials[0]}) is shared with other systems on this BMC, and does not identify it`] : []),
       ...(can.has("on")
         ? []
-        : [`the BMC offers no way to switch it on${unit(bmc) === undefined ? "" : ": check that --system names the host"}`]),
-      ...(account?.may === "too-little" ? [`the account is ${account.role}, which is not allowed to switch power`] : []),
+        : [`the BMC cannot power this system on${unit(bmc) === undefined ? "" : ": check that --system names the host"}`]),
+      ...(account?.may === "too-little" ? [`the account is ${account.role}, which is not allowed to control power`] : []),
     ];
     return {
       configured,
@@ -148,7 +148,7 @@ export function completion(
   const { isBmcOf, macs, serial, uuid } = reported;
   const notes = [...given];
   if (serial !== seen.serial || macs.length < seen.macs.length)
-    notes.push("a serial or MAC address that another machine of the file has too is left out");
+    notes.push("a serial or MAC address was omitted because another machine in the file has it too");
   const isOurs = !machine?.bmc || (isBmcOf(machine) && written?.kind === undefined);
   const keys = present({
     uuid: machine?.uuid ? undefined : uuid,
@@ -156,10 +156,10 @@ export function completion(
     macs: machine?.macs.length || macs.length === 0 ? undefined : macs,
     bmc: isOurs ? written : undefined,
   });
-  if (machine?.bmc && !isBmcOf(machine)) notes.push(`it keeps the bmc that the file has: ${machine.bmc.kind} at ${machine.bmc.address}`);
+  if (machine?.bmc && !isBmcOf(machine)) notes.push(`the existing bmc setting was kept: ${machine.bmc.kind} at ${machine.bmc.address}`);
   if ((uuid ?? serial) === undefined && !(machine && isIdentified(machine)))
     notes.push(
-      `neither uuid nor serial identifies it: write ${configured ? "its uuid, or acts on it ask first" : "one of them, or acts on it are refused"}`,
+      `no uuid or serial identifies this machine: set ${configured ? "its uuid, or actions on it need approval" : "one of them, or actions on it are refused"}`,
     );
   const renewal = certificate && "tls" in bmc && bmc.tls.verify === "pin" ? renewalOf(bmc.kind, certificate) : undefined;
   if (renewal) notes.push(`${renewal.seen}. ${renewal.todo}`);
@@ -170,7 +170,7 @@ export function completion(
 /** @param way.written the keys that `bmc` gets in the file; @param way.host a name from which the machine's may be derived */
 async function enter(setup: Setup, device: Answer, way: { bmc: Bmc; written: Keys | undefined; host: string }): Promise<InitMachine> {
   const { asked, draft } = setup;
-  if (asked.terminal) asked.say("  Reading it; slow firmware needs a quarter of a minute");
+  if (asked.terminal) asked.say("  Reading the BMC; slow firmware can take 15 seconds");
   const reading = await readThrough(setup, device, way.bmc);
   const { firmware, seen } = reading;
   const box = [seen.manufacturer, seen.model].filter(Boolean).join(" ") || "A machine";
@@ -194,7 +194,7 @@ async function nameOf({ asked, draft }: Setup, reported: Reported, host: string)
   const taken = machines.map(({ name }) => name);
   if (open.length === 0) return askName(asked, nameFor(host, taken));
   const others = listed(open);
-  if (asked.terminal) asked.say(`  It may be one of these in the file: ${others}. Type that name, or a new one`);
-  const hint = `Say which it is, or give it a new name: lightsout init ${shellWord(reported.address)} --add --name <machine>`;
+  if (asked.terminal) asked.say(`  This may be a machine that is already in the file: ${others}. Enter its name, or a new one`);
+  const hint = `Specify an existing or a new machine name: lightsout init ${shellWord(reported.address)} --add --name <machine>`;
   return askName(asked, "", noTerminal(`${reported.address} may be a new machine or ${others}`, hint));
 }

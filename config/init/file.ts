@@ -51,13 +51,13 @@ export interface Draft {
 export async function openDraft(file: string, add: boolean, env: Environment, blank: string = usualBlank): Promise<Draft> {
   const before = await readIfThere(file, "configuration");
   if (before && !add) {
-    throw new LightsoutError("LO_INIT_EXISTS", `${file} exists already and is not overwritten`, {
-      hint: "Add a machine to it with --add, or name another file with --out",
+    throw new LightsoutError("LO_INIT_EXISTS", `${file} already exists and was not overwritten`, {
+      hint: "Add a machine to it with --add, or specify another file with --out",
     });
   }
   if (!before && add) {
     throw new LightsoutError("LO_INIT_ABSENT", `${file} does not exist, so nothing can be added to it`, {
-      hint: "Leave out --add to create it",
+      hint: "Omit --add to create it",
     });
   }
   const from = { file, folder: dirname(file), env };
@@ -115,7 +115,7 @@ export async function openDraft(file: string, add: boolean, env: Environment, bl
       const changed = config ? parts.filter(([part]) => !isSame(contents[part], saved[part])) : [];
       for (const [part, target, kind] of changed) {
         if (isSame(await readIfThere(target, kind), saved[part])) continue;
-        throw new LightsoutError("LO_INIT_FILE", `${target} was changed while init ran, and is not overwritten`, {
+        throw new LightsoutError("LO_INIT_FILE", `${target} changed while init was running, and was not overwritten`, {
           hint: "Run it again, with --add",
         });
       }
@@ -147,19 +147,19 @@ export function edited<Change>(bytes: Uint8Array, edit: (text: string, change: C
 
 /** The first line tells editors where the JSON Schema is, which is part of the program: a relative path below the file's folder, or a URL. */
 const head = (file: string) => `# yaml-language-server: $schema=${schemaFrom(file)}
-# Written by \`lightsout init\`. With it Lightsout only observes, and shows what it would have done.
-# Check it, then run \`lightsout doctor\`, then \`lightsout serve\`. config/example.yaml has every key.
+# Written by \`lightsout init\`. Lightsout starts in observe mode: it only reports what it would do.
+# Review this file, then run \`lightsout doctor\`, then \`lightsout serve\`. config/example.yaml has every key.
 
 `;
 
-const usualBlank = `site: default                    # part of every subject and id: change it now, not later
+const usualBlank = `site: default                    # part of every event subject and ID; do not change it after the first start
 
-trust: observe                   # observe: only show; ask: a person decides; auto: act
+trust: observe                   # observe: only report; ask: require approval; auto: act automatically
 
-# cluster:                       # without it Lightsout does not see which machines are lost
+# cluster:                       # required to detect unresponsive machines
 #   kubeconfig: ~/.kube/config   # for the account in deploy/kubernetes/rbac.yaml
 
-# A machine may also have: role: control-plane (default: worker), pool, gpus, rack, and node (its Kubernetes Node, if that has another name).
+# A machine may also have: role: control-plane (default: worker), pool, gpus, rack, and node (its Kubernetes Node, if the name differs).
 machines:
 `;
 
@@ -172,7 +172,7 @@ function schemaFrom(file: string): string {
 const readIfThere = (file: string, kind: FileKind): Promise<Buffer | undefined> =>
   readBytes(file, kind).catch((error: FileError) => {
     if (isAbsent(error)) return undefined;
-    const hint = error.systemCode ? "Name another file with --out" : error.hint;
+    const hint = error.systemCode ? "Specify another file with --out" : error.hint;
     throw new LightsoutError("LO_INIT_FILE", error.message, { hint, cause: error });
   });
 
@@ -193,7 +193,7 @@ export async function replaceFile(file: string, text: Uint8Array): Promise<void>
     await rm(fresh, { force: true });
     const code = (cause as NodeJS.ErrnoException).code ?? String(cause);
     throw new LightsoutError("LO_INIT_FILE", `${file} cannot be written (${code})`, {
-      hint: "Name a file in a folder where this user may write",
+      hint: "Specify a file in a folder that this user can write to",
       cause,
     });
   }

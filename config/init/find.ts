@@ -36,14 +36,14 @@ function kindsOf({ kind: given }: InitOptions): readonly Kind[] {
   if (given === undefined) return allKinds;
   const kind = kindCalled(given) ?? allKinds.find((one) => one === given);
   if (kind !== undefined) return [kind];
-  throw new Failure("usage", `${shown(given)} is not a kind of BMC or outlet`, { hint: `Write one of ${allKinds.join(", ")}` });
+  throw new Failure("usage", `${shown(given)} is not a kind of BMC or outlet`, { hint: `Use one of ${allKinds.join(", ")}` });
 }
 
 function readAddress(given: string): string {
   const host = normaliseHost(given.trim());
   if (host !== undefined) return host;
   throw new Failure("usage", `${shown(given)} is not a host name or an IP address`, {
-    hint: "Write only the address, such as 10.0.10.11; a port goes in --port, and a subnet in --scan",
+    hint: "Specify only the address, such as 10.0.10.11. Use --port for a port, and --scan for a subnet",
   });
 }
 
@@ -62,7 +62,7 @@ function silence(address: string, kinds: readonly Kind[]): LightsoutError {
   const [only] = kinds.length === 1 ? kinds.map(driverOf) : [];
   const service = only && ("service" in only && only.service ? only.service : only.name);
   const hint = only
-    ? `Check the address and the network, and that ${service} is turned on at the device. Old ones may need --legacy`
+    ? `Check the address and the network, and that ${service} is enabled on the device. Older devices may need --legacy`
     : "Check the address and the network. Redfish and IPMI over LAN are often off by default, old BMCs may need --legacy, and a PDU without SNMP v3 needs --kind";
   return new LightsoutError("LO_INIT_SILENT", `${address}: ${only ? `${only.name} does not answer` : "no BMC, Proxmox or plug answers"}`, {
     hint,
@@ -79,8 +79,8 @@ export async function findNamed({ asked, clock, draft }: Task, given: readonly s
   const kinds = kindsOf(asked);
   const [kind] = kinds.length === 1 ? kinds : [];
   if (kind !== undefined && isBmcKind(kind) && !("password" in drivers[kind].keys)) {
-    throw new Failure("usage", `${drivers[kind].name} answers nothing, so there is nothing to read`, {
-      hint: `Write the machine into the file, with its macs and bmc: { kind: ${kind} }`,
+    throw new Failure("usage", `${drivers[kind].name} cannot be queried, so init cannot discover the machine`, {
+      hint: `Add the machine to the file manually, with its macs and bmc: { kind: ${kind} }`,
     });
   }
   const look = async (address: string, signal: AbortSignal): Promise<readonly Answer[]> =>
@@ -102,7 +102,7 @@ const bmcsFirst = (found: readonly Found[]) =>
 
 /** Throws if nobody could agree to a scan. */
 export function requireAskable({ terminal, yes }: InitOptions): void {
-  if (!yes && !terminal) throw noTerminal("A scan asks first", "Add --yes, if this network is yours");
+  if (!yes && !terminal) throw noTerminal("A scan needs confirmation", "Add --yes, if this network is yours");
 }
 
 /**
@@ -113,10 +113,10 @@ export async function findInSubnet({ asked, clock, draft }: Task, { addresses, n
   const kinds = kindsOf(asked);
   const acceptsAll = asked.accept?.includes("all") === true;
   const accepted = (asked.accept ?? []).filter((one) => one !== "all").map(readAddress);
-  const what = `${addresses.length} addresses of ${name} what they speak. That takes up to ${humanDuration(scanMs)}, and sends no password`;
+  const what = `${addresses.length} addresses of ${name} for BMCs and outlets. This takes up to ${humanDuration(scanMs)}, and sends no password`;
   requireAskable(asked);
-  asked.say(`Lightsout asks ${what}`);
-  if (!asked.yes && !(await agrees(asked.terminal, "Is this network yours to scan?"))) {
+  asked.say(`Lightsout will scan ${what}`);
+  if (!asked.yes && !(await agrees(asked.terminal, "Are you allowed to scan this network?"))) {
     if (!asked.cluster) throw new Failure("failed", "Nothing was scanned");
     asked.say("  Nothing was scanned");
     return { found: [], isDeclined: true };
@@ -130,7 +130,7 @@ export async function findInSubnet({ asked, clock, draft }: Task, { addresses, n
   const all = (await scan(addresses, look, clock)).flatMap(
     (answers) => choose(answers, asked, draft, acceptsAll || accepted.includes(answers[0]?.address ?? "")) ?? [],
   );
-  asked.say(all.length === 0 ? `No device answers. ${silence(name, kinds).hint}` : `${all.length} of them answer`);
+  asked.say(all.length === 0 ? `No device responded. ${silence(name, kinds).hint}` : `${all.length} of them responded`);
   const found = all.filter(({ device, machine }) => {
     const fed = machinesAt(draft, device.address).find(({ mains }) =>
       mains?.some((one) => isSameDevice(one, device.id) && one.address === device.address),
@@ -172,6 +172,8 @@ export async function findIncomplete({ asked, clock, draft }: Task): Promise<Sea
   const found = await scan(open, look, clock);
   const without = open.filter(({ bmc, mains }, index) => !bmc && !mains && found[index]?.length === 0).map(({ name }) => name);
   if (without.length > 0)
-    asked.say(`Nothing switches ${listed(without)} yet. Name their BMCs or plugs: lightsout init <address> --add, or --scan`);
+    asked.say(
+      `No power control is configured for ${listed(without)} yet. Add their BMCs or plugs: lightsout init <address> --add, or --scan`,
+    );
   return { found: found.flat(), silent };
 }

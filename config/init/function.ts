@@ -25,7 +25,7 @@ export async function newFunction({ folder, name }: { readonly folder: string; r
     copy(".ts", file);
     copy(".test.ts", test);
   } catch (cause) {
-    const hint = "Name a writable folder with --folder";
+    const hint = "Specify a writable folder with --folder";
     throw new LightsoutError("LO_FUNCTION", `Cannot write the function to ${folder}: ${explain(cause)}`, { hint, cause });
   }
   return { file, test };

@@ -50,7 +50,7 @@ async function addForInstall(task: Task, env: Environment, osAddress: OsAddress 
   const logins: Logins = { ...setup.logins, of: async (device) => (lender && loginLike(draft, lender, device)) ?? setup.logins.of(device) };
   const entered = await enterAll({ ...setup, logins }, found);
   const [machine = { name: asked.name ?? "" }, second] = entered.machines;
-  if (second) throw new Failure("usage", "Several machines are chosen. Nothing was written", { hint: "Add one at a time" });
+  if (second) throw new Failure("usage", "Several machines are selected. Nothing was written", { hint: "Add one at a time" });
   // A mistyped BMC address must not reconfigure a machine that is in service.
   if (asked.name === undefined && entered.machines[0]?.completed) {
     const hint = `Check the BMC's address. To change that machine, add --name ${machine.name}`;
@@ -80,10 +80,10 @@ async function find(task: Task) {
   if (incomplete) return incomplete;
   if (!asked.terminal)
     throw noTerminal(
-      "No address is given",
+      "No address was specified",
       "lightsout init --cluster, or: lightsout init 10.0.10.11 --user lightsout --password-env BMC_PASSWORD",
     );
-  if (!asked.add) asked.say("If your cluster runs already, lightsout init --cluster takes the machines from it");
+  if (!asked.add) asked.say("If you already have a cluster, lightsout init --cluster imports its machines");
   const given = (await asked.terminal.ask("Address of a BMC or plug, or a subnet to scan (10.0.10.0/24): ")).trim();
   return /^[\d.]+\/\d+$/.test(given) ? findInSubnet(task, readSubnet(given)) : findNamed(task, [given]);
 }

@@ -55,28 +55,28 @@ export function createLogins(asked: InitOptions, env: Environment, named: readon
 
   const askUser = async (device: Answer) => {
     if ("community" in driverOf(device.kind).keys)
-      return (await askFor(terminal, "Account of SNMP v3, or Enter for v2c, which sends its community in the clear", "")) || undefined;
+      return (await askFor(terminal, "SNMP v3 account, or Enter for v2c, which sends its community unencrypted", "")) || undefined;
     if (!isBmcKind(device.kind)) return undefined;
     const { user } = usualOf(device);
     return askFor(
       terminal,
       `Account on ${device.address}${device.maker === undefined ? "" : ` (${device.maker})`}`,
       user ?? "lightsout",
-      user ?? noTerminal("No account is given", "Add --user <name>"),
+      user ?? noTerminal("No account was specified", "Add --user <name>"),
     );
   };
   const secretIn = async (variable: string, what: string): Promise<string> => {
     if (!/^[A-Za-z_][A-Za-z0-9_]*$/.test(variable)) {
       // The text is not repeated, because it may be the password.
       throw new Failure("usage", "That is not the name of an environment variable", {
-        hint: `Write a name such as ${ofBmcs}, not the password`,
+        hint: `Enter a variable name such as ${ofBmcs}, not the password`,
       });
     }
     const known = (Object.hasOwn(env, variable) && bareValue(env[variable] ?? "")) || typed.get(variable);
     if (known) return known;
     const hint = `export ${variable}=… and try again: no option takes the ${what} itself`;
     if (!terminal) throw noTerminal(`The environment variable ${variable} is not set`, hint);
-    const secret = await terminal.askSecret(`  The ${what} (not shown, and not written): `);
+    const secret = await terminal.askSecret(`  The ${what} (not shown, and not saved): `);
     if (secret === "") throw new Failure("failed", `No ${what} was given`, { hint });
     typed.set(variable, secret);
     return secret;
@@ -103,7 +103,7 @@ export function createLogins(asked: InitOptions, env: Environment, named: readon
       const id = JSON.stringify(["user" in keys && keys.user, secret.reveal()]);
       if (refusedBy.has(id) && !accepted.has(id)) {
         chosen.clear();
-        throw new Failure("failed", `${address} was not asked: ${refusedBy.get(id)} has refused the same login`, {
+        throw new Failure("failed", `${address} was skipped, because ${refusedBy.get(id)} rejected the same credentials`, {
           hint: "Check the account and its password. Every further attempt could lock the account",
         });
       }

@@ -36,9 +36,12 @@ export function findMachine(machines: readonly MachineConfig[], reported: Report
   if (!match) return undefined;
   const refuse = (why: string, hint: string) => new Failure("failed", `${reported.address} ${why}`, { hint });
   const described = matches.map(({ by, machine }) => `${machine.name} by its ${by}`).join(" and ");
-  if (second) throw refuse(`is ${described}, but it can only be one`, "Look at the machines, and correct the one that is wrong");
+  if (second) throw refuse(`matches more than one machine: ${described}`, "Check the machines, and correct the wrong entry");
   if (name !== undefined && name !== match.machine.name)
-    throw refuse(`is ${described}, not ${name}`, `Check the address of the BMC. If you mean ${match.machine.name}, leave out the name`);
+    throw refuse(
+      `matches ${described}, not ${name}`,
+      `Check the address of the BMC. If you mean ${match.machine.name}, leave out the name`,
+    );
   const { differs } = compareIdentity(match.machine, reported);
   const { bmc, name: own } = match.machine;
   if (differs !== undefined) {
@@ -47,13 +50,13 @@ export function findMachine(machines: readonly MachineConfig[], reported: Report
     const hint =
       match.by === "name"
         ? "Give it another name"
-        : `Look at the machine, and correct ${own} in the file${ifAnother}. After a new mainboard: lightsout replace ${match.machine.name}`;
-    throw refuse(`would be ${described}, but reports ${differs}`, hint);
+        : `Check the machine, and correct ${own} in the file${ifAnother}. After a new mainboard: lightsout replace ${match.machine.name}`;
+    throw refuse(`matches ${described}, but reports ${differs}`, hint);
   }
   if (match.by !== "name" || !bmc) return match.machine;
   throw refuse(
-    `would be ${described}, but ${own} has another bmc: ${bmc.kind} at ${bmc.address}`,
-    `Give it another name, or first take bmc out of ${own} in the file`,
+    `matches ${described}, but ${own} has another bmc: ${bmc.kind} at ${bmc.address}`,
+    `Give it another name, or first remove bmc from ${own} in the file`,
   );
 }
 

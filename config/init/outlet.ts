@@ -17,7 +17,10 @@ export async function enterOutlets(setup: Setup, device: Answer): Promise<readon
   if (asked.outlet !== undefined || !hasSeveral) return [await enter(setup, device, present({ [key]: asked.outlet }))];
   const machines: InitMachine[] = [];
   do {
-    const missing = noTerminal(`No ${key} of ${device.address} is chosen`, `Add --outlet <${key === "entity" ? "switch.name" : "number"}>`);
+    const missing = noTerminal(
+      `No ${key} of ${device.address} was selected`,
+      `Add --outlet <${key === "entity" ? "switch.name" : "number"}>`,
+    );
     const which = await askFor(asked.terminal, `Which ${key}? Press Enter if there are no more`, "", missing);
     if (which === "") break;
     machines.push(await enter(setup, device, { [key]: which }));
@@ -47,7 +50,7 @@ async function enter(setup: Setup, device: Answer, which: object): Promise<InitM
     const moved = mains?.find((one) => isSameDevice(one, id) && one.address !== address);
     if (!moved) continue;
     throw new Failure("failed", `${address} is the device ${id}, which the file has at ${moved.address}, for ${name}`, {
-      hint: "Give that address; or correct it in the file, and let your DHCP server always give it the same one",
+      hint: "Use that address, or correct it in the file and give the device a DHCP reservation",
     });
   }
   const fed = machinesIn(draft).find(({ mains = [] }) => mains.some((one) => placeOf(one) === placeOf(settings)));
@@ -55,15 +58,15 @@ async function enter(setup: Setup, device: Answer, which: object): Promise<InitM
   if (fed?.name === name) {
     const own = fed.mains?.find((one) => placeOf(one) === placeOf(settings));
     const lacksTls = device.certificate && own && !("tls" in own && own.tls?.verify !== "plain");
-    const notes = lacksTls ? [`it speaks HTTPS: write mains.tls: { pin: ${device.certificate?.fingerprint} }`] : [];
+    const notes = lacksTls ? [`the device supports HTTPS: set mains.tls: { pin: ${device.certificate?.fingerprint} }`] : [];
     return { name, ...about, completed: [], notes };
   }
   const machine = machinesIn(draft).find((one) => one.name === name);
   const entry = keysOf(device, false, { ...which, ...("id" in driverOf(kind).keys && present({ id })), ...login?.written });
   draft.enter({ name, comment: `On ${outletName(settings)}`, keys: { mains: [...(machine?.mains ?? []).map(() => ({})), entry] } });
   const notes = [
-    "an outlet does not know what it feeds: follow the cable before you trust it",
-    ...(machine ? [] : ["write its address, and its uuid or serial"]),
+    "an outlet cannot report which machine it powers: trace the cable to confirm",
+    ...(machine ? [] : ["set the machine's address, and its uuid or serial"]),
   ];
   return { name, ...about, ...(machine && { completed: ["mains"] }), notes };
 }
@@ -73,14 +76,14 @@ async function askFed({ asked, draft }: Setup, address: string): Promise<string>
   const given = asked.feeds ?? asked.name;
   if (asked.feeds !== undefined && !names.includes(asked.feeds)) {
     const [near] = nearest(asked.feeds, names, 1);
-    const hint = `${near === undefined ? "" : `Did you mean ${near}? `}To add a new machine, write --name instead`;
+    const hint = `${near === undefined ? "" : `Did you mean ${near}? `}To add a new machine, use --name instead`;
     throw new Failure("usage", `The file has no machine ${asked.feeds}`, { hint });
   }
   if (given !== undefined) return given;
   const hint = `lightsout init ${shellWord(address)} --add --feeds <machine>`;
-  if (asked.terminal) asked.say(`  Which machine does it feed?${names.length > 0 ? ` The file has ${listed(names)}` : ""}`);
+  if (asked.terminal) asked.say(`  Which machine does it power?${names.length > 0 ? ` The file has ${listed(names)}` : ""}`);
   for (;;) {
-    const name = await askName(asked, "", noTerminal(`Nothing says which machine ${address} feeds`, hint));
+    const name = await askName(asked, "", noTerminal(`The machine that ${address} powers was not specified`, hint));
     if (names.includes(name) || (await agrees(asked.terminal, `  The file has no ${name}. Add it as a new machine?`))) return name;
   }
 }

@@ -2,7 +2,7 @@ import { Failure, type InitOptions, type Terminal } from "#adapters/cli/mod.ts";
 import { writtenMachine } from "../schema/machine.ts";
 import { type Answer, speaks } from "./probe.ts";
 
-export const noTerminal = (what: string, hint: string) => new Failure("usage", `${what}, and there is no terminal to ask at`, { hint });
+export const noTerminal = (what: string, hint: string) => new Failure("usage", `${what}, and there is no terminal for a prompt`, { hint });
 
 /** Asks for a value; an empty answer means `usual`. Without a terminal, returns or throws `otherwise`. */
 export async function askFor(terminal: Terminal | undefined, what: string, usual: string, otherwise: string | Error = usual) {

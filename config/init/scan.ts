@@ -38,12 +38,12 @@ export function readSubnet(given: string): Subnet {
   const size = 2 ** (32 - prefix);
   if (prefix < shortestPrefix) {
     throw new Failure("usage", `${given} has ${size.toLocaleString("en")} addresses, too many to scan`, {
-      hint: `Name the subnet of your BMCs, at most a /${shortestPrefix}, or their addresses`,
+      hint: `Specify the subnet of your BMCs, at most a /${shortestPrefix}, or their addresses`,
     });
   }
   if (!notPublic.check(address)) {
     throw new Failure("usage", `${given} is a public range, which Lightsout does not scan`, {
-      hint: "Name a private subnet. If your BMCs have public addresses, name each: lightsout init <address>",
+      hint: "Specify a private subnet. If your BMCs have public addresses, add each one: lightsout init <address>",
     });
   }
   const first = Math.floor(address.split(".").reduce((sum, part) => sum * 256 + Number(part), 0) / size) * size;

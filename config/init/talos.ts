@@ -25,7 +25,7 @@ export async function completeThroughTalos(
   try {
     talos = await openTalos(config, { inventory, addressOf: osAddress ?? addressesOf(inventory, () => undefined) });
   } catch (error) {
-    say(`Talos is not asked for uuids: ${explain(error)}`);
+    say(`Cannot read uuids from Talos: ${explain(error)}`);
     return done;
   }
   const ask = async ({ address, name }: (typeof open)[number], signal: AbortSignal) => {
@@ -33,7 +33,7 @@ export async function completeThroughTalos(
       const [system, is] = await Promise.all([talos.of(name).system(signal), talos.of(name).node(signal)]);
       // All machines of a cluster accept its talosconfig, so an address that has moved would give this one the identity of another.
       if (is && is.name !== inventory.machine(name).node)
-        throw new Error(`the Node at its address is ${is.name}. Correct the address, or write node: ${is.name}`);
+        throw new Error(`the Node at its address is ${is.name}. Correct the address, or set node: ${is.name}`);
       const keys = present({
         uuid: system.uuid === undefined || isPlaceholderUuid(system.uuid) ? undefined : system.uuid,
         serial: system.serial === undefined || isPlaceholderSerial(system.serial) ? undefined : system.serial,

@@ -20,14 +20,19 @@ export async function requireTrust(setup: Setup, { device, isAccepted, machine }
   // The connection itself checks what the file says.
   if (pin === undefined && machine?.bmc && !isUnpinned(machine.bmc)) return;
   if (!certificate) {
-    if (pin !== undefined) throw new Failure("usage", `--pin is for a certificate, and ${address} has none`, { hint: "Leave it out" });
-    if (!isPlain(device) || plain || (await agrees(terminal, "  It has no TLS: others on the network can take it over. Go on?"))) return;
+    if (pin !== undefined) throw new Failure("usage", `--pin is for a certificate, and ${address} has none`, { hint: "Omit --pin" });
+    if (
+      !isPlain(device) ||
+      plain ||
+      (await agrees(terminal, "  The device has no TLS, so others on the network can take control of it. Continue?"))
+    )
+      return;
     throw new Failure("failed", `${address} answers only without TLS. No password was sent`, {
-      hint: "Turn on TLS at the device, or accept this with --plain",
+      hint: "Enable TLS on the device, or accept the risk with --plain",
     });
   }
   const { fingerprint } = certificate;
-  const refuse = (why: string, next = "if they differ, somebody intercepts the connection") =>
+  const refuse = (why: string, next = "if they differ, someone is intercepting the connection") =>
     new Failure("failed", `The certificate of ${address} ${why}. No password was sent`, { hint: `${compare}; ${next}` });
   if (pin !== undefined) {
     if (fingerprintOf(pin) === fingerprint) return;
@@ -39,7 +44,7 @@ export async function requireTrust(setup: Setup, { device, isAccepted, machine }
   if (earlier?.length) throw refuse(`is not the one that was pinned before, sha256 ${earlier[0]}`, ifSame);
   if (!earlier && !terminal) throw refuse("may have changed: the store with its earlier fingerprint cannot be read", ifSame);
   // A person who has just accepted the device has seen its certificate.
-  if (!isAccepted || !terminal || (await agrees(terminal, "  Is this its own certificate? If so, it is pinned."))) return;
+  if (!isAccepted || !terminal || (await agrees(terminal, "  Is this the device's certificate? If so, it will be pinned."))) return;
   throw refuse("is not trusted");
 }
 

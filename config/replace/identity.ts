@@ -79,7 +79,7 @@ export function newIdentity(facts: Facts): { readonly board: Board; readonly not
 function refuseSwapByUuid({ fleet, machine, others, row }: Facts, uuid: string | undefined): void {
   const { name } = machine;
   const owner = others.find((other) => isSame(other.uuid, uuid));
-  if (owner) throw notReplaced(name, `the inventory gives uuid ${uuid} to ${owner.name}`);
+  if (owner) throw notReplaced(name, `the inventory assigns uuid ${uuid} to ${owner.name}`);
   for (const other of fleet.filter((one) => one.name !== name)) {
     const reported = [other.witnesses.node, other.witnesses.bmc].map(uuidOf);
     if (reported.some((one) => isSame(one, uuid))) throw notReplaced(name, `${other.name} reports uuid ${uuid} too`);
@@ -101,7 +101,7 @@ function withoutShared({ machine, others }: Facts, found: Signs): Signs {
   const swapped = owner ?? (takesSerial ? bySerial[0] : undefined);
   if (swapped) {
     const value = bySerial.includes(swapped) ? `serial ${swapped.serial}` : "one of its MAC addresses";
-    throw notReplaced(machine.name, `the inventory gives ${value} to ${swapped.name}`);
+    throw notReplaced(machine.name, `the inventory assigns ${value} to ${swapped.name}`);
   }
   const macs = found.macs.filter((mac) => !byMac.some((other) => other.macs.includes(mac)));
   return bySerial.length > 0 && !hasSerial(machine, found) ? { uuid: found.uuid, macs } : { ...found, macs };

@@ -39,7 +39,7 @@ async function confirmedCertificate(bmc: Bmc, pinned: string | undefined, option
       "failed",
       `The certificate of ${address} has the fingerprint ${fingerprint}, not the one in --pin. No password was sent`,
       {
-        hint: "Check the fingerprint and bmc.address. If both are right, somebody intercepts the connection",
+        hint: "Check the fingerprint and bmc.address. If both are right, someone is intercepting the connection",
       },
     );
   }

@@ -22,7 +22,7 @@ export async function prepareReplacement(options: ReplaceOptions, env: Environme
   const row = fleet.find((one) => one.name === name);
   if (config.site !== site || !row) {
     throw new Failure("failed", `The running Lightsout (site ${site}) does not use ${name} of ${options.config} (site ${config.site})`, {
-      hint: "Name its file with --config, or choose another Lightsout with --site or --url",
+      hint: "Specify its configuration with --config, or choose another Lightsout with --site or --url",
     });
   }
   const settings = config.machines.find((one) => one.name === name)?.bmc;
@@ -53,7 +53,11 @@ function readMac(given: string): string {
 
 const save = (draft: Draft, machine: string): Promise<void> =>
   draft.save().catch((error: unknown) => {
-    throw new Failure("failed", `The drill of ${machine} is void, but its new identity is not saved: ${messageOf(error)}`, {
-      hint: "Run this command again as a user who may write the file, or with --config and the file's source",
-    });
+    throw new Failure(
+      "failed",
+      `The drill result of ${machine} was invalidated, but its new identity could not be saved: ${messageOf(error)}`,
+      {
+        hint: "Run this command again as a user who may write the file, or with --config and the file's source",
+      },
+    );
   });

@@ -45,7 +45,7 @@ export function createFailureNotice(file: string, { clock, env, log }: Options):
     const messages = await connect();
     if (!messages) return true;
     incident ??= randomUUID();
-    const text = `Lightsout on ${hostname()} ${what}. It recovers no machine until it runs again`;
+    const text = `Lightsout on ${hostname()} ${what}. It cannot recover machines until it is running again`;
     const lines = explain(error).split("\n").filter(Boolean).slice(0, 5);
     await messages.raise(incident, { text, lines }, AbortSignal.timeout(requestMs));
     return record.write({ incident, sent: Object.fromEntries(open) });
@@ -79,7 +79,7 @@ export function createFailureNotice(file: string, { clock, env, log }: Options):
         { clock, log },
         {
           name: "failure-notice",
-          task: "report that it runs again",
+          task: "report that it is running again",
           runsOn: "all",
           firstAfterMs: stableMs,
           everyMs: stableMs,

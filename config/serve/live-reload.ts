@@ -67,7 +67,7 @@ export async function startServing(
   if (first.store.kind === "nats") {
     const { warnOfRights } = await import("../doctor/nats.ts");
     warnOfRights(first.store, first.site, log).catch((error) =>
-      log.note("warn", `the rights on NATS could not be checked: ${explain(error)}`),
+      log.note("warn", `the NATS permissions could not be checked: ${explain(error)}`),
     );
   }
   let refused: RefusedConfig | undefined;
@@ -141,7 +141,7 @@ function refuseShorter(before: Config, next: Config, { file }: InventoryFile): v
   const missing = missingMachines(before, next);
   if (missing.length === 0) return;
   throw new LightsoutError(tooEarly, `${file} was changed a moment ago and may still be incomplete. Missing machines: ${listed(missing)}`, {
-    hint: "Lightsout uses it when it has not changed for half a minute",
+    hint: "Lightsout loads the file once it has been unchanged for 30 seconds",
   });
 }
 
@@ -156,9 +156,9 @@ async function refuseLeavingOut(before: Config, next: Config, { claims, store }:
     if (!holder || isFinished(entries) || (openObligations(entries).length === 0 && !lastDisruption(entries))) continue;
     throw new LightsoutError(
       tooEarly,
-      `${name} is missing from it, but ${holder.function} (run ${holder.run}) has taken ${name} out of service`,
+      `${name} is missing from the new configuration, but ${holder.function} (run ${holder.run}) has taken ${name} out of service`,
       {
-        hint: `Lightsout uses it as soon as that run has ended. To end it: lightsout cancel ${holder.run}`,
+        hint: `Lightsout loads the configuration when that run ends. To cancel the run: lightsout cancel ${holder.run}`,
       },
     );
   }

@@ -17,9 +17,9 @@ const most = 2000;
 function formatFact(fact: Fact): string | undefined {
   switch (fact.is) {
     case "started":
-      return `${fact.event.type} received: run begins`;
+      return `${fact.event.type} received: run started`;
     case "done":
-      return fact.timedOut ? `${paint("red", "✘")} ${fact.step}: not in time` : `${paint("green", "✔")} ${fact.step}`;
+      return fact.timedOut ? `${paint("red", "✘")} ${fact.step}: timed out` : `${paint("green", "✔")} ${fact.step}`;
     case "waiting":
       return `… ${fact.paused ? fact.reason : fact.step}`;
     case "intent":
@@ -45,9 +45,9 @@ function formatFact(fact: Fact): string | undefined {
     case "interrupted":
       return `${paint("yellow", "interrupted")}: ${fact.reason}`;
     case "restarted":
-      return "begins anew";
+      return "run restarted";
     case "fenced":
-      return "taken over from a worker that is gone";
+      return "taken over from a Lightsout instance that stopped";
     default:
       return undefined;
   }
@@ -57,10 +57,10 @@ function formatFact(fact: Fact): string | undefined {
 function bookkeeping(fact: Fact): string {
   if (fact.is === "obliged") return `to clean up later: ${fact.obligation.kind} (by hand: ${fact.obligation.undo})`;
   if (fact.is === "cleared") return `cleaned up: ${fact.kind}`;
-  if (fact.is === "inherited") return `takes over the pending cleanup of run ${fact.from}`;
-  if (fact.is === "resumed") return `checks whether this happened: ${fact.step}`;
-  if (fact.is === "word") return `${fact.who} says of ${fact.step}: ${fact.word}`;
-  return fact.is === "released" ? "its worker stops, and another continues it" : fact.is;
+  if (fact.is === "inherited") return `took over the pending cleanup of run ${fact.from}`;
+  if (fact.is === "resumed") return `checking whether this action took effect: ${fact.step}`;
+  if (fact.is === "word") return `${fact.who} reported the outcome of ${fact.step}: ${fact.word}`;
+  return fact.is === "released" ? "this instance is stopping; another will continue the run" : fact.is;
 }
 
 /**

@@ -28,7 +28,7 @@ export async function serve(options: {
   const { log, out, listen } = options;
   if (!existsSync(options.config)) {
     throw new LightsoutError("LO_CONFIG", `There is no configuration to serve: ${resolve(options.config)} does not exist`, {
-      hint: "Create one with: lightsout init; or name yours with --config. To try Lightsout on simulated machines: lightsout demo",
+      hint: "Create one with lightsout init, or specify another file with --config. To try Lightsout on simulated machines: lightsout demo",
     });
   }
   const stopping = stopSignal();
@@ -46,7 +46,7 @@ export async function serve(options: {
   printAddress(serving.lightsout, out);
   void printTrust(serving.lightsout, out)
     .then(() => printFirstSteps(serving.lightsout, out))
-    .catch((error) => out(`The rack cannot be shown: ${explain(error)}`));
+    .catch((error) => out(`Cannot list the machines: ${explain(error)}`));
   const failure = await Promise.race([stopping, serving.lightsout.store.failed ?? stopping]);
   await stopResolving();
   if (failure) {
@@ -56,20 +56,20 @@ export async function serve(options: {
     await Promise.allSettled([notice.report("has exited, because it cannot write to its store", failure), closed]);
     process.exit(1);
   }
-  out("stopping after the acts in progress");
+  out("stopping after the actions in progress");
   await stopFollowing();
   await serving.close();
   // Everything is stored by now. A connection that opened during the stop, or a timer of a site's function, must not keep the process.
   setTimeout(() => {
-    log.note("warn", `ending with these still open: ${listed(process.getActiveResourcesInfo())}`);
+    log.note("warn", `exiting with these resources still open: ${listed(process.getActiveResourcesInfo())}`);
     process.exit();
   }, 2000).unref();
 }
 
 const meanings: Readonly<Record<Trust, string>> = {
-  observe: "Lightsout shows what it would do, and does nothing",
-  ask: "Lightsout asks a person before it acts",
-  auto: "Lightsout acts by itself",
+  observe: "Lightsout only reports what it would do",
+  ask: "Lightsout asks for approval before it acts",
+  auto: "Lightsout acts automatically",
 };
 
 /** Prints the trust in force. It differs from the file after `lightsout trust`, and for `auto` without a valid drill. */
@@ -86,7 +86,7 @@ async function printTrust({ inventory, ports, worker: { runs, runtime } }: Light
     if (names.length > 0) out(`${trust}: ${listed(names)} (${meaning})`);
   }
   const lowered = rows.flatMap(({ name, trust, trustInForce }) => (trust === trustInForce ? [] : name));
-  if (lowered.length > 0) out(`auto is set for ${listed(lowered)}, but counts as ask without a valid drill`);
+  if (lowered.length > 0) out(`auto is set for ${listed(lowered)}, but is treated as ask without a valid drill`);
 }
 
 /**
@@ -104,12 +104,12 @@ async function printFirstSteps({ inventory, machines }: Lightsout, out: (line: s
 
 const next = [
   "",
-  "Lightsout does nothing to any of them until you allow it. Next steps:",
-  "  lightsout doctor                   what is wrong, and what to do about it",
-  "  lightsout identify <machine>       blink its light, to find it in the rack",
-  "  lightsout why <machine>            what Lightsout would do to it, and what each guard says",
-  "  lightsout trust pool <pool> ask    let Lightsout act after it has asked you",
-  "  lightsout drill <machine>          measure how it goes off and comes back; then set trust to auto",
+  "Lightsout takes no action on any machine until you allow it. Next steps:",
+  "  lightsout doctor                   check the setup for problems",
+  "  lightsout identify <machine>       blink a machine's light to find it in the rack",
+  "  lightsout why <machine>            explain a machine's status, and what Lightsout would do",
+  "  lightsout trust pool <pool> ask    let Lightsout act with your approval",
+  "  lightsout drill <machine>          test a machine's recovery, so that you can set trust to auto",
 ];
 
 /** Prints where Lightsout answers. */

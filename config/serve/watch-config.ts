@@ -55,7 +55,7 @@ export function watchConfig(
       const before = serving.lightsout.fingerprint;
       const { config, inventory } = loaded;
       const changes = await serving.replace(config, { ...inventory, unfinished: inventory.file !== file && checks < checksUntilComplete });
-      log.note("info", `${why}: ${file} is in use${changes.length === 0 ? ", and changes nothing" : `: it ${changes.join("; ")}`}`);
+      log.note("info", `${why}: ${file} was reloaded${changes.length === 0 ? ", with no changes" : `: it ${changes.join("; ")}`}`);
       register();
       logWarnings(loaded, log);
       const { fingerprint } = serving.lightsout;
@@ -68,7 +68,7 @@ export function watchConfig(
       if (code !== tooEarly || reason !== logged) {
         log.note(
           code === tooEarly ? "warn" : "error",
-          `${why}: ${file} is not used, and the previous configuration stays in use: ${reason}`,
+          `${why}: ${file} was not reloaded, and the previous configuration stays in use: ${reason}`,
         );
       }
       logged = reason;
@@ -107,7 +107,7 @@ export function watchConfig(
 }
 
 /** The message that tells people which fingerprint to expect when they log in. */
-export const fingerprintHint = (fingerprint: string) => `Compare the fingerprint of its certificate at \`lightsout login\`: ${fingerprint}`;
+export const fingerprintHint = (fingerprint: string) => `Check that \`lightsout login\` shows this certificate fingerprint: ${fingerprint}`;
 
 /** The files of a configuration by path, with the version of each. */
 export type FileVersions = Map<string, string | undefined>;

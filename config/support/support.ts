@@ -34,7 +34,7 @@ export async function writeBundle(options: SupportOptions, { doctor, env }: Pick
   const configured = configuration?.config?.machines ?? [];
   const matching = configured.filter(({ name }) => preferred.has(name));
   const machines = matching.length > 0 ? matching : configured.slice(0, maxSupportMachines);
-  const checks = await attempt("the checks of doctor", () => {
+  const checks = await attempt("the doctor checks", () => {
     if (!options.doctor) return undefined;
     if (!configuration?.config) throw new Error("they need a valid configuration");
     return doctor({ config: options.config, machines: machines.map(({ name }) => name) });

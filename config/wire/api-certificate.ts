@@ -88,7 +88,7 @@ async function keepOwn(file: string, names: readonly string[], now: number): Pro
     const read = readPair(pair);
     if (read.subject !== "CN=Lightsout") {
       throw new LightsoutError("LO_HTTP_CERTIFICATE", `${file} contains a certificate that Lightsout did not create`, {
-        hint: "Name it in http.tls as cert and key: Lightsout does not overwrite those files",
+        hint: "Set it as http.tls.cert and http.tls.key instead. Lightsout never overwrites those files",
       });
     }
     const covered = names.every((name) => (isIP(name) ? read.checkIP(name) : read.checkHost(name)) !== undefined);
@@ -99,7 +99,7 @@ async function keepOwn(file: string, names: readonly string[], now: number): Pro
   const cert = signOwn(key, { names, now, days: validDays });
   await writePrivate(file, key + cert).catch((error: unknown) => {
     throw new LightsoutError("LO_HTTP_CERTIFICATE", `the API's own certificate cannot be saved: ${explain(error)}`, {
-      hint: "In http.tls: { selfSigned: <path> }, name a file that Lightsout may write",
+      hint: "Set http.tls.selfSigned to a file that Lightsout can write",
     });
   });
   return { cert, key };

@@ -57,7 +57,7 @@ export function missingSnapshots(
 const unreadable = (error: unknown): Problem => ({
   kind: "snapshots",
   severity: "normal",
-  what: "Lightsout cannot check the snapshots of etcd: their storage does not answer",
+  what: "Lightsout cannot check the etcd snapshots: their storage is not responding",
   why: explain(error),
   machines: [],
   commands: [lightsout("doctor"), lightsout("snapshot")],
@@ -66,8 +66,8 @@ const unreadable = (error: unknown): Problem => ({
 const tooOld = (newest: number | undefined, due: number): Problem => ({
   kind: "snapshots",
   severity: "normal",
-  what: `No snapshot of etcd has been taken since ${newest === undefined ? "the start" : new Date(newest).toISOString()}`,
-  why: `One was due at ${new Date(due).toISOString()}`,
+  what: `No etcd snapshot has been taken since ${newest === undefined ? "Lightsout started" : new Date(newest).toISOString()}`,
+  why: `A snapshot was due at ${new Date(due).toISOString()}`,
   machines: [],
   commands: [lightsout("runs", undefined, "--function", "etcd-snapshot"), lightsout("snapshot")],
 });
@@ -118,9 +118,9 @@ const expiringLogin = ({ command, end, hands, name }: Login, now: number): Probl
   commands: [...(command === undefined ? [] : [command]), lightsout("doctor")],
 });
 
-const renewTalosconfig = "Make a new one while this one works: talosctl -n <control plane> config new <file> --roles os:admin";
+const renewTalosconfig = "Create a new talosconfig before this one expires: talosctl -n <control plane> config new <file> --roles os:admin";
 const replaceTalosconfig =
-  "Make a new one from the cluster's secrets: talosctl gen config <cluster> <endpoint> --with-secrets secrets.yaml --output-types talosconfig";
+  "Create a new talosconfig from the cluster's secrets: talosctl gen config <cluster> <endpoint> --with-secrets secrets.yaml --output-types talosconfig";
 
 /** Reports workers that know different machines. That is normal while a new file is copied from host to host. */
 export async function differentMachines(store: Pick<EventStore, "kv">): Promise<Problem[]> {
@@ -132,8 +132,8 @@ export async function differentMachines(store: Pick<EventStore, "kv">): Promise<
     {
       kind: "workers",
       severity: "normal",
-      what: "The workers do not know the same machines, so a recovery or an order can fail: give every host the same configuration",
-      why: `Their names, BMCs, GPUs or access to Talos differ: ${lines.toSorted().join("; ")}`,
+      what: "The Lightsout instances have different inventories, so recoveries and commands can fail. Use the same configuration on every host",
+      why: `Machine names, BMCs, GPUs or Talos access differ: ${lines.toSorted().join("; ")}`,
       machines: [],
       commands: [lightsout("config check")],
       afterMs: 15 * 60_000,

@@ -51,7 +51,14 @@ export function attestationsController({
     // A machine that does not answer stays attested.
     await each([...attested], atOnce, (machine) => power.of(machine).state(signal).catch(ignoreDeviceFailure));
   };
-  return { name: "attestations", task: "check machines that are attested off", runsOn: "all", everyMs, isJittered: true, reconcile };
+  return {
+    name: "attestations",
+    task: "check machines that an operator confirmed off",
+    runsOn: "all",
+    everyMs,
+    isJittered: true,
+    reconcile,
+  };
 }
 
 /** How many attested machines are read at the same time. */

@@ -22,7 +22,7 @@ export async function serveAutoscaler(
   const sender = { origin: "operator", actor: "cluster-autoscaler", ingress: ingressName("grpc") } as const;
   const groups = startNodeGroups(runtime, ports, (event) =>
     submitEvent(operator, { ...event, ...sender }, (role, what) => {
-      if (role === "admin") throw new RefusedError(`${what} is not allowed to cluster-autoscaler`);
+      if (role === "admin") throw new RefusedError(`${what} is not allowed for cluster-autoscaler`);
     }),
   );
   started(groups.close);

@@ -61,7 +61,7 @@ export function destinationsOf({ bmcEvents, machines, site }: Config): Destinati
 export async function prepareReceiver(config: BmcEventsConfig): Promise<KeyPair> {
   // Whoever can read one BMC's subscriptions could guess a short key from its token.
   if (config.key.reveal().length < 32)
-    throw new LightsoutError("LO_CONFIG", "bmcEvents.key has fewer than 32 characters", { hint: "Make one with: openssl rand -hex 32" });
+    throw new LightsoutError("LO_CONFIG", "bmcEvents.key has fewer than 32 characters", { hint: "Create one with: openssl rand -hex 32" });
   if (!config.tls) {
     const { signOwn } = await import("#adapters/http/self-signed.ts");
     const [key, host] = [createKey(), hostOf(receiverUrl(config))];

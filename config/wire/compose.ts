@@ -252,7 +252,7 @@ async function startWork(config: Config, parts: Parts & Interfaces, { started }:
     const { serveAutoscaler } = await import("./autoscaler.ts");
     await serveAutoscaler(config.autoscaler, { runtime, ports, operator, listeners, started });
   }
-  await sessions.sweep().catch((error) => log.note("warn", `sessions that have ended stay in the store: ${String(error)}`));
+  await sessions.sweep().catch((error) => log.note("warn", `could not remove ended sessions from the store: ${String(error)}`));
   await startBmcEvents(config, { runtime, power: powers, operator, listeners, readNow, started });
   if (config.mqtt) {
     const { startMqtt } = await import("./mqtt.ts");

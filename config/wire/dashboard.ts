@@ -11,8 +11,8 @@ import { isBuiltin } from "./functions.ts";
 import { schedulesOf } from "./schedules.ts";
 
 const descriptions: Readonly<Record<string, string>> = {
-  "etcd-snapshot": "etcd is saved",
-  "drift-check": "The machines are compared with what is declared",
+  "etcd-snapshot": "etcd snapshot",
+  "drift-check": "Configuration drift check",
 };
 
 /** Returns the routes of the dashboard. Where watts are measured, it starts to record them for its graphs. */
@@ -30,7 +30,7 @@ export function openDashboard(
       at: readCron(cron, config.timezone)?.next(now),
       what: descriptions[name] ?? name,
     }));
-    return [...due, { at: ports.policy.quietUntil(now), what: "The quiet hours end" }].flatMap(({ at, what }) => (at ? { at, what } : []));
+    return [...due, { at: ports.policy.quietUntil(now), what: "Quiet hours end" }].flatMap(({ at, what }) => (at ? { at, what } : []));
   }, 1);
   const scheduled = (now: number) => after(Math.floor(now / 60_000));
   const screen = createScreen({ ...parts, runtime: worker.runtime, runs: worker.runs, scheduled, isBuiltin });

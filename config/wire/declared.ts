@@ -27,7 +27,7 @@ export function createDeclared(options: {
   /** Its installer follows from what it runs, so the file alone gives no whole configuration. */
   const withoutImage = (machine: string): ConfigProblem | undefined => {
     if (configs.has(machine) || configs.versions?.(machine)?.version === undefined) return undefined;
-    const fix = "Write talos.schematic, talos.extensions or talos.installer in lightsout.yaml, for the machine, its pool or all";
+    const fix = "Set talos.schematic, talos.extensions or talos.installer in lightsout.yaml, for the machine, its pool or all machines";
     return { level: "error", code: "not-declared", path: "", message: `The schematic of ${machine} is not declared`, fix };
   };
   const problemsOf = async (machine: string): Promise<readonly ConfigProblem[]> => {
@@ -89,7 +89,7 @@ export function dnsmasqOf({ machines, netboot }: Config): string {
   const { dnsmasq, url } = netboot ?? {};
   if (!dnsmasq || url === undefined) {
     throw new LightsoutError("LO_NOT_CONFIGURED", "The settings for dnsmasq are missing", {
-      hint: "Write netboot.url and netboot.dnsmasq in lightsout.yaml: { interface, subnet }",
+      hint: "Set netboot.url and netboot.dnsmasq: { interface, subnet } in lightsout.yaml",
     });
   }
   const named = machines.filter(({ macs }) => macs.length > 0);

@@ -17,10 +17,10 @@ export function triggerMistake(
       "Import a built-in event, or use defineMachineEvent, defineSchedule or defineCommand",
     ];
   if (schedule?.timezone !== undefined && !isTimezone(schedule.timezone))
-    return [`"${schedule.timezone}" is not a time zone`, "Write one such as Europe/Berlin"];
+    return [`"${schedule.timezone}" is not a time zone`, "Use a time zone such as Europe/Berlin"];
   if (schedule && !readCron(schedule.cron, "UTC"))
     return [
-      `"${schedule.cron}" is not a cron expression that is ever due`,
+      `"${schedule.cron}" is not a valid cron expression, or never fires`,
       'Write minute, hour, day, month and weekday, such as "0 3 * * *"',
     ];
   if (acts.length > 0 && (schedule || (command && !command.args.includes("machine"))))

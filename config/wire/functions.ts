@@ -163,17 +163,20 @@ function mistakeIn(
   if (at < 0) return undefined;
   const [similar] = nearest(String(uses[at]), portNames);
   return [
-    `uses lists ${JSON.stringify(uses[at])}, which is no port`,
+    `uses lists ${JSON.stringify(uses[at])}, which is not a port`,
     similar ? `Did you mean ${similar}?` : `Ports: ${portNames.join(", ")}`,
   ];
 }
 
 /** What to do about the errors that Node reports for code that a compiler accepts. */
 const loadHints: readonly (readonly [RegExp, string])[] = [
-  [/outside a module/, 'Write "type": "module" in the package.json above it'],
+  [/outside a module/, 'Set "type": "module" in the nearest package.json'],
   [/does not provide an export/, "Check the name. If it is a type, import it with `import type`"],
-  [/ERR_UNSUPPORTED_TYPESCRIPT_SYNTAX/, "Node only removes types: use no enums, namespaces or parameter properties"],
-  [/ERR_MODULE_NOT_FOUND/, "Import your own files with their endings (./shared/link.ts), and install other packages in the folder above"],
+  [/ERR_UNSUPPORTED_TYPESCRIPT_SYNTAX/, "Node.js only strips types: do not use enums, namespaces or parameter properties"],
+  [
+    /ERR_MODULE_NOT_FOUND/,
+    "Include the file extension in local imports (./shared/link.ts), and install other packages in the parent folder",
+  ],
 ];
 
 /** Names the line of the file, which Node puts only into the error's stack. */
@@ -225,5 +228,5 @@ export const functionIdFor =
   (event: EventDefinition): string => {
     const found = functions.find((spec) => spec.on === event);
     if (found) return found.id;
-    throw new LightsoutError("LO_FUNCTION", `no function listens to ${event.type}`, { hint: "Check the folder of your own functions" });
+    throw new LightsoutError("LO_FUNCTION", `no function listens to ${event.type}`, { hint: "Check your functions folder" });
   };

@@ -108,7 +108,8 @@ export function openNetboot(
       ...(programs !== undefined && { programs }),
       onUnknown(seen, address) {
         unknown.record(seen, address).then(
-          (isNew) => isNew && log.note("info", `netboot: an unknown machine (${address}) was sent to its disk. See: lightsout arms`),
+          (isNew) =>
+            isNew && log.note("info", `netboot: an unknown machine (${address}) was told to boot from its disk. See: lightsout arms`),
           (error: unknown) => log.note("error", `netboot: an unknown machine (${address}) could not be recorded: ${explain(error)}`),
         );
       },
@@ -149,14 +150,15 @@ export function openNetboot(
 function logNotice({ detail, machine = "a machine", peer, what }: NetbootNotice, log: Pick<RuntimeLog, "note">): void {
   if (what === "asset-missing")
     log.note("error", `netboot: ${machine} (${peer}) cannot boot from the network, because a file is missing: ${detail}`);
-  if (what === "refused") log.note("warn", `netboot: ${peer} asked to boot as ${machine}, which is armed, and was refused: ${detail}`);
+  if (what === "refused")
+    log.note("warn", `netboot: ${peer} asked to boot as ${machine}, which has network boot enabled, and was refused: ${detail}`);
   if (what === "talos-started") log.note("info", `netboot: ${machine} runs Talos in memory (${peer}) and ${detail}`);
   if (what === "script-armed") log.note("info", `netboot: ${machine} (${peer}) boots from the network ${detail}`);
 }
 
 const none = (machine: string): never => {
   throw new LightsoutError("LO_NOT_CONFIGURED", `${machine} cannot boot from the network: no boot server is configured`, {
-    hint: "Write netboot in lightsout.yaml",
+    hint: "Configure netboot in lightsout.yaml",
   });
 };
 

@@ -17,8 +17,8 @@ export async function serveNightwatch({ awakeFor, listen, tls, token }: Nightwat
   const { log } = runtime;
   const certificate = tls ? parts.certificate : undefined;
   if (tls && !certificate) {
-    throw new LightsoutError("LO_NOT_CONFIGURED", "nightwatch.tls needs the certificate of the API, which has none", {
-      hint: "Write http.tls: on",
+    throw new LightsoutError("LO_NOT_CONFIGURED", "nightwatch.tls uses the API's certificate, but the API has no TLS", {
+      hint: "Set http.tls: on",
     });
   }
   const { createNightwatchApp } = await import("#adapters/http/nightwatch.ts");
@@ -26,7 +26,7 @@ export async function serveNightwatch({ awakeFor, listen, tls, token }: Nightwat
   const served = await listeners.serve("nightwatch", app, listen, certificate?.pair);
   const renewal = certificate?.renewal((pair) => served.renew(pair));
   const stopFollowing = renewal && runController({ ...runtime, clock: systemClock }, { ...renewal, name: "nightwatch-certificate" });
-  log.note("info", `the API of nightwatch is at ${served.url}`);
+  log.note("info", `the nightwatch API is at ${served.url}`);
   return async () => {
     await stopFollowing?.();
     await served.close();

@@ -54,7 +54,7 @@ export async function openTalos(
   });
 }
 
-const hint = "Write talos.talosconfig in lightsout.yaml, with a certificate of the role os:admin";
+const hint = "Set talos.talosconfig in lightsout.yaml to a talosconfig with the os:admin role";
 
 const noTalos: TalosMachines = {
   absent: true,

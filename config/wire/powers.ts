@@ -56,7 +56,7 @@ export function createPowers(options: { machines: readonly MachineConfig[] } & D
     const power = powers.get(machine);
     if (power) return power;
     throw new UnsupportedError(machine, "power", "it has no BMC in the inventory", {
-      hint: `Switch it by hand, or add its bmc in lightsout.yaml. To free its volumes while it is off: lightsout attest ${machine} off`,
+      hint: `Power it on or off manually, or add its bmc in lightsout.yaml. To release its volumes while it is off: lightsout attest ${machine} off`,
     });
   };
   const toShow = (machine: string): Power => {

@@ -4,8 +4,8 @@ import { type Clock, LightsoutError } from "#events";
 import type { Config } from "../schema/schema.ts";
 
 const none = (): never => {
-  throw new LightsoutError("LO_NOT_CONFIGURED", "No place for snapshots of etcd is configured", {
-    hint: "Write snapshots.to in lightsout.yaml: a folder, or a bucket under s3",
+  throw new LightsoutError("LO_NOT_CONFIGURED", "No destination for etcd snapshots is configured", {
+    hint: "Set snapshots.to in lightsout.yaml to a folder or an S3 bucket",
   });
 };
 

@@ -41,7 +41,7 @@ test.each([
 ])("passes without secrets, and names the machines whose base it lacks (%#)", async (base, why) => {
   const { code, text } = await check({ "worker.yaml": base });
   expect(text).toContain(`the machine configuration of w-1, w-2: the base is ${why}`);
-  expect(text).toMatch(/the secrets .*SECURE_ON.*w-1.*: this check reads none\n {2}the files talosconfig/);
+  expect(text).toMatch(/the secrets .*SECURE_ON.*w-1.*: config check does not read secrets\n {2}the files talosconfig/);
   expect(text).not.toContain("no known problems");
   expect(code).toBe(0);
 });
@@ -136,7 +136,7 @@ test.each([undefined, generated("worker")])("names every patch that is wrong (%#
 
 test("warns of a power cycle that nothing can do, and passes", async () => {
   const { code, text } = await check(changed("defaults: {", "defaults: { repair: power-cycle,"));
-  expect(text).toContain("warning: repair: power-cycle is allowed, but no BMC or outlet can switch off w-2\n  → Write bmc or mains");
+  expect(text).toContain("warning: repair: power-cycle is allowed, but no BMC or outlet can power off w-2\n  → Write bmc or mains");
   expect(code).toBe(0);
   expect((await check(changed("defaults: {", "defaults: { repair: reboot,"))).text).not.toContain("warning");
 });
@@ -144,7 +144,7 @@ test("warns of a power cycle that nothing can do, and passes", async () => {
 test.each([
   ["defaults: { bootTime: 8m }\npatience: 3m", "patience: it is shorter than bootTime", "defaults: { bootTime: 3m }\npatience: 3m"],
   ["upgrade: { propose: true }", "upgrade.propose: nothing is declared", "upgrade: { propose: true }\ntalos: { version: v1.13.9 }"],
-  [nodeCheck, "checks: without a cluster, those of w-1 cannot pass", `${nodeCheck}\ncluster: { kubeconfig: ./kubeconfig }`],
+  [nodeCheck, "checks: without a cluster, the checks of w-1 cannot pass", `${nodeCheck}\ncluster: { kubeconfig: ./kubeconfig }`],
 ])("warns of %j, and passes", async (settings, warning, mended) => {
   const withIt = (text) => check({ "lightsout.yaml": `${text}\nmachines: { w-1: { serial: A1 } }` });
   expect(await withIt(settings)).toEqual({ code: 0, text: expect.stringContaining(`warning: ${warning}`) });

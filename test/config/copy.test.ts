@@ -37,7 +37,7 @@ test("only the named files are copied, logins leave the home folder, and a secon
 });
 
 test.for([
-  ["env:AMT_PASSWORD", "The environment lacks AMT_PASSWORD"],
+  ["env:AMT_PASSWORD", "Missing environment variables: AMT_PASSWORD"],
   ["file:/home/user/password", "could not read /home/user/password"],
 ])("a secret from %s that the service would lack is refused", async ([reference, message]) => {
   const { at, copy } = site(withPassword(reference));

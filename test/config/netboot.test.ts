@@ -63,7 +63,7 @@ it("a device that impersonates an armed machine is reported by the log and by an
   await port.arms.arm("gpu-01", { run: "run-1", profile: { kernel: "a", initramfs: "b", args: [] }, within: "1h" });
   for (const _ of [1, 2]) expect(await script("3c-ec-ef-00-00-02")).not.toContain("kernel ");
   const why = "gpu-01 has the address 10.0.20.11; if DHCP assigns a different address, add a reservation";
-  expect(notes).toEqual([`warn netboot: 127.0.0.1 asked to boot as gpu-01, which is armed, and was refused: ${why}`]);
+  expect(notes).toEqual([`warn netboot: 127.0.0.1 asked to boot as gpu-01, which has network boot enabled, and was refused: ${why}`]);
   expect(refused).toEqual([{ machine: "gpu-01", run: "run-1", address: "127.0.0.1", why }]);
 });
 
@@ -93,7 +93,7 @@ it("without a boot server no machine can be armed, and the error says so", async
   await expect(port.prepare("gpu-01", { wipe: true })).rejects.toMatchObject({
     code: "LO_NOT_CONFIGURED",
     message: "gpu-01 cannot boot from the network: no boot server is configured",
-    hint: "Write netboot in lightsout.yaml",
+    hint: "Configure netboot in lightsout.yaml",
   });
   expect(() => port.way("gpu-01")).toThrow("no boot server is configured");
 });

@@ -37,8 +37,8 @@ test("the doctor names the machines that a limit of watts cannot count, or never
   const machines = "machines: [{ name: a, rack: r1 }, { name: b, rack: r1, watts: 901 }, { name: c, watts: 900 }]";
   expect(checkWatts(load(machines))).toEqual([]);
   expect(checkWatts(load(`watts: { perRack: 900 }\n${machines}`)).map(({ seen }) => seen)).toEqual([
-    "without a BMC their draw is a guess: a",
-    "they draw more than 900 W, and are never switched on: b",
-    "they have no rack, and count as one: c",
+    "these machines have no BMC, so their power draw is estimated: a",
+    "these machines draw more than 900 W, and will never be powered on: b",
+    "these machines have no rack, and are treated as one rack: c",
   ]);
 });

@@ -35,9 +35,9 @@ test("the doctor finds a stage that cannot begin, and machines that no stage shu
   const found = await checkUps(await load("OL", "{ pools: [gpu], runtime: 10m }"));
   expect(found.map(({ result, seen }) => `${result}: ${seen}`)).toEqual([
     "ok: OL, 90 %",
-    "failure: it reports no runtime, which a stage needs",
+    "failure: a stage uses runtime, but the UPS does not report it",
     "warning: these machines run until the battery is empty: two",
-    "warning: these machines have no BMC to switch them on again: one",
+    "warning: these machines have no BMC to power them back on: one",
   ]);
 });
 

@@ -122,7 +122,7 @@ test("a configuration that came too early is tried again automatically, and logg
   onTestFinished(stop);
   writeFileSync(file, config("  - name: two\n"));
   await eventually(() => expect(notes).toHaveLength(2));
-  expect(notes[0]).toContain("is not used, and the previous configuration stays in use: gpu-01 is being recovered");
+  expect(notes[0]).toContain("was not reloaded, and the previous configuration stays in use: gpu-01 is being recovered");
   expect(notes[1]).toContain("is in use: it removes gpu-01");
   expect(why).toHaveLength(3);
 });

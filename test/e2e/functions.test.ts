@@ -64,7 +64,7 @@ const broken: readonly (readonly [Record<string, string>, RegExp])[] = [
     { "a.ts": inventoryWalk, "broken.ts": inventoryWalk.replace('"inventory-walk"', '"other"') },
     /walk-requested is defined twice.*subfolder/,
   ],
-  [{ "broken.ts": inventoryWalk.replace('"power"]', '"powr"]') }, /uses lists "powr", which is no port Did you mean power/],
+  [{ "broken.ts": inventoryWalk.replace('"power"]', '"powr"]') }, /uses lists "powr", which is not a port Did you mean power/],
   [{ "broken.ts": inventoryWalk.replace('["inventory", "power"]', '"power"') }, /uses is "power", not a list/],
 ];
 

@@ -18,7 +18,9 @@ export type OsAddress = (machine: string) => ProbeAddress | undefined;
 export function diskKeys(given: string): Keys {
   const id = given.trim();
   if (id === "" || /^(\/dev\/|([shv]d[a-z]|nvme\d+n\d+)$)/.test(id))
-    throw new Failure("usage", `${shown(given)} does not identify a disk`, { hint: "Give its serial or WWID: device names change" });
+    throw new Failure("usage", `${shown(given)} does not identify a disk`, {
+      hint: "Specify the disk's serial or WWID, because device names can change",
+    });
   return /^(naa|eui|t10|nvme|uuid)\./.test(id) ? { wwid: id } : { serial: id };
 }
 

@@ -13,7 +13,7 @@ import type { OwnFile } from "./own-files.ts";
 export function readAddress(given: string): string {
   const host = readHost(given.trim());
   if (host !== undefined) return canonicalAddress(host) ?? host;
-  throw new Failure("usage", `${shown(given)} is not a host name or an IP address`, { hint: "Write one such as 10.0.20.14" });
+  throw new Failure("usage", `${shown(given)} is not a host name or an IP address`, { hint: "Use an address such as 10.0.20.14" });
 }
 
 const textOf = (files: readonly OwnFile[]): string => files.map(({ text }) => text).join("\n");
@@ -33,7 +33,8 @@ export function fillAddresses(files: readonly OwnFile[], machine: MachineConfig,
     const isStatic = canonicalAddress(address) !== undefined && open.some((one) => one.includes("(address 1 "));
     if (blank !== undefined) fill(files, blank, address);
     else if (address !== machine.address || isStatic) {
-      const hint = open.length > 0 ? `It needs: ${open.join(", ")}` : `Its address is ${machine.address}. To change that, edit its files`;
+      const hint =
+        open.length > 0 ? `Missing values: ${open.join(", ")}` : `Its address is ${machine.address}. To change that, edit its files`;
       throw new Failure("usage", `The configuration of ${machine.name} has no place for ${address}. Nothing was written`, { hint });
     }
   }

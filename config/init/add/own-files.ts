@@ -87,7 +87,7 @@ function pathFrom(folder: string, file: string): string {
 export async function requireFree(files: readonly OwnFile[]): Promise<void> {
   for (const { file, source, text } of files) {
     if (source === undefined || !existsSync(file) || (await readText(file, "machineConfig")) === text) continue;
-    throw new Failure("failed", `${file} exists already. Nothing was written`, { hint: "Move it away, or choose another --name" });
+    throw new Failure("failed", `${file} already exists. Nothing was written`, { hint: "Move it away, or choose another --name" });
   }
 }
 

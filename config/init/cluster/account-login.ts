@@ -40,7 +40,7 @@ export function chooseLoginFile(folder: string, configured: Config["cluster"], a
       hint: "Choose that cluster with kubectl config use-context, or move the file away",
     });
   }
-  throw new LightsoutError("LO_INIT_EXISTS", `${usual} is not a login of Lightsout's account, and is not overwritten`, {
+  throw new LightsoutError("LO_INIT_EXISTS", `${usual} is not a kubeconfig for Lightsout's account, and was not overwritten`, {
     hint: "Move it away, and run this command again",
   });
 }

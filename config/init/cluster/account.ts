@@ -64,7 +64,7 @@ export async function makeAccount(task: AccountTask): Promise<Account> {
   try {
     const plan = await makePlan(task, login, client);
     if (plan.lacking.length === 0 && !plan.needsLogin) {
-      asked.say(`Lightsout has its account in the cluster, and its login is in ${login.file}`);
+      asked.say(`Lightsout's service account is up to date, and its kubeconfig is ${login.file}`);
       return { did: "kept", ...named };
     }
     if (await isWanted(task, plan, login, admin)) {
@@ -72,7 +72,7 @@ export async function makeAccount(task: AccountTask): Promise<Account> {
       if (plan.needsLogin) await logIn(task, login, admin, client);
       return { did: "made", ...named };
     }
-    sayCommands(task, login, admin, "Nothing is changed. To do it yourself:");
+    sayCommands(task, login, admin, "Nothing was changed. To do it yourself:");
     return { did: "declined", ...unchanged };
   } catch (error) {
     if (!(error instanceof LightsoutError) || error.code === "LO_CLI_INTERRUPTED") throw error;
@@ -116,9 +116,9 @@ async function isAccepted(kubeconfig: KubeconfigSource): Promise<boolean> {
 async function isWanted({ agreed, asked }: AccountTask, plan: Plan, login: LoginFile, admin: KubeContext): Promise<boolean> {
   const lines = [
     ...plan.lacking.flatMap((one) => one.lines),
-    ...(plan.needsLogin ? [`${login.before ? "renew the" : "write a"} login for up to a year in ${login.file}`] : []),
+    ...(plan.needsLogin ? [`${login.before ? "renew the" : "write a"} token, valid for up to a year, in ${login.file}`] : []),
   ];
-  asked.say(`Lightsout uses an account of its own, with only the rights that it needs. For the cluster at ${admin.cluster.server}:`);
+  asked.say(`Lightsout uses its own service account, with only the permissions that it needs. For the cluster at ${admin.cluster.server}:`);
   for (const line of lines) asked.say(`  ${line}`);
   return agreed === true || (await agrees(asked.terminal, login.before ? "Update the account?" : "Create the account?"));
 }
@@ -128,15 +128,15 @@ async function logIn({ asked, clock }: AccountTask, login: LoginFile, admin: Kub
   const text = withToken(login, admin, token);
   if (!login.before && !(await isAccepted({ text }))) {
     throw new LightsoutError("LO_CONFIG", `${admin.cluster.server} does not accept the token that it has issued`, {
-      hint: "A proxy such as Omni or Rancher has logins of its own: use a kubeconfig that names the Kubernetes API itself",
+      hint: "Proxies such as Omni and Rancher use their own authentication. Use a kubeconfig that points directly to the Kubernetes API",
     });
   }
   await writeLogin(login.file, text);
-  asked.say(`  The login in ${login.file} expires on ${dateOf(expiresAt)}. Only you can read it, and git ignores it`);
+  asked.say(`  The token in ${login.file} expires on ${dateOf(expiresAt)}. Only you can read the file, and git ignores it`);
   asked.say(
     expiresAt - clock.now() > expiresSoonMs
-      ? "  `lightsout attention` warns 30 days before. This command then renews it"
-      : "  The API server allows no longer one. Raise its --service-account-max-token-expiration, and run this command again",
+      ? "  `lightsout attention` warns 30 days before it expires. Run this command again to renew it"
+      : "  The API server limits the token's lifetime. Raise its --service-account-max-token-expiration, and run this command again",
   );
 }
 

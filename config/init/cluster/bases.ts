@@ -48,7 +48,7 @@ export async function saveBases(task: BasesTask): Promise<Bases> {
         await writeOnce(fileOf(name), text);
       } catch (error) {
         failed.push({ machine: name, why: explain(error) });
-        asked.say(`  The configuration of ${name} is not saved: ${explain(error)}`);
+        asked.say(`  The configuration of ${name} was not saved: ${explain(error)}`);
       }
     });
     const rest = failed.length === 0 ? "" : `. For ${listed(failed.map(({ machine }) => machine))}, run this command again`;
@@ -60,13 +60,11 @@ export async function saveBases(task: BasesTask): Promise<Bases> {
 
 async function isWanted({ agreed, asked }: BasesTask, count: number, folder: string): Promise<boolean> {
   const whose = count === 1 ? "1 machine" : `${count} machines`;
-  asked.say(
-    `To rebuild a machine, Lightsout needs its configuration. It can save what ${whose} now run${count === 1 ? "s" : ""} in ${folder}.`,
-  );
+  asked.say(`To rebuild a machine, Lightsout needs its configuration. It can save the running configuration of ${whose} in ${folder}.`);
   const warning = "These files hold the cluster's keys. Only you can read them, and git ignores their folder.";
   if (agreed) asked.say(warning);
   if (agreed || (await agrees(asked.terminal, `${warning} Save them?`))) return true;
-  asked.say("  Nothing is saved. Without these files Lightsout recovers and upgrades machines, and rebuilds none");
+  asked.say("  Nothing was saved. Without these files, Lightsout can recover and upgrade machines, but cannot rebuild them");
   return false;
 }
 

@@ -27,7 +27,7 @@ interface Read {
 type Leave = (device: Answer, why: { readonly error?: string; readonly todo: string }) => void;
 
 const atOnce = 16;
-const none = new Noted({ kind: "none" }, `${untilInit} finds its BMC. With a plug, Lightsout could cycle it when it hangs`);
+const none = new Noted({ kind: "none" }, `${untilInit} finds its BMC. With a smart plug, Lightsout could power-cycle it when it hangs`);
 
 /**
  * Logs in to the BMCs that a person accepts, and gives each to its machine in the draft. A device that fails is left, and adds no machine.
@@ -79,7 +79,7 @@ async function accept(setup: Setup, found: readonly Found[], leave: Leave): Prom
 
 async function readAll(setup: Setup, devices: readonly Answer[], leave: Leave): Promise<Read[]> {
   const read = new Map<Answer, readonly Read[] | undefined>();
-  if (devices.length > 0) setup.asked.say("Lightsout reads them; slow firmware needs a quarter of a minute");
+  if (devices.length > 0) setup.asked.say("Reading the BMCs; slow firmware can take 15 seconds");
   const count = createProgress(devices.length, setup.asked.say);
   const readOne = async (device: Answer, login: Login): Promise<void> => {
     read.set(device, await orLeft(device, leave, () => readDevice(setup, device, login)));
@@ -129,7 +129,7 @@ function match({ asked, draft }: Setup, read: readonly Read[], held: readonly He
         // A host has many VMs that are no Nodes.
         if (!reported.isOneOfSeveral || asked.system !== undefined)
           leave(device, {
-            todo: `no Node has its uuid, serial or MAC address alone. Say which it is: ${addAlone(device)} --name <machine>`,
+            todo: `its uuid, serial and MAC addresses do not match exactly one Node. Specify the machine: ${addAlone(device)} --name <machine>`,
           });
       } else if (matched.has(machine.name)) {
         leave(device, { todo: `${machine.name} has the BMC at ${matched.get(machine.name)?.device.address} already` });
@@ -169,7 +169,7 @@ function write({ asked, draft }: Setup, matched: readonly Matched[]): InitMachin
   const switched = new Set(machinesIn(draft).flatMap(({ bmc, name }) => (bmc ? name : [])));
   return matched.map(({ device, told }) => {
     if (switched.has(told.name)) asked.say(`  ${device.address} is the BMC of ${told.name}`);
-    const kept = `its BMC answers at ${device.address}, and the file keeps what it says. To use it: ${addAlone(device)}`;
+    const kept = `its BMC was found at ${device.address}, but the existing setting was kept. To use this BMC: ${addAlone(device)}`;
     return switched.has(told.name) ? told : { ...told, completed: [], notes: [...told.notes, kept] };
   });
 }

@@ -40,7 +40,7 @@ export async function initCluster(asked: InitOptions, env: Environment, around: 
   if (subnet) requireAskable(asked);
   const kube = findKubeLogin(asked, env);
   const { cluster, name: context } = kube.context;
-  say(`Lightsout reads the cluster ${context} at ${cluster.server}, as ${kube.source.file ?? "KUBECONFIG"} has it`);
+  say(`Reading the cluster ${context} at ${cluster.server}, using ${kube.source.file ?? "KUBECONFIG"}`);
   const draft = await openDraft(out, existsSync(out), env, blankFor(context));
   requireSameCluster(kube, draft.config, out);
   const task = { asked, draft, clock };
@@ -57,7 +57,7 @@ export async function initCluster(asked: InitOptions, env: Environment, around: 
   const account = await enterAccount(task, kube);
   const based = openTalos ? await enterBases(task, nodes, openTalos) : [];
 
-  say("Lightsout checks the file, as lightsout doctor does");
+  say("Checking the file with lightsout doctor");
   const machines = machinesIn(draft);
   const nodeOf = new Map(machines.map(({ name, node }) => [name, node]));
   const checks = await doctor({
@@ -85,8 +85,8 @@ const folderOf = (file: string): string => dirname(resolve(file));
 /** A context is usually called `user@cluster`. */
 const blankFor = (
   context: string,
-): string => `site: ${slug(context.replace(/^.*[@/]/, ""), 32) || "default"} # part of every subject and id: change it now, not later
-trust: observe # observe: only show; ask: a person decides; auto: act
+): string => `site: ${slug(context.replace(/^.*[@/]/, ""), 32) || "default"} # part of every event subject and ID; do not change it after the first start
+trust: observe # observe: only report; ask: require approval; auto: act automatically
 
 machines:
 `;
@@ -103,15 +103,15 @@ async function readAll(
   if (known.length === 0) throw new Failure("failed", "The cluster has no Nodes", { hint: "Choose another one with --context" });
   const talos = known.filter(({ runsTalos }) => runsTalos).length;
   say(
-    `It has ${known.length === 1 ? "1 Node" : `${known.length} Nodes`}, ${talos} with Talos${storage.map((kind) => `, and ${kind}`).join("")}`,
+    `Found ${known.length === 1 ? "1 Node" : `${known.length} Nodes`}, ${talos} with Talos${storage.map((kind) => `, and ${kind}`).join("")}`,
   );
   const login = talos > 0 ? findTalosLogin(asked, env, draft.config) : undefined;
-  if (login) say(`Lightsout reads their Talos, with the context ${login.context} of ${login.file}`);
+  if (login) say(`Reading the machines through Talos, using the context ${login.context} of ${login.file}`);
   const open = login && opener(login, known, around);
   const nodes = open ? await readSystems(known, open, say) : known;
   // A talosconfig that no machine accepts is probably that of another cluster.
   const works = login && nodes.some(({ isRead }) => isRead);
-  if (login && !works) say("No machine has answered. If that is another cluster's talosconfig, use --talosconfig or --talos-context");
+  if (login && !works) say("No machine responded. If the talosconfig belongs to another cluster, use --talosconfig or --talos-context");
   const settings = present({
     cluster: draft.config?.cluster ? undefined : standIn(kube, out),
     storage: draft.config ? undefined : storageKey(storage),
@@ -136,7 +136,7 @@ function standIn({ source: { context, file } }: KubeLogin, out: string): Noted {
     file === undefined || writableByOthers(file)
       ? { kubeconfig: `./${usualName}` }
       : { kubeconfig: pathFrom(folderOf(out), file), context };
-  return new Noted(keys, `${untilInit} --cluster makes Lightsout's own account`);
+  return new Noted(keys, `${untilInit} --cluster creates Lightsout's own account`);
 }
 
 const storageKey = (kinds: readonly StorageKind[]): Noted | undefined =>
@@ -151,7 +151,8 @@ async function enterAccount({ asked, clock, draft }: Task, { source }: KubeLogin
   const isUsed = (): boolean => draft.config?.cluster?.kubeconfig === resolve(folder, kubeconfig);
   draft.insert({ cluster: { kubeconfig } });
   await draft.save();
-  if (!isUsed()) asked.say(`  ${asked.out} keeps the login that you wrote. To use the account: cluster: { kubeconfig: ${kubeconfig} }`);
+  if (!isUsed())
+    asked.say(`  ${asked.out} still uses your kubeconfig. To use the service account, set cluster: { kubeconfig: ${kubeconfig} }`);
   return did;
 }
 

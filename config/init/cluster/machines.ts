@@ -105,8 +105,8 @@ function findRenamed(lookUp: (signs: Seen) => readonly MachineConfig[], seen: Se
 function contradiction(machine: MachineConfig, seen: Seen, found: ReadonlySet<MachineConfig>): string | undefined {
   // Talos and a BMC may report different serials of one machine.
   const { differs } = compareIdentity(machine, machine.uuid && seen.uuid ? { uuid: seen.uuid } : seen);
-  if (differs !== undefined) return `would be ${machine.name}, but reports ${differs}`;
-  if (found.has(machine)) return `would be ${machine.name}, which is another Node too`;
+  if (differs !== undefined) return `matches ${machine.name}, but reports ${differs}`;
+  if (found.has(machine)) return `matches ${machine.name}, which also matches another Node`;
   return [seen.node, machine.name].includes(machine.node) ? undefined : `is ${machine.name}, which has node: ${machine.node}`;
 }
 
@@ -116,8 +116,8 @@ function withNotes(own: Seen, all: Seen): Seen {
     ...(own.macs.length < all.macs.length ? ["MAC address"] : []),
   ];
   const notes = [
-    ...shared.map((what) => `another machine has the same ${what}, so it identifies nothing and is left out`),
-    ...(own.isRead && !diskOf(own) ? ["no serial or WWID tells its system disk from others: write talos.disk before a rebuild"] : []),
+    ...shared.map((what) => `another machine has the same ${what}, so it was omitted`),
+    ...(own.isRead && !diskOf(own) ? ["the system disk has no unique serial or WWID: set talos.disk before a rebuild"] : []),
   ];
   return { ...own, notes: [...own.notes, ...notes] };
 }
@@ -132,7 +132,7 @@ function sharedByAll(placed: readonly Placed[], machines: readonly MachineConfig
   return beyond({ ...open, ...(isOnly && present({ registry })) }, unwritten);
 }
 
-const untilRead = new Noted(defaultPool, `${untilInit} --cluster reads its Talos, and finds its pool`);
+const untilRead = new Noted(defaultPool, `${untilInit} --cluster can reach Talos on this machine and choose its pool`);
 
 /** The entries of the machines that get a pool now, and the pools that the file lacks. */
 function addToPools(
@@ -204,8 +204,8 @@ function told({ machine, name, seen }: Placed, after: MachineConfig | undefined)
   const [missing = [], still = []] = [machine, after].map((one) => one && Object.keys(lacking(one, seen)));
   const notes = [
     ...seen.notes,
-    ...(machine && still.length > 0 ? [`its keys are shared or left empty, so it does not get: ${still.join(", ")}`] : []),
-    ...(machine && machine.role !== traits.role ? [`the Node ${node} has the role ${traits.role}, and the file says ${machine.role}`] : []),
+    ...(machine && still.length > 0 ? [`its keys are shared or left empty, so these were not added: ${still.join(", ")}`] : []),
+    ...(machine && machine.role !== traits.role ? [`the Node ${node} has the role ${traits.role}, but the file says ${machine.role}`] : []),
   ];
   const completed = machine && missing.filter((key) => !still.includes(key));
   return {

@@ -43,7 +43,7 @@ export async function readCluster(
     // The usual hint is about Lightsout's own account.
     throw new LightsoutError(error.code, error.message, {
       cause: error,
-      hint: "Name an administrator's login with --kubeconfig or --context",
+      hint: "Specify an administrator's credentials with --kubeconfig or --context",
     });
   } finally {
     await client.close();
@@ -56,7 +56,7 @@ async function findStorage(client: KubeClient, say: (line: string) => void): Pro
     try {
       if (await storages[kind]((path) => readObjects(client, path), systemClock)) found.push(kind);
     } catch (error) {
-      say(`Whether the cluster has ${kind} is not known: ${explain(error)}`);
+      say(`Could not check whether the cluster has ${kind}: ${explain(error)}`);
     }
   }
   return found;

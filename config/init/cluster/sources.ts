@@ -21,7 +21,7 @@ export function findKubeLogin({ context, kubeconfig, terminal }: InitOptions, en
   const source = merged && { ...merged, ...(terminal && { hasTerminal: true }) };
   if (source) return { source, context: loadKubeconfig(source) };
   throw new Failure("failed", `There is no kubeconfig in ${files.join(" or ")}`, {
-    hint: "Name yours with --kubeconfig or KUBECONFIG. On Talos, `talosctl kubeconfig` writes one",
+    hint: "Specify one with --kubeconfig or KUBECONFIG. On Talos, `talosctl kubeconfig` creates one",
   });
 }
 
@@ -32,7 +32,7 @@ export function requireSameCluster({ context: asked }: KubeLogin, config: Config
   const authority = readPems(own).ca?.trim();
   if (own.cluster.server === asked.cluster.server || (authority !== undefined && authority === readPems(asked).ca?.trim())) return;
   throw new Failure("failed", `${file} is for the cluster at ${own.cluster.server}, but ${asked.name} is at ${asked.cluster.server}`, {
-    hint: "Choose that cluster with --context or --kubeconfig, or name another file with --out",
+    hint: "Choose that cluster with --context or --kubeconfig, or specify another file with --out",
   });
 }
 
@@ -49,8 +49,8 @@ export function findTalosLogin(asked: InitOptions, env: Environment, config: Con
     return { file, context: loadTalosconfig(present({ file, context: asked.talosContext ?? own?.context })).context };
   } catch (error) {
     if (!(error instanceof LightsoutError) || (asked.talosconfig ?? asked.talosContext) !== undefined) throw error;
-    const why = existsSync(file) ? explain(error) : `${file} does not exist. Name a talosconfig with --talosconfig`;
-    asked.say(`Talos is not asked, so disks, serials and MAC addresses stay unknown: ${why}`);
+    const why = existsSync(file) ? explain(error) : `${file} does not exist. Specify a talosconfig with --talosconfig`;
+    asked.say(`Skipping Talos, so disks, serials and MAC addresses are unknown: ${why}`);
     return undefined;
   }
 }

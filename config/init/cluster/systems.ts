@@ -31,7 +31,10 @@ export async function readSystems(nodes: readonly Seen[], open: OpenTalos, say: 
     } catch (error) {
       failures += 1;
       if (failures <= mostExplained) say(`  ${explain(error)}`);
-      read.set(node, { ...node, notes: ["its Talos was not read, so the file has what Kubernetes knows. Run this command again later"] });
+      read.set(node, {
+        ...node,
+        notes: ["Talos could not be read, so this entry only has data from Kubernetes. Run this command again later"],
+      });
     } finally {
       await talos.close();
       count();
@@ -49,13 +52,13 @@ async function readSystem(node: Seen, talos: Talos): Promise<Seen> {
   const optional = <Value>(what: string, reading: Promise<Value> | undefined): Promise<Value | undefined> | undefined =>
     reading?.catch(() => void notes.push(`Talos did not report ${what}. Run this command again, with a talosconfig of the role os:admin`));
   const [build, disks, macs = [], onBus = 0] = await Promise.all([
-    optional("what it is installed with", readBuild(talos, signal)),
+    optional("its installer image", readBuild(talos, signal)),
     optional("its disks", talos.disks(signal)),
     optional("its MAC addresses", talos.macs?.(signal)),
     optional("its GPUs", talos.nvidiaGpus(signal)),
   ]);
   const { gpus = 0, version = "" } = node.traits;
-  if (onBus > gpus) notes.push(`it has ${onBus} NVIDIA GPUs, and its Node offers ${gpus}: write gpus when it offers all`);
+  if (onBus > gpus) notes.push(`it has ${onBus} NVIDIA GPUs, but its Node offers ${gpus}: set gpus once all are available`);
   const uuid = writtenMachine.shape.uuid.safeParse(normaliseUuid(system.uuid ?? "")).data;
   return {
     ...node,

@@ -81,7 +81,7 @@ test("warns about a kubeconfig that may do everything", async () => {
   const { ask, folder, rack } = await examine();
   writeFileSync(join(folder, "kubeconfig"), rack.kube.kubeconfig);
   expect(complaints(await ask())).toEqual([
-    "warning cluster/permissions: this account may do everything in the cluster, and read all of its secrets",
+    "warning cluster/permissions: this account has full access to the cluster, including all secrets",
   ]);
 });
 

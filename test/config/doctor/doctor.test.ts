@@ -70,7 +70,7 @@ test("reports whether another process or a running Lightsout has the store open"
     seen: expect.stringContaining(`the Lightsout at ${lightsout.url} says: embedded: SQLite`),
   });
   // The first HTTP request pinned the certificate. The running Lightsout has the store, so it reports the pin.
-  expect(one(checks, "cp-01", "certificate").seen).toContain("it is the pinned one");
+  expect(one(checks, "cp-01", "certificate").seen).toContain("it matches the pinned fingerprint");
   const bmc = rack.bmcs.get("cp-01") as RedfishBmc;
   const logins = () => bmc.requests.filter(({ method, path }) => method === "POST" && path.includes("/Sessions")).length;
   const before = logins();
@@ -109,7 +109,7 @@ test("says which open runs another revision would restart, whether a Lightsout h
   const listen = new URL(lightsout.url).host;
   expect(one(await ask({ listen }), "store", "open runs")).toMatchObject({ result: "ok", seen: expect.stringContaining("undisturbed") });
   declare(8);
-  const restarts = { result: "warning", seen: `drill of gpu-01 (run ${runs[0]}) would begin anew, and ask its questions again` };
+  const restarts = { result: "warning", seen: `drill of gpu-01 (run ${runs[0]}) would restart, and repeat its approval requests` };
   expect(one(await ask({ listen }), "store", "open runs")).toMatchObject(restarts);
   await lightsout.close();
   expect(one(await ask(), "store", "open runs")).toMatchObject(restarts);

@@ -127,7 +127,10 @@ test("sends no password to a BMC with another certificate than the configured or
   const store = await createEmbeddedStore({ path: join(folder, "lightsout.db"), site: "lab" });
   await createPins(store).set("cp-01", bmc.fingerprint().replaceAll(":", "").toLowerCase());
   await store.close();
-  expect(one(await ask(), "cp-01", "certificate")).toMatchObject({ result: "ok", seen: expect.stringContaining("it is the pinned one") });
+  expect(one(await ask(), "cp-01", "certificate")).toMatchObject({
+    result: "ok",
+    seen: expect.stringContaining("it matches the pinned fingerprint"),
+  });
   bmc.changeCertificate();
   const before = logins(bmc);
   expect(one(await ask(), "cp-01", "certificate")).toMatchObject({
@@ -159,8 +162,8 @@ test("reports accounts with too many or too few rights, an old cipher suite, and
   const host = rack.host("cp-01");
   host.faults.bmcClockAheadMs = -3_600_000;
   for (const [role, said] of [
-    ["Administrator", "warning cp-01/account: lightsout is Administrator, which has more rights than needed"],
-    ["ReadOnly", "failure cp-01/account: lightsout is ReadOnly, which is not allowed to switch power"],
+    ["Administrator", "warning cp-01/account: lightsout is Administrator, which has more permissions than needed"],
+    ["ReadOnly", "failure cp-01/account: lightsout is ReadOnly, which is not allowed to control power"],
   ] as const) {
     const bmc = await createRedfishBmc({ ...login(rack), host, personality: "hpe", role });
     replaceBmc(examined, "cp-01", bmc.port, bmc);
@@ -171,7 +174,7 @@ test("reports accounts with too many or too few rights, an old cipher suite, and
   const bmc = await createIpmiBmc({ ...login(rack), host: rack.host("gpu-01"), suites: [3] });
   replaceBmc(examined, "gpu-01", bmc.port, bmc);
   expect(complaints(await ask())).toEqual([
-    "warning gpu-01/account: lightsout is administrator, which has more rights than needed",
+    "warning gpu-01/account: lightsout is administrator, which has more permissions than needed",
     "warning gpu-01/cipher suite: 3 (SHA-1)",
   ]);
 });
@@ -197,7 +200,7 @@ test("reports a BMC of another kind than the configured one", async () => {
   const checks = await ask({ withinMs: 3000 });
   expect(one(checks, "gpu-01", "BMC")).toMatchObject({
     result: "failure",
-    todo: expect.stringContaining("It speaks IPMI: write kind: ipmi"),
+    todo: expect.stringContaining("It speaks IPMI: set kind: ipmi"),
   });
   expect(one(checks, "cp-01", "BMC")).toMatchObject({ result: "failure", todo: expect.stringContaining("It speaks Redfish (Dell") });
 });

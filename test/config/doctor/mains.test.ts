@@ -38,19 +38,19 @@ it("tells which outlets are open, switch by themselves, stay off, do not answer,
   const checks = await ask({ env: { ...rack.env, OUTLET: outletSecret } });
   const found = complaints(checks.filter(({ name }) => /^(outlet|mains)/.test(name))).map((line) => line.replace(/ 127\.0\.0\.1:\d+/, ""));
   expect(found).toEqual([
-    "warning open/outlet login: others on the network can switch shelly: it has no password",
-    "failure open/outlet timers: shelly switches by itself: auto_off after 60 s",
+    "warning open/outlet login: others on the network can control shelly: it has no password",
+    "failure open/outlet timers: shelly has timers that turn it on or off: auto_off after 60 s",
     "warning open/outlet after outage: after a power failure shelly stays off (initial_state off)",
-    "warning german/outlet login: others on the network can switch tasmota: it has no password",
-    "failure german/outlet timers: tasmota switches by itself: PulseTime1 160",
+    "warning german/outlet login: others on the network can control tasmota: it has no password",
+    "failure german/outlet timers: tasmota has timers that turn it on or off: PulseTime1 160",
     "warning german/outlet after outage: after a power failure tasmota stays off (PowerOnState 0)",
-    "failure first/outlet timers: shelly switches by itself: auto_off after 60 s",
+    "failure first/outlet timers: shelly has timers that turn it on or off: auto_off after 60 s",
     "warning first/outlet after outage: after a power failure shelly stays off (default_state off)",
     "failure idle/mains: its BMC reports power on, and its outlets deliver 0 W",
-    "failure cut/mains: all its outlets are off, but its BMC answers and reports power on",
+    "failure cut/mains: all its outlets are off, but its BMC responds and reports power on",
     "warning half/mains: 1 of its 2 outlets is off",
     "failure silent/outlet: homeassistant switch.outlet_1: read switch.outlet_1: no answer: ECONNRESET",
-    "warning factory/outlet login: others on the network can switch apc outlet 1: it uses the factory default community",
+    "warning factory/outlet login: others on the network can control apc outlet 1: it uses the factory default community",
     "warning factory/outlet after outage: after a power failure apc outlet 1 stays off (power-on delay -1)",
   ]);
   expect(one(checks, "good", "outlet").seen).toContain(`180 W; with id: "${devices.good.id}"`);

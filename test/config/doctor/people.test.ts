@@ -16,7 +16,7 @@ test.for<[string, RegExp]>([
   [`trust: auto\n${machine}\n${sam}\n${links}\nnotify: { heartbeat: @TOPIC }`, /^$/],
   [sam, /^warning: messages have no link/],
   [`${sam}\n${links}\nnotify: { urgent: [], normal: [sam] }`, /^warning: nobody is on this list$/],
-  [`${sam.replace("admin", "viewer")}\n${links}`, /^warning: nobody who is told can answer from a message: sam$/],
+  [`${sam.replace("admin", "viewer")}\n${links}`, /^warning: none of the recipients can approve from a notification: sam$/],
   [`people: { sam: { role: admin, pagerduty: @TOKEN } }\n${links}`, /^warning: nobody who is told can answer/],
   [`${sam.replace("@TOKEN", "@WRONG")}\n${links}`, /^failure: ntfy answered HTTP 401/],
   [`${sam.replace("@TOPIC", "@WRONG")}\n${links}`, /^failure: people.sam.ntfy is not the URL of a topic$/],

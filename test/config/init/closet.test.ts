@@ -215,7 +215,7 @@ describe("a scan", () => {
     const { at, desks, file, start } = await subnet(3);
     const { left } = await start({ kind: "amt", yes: true, accept: [2, 3, 4].map(at), env: { BMC_PASSWORD: "wr0ng" } }).made;
     expect(desks.map((desk) => desk.failedLogins())).toEqual([1, 0, 0]);
-    expect(left[1]?.error).toBe(`${at(3)} was not asked: ${at(2)} has refused the same login`);
+    expect(left[1]?.error).toBe(`${at(3)} was skipped, because ${at(2)} rejected the same credentials`);
     expect(existsSync(file)).toBe(false);
   });
 

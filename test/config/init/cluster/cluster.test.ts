@@ -37,7 +37,7 @@ test("one command and four answers give a short file, with which nothing differs
   await forTest(createIpmiBmc({ ...login, host: rack.host("gpu-1"), clock: rack.clock, address: "127.18.1.2", port }));
 
   const { exit, out } = await lab.init(`--scan 127.18.1.0/30 --port ${port} --user lightsout --password-env BMC_PASSWORD`, [..."yyyy"]);
-  expect(out).toMatch(new RegExp(`^Lightsout reads the cluster \\S+ at ${rack.kube.url}`));
+  expect(out).toMatch(new RegExp(`^Reading the cluster \\S+ at ${rack.kube.url}`));
   expect(out).toMatch(/w-2: neither BMC nor plug.*\n.*is written.*\ndoctor: \d+ ok, \d+ warnings?, 0 failures\nNext: lightsout serve/s);
   expect(exit).toBe(0);
   const written = parse(lab.text());
@@ -146,7 +146,7 @@ machines:\r
   expect(lab.text()).toContain("bmc: { kind: none }   # not its BMC, please");
   expect(lab.text().match(/kubernetes:/g)).toHaveLength(1);
   expect(lab.text()).not.toMatch(/[^\r]\n/);
-  expect(out).toMatch(/keeps the login that you wrote.*w-1: its BMC answers at 127.18.3.1, and the file keeps what it says/s);
+  expect(out).toMatch(/keeps the login that you wrote.*w-1: its BMC was found at 127.18.3.1, and the file keeps what it says/s);
   expect(lab.config().machines.map(({ bmc, gpus, name, node, pool, serial }) => [name, node, pool, gpus, serial, bmc])).toEqual([
     ["w-1", "w-1", "small", 0, "SN-W-1", undefined],
     ["attic", "w-2", "small", 0, "SN-W-2", undefined],
