@@ -74,13 +74,13 @@ snapshots:                       # of etcd
 
 storage:
   replicated: auto               # checked before a machine is taken out of service: auto, ceph, longhorn or none
-  # No machine is shut down while it holds an iSCSI session (docs/concepts/draining.md):
+  # No machine is shut down while it holds an iSCSI session (docs/how-to/storage-gates.md):
   # truenas: { address: 10.0.10.2, user: lightsout, key: "${env:TRUENAS_KEY}" }
 upgrade:
   soak: 10m                      # how long a canary must stay healthy
   within: 30m                    # how long a machine may take
   maxUnavailable: 1              # workers away at a time, or a share such as 10%; a pool may have its own
-  # With propose: true, a changed version asks for its rollout (docs/how-to/upgrade-talos.md).
+  # With propose: true, a changed version asks for its rollout (docs/how-to/upgrade-from-git.md).
 coldStart: { pools: [], stagger: 15s }            # the order of pools after a power failure; the time between machines limits inrush current
 # ups:                           # shuts pools down on battery, and brings them back: docs/how-to/ups.md
 #   eaton: { server: 10.0.10.2, off: [{ pools: [general], after: 2m }], back: { after: 5m, charge: 50% } }
@@ -150,7 +150,7 @@ machines:                        # or, for many, a CSV file with these keys as c
       password: ${env:CP_01_BMC_PASSWORD}
 
   # HP EliteDesk: a machine without out-of-band control. Lightsout cordons, drains and asks, and says what it cannot prove.
-  # With Intel AMT set up, which answers at the machine's own address (docs/concepts/power.md):
+  # With Intel AMT set up, which answers at the machine's own address (docs/how-to/intel-amt.md):
   #   bmc: { kind: amt, user: admin, password: "${env:AMT_PASSWORD}" }
   desk-01:
     serial: CZC8257XNL
@@ -206,6 +206,6 @@ machines:                        # or, for many, a CSV file with these keys as c
     address: 10.0.20.51
     bootTime: 2m
     # bmc: { kind: proxmox, address: 10.0.10.50, vmid: 101, user: "lightsout@pve!power", password: "${env:PROXMOX_TOKEN}" }
-    # bmc: { kind: wol, address: 10.0.20.255 }     # for a box that has only Wake-on-LAN (docs/concepts/power.md)
+    # bmc: { kind: wol, address: 10.0.20.255 }     # for a box that has only Wake-on-LAN (docs/how-to/wake-on-lan.md)
     # alive: tcp:22              # without a cluster, this proves that it is back; or ping, or a URL
     disposable: true             # may be wiped without asking

@@ -1,4 +1,4 @@
-# Lets Lightsout keep GPU pods off a machine with a faulty GPU, while all other pods still go there. docs/concepts/gpu-faults.md explains it.
+# Lets Lightsout keep GPU pods off a machine with a faulty GPU, while all other pods still go there. See docs/how-to/handle-a-gpu-fault.md.
 #
 # The policy gives each new pod that asks for a GPU a node affinity against the label lightsout.dev/no-gpu-pods. It changes no other pod.
 # It needs Kubernetes 1.36. On 1.34 and 1.35, enable the feature gate MutatingAdmissionPolicy and the API
