@@ -1,6 +1,6 @@
 import type { Action } from "#events";
 
-/** Why a machine that should serve does not. docs/troubleshooting/sick-machines.md describes each. */
+/** Why a machine that should serve does not. docs/troubleshooting/problems.md#diagnosis-codes describes each. */
 export const diagnosisCodes = [
   "node-renamed",
   "address-changed",

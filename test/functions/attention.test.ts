@@ -130,7 +130,7 @@ test("runs that wait for a run that asks a person are listed with its question",
   const waiting = await rig.say("node-lost", { machine: "gpu-02" }, { origin: "external" });
   await rig.until("it waits", async () => (await rig.summary(waiting))?.status === "waiting");
   await rig.clock.sleep(3 * minutes);
-  expect(await rig.entry(`question/${recovery}`)).toMatchObject({ why: "It keeps node-lost of gpu-02 waiting" });
+  expect(await rig.entry(`question/${recovery}`)).toMatchObject({ why: "This blocks node-lost of gpu-02" });
   expect(await rig.ids()).toEqual([`question/${recovery}`]);
 });
 
@@ -140,7 +140,7 @@ test("promise 20: all runs that wait because of a freeze are one entry, some min
   for (const machine of ["gpu-01", "gpu-02", "gpu-03"]) await rig.say("power-cycle", { machine });
   await rig.clock.sleep(3 * minutes);
   expect(await rig.ids()).toEqual([]);
-  const why = "It keeps power-cycle of gpu-01, power-cycle of gpu-02, power-cycle of gpu-03 waiting";
+  const why = "This blocks power-cycle of gpu-01, power-cycle of gpu-02, power-cycle of gpu-03";
   expect(await rig.entry("freeze")).toMatchObject({ what: "alice has frozen everything: a leak", why, commands: ["lightsout unfreeze"] });
   await rig.say("freeze-released", {});
   await rig.over("freeze");

@@ -233,7 +233,7 @@ describe("the revival of a BMC", () => {
     ]);
     expect(await result(await order("revive-requested"))).toMatch(/^refused.*needs manual work on site/);
     await clock.sleep(12 * minutes);
-    expect(await attention()).toEqual([expect.stringContaining("The BMC of box needs a person on site")]);
+    expect(await attention()).toEqual([expect.stringContaining("The BMC of box needs repair on site")]);
     Object.assign(box.bmc, { broken: false, silent: false });
     await clock.sleep(3 * minutes);
     box.bmc.silent = true;

@@ -125,7 +125,7 @@ test("an etcd member that fails without a reboot is listed as urgent, and repair
   await rig.answer(run, false);
   expect((await rig.journal(run)).find(({ is }) => is === "asked").ask).toContain("alarm:CORRUPT");
   await pass(10);
-  expect(await entries()).toMatchObject([{ severity: "urgent", what: "cp-1 is sick: the etcd member is not healthy" }]);
+  expect(await entries()).toMatchObject([{ severity: "urgent", what: "cp-1 is unhealthy: the etcd member is not healthy" }]);
   rig.world.etcd.of("cp-1").errors = [];
   await pass(5);
   expect([await entries(), (await runs("cp-1")).length]).toEqual([[], 1]);

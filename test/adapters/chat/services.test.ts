@@ -194,7 +194,7 @@ test("PagerDuty does not page again for an alert that a person has resolved", as
 
 test("a webhook has the documented fields, and no nonce", async () => {
   const { open, web } = await webhookRig(handClock());
-  const { buttons, ...fields } = question();
+  const { buttons, ...fields } = { ...question(), help: "lightsout help problem question" };
   await (await open()).send("sam", { ...fields, buttons }, signal);
   const data = { ...fields, site: "closet", person: "sam" };
   expect(JSON.parse(web.requests[0]?.body ?? "")).toEqual({ type: "message.sent", timestamp: expect.any(String), data });

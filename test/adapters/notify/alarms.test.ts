@@ -200,7 +200,7 @@ test("a matter that is not urgent goes to the next person if nobody in notify.no
   phones.unreachable.add("sam");
   await raise("dust", { severity: "normal" });
   await pass(10);
-  expect(phones.of("kim").map(({ text }) => text)).toEqual(["There is dust", "Lightsout cannot tell sam on chat"]);
+  expect(phones.of("kim").map(({ text }) => text)).toEqual(["There is dust", "Lightsout cannot notify sam on chat"]);
 });
 
 test("a button that has just begun to cover a second question approves nothing", async () => {

@@ -48,7 +48,7 @@ describe("step.notify", () => {
     const site = await start((step) => step.notify("say", "hello"));
     site.phones.unreachable.add("sam");
     await site.pass(13);
-    expect(site.phones.of("kim").map(textOf).join()).toContain("cannot tell sam on chat");
+    expect(site.phones.of("kim").map(textOf).join()).toContain("cannot notify sam on chat");
     site.process.kill();
     site.phones.unreachable.clear();
     await site.start();

@@ -43,10 +43,10 @@ describe("one message for one matter", () => {
   test("problems of one rack are one message with a count, but one that begins later rings by itself", async () => {
     const { pass, phones, raise } = await startPeople();
     for (const machine of ["worker-1", "worker-3", "worker-5"]) await raise(`fan/${machine}`, { machines: [machine] });
-    expect(phones.of("sam")).toMatchObject([{ text: "3 machines (rack b) need you" }]);
+    expect(phones.of("sam")).toMatchObject([{ text: "3 machines (rack b) need attention" }]);
     await pass(10);
     await raise("fan/worker-7", { machines: ["worker-7"] });
-    expect(phones.of("sam").map(({ text }) => text)).toEqual(["3 machines (rack b) need you", "There is fan/worker-7"]);
+    expect(phones.of("sam").map(({ text }) => text)).toEqual(["3 machines (rack b) need attention", "There is fan/worker-7"]);
   });
 
   test("a hundred unrelated problems are five messages, and each fits every service", async () => {
@@ -100,7 +100,7 @@ describe("who is told, and when", () => {
     await pass(1);
     expect(phones.of("kim")).toHaveLength(1);
     await pass(8);
-    expect(await attention.all()).toContainEqual(expect.objectContaining({ what: "Lightsout cannot tell sam on chat" }));
+    expect(await attention.all()).toContainEqual(expect.objectContaining({ what: "Lightsout cannot notify sam on chat" }));
     phones.unreachable.clear();
     await pass(6);
     expect(phones.of("sam").map(({ text }) => text)).toContain("There is fire");
@@ -273,7 +273,7 @@ describe("buttons", () => {
     await process.submit("rollout-requested", { pool: "general", version: "v1.14.0" }, "1");
     await pass(2);
     const [message] = phones.of("sam");
-    expect(await phones.press({ person: "kim", member: "Alice", user: "U1" }, message, "Approve")).toMatch(/^alice ordered this/);
+    expect(await phones.press({ person: "kim", member: "Alice", user: "U1" }, message, "Approve")).toMatch(/^alice requested this/);
     for (const from of ["vic", { user: "666" }]) await phones.press(from, message, "Approve");
     expect(await phones.press("kim", message, "Approve")).toMatch(/^Approved/);
     const { entries } = await readAudit(process.worker.runtime, { door: "chat", limit: 10 });
@@ -285,7 +285,7 @@ describe("commands", () => {
   test("a viewer reads, and cannot order", async () => {
     const { lose, phones } = await startPeople();
     await lose();
-    expect(await phones.write("vic", "Status")).toMatch(/^simulated: 9 Ready, 1 lost.\n1 problem needs you:\nworker-1 is lost/);
+    expect(await phones.write("vic", "Status")).toMatch(/^simulated: 9 Ready, 1 lost.\n1 problem needs attention:\nworker-1 is lost/);
     expect(await phones.write("vic", "machines control")).toBe("cp-1, cp-2, cp-3 are Ready.");
     expect(await phones.write("vic", "lightsout why worker-1")).toContain("May Lightsout power-cycle it?");
     expect(await phones.write("vic", "runs worker-1")).toContain("node-lost of worker-1, asking");

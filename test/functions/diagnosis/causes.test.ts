@@ -84,7 +84,7 @@ test("a boot that does not end is named with what Talos waits for", async () => 
   Object.assign(site.ports.talos.of("w"), { status: async () => status, services: async () => [] });
   site.box("w").sickness.begin("dead-kubelet");
   await site.pass(9);
-  expect(await site.entries()).toMatchObject([{ what: "w is sick: Talos is still booting", why: expect.stringContaining("udevd") }]);
+  expect(await site.entries()).toMatchObject([{ what: "w is unhealthy: Talos is still booting", why: expect.stringContaining("udevd") }]);
 });
 
 test("the last conditions of a machine that has gone silent ask for no repair", async () => {

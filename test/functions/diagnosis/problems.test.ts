@@ -24,8 +24,8 @@ test("machines that share a cause are one entry, and are counted in the metrics"
   await site.pass(8);
   expect(await site.entries()).toMatchObject([
     // Not urgent, because their pods fit on the other machines.
-    { severity: "normal", what: "3 machines are sick: the container runtime is down", machines: ["a", "b", "c"] },
-    { severity: "normal", what: "d is sick: the disk is full", commands: ["lightsout why d"] },
+    { severity: "normal", what: "3 machines are unhealthy: the container runtime is down", machines: ["a", "b", "c"] },
+    { severity: "normal", what: "d is unhealthy: the disk is full", commands: ["lightsout why d"] },
   ]);
   const metrics = Buffer.concat(
     await Array.fromAsync(exposition(await operatorOf(site).figures(), { site: "test", version: "0" })),
@@ -63,7 +63,7 @@ test("a wait that is only news does not stand for a sick machine", async () => {
     ];
     return (await merged(site, { due })).found.map(({ what }) => what);
   };
-  expect([await foundBeside("normal"), await foundBeside("news")]).toEqual([[], ["a is sick: the disk is full"]]);
+  expect([await foundBeside("normal"), await foundBeside("news")]).toEqual([[], ["a is unhealthy: the disk is full"]]);
 });
 
 test("a cordon that a run left on a sick machine waits for the repair", async () => {
@@ -93,7 +93,7 @@ test("a Node that flaps is listed, although the wait of its repair never lasts l
   site.box("a").sickness.begin("flapping");
   await site.pass(60);
   const pending = [{ kind: "held", subject: "storage/a", severity: "normal", machines: ["a"], commands: [] }];
-  expect((await merged(site, { pending })).found).toMatchObject([{ what: "a is sick: the Node is flapping" }]);
+  expect((await merged(site, { pending })).found).toMatchObject([{ what: "a is unhealthy: the Node is flapping" }]);
 });
 
 test("where trust is observe, no command is offered that would do nothing", async () => {

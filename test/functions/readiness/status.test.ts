@@ -16,7 +16,7 @@ const login = deviceError("LO_BMC_AUTH", "HTTP 401");
 // biome-ignore format: a table
 const dependencies: [name: string, breakIt: (site: Site) => () => unknown, named: RegExp, readiness: string[]][] = [
   ["the store", fault({ writes: new Error("disk full") }), /cannot write to its store.*disk full/, ["blocked store 5"]],
-  ["a BMC login", fault({ login }), /5 machines are not protected: their BMCs rejected the login.*401/, ["blocked bmc-login 5"]],
+  ["a BMC login", fault({ login }), /5 machines are not protected by automatic recovery: their BMCs rejected the login.*401/, ["blocked bmc-login 5"]],
   ["a BMC certificate", fault({ "w-1": certificate }), /w-1.*certificate of its BMC has changed/, ["blocked bmc-certificate 1"]],
   ["a BMC's firmware", fault({ "w-1": deviceError("LO_BMC_PROTOCOL", "not JSON") }), /only errors.*not JSON/, ["unknown bmc-error 1"]],
   ["a BMC's network", ({ box }) => change(box.bmc, { silent: true }), /no response from its BMC/, ["unknown bmc-unreachable 1"]],

@@ -164,7 +164,7 @@ test("a machine that is only partly dead is one entry for a person, and its reco
   await rig.clock.sleep(4 * 60 * minuteMs);
   expect(await rig.runsOf("gpu-02")).toHaveLength(1);
   expect((await rig.runtime.attention.all()).map(({ what }) => what)).toEqual([
-    "gpu-02 is lost, and no recovery is in progress: the kubelet is running, but cannot reach the cluster",
+    "gpu-02 is not responding, and no recovery is running: the kubelet is running, but cannot reach the cluster",
   ]);
   expect(box.did).toEqual(untouched);
   box.host.kubeletAnswers = false;

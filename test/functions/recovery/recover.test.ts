@@ -95,6 +95,7 @@ test("a storm is one entry on the list of what needs a person, and ends ten minu
     {
       id: "storm/the fleet",
       kind: "storm",
+      help: "lightsout help problem storm",
       actions: expect.arrayContaining([{ verb: "recover", target: "gpu-01" }]),
       hands: expect.stringContaining("Check the switches and the power that these machines share"),
       severity: "urgent",

@@ -61,7 +61,7 @@ test("the most specific key repair counts, and report is the default", () => {
 test("`why` begins with the sickness of a machine whose recovery only waits for it to fall silent", async () => {
   const { cli, pass } = await startServed();
   await pass(4);
-  expect((await cli("why", machine)).out).toMatch(/^urgent +w-01 is sick: .*the kubelet is down.*\n.*\n +lightsout repair w-01\n/);
+  expect((await cli("why", machine)).out).toMatch(/^urgent +w-01 is unhealthy: .*the kubelet is down.*\n.*\n +lightsout repair w-01\n/);
 });
 
 test("`why` names the cause of a repair once in its first line", async () => {

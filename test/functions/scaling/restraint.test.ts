@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { alike, minutes, type Site, startAsleep, startSite } from "./site.ts";
 
 const machine = "gpu-1";
-const stopped = "No more machines will be woken for default/Deployment/train";
+const stopped = "Lightsout stopped waking machines for default/Deployment/train";
 const external = { origin: "external" } as const;
 
 test("a wake waits for the GPUs that the machine had, also if none are declared", async () => {

@@ -101,7 +101,7 @@ test("a machine that lacks a GPU is quarantined and the next is woken; after two
   await site.clock.sleep(60 * minutes);
   expect(site.on()).toEqual(["gpu-1", "gpu-2"]);
   expect((await site.attention()).toSorted()).toEqual([
-    `No more machines will be woken for ${train}`,
+    `Lightsout stopped waking machines for ${train}`,
     expect.stringMatching(/gpu-1 is quarantined.*did not report its 1 GPUs/),
     expect.stringContaining("gpu-2 is quarantined"),
   ]);
@@ -119,7 +119,7 @@ test("a cause that a wake did not help wakes nothing again until its pods change
   const site = await startAsleep({ machines: alike(3) });
   site.world.workloads.set("train", { replicas: 1, gpus: 1, neverSchedules: true });
   await site.clock.sleep(90 * minutes);
-  expect([site.wakes(), site.on(), await site.attention()]).toEqual([1, [], [`No more machines will be woken for ${train}`]]);
+  expect([site.wakes(), site.on(), await site.attention()]).toEqual([1, [], [`Lightsout stopped waking machines for ${train}`]]);
   site.world.workloads.set("train", { replicas: 1, gpus: 1, cpu: 2 });
   await site.clock.sleep(5 * minutes);
   expect([site.wakes(), site.world.workloads.pending(), await site.attention()]).toEqual([2, [], []]);
