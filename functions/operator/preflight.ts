@@ -96,7 +96,7 @@ const intentOf = (machine: string, { on, person, verb }: Case, spec: FunctionSpe
     datacontenttype: "application/json",
     lsversion: on.version,
     data: { machine },
-    ...(person && { lsactor: "a person" }),
+    ...(person && { lsactor: "an operator" }),
   },
   step: "preflight",
   machine,

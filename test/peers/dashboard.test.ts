@@ -69,15 +69,15 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
     await sees(page, "All well.");
     lab.rack.host("gpu").faults.hang = true;
     await sees(page, "Cut its power through its BMC");
-    expect(await page.getByLabel("The question").innerText()).toMatch(/firmware silent[\s\S]*ago[\s\S]*Why you are asked/);
+    expect(await page.getByLabel("Approval request").innerText()).toMatch(/firmware silent[\s\S]*ago[\s\S]*Why approval is needed/);
     await expectUsable(page);
-    for (const name of ["Approve", "Refuse", "Freeze"]) {
+    for (const name of ["Approve", "Decline", "Freeze"]) {
       const { height = 0, y = 0 } = (await button(page, name).boundingBox()) ?? {};
       expect([height >= 44, y + height <= 845], name).toEqual([true, true]);
     }
 
     line.cut(true);
-    await sees(page, /No word from Lightsout for .* This is what it said at/);
+    await sees(page, /No response from Lightsout for .* Showing data from/);
     await sees(page, `lightsout approve ${(await questionOf("gpu"))?.run}`);
     expect(await button(page, "Approve").isDisabled()).toBe(true);
     line.cut(false);
@@ -89,10 +89,10 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
     await expectUsable(page);
     expect(lab.rack.host("gpu").count).toMatchObject({ off: 1, on: 1 });
     for (const [view, text] of Object.entries({
-      "machines/gpu": "About it",
-      machines: "Lamps",
-      runs: "Ended",
-      capacity: "No pool scales",
+      "machines/gpu": "Details",
+      machines: "Health",
+      runs: "Finished",
+      capacity: "No pool has scaling enabled",
     })) {
       await page.goto(`${line.url}/#/${view}`);
       await sees(page, text);
@@ -109,7 +109,7 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
     const shown = await page.locator("body").innerText();
     expect([shown.match(/loud fans/g)?.length, shown.match(/new wiring/g)?.length, shown.match(/\dT\d\d:/)]).toEqual([1, 1, null]);
     await button(page, "BMC log").click();
-    await sees(page, "by the BMC’s clock");
+    await sees(page, "from the BMC’s clock");
     await expectUsable(page);
     await page.keyboard.press("Escape");
     await page.locator("main").getByText("Audit log").click();
@@ -138,7 +138,7 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
     await page.goto(await linkFor("viewer"));
     await sees(page, "You have read-only access");
     expect(page.url()).toBe(wanted);
-    expect(await page.getByRole("button", { name: /^(Approve|Refuse|Freeze|Stop)/ }).count()).toBe(0);
+    expect(await page.getByRole("button", { name: /^(Approve|Decline|Freeze|Stop)/ }).count()).toBe(0);
     const sent = `fetch("v1/runs/${question.run}/cancel", { method: "POST", headers: { "content-type": "application/json" }, body: "{}" })`;
     expect(await page.evaluate(`${sent}.then(({ status }) => status)`)).toBe(403);
     await expectUsable(page);
@@ -151,15 +151,15 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
     const question = await askToWipe("a");
     const wanted = `${lab.lightsout.url}/#/runs/${question.run}`;
     const page = await open("operator", "machines/b", phone);
-    await button(page, "Ask its BMC now").tap();
-    await sees(page, "Witnesses");
+    await button(page, "Query BMC").tap();
+    await sees(page, "Sources");
     await page.goto(wanted);
     await page.locator("dialog").waitFor({ state: "detached" });
     // A browser sends no cookie for the page itself when the link is on another site.
     await page.goto(`data:text/html,${encodeURIComponent(`<a href="${wanted}">Open the plan</a>`)}`);
     await page.getByText("Open the plan").click();
     await sees(page, "For a only");
-    await button(page, "Refuse").tap();
+    await button(page, "Decline").tap();
     await expect.poll(() => questionOf("a"), patiently).toBeUndefined();
   });
 
@@ -168,22 +168,22 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
     const page = await open("operator");
     const name = page.getByLabel("This wipes disks");
     await name.fill("a");
-    const shown = await page.getByLabel("The question").innerText();
+    const shown = await page.getByLabel("Approval request").innerText();
     for (const text of textsIn(first.plan)) expect(shown).toContain(text.replace(/([\da-f]{8})[\da-f]{56}/, "$1…"));
     expect(shown).toContain("<img src=x onerror=alert(1)>\ufffd");
-    await button(page, "Refuse").click({ trial: true });
+    await button(page, "Decline").click({ trial: true });
     expect(await button(page, "Approve").isDisabled()).toBe(true);
     await name.fill("b");
     await button(page, "Approve").click({ trial: true });
 
     await askToWipe("a");
-    await sees(page, "1 other thing needs you");
+    await sees(page, "1 other item needs attention");
     await refuse(first);
-    await sees(page, "admin-name refused this at");
+    await sees(page, "admin-name declined this at");
     expect(await button(page, "Approve").count()).toBe(0);
-    await button(page, "Show the next question").click();
+    await button(page, "Show the next request").click();
     expect(await name.inputValue()).toBe("");
-    await button(page, "Refuse").click();
+    await button(page, "Decline").click();
     await expect.poll(() => questionOf("a"), patiently).toBeUndefined();
     expect([lab.rack.host("a").count.off, lab.rack.host("b").count.off]).toEqual([0, 0]);
   });
@@ -221,8 +221,8 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
   test("an order for several machines shows the guards first, leaves out the refused, and ends with a run that fails", async () => {
     const page = await open("operator", "machines");
     for (const name of ["pi", "a", "b", "gpu"]) await page.getByLabel(`Select ${name}`, { exact: true }).check();
-    await button(page, "Switch off and on").click();
-    await page.getByLabel("Cut the power").check();
+    await button(page, "Power-cycle").click();
+    await page.getByLabel("Force off without").check();
     await sees(page, /Would (be refused|stop)/);
     await expectUsable(page);
     const { count, faults, onChange, power } = lab.rack.host("b");
@@ -230,13 +230,13 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
       faults.bmcDead ||= power() === "off";
     });
     const before = { ...lab.rack.host("gpu").count };
-    await button(page, "Switch off and on: 3 of 4").click();
+    await button(page, "Power-cycle: 3 of 4").click();
     await sees(page, "b, 2 of 3");
     expect(lab.rack.host("a").count).toMatchObject({ off: 1, on: 1 });
     await page.getByText("Show its run").click();
     await button(page, "Abandon the run").click();
     await page.locator("dialog").getByRole("button", { name: "Abandon the run" }).click();
-    await sees(page, /ended at b: .*Not started: gpu/);
+    await sees(page, /stopped at b: .*Not started: gpu/);
     expect([count.off, lab.rack.host("gpu").count]).toEqual([1, before]);
   });
 
@@ -267,7 +267,7 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
     await button(page, "Ready 1").waitFor();
     await page.getByLabel("Select all 3").check();
     await button(page, "Lost 2").click();
-    await sees(page, "1 left out by the filter");
+    await sees(page, "1 hidden by the filter");
     await button(page, "Recover").click();
     await button(page, "Recover: 2 of 2").click();
     const { journal } = await scene.until("one run has them all", () => scene.run("fleet", "recover-each"));

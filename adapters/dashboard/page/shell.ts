@@ -80,7 +80,7 @@ function Banners(): View {
   };
   return html`<div class="banners" role="status">
     ${connectionBanner()}
-    ${troubles?.cluster && banner("unknown", "The cluster does not answer.", `There is no machine named lost for that. (${troubles.cluster})`)}
+    ${troubles?.cluster && banner("unknown", "The cluster does not answer.", `This alone does not trigger a recovery. (${troubles.cluster})`)}
     ${frozen && banner("freeze", ...frozen)}
     ${series.value && seriesBanner(series.value)}
     ${notice.value && banner("look", "", notice.value, html`<button class="btn-text" onClick=${close}>Close</button>`)}

@@ -105,12 +105,12 @@ describe("what is sent", () => {
     const attest = ["attest", "r740-01", "off", "--reason", "its cord is pulled"];
     expect(await run(...attest)).toMatchObject({
       exit: 0,
-      out: expect.stringMatching(/^r740-01 is treated as off until .*, because you said so\./),
+      out: expect.stringMatching(/^r740-01 is treated as off until .*\. Keep it powered off/),
     });
     operator.set({ word: { counts: false, power: "On" } });
     expect(await run(...attest)).toMatchObject({
       exit: 1,
-      out: "Your statement does not count: r740-01 shows signs of life (its power: On)",
+      out: "Your confirmation has no effect: r740-01 shows signs of life (power: On)",
     });
   });
 
@@ -200,7 +200,7 @@ describe("what is sent", () => {
 
   it("a second freeze shows who made the first one, and unfreeze says so if nothing was frozen", async () => {
     const { run, operator } = await createRig();
-    expect((await run("freeze")).out).toBe("Frozen: Lightsout does nothing to any machine until `lightsout unfreeze`");
+    expect((await run("freeze")).out).toBe("Frozen: Lightsout will not change any machine until you run `lightsout unfreeze`");
     expect(await run("unfreeze")).toMatchObject({ exit: 0, out: "Lightsout was not frozen. Nothing changed" });
     operator.set({ frozen: storm });
     expect((await run("freeze")).out).toContain("\nIt was already frozen by me since 2026-01-01 00:00:00: storm");
@@ -217,7 +217,10 @@ describe("what is sent", () => {
     const { frozen } = operator;
     let asked = 0;
     operator.frozen = () => (asked++ === 0 ? Promise.reject(new Error("no")) : frozen());
-    expect(await run("freeze")).toMatchObject({ exit: 0, out: "Frozen: Lightsout does nothing to any machine until `lightsout unfreeze`" });
+    expect(await run("freeze")).toMatchObject({
+      exit: 0,
+      out: "Frozen: Lightsout will not change any machine until you run `lightsout unfreeze`",
+    });
     expect(operator.accepted).toHaveLength(1);
   });
 
@@ -313,7 +316,7 @@ describe("what is shown", () => {
       news    alice holds pool gpu: disks (for 12m)"
     `);
     expect(JSON.parse((await run("attention", "--json")).out)).toMatchObject({ attention: [off, { id: "hold/pool/gpu" }, { id: "news" }] });
-    expect((await run("machines")).out).toMatch(/^2 things need a person: lightsout attention\nMACHINE/);
+    expect((await run("machines")).out).toMatch(/^2 items need attention: lightsout attention\nMACHINE/);
     expect((await run("why", "r740-01")).out).toMatch(/^urgent {2}2 machines \(rack a\) are off/);
   });
 

@@ -67,7 +67,10 @@ it("log shows the BMC's event log, and says so where there is none", async () =>
   const newest = JSON.parse((await as("operator", "log", "m1", "--limit", "1", "--json")).out);
   expect(newest).toMatchObject({ machine: "m1", entries: [{ power: "turned-on" }] });
   for (const command of ["log", "console"]) {
-    expect(await as("operator", command, "plain")).toMatchObject({ exit: 1, err: expect.stringContaining("gets none from its BMC") });
+    expect(await as("operator", command, "plain")).toMatchObject({
+      exit: 1,
+      err: expect.stringContaining("not available from this kind of BMC"),
+    });
     expect(await as("operator", command, "bare")).toMatchObject({ exit: 1, err: expect.stringContaining("it has no BMC") });
   }
   expect((await as("operator", "log", "m1", "--limit", "0")).exit).toBe(2);
@@ -96,7 +99,7 @@ it("console only watches by default; leaving restores the terminal and frees the
   bmc.serial.print("\x1b[2J\x1b]52;c;cm0gLXJm\x07Setup");
   await eventually(() => expect(screen.shown).toBe("\x1b[2JSetup"));
   screen.press("\x1d");
-  expect(await ran).toMatchObject({ exit: 0, err: expect.stringContaining("you only watch") });
+  expect(await ran).toMatchObject({ exit: 0, err: expect.stringContaining("it is read-only") });
   expect(screen).toMatchObject({ isRaw: false, shown: expect.stringContaining(resetScreen) });
   await eventually(() => expect(bmc.sessions()).toBe(0));
   expect(bmc.serial.typed()).toBe("");

@@ -128,7 +128,7 @@ describe("several sites", () => {
       run("login", to, "--fingerprint", print(key), "--name", name, "--token", token);
     expect((await login(url, pair, "one", "viewer-token")).exit).toBe(0);
     expect((await login(other.url, other.pair, "two", "admin-token")).exit).toBe(0);
-    expect((await login(other.url, other.pair, "one", "admin-token")).err).toContain("Give this one another name");
+    expect((await login(other.url, other.pair, "one", "admin-token")).err).toContain("Choose another name");
     seen.length = 0;
     other.seen.length = 0;
     await run("questions");
@@ -162,7 +162,7 @@ describe("without a login", () => {
     const { run, url } = await start();
     expect(await run("--url", url.replace("https", "http"), "machines")).toMatchObject({
       exit: 3,
-      err: expect.stringContaining("write https://"),
+      err: expect.stringContaining("use https://"),
     });
   });
 

@@ -91,7 +91,7 @@ test("identify goes on after a machine has failed, and ends with a failure", asy
 test("disarm takes the machines of a rack, after a confirmation", async () => {
   const { run } = await rack(["n"]);
   expect(await run("disarm", "--rack", "a")).toMatchObject({ exit: 1, out: "" });
-  expect(await run("disarm", "--rack", "a", "--yes")).toMatchObject({ exit: 0, out: "r740-01 was never armed" });
+  expect(await run("disarm", "--rack", "a", "--yes")).toMatchObject({ exit: 0, out: "Network boot has never been enabled for r740-01" });
 });
 
 test("runs lists those of several machines, a pool or a rack, the newest first", async () => {
@@ -177,7 +177,7 @@ test("machines --live asks a large fleet in pages, and not again and again", asy
   const page = (name: string, more: boolean) => ({ machines: [{ ...machineRow, name }], more, now: "2026-01-01T00:02:00.000Z" });
   operator.machines = async ({ after, limit } = {}) => (after === "a1" ? page("a2", false) : page("a1", limit !== undefined));
   expect(JSON.parse((await run("machines", "--live", "--json")).out)).toMatchObject({ more: false, machines: [{}, { name: "a2" }] });
-  expect(await run("machines", "--live", "--watch")).toMatchObject({ exit: 2, err: expect.stringContaining("Name the machines") });
+  expect(await run("machines", "--live", "--watch")).toMatchObject({ exit: 2, err: expect.stringContaining("Specify machine names") });
 });
 
 test.each([

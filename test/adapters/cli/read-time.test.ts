@@ -27,9 +27,9 @@ test.each([
 });
 
 test.each([
-  ["02:30", "2027-03-28 02:30 does not exist here"],
-  ["2027-03-28 02:30", "does not exist here"],
-  ["2027-10-31 02:30", "comes twice"],
+  ["02:30", "2027-03-28 02:30 does not exist in your time zone"],
+  ["2027-03-28 02:30", "does not exist in your time zone"],
+  ["2027-10-31 02:30", "occurs twice"],
   ...["", "tonight", "22", "24:00", "22:60", "10:00pm", "22:00Z", "2027-02-30 10:00", "2027-06-30"].map((given) => [
     given,
     "is not a time",

@@ -42,11 +42,17 @@ describe("what is sent", () => {
   it.each([
     [
       "rebuild r740-01",
-      /asks you, and shows the disk's serial, unless the machine is declared disposable\. It then waits for: lightsout approve run-1$/,
+      /shows the disk's serial and asks for approval before wiping it, unless the machine is declared disposable\. It then waits for: lightsout approve run-1$/,
     ],
-    ["install r740-01", /asks you, unless the machine is declared disposable\. It then waits for: lightsout approve run-1$/],
-    ["bootstrap", /asks you, and lists every disk that it would write to\. It then waits for: lightsout approve run-1$/],
-    ["restore --machine r740-01 --snapshot lab-1.db", /asks you, and shows the snapshot's age: everything written since then is lost/],
+    [
+      "install r740-01",
+      /asks for approval before writing to the disk, unless the machine is declared disposable\. It then waits for: lightsout approve run-1$/,
+    ],
+    ["bootstrap", /lists every disk that it would write to, and asks for approval first\. It then waits for: lightsout approve run-1$/],
+    [
+      "restore --machine r740-01 --snapshot lab-1.db",
+      /shows the snapshot's age, and asks for approval first\. Everything written since the snapshot will be lost/,
+    ],
   ])("%s says what it will ask before it does anything", async (line, asks) => {
     const { run, operator } = await createRig();
     operator.starts("run-1");
@@ -164,7 +170,7 @@ describe("netboot", () => {
 
   it("disarm says what applies afterwards", async () => {
     const { run, operator } = await createRig();
-    expect((await run("disarm", "r740-01")).out).toBe("r740-01 was never armed");
+    expect((await run("disarm", "r740-01")).out).toBe("Network boot has never been enabled for r740-01");
     operator.set({ arm });
     expect((await run("disarm", "r740-01", "--reason", "wrong disk")).out).toBe("r740-01 boots from disk: network boot is disabled");
     expect((await operator.netboot.arms())[0]).toMatchObject({ state: "disarmed", evidence: [{}, { detail: "local: wrong disk" }] });

@@ -109,7 +109,7 @@ test("refusals of known callers are recorded up to a limit, and those of strange
     "admin-name test the token has expired",
     "viewer-name test DELETE /v1/freeze needs the role operator",
   ]);
-  expect(refused[0]).toContain("further ones are left out");
+  expect(refused[0]).toContain("repeats are omitted");
 });
 
 test("an export has every entry once, however many other events lie between, and no cell that a spreadsheet would run", async () => {

@@ -116,7 +116,7 @@ test("a signal that moves late lengthens the wait, so that a restart is not take
 test("a written patience is a minimum before a cut, but does not delay a machine that is off", async () => {
   const options = { patience: "200s", written: { patience: "200s" }, facts: { cutRestarting: true } } as const;
   const hung = await fastSite(options);
-  expect((await hung.failover())?.shorten).toEqual([expect.stringContaining("remove its written patience")]);
+  expect((await hung.failover())?.shorten).toEqual([expect.stringContaining("remove its patience setting")]);
   hung.box.hang();
   expect(await hung.untilCut()).toBeGreaterThanOrEqual(200);
   await hung.rig.stop();

@@ -38,7 +38,7 @@ test("one command and four answers give a short file, with which nothing differs
 
   const { exit, out } = await lab.init(`--scan 127.18.1.0/30 --port ${port} --user lightsout --password-env BMC_PASSWORD`, [..."yyyy"]);
   expect(out).toMatch(new RegExp(`^Reading the cluster \\S+ at ${rack.kube.url}`));
-  expect(out).toMatch(/w-2: neither BMC nor plug.*\n.*is written.*\ndoctor: \d+ ok, \d+ warnings?, 0 failures\nNext: lightsout serve/s);
+  expect(out).toMatch(/w-2: no BMC or smart plug.*\n.*was written.*\ndoctor: \d+ ok, \d+ warnings?, 0 failures\nNext: lightsout serve/s);
   expect(exit).toBe(0);
   const written = parse(lab.text());
   expect(written).toMatchObject({
@@ -182,7 +182,7 @@ test("a value that machines share identifies nothing, and a BMC of no Node adds 
     ["b", undefined, "127.18.4.1"],
   ]);
   expect(out).toMatch(
-    /127.18.4.3: Redfish does not answer.*127.18.4.2 \(redfish\) is not added.*a, b: another machine has the same serial/s,
+    /127.18.4.3: Redfish does not answer.*127.18.4.2 \(redfish\) was not added.*a, b: another machine has the same serial/s,
   );
   expect(exit).toBe(1);
 });
