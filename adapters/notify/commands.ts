@@ -2,7 +2,9 @@ import {
   type Accepted,
   cut,
   type Duration,
+  findProblemHelp,
   freezeRequested,
+  helpLines,
   holdReleased,
   holdRequested,
   LightsoutError,
@@ -11,8 +13,6 @@ import {
   readDuration,
   sleepRequested,
   wakeRequested,
-  findProblemHelp,
-  helpLines,
 } from "#events";
 import { commands } from "../chat/port.ts";
 import type { Caller, NotifierContext, Send } from "./context.ts";

@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Question, Role } from "#adapters/operator/port.ts";
 import { healthy } from "#config/demo/demo.ts";
 import { type Lab, startLab } from "#config/demo/lab.ts";
+import { renderProblem } from "#events";
 import { createReferee } from "#test/adapters/http/referee.ts";
 import { bearer, tokens } from "#test/adapters/http/rig.ts";
 import { scale, startScene } from "#test/e2e/lab.ts";
@@ -238,6 +239,16 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
     await page.locator("dialog").getByRole("button", { name: "Abandon the run" }).click();
     await sees(page, /stopped at b: .*Not started: gpu/);
     expect([count.off, lab.rack.host("gpu").count]).toEqual([1, before]);
+  });
+
+  test("on a phone, a viewer opens the troubleshooting entry of a problem", async (context) => {
+    const { attention } = lab.lightsout.worker.runtime;
+    await attention.raise(renderProblem({ kind: "etcd", severity: "urgent", what: "etcd is full", machines: [], commands: [] }));
+    context.onTestFinished(() => attention.end("etcd"));
+    const page = await open("viewer", "", phone);
+    await page.locator("li", { hasText: "etcd is full" }).getByText("Troubleshooting").click();
+    await sees(page, "talosctl -n <address> etcd defrag");
+    await expectUsable(page);
   });
 
   test("the API takes every order of the page with all its fields", async () => {
