@@ -1,4 +1,4 @@
-# Lightsout in a management cluster: docs/getting-started/install.md. Never apply this to a cluster that Lightsout recovers, because it would go down with it.
+# Lightsout in a management cluster: docs/how-to/management-cluster.md. Never apply this to a cluster that Lightsout recovers, because it would go down with it.
 # In a copy, write your image and your lightsout.yaml. The Secret `lightsout` is yours to create.
 apiVersion: v1
 kind: Namespace

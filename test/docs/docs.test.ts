@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { dirname, join, relative } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createCli } from "#adapters/cli/mod.ts";
 import type { Terminal } from "#adapters/cli/shell.ts";
@@ -40,10 +40,12 @@ test("the guide's function with its own acts cycles a machine once, and returns 
   expect([did.off, did.on, node.unschedulable]).toEqual([1, 1, false]);
 });
 
-test("the README lists every page, and CONTRIBUTING.md those for contributors", () => {
-  const [, index = ""] = read("README.md").split("## Documentation");
-  const listing = (page: string) => (page.startsWith("docs/contributing/") ? read("CONTRIBUTING.md") : index);
-  expect(pages.filter((page) => !listing(page).includes(`](${page})`))).toEqual(["README.md"]);
+test("the index lists every page, and CONTRIBUTING.md those for contributors", () => {
+  const isListed = (page: string) => {
+    const index = page.startsWith("docs/contributing/") ? "CONTRIBUTING.md" : "docs/README.md";
+    return read(index).includes(`](${relative(dirname(index), page)})`);
+  };
+  expect(pages.filter((page) => !isListed(page))).toEqual(["docs/README.md"]);
 });
 
 test("code that a page shows from a file is in that file", () => {

@@ -15,7 +15,7 @@ test("the manual states the limit of every kind of file", () => {
     code: "functions",
     other: "other text",
   };
-  const table = /\| files \| limit \|\n.*\n((?:\|.*\n)+)/.exec(readFileSync("docs/concepts/configuration.md", "utf8"))?.[1] ?? "";
+  const table = /\| files \| limit \|\n.*\n((?:\|.*\n)+)/.exec(readFileSync("docs/reference/files.md", "utf8"))?.[1] ?? "";
   const stated = [...table.matchAll(/^\| (.*) \| (\d+) ([KM])iB \|$/gm)].map(([, files = "", count, unit]) => [
     Object.entries(rows).find(([, start]) => files.startsWith(start))?.[0],
     Number(count) * (unit === "K" ? 2 ** 10 : 2 ** 20),
@@ -29,7 +29,7 @@ test.each([
   ["config/backup/format.ts", /longestLine = (\d+) \* 2 \*\* 20/, "lines of up to # MiB"],
 ])("the manual states the limit of the stream in %s", (source, limit, words) => {
   const figure = limit.exec(readFileSync(source, "utf8"))?.[1];
-  expect(readFileSync("docs/concepts/configuration.md", "utf8")).toContain(words.replace("#", String(figure)));
+  expect(readFileSync("docs/reference/files.md", "utf8")).toContain(words.replace("#", String(figure)));
 });
 
 /** The sources that open files by themselves, by the reason why they need no limit. */
