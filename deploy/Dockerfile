@@ -1,11 +1,11 @@
-# An image of Lightsout, made in the checkout with: docker build --file deploy/Dockerfile --tag lightsout .
+# Build the Lightsout image from the checkout: docker build --file deploy/Dockerfile --tag lightsout .
 # docs/getting-started/install.md says how to run it. BASE is any image with Node 22.19 or newer, npm and tar.
 ARG BASE=docker.io/library/node:24-slim
 
 FROM ${BASE} AS build
 WORKDIR /src
 COPY . .
-# Unpack what `npm pack` makes, and add its dependencies in the versions of package-lock.json.
+# Unpack the `npm pack` archive, and install the dependency versions pinned in package-lock.json.
 # The files keep the modes of the checkout, which may be private, so let every user read them.
 RUN npm pack \
   && mkdir -p /image/opt/lightsout /image/usr/local/bin /state \

@@ -1,8 +1,8 @@
-# Lightsout on one box, from the image that deploy/Dockerfile makes. Put this file next to lightsout.yaml: see docs/getting-started/install.md.
+# Runs Lightsout on one host, using the image from deploy/Dockerfile. Put this file next to lightsout.yaml: see docs/getting-started/install.md.
 services:
   lightsout:
     image: lightsout
-    # An image with this name in a registry would be somebody else's.
+    # Never pull: an image with this name in a public registry is not from this project.
     pull_policy: never
     # Lightsout reaches BMCs from the host's address, and its API and boot server listen on the host's ports.
     network_mode: host
@@ -15,7 +15,7 @@ services:
     cap_drop: [ALL]
     security_opt: [no-new-privileges]
     restart: unless-stopped
-    # Acts in progress end first. The longest waits ninety seconds for its effect.
+    # Lets actions in progress finish. The slowest waits up to 90 seconds to take effect.
     stop_grace_period: 3m
 
 volumes:

@@ -1,4 +1,4 @@
-# A load test of NVIDIA GPUs, as the Job of a check. It needs deploy/kubernetes/rbac-checks.yaml. In lightsout.yaml:
+# A check Job that load-tests NVIDIA GPUs. Requires deploy/kubernetes/rbac-checks.yaml. In lightsout.yaml:
 #
 #   pools:
 #     gpu:
@@ -31,7 +31,7 @@ spec:
               dcgmi diag --run 3 > /tmp/report 2>&1
               code=$?
               cat /tmp/report
-              # Lightsout quotes this file in a failure.
+              # Lightsout includes this file in the failure message.
               grep -iE 'fail|error|warn' /tmp/report > /dev/termination-log
               [ $code -eq 0 ] || exit $code
               # A row without a name continues the test above it.

@@ -1,8 +1,8 @@
-# Lets Lightsout keep GPU pods off a machine with a faulty GPU, while all other pods still go there. See docs/how-to/handle-a-gpu-fault.md.
+# Lets Lightsout keep GPU pods off a machine with a faulty GPU, while other pods can still be scheduled there. See docs/how-to/handle-a-gpu-fault.md.
 #
 # The policy gives each new pod that asks for a GPU a node affinity against the label lightsout.dev/no-gpu-pods. It changes no other pod.
 # It needs Kubernetes 1.36. On 1.34 and 1.35, enable the feature gate MutatingAdmissionPolicy and the API
-# admissionregistration.k8s.io/v1beta1, and write v1beta1 in the first two objects.
+# admissionregistration.k8s.io/v1beta1, and use v1beta1 in the first two objects.
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicy
 metadata:
@@ -23,7 +23,7 @@ spec:
     - name: is-not-a-check
       expression: >-
         !('lightsout.dev/checked' in object.metadata.?labels.orValue({}))
-    # A pod does not say which kind of device its claims are for, so every claim counts.
+    # A pod does not say which kind of device it claims, so every claim is treated as a GPU.
     - name: asks-for-a-gpu
       expression: >-
         size(object.spec.?resourceClaims.orValue([])) > 0 ||
@@ -63,7 +63,7 @@ metadata:
 spec:
   policyName: lightsout-gpu-pods
 ---
-# Lightsout looks whether the policy is in force. If it is not, it also taints the Node, which keeps all new pods off.
+# Lightsout checks whether the policy is active. If not, it also taints the Node, which keeps all new pods off.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -1,10 +1,10 @@
-# A model that is served from zero: a request starts its pod, and the pod wakes a machine. See docs/how-to/inference.md.
+# A model server that scales from zero: a request starts its pod, and the pod wakes a machine. See docs/how-to/inference.md.
 # Needs KEDA and its HTTP add-on 0.14 or newer in the namespace keda. Clients use http://llm-front.inference:8080/v1.
 apiVersion: v1
 kind: Namespace
 metadata: { name: inference }
 ---
-# So that a start downloads nothing.
+# Caches the model, so that it is not downloaded on every start.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: { name: weights, namespace: inference }
@@ -54,7 +54,7 @@ metadata: { name: llm, namespace: inference }
 spec:
   target: { service: llm, port: 8000 }
   rules: [{ hosts: [llm.inference] }]
-  # A rate would stop the pod in the middle of a long stream.
+  # Scaling on request rate would stop the pod in the middle of a long stream.
   scalingMetric: { concurrency: { targetValue: 32 } }
   timeouts: { readiness: 15m, responseHeader: 5m, request: 0s }
 ---
@@ -95,7 +95,7 @@ data:
       location / { return 404 '{}'; }
     }
 ---
-# It tolerates no taint, so it keeps no GPU machine awake.
+# This pod has no tolerations, so it never keeps a GPU machine awake.
 apiVersion: apps/v1
 kind: Deployment
 metadata: { name: llm-front, namespace: inference }

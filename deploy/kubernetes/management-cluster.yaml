@@ -1,5 +1,5 @@
 # Lightsout in a management cluster: docs/how-to/management-cluster.md. Never apply this to a cluster that Lightsout recovers, because it would go down with it.
-# In a copy, write your image and your lightsout.yaml. The Secret `lightsout` is yours to create.
+# Copy this file, and fill in your image and your lightsout.yaml. Create the Secret `lightsout` yourself.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -32,7 +32,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata: { name: lightsout, namespace: lightsout }
 spec:
-  # The embedded store has one process at a time.
+  # Only one process can use the embedded store at a time.
   replicas: 1
   strategy: { type: Recreate }
   selector:
@@ -41,12 +41,12 @@ spec:
     metadata:
       labels: { app.kubernetes.io/name: lightsout }
     spec:
-      # Wake-on-LAN needs the Node's network. Network boot and events of BMCs also need a fixed address: choose the Node for them.
+      # Wake-on-LAN needs the host network. Network boot and BMC events also need a fixed address, so pin the pod to a Node.
       hostNetwork: true
       # nodeSelector: { kubernetes.io/hostname: management-01 }
-      # Acts in progress end first. The longest waits ninety seconds for its effect.
+      # Lets actions in progress finish. The slowest waits up to 90 seconds to take effect.
       terminationGracePeriodSeconds: 180
-      # Lightsout has no business with the cluster in which it runs.
+      # Lightsout needs no access to the cluster that it runs in.
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
@@ -57,9 +57,9 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
       initContainers:
-        # Some provisioners make a volume that everybody may write to, which Lightsout refuses. So it gets a private folder in it.
+        # Some provisioners create world-writable volumes, which Lightsout refuses to use. This creates a private folder inside.
         - name: private-folder
-          # The image of deploy/Dockerfile, in a registry of yours. A name without a registry would be somebody else's image.
+          # Build deploy/Dockerfile and push it to your own registry. A name without a registry would pull an unrelated image.
           image: registry.example/lightsout:0.5.0
           command: [mkdir, -p, -m, "0700", /volume/state]
           securityContext:

@@ -1,5 +1,5 @@
-# Only for `serving: approve` in lightsout.yaml, beside rbac.yaml: Lightsout may approve certificates that kubelets serve with, and no others. With
-# `serving: report`, the default, it needs none of this.
+# For `serving: approve` in lightsout.yaml, in addition to rbac.yaml. Lets Lightsout approve kubelet serving certificates only.
+# Not needed with the default, `serving: report`.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

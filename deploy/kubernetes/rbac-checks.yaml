@@ -1,11 +1,11 @@
-# For `checks:` with a `job`: lets the account of rbac.yaml run Jobs in one namespace of their own. See docs/how-to/checks.md.
-# Whoever may create a Job may use the Secrets and service accounts of its namespace, so keep nothing else in it.
+# For `checks:` with a `job`: lets the account of rbac.yaml run Jobs in a dedicated namespace. See docs/how-to/checks.md.
+# Anyone who can create a Job can use the Secrets and service accounts of its namespace, so keep nothing else in it.
 apiVersion: v1
 kind: Namespace
 metadata:
   name: lightsout-checks
   labels:
-    # No Job gets access to its host. A check that needs it needs `privileged` here.
+    # Jobs get no host access. If a check needs it, set `privileged` here.
     pod-security.kubernetes.io/enforce: baseline
 ---
 apiVersion: rbac.authorization.k8s.io/v1

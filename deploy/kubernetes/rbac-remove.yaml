@@ -1,4 +1,4 @@
-# For `lightsout remove`, beside rbac.yaml. rbac-scale.yaml includes this permission. You can delete this role after a removal.
+# For `lightsout remove`, in addition to rbac.yaml. rbac-scale.yaml includes this permission. You can delete this role after a removal.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

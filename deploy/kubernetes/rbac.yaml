@@ -1,9 +1,9 @@
-# What Lightsout may do in the cluster, and nothing more. `lightsout init --cluster` applies this and writes a kubeconfig for it.
-# With `serving: approve` in lightsout.yaml it needs rbac-approve.yaml too, and with `scale:` in a pool rbac-scale.yaml.
-# With `gpuFaults:`, apply gpu-pods.yaml too, and for `lightsout remove` rbac-remove.yaml.
+# The minimum permissions that Lightsout needs. `lightsout init --cluster` applies this and writes a kubeconfig for it.
+# Also apply rbac-approve.yaml if lightsout.yaml has `serving: approve`, and rbac-scale.yaml if a pool has `scale:`.
+# Apply gpu-pods.yaml for `gpuFaults:`, and rbac-remove.yaml for `lightsout remove`.
 #
-# The manifests of a new cluster's network are applied as its administrator, with the kubeconfig that Talos hands out: no role of this cluster can
-# be there before.
+# Lightsout installs a new cluster's CNI with the admin kubeconfig from Talos,
+# because these roles do not exist yet at that point.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -24,11 +24,11 @@ rules:
   # To check the storage before a machine is taken down. Needed even without Ceph or Longhorn, unless `storage: none` is set.
   - { apiGroups: [ceph.rook.io], resources: [cephclusters], verbs: [list] }
   - { apiGroups: [longhorn.io], resources: [volumes, engines, replicas], verbs: [list] }
-  # Whether a machine has lost a Longhorn disk.
+  # To detect lost Longhorn disks.
   - { apiGroups: [longhorn.io], resources: [nodes], verbs: [list] }
-  # Which GPUs the DRA driver has tainted. Needed only for machines with GPUs.
+  # To find GPUs that the DRA driver has tainted. Needed only for machines with GPUs.
   - { apiGroups: [resource.k8s.io], resources: [resourceslices], verbs: [list, watch] }
-  # Which kubelets wait for a serving certificate.
+  # To find kubelets that are waiting for a serving certificate.
   - { apiGroups: [certificates.k8s.io], resources: [certificatesigningrequests], verbs: [list] }
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -39,7 +39,7 @@ roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: lightso
 subjects:
   - { kind: ServiceAccount, name: lightsout, namespace: kube-system }
 ---
-# Signs of life: kubelets renew their leases here. Leases in other namespaces are for leader elections.
+# Node heartbeats: kubelets renew their leases here. Leases in other namespaces are for leader elections.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -57,7 +57,7 @@ roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: lightsout }
 subjects:
   - { kind: ServiceAccount, name: lightsout, namespace: kube-system }
 ---
-# What `kubectl describe node` shows: events about Nodes are in this namespace.
+# Node events, as shown by `kubectl describe node`, are recorded in this namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

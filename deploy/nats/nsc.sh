@@ -1,25 +1,25 @@
 #!/bin/sh
-# The users of nats-server.conf, for servers that trust an operator's signatures: made with nsc, in this folder. docs/how-to/nats.md goes through it.
+# Creates the users of nats-server.conf with nsc, in this folder, for servers in operator mode. See docs/how-to/nats.md.
 #
 #   sh nsc.sh          then start the servers with the file it wrote:   include "lightsout.conf"
 #
-# With an operator of your own leave out the first command and the last, and push the account to your servers instead (nsc push).
+# If you already have a NATS operator, skip the first and last commands, and push the account to your servers instead (nsc push).
 set -eu
 umask 077
 
 nsc add operator --name lightsout --sys
 
-# One site of Lightsout, and nothing else. A second site gets an account of its own.
+# A dedicated account for one Lightsout site. Create a separate account for each site.
 nsc add account --name LIGHTSOUT
 nsc edit account --name LIGHTSOUT --js-mem-storage -1 --js-disk-storage -1
 
-# Lightsout itself: all workers of the site.
+# Shared by all Lightsout instances of the site.
 nsc add user --account LIGHTSOUT --name worker \
   --allow-pub 'lightsout.>,$JS.API.>,$JS.ACK.>,$KV.>' \
   --allow-sub 'lightsout.*.in,lightsout.*.in.>,_INBOX.worker.>' \
   --allow-pub-response
 
-# A program that sends events. Repeat it for each, with a name and an inbox of its own.
+# A program that sends events. Repeat for each program, with a separate name and inbox.
 nsc add user --account LIGHTSOUT --name door \
   --allow-pub 'lightsout.*.in,lightsout.*.in.>' \
   --allow-sub '_INBOX.door.>'

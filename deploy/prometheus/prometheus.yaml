@@ -1,10 +1,10 @@
-# What Prometheus needs for Lightsout; see docs/reference/metrics.md.
+# Prometheus configuration for Lightsout; see docs/reference/metrics.md.
 rule_files: [rules.yaml]
 scrape_configs:
   - job_name: lightsout
     scrape_interval: 30s
     scheme: https
-    authorization: { credentials_file: lightsout.token } # a token of the role viewer
-    tls_config: { ca_file: lightsout.crt } # only for Lightsout's own certificate
+    authorization: { credentials_file: lightsout.token } # a token with the viewer role
+    tls_config: { ca_file: lightsout.crt } # only for Lightsout's self-signed certificate
     static_configs:
-      - targets: ["10.0.10.2:7480"] # every worker, not a load balancer
+      - targets: ["10.0.10.2:7480"] # list every instance, not a load balancer

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus; see docs/reference/metrics.md. All workers of a site belong to one job, whose name contains "lightsout".
+# Alert rules for Prometheus; see docs/reference/metrics.md. Scrape all instances of a site in one job whose name contains "lightsout".
 groups:
   - name: lightsout
     rules:
@@ -7,62 +7,62 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "No worker of Lightsout answers, so no machine is recovered"
+          summary: "No Lightsout instance is responding, so failed machines will not be recovered"
           description: "Next: lightsout doctor"
       - alert: LightsoutWorkerDown
         expr: up{job=~".*lightsout.*"} == 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "The worker {{ $labels.instance }} does not answer"
+          summary: "Lightsout instance {{ $labels.instance }} is not responding"
           description: "Next: lightsout doctor"
       - alert: LightsoutStoreDown
         expr: lightsout_store_up == 0
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: "The worker {{ $labels.instance }} cannot use its store"
+          summary: "Lightsout instance {{ $labels.instance }} cannot use its store"
           description: "Next: lightsout doctor"
       - alert: LightsoutClusterDown
         expr: max by (job) (lightsout_cluster_up) == 0
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "The Kubernetes API answers no worker"
+          summary: "No Lightsout instance can reach the Kubernetes API"
           description: "Next: lightsout doctor"
       - alert: LightsoutConfigRefused
         expr: lightsout_config_up_to_date == 0
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "The worker {{ $labels.instance }} cannot use its changed configuration"
+          summary: "Lightsout instance {{ $labels.instance }} cannot load its changed configuration"
           description: "Next: lightsout config check"
       - alert: LightsoutUrgent
         expr: max by (job) (lightsout_attention{severity="urgent"}) > 0
         labels: { severity: critical }
         annotations:
-          summary: "Something needs a person now"
+          summary: "An urgent problem needs attention"
           description: "Next: lightsout attention"
       - alert: LightsoutNeedsPerson
         expr: max by (job) (lightsout_attention{severity="normal"}) > 0
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: "Something needs a person, but is not urgent"
+          summary: "A non-urgent problem needs attention"
           description: "Next: lightsout attention"
       - alert: LightsoutQuestionUnanswered
         expr: max by (job) (lightsout_runs{status="asking"}) > 0
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "A question waits for an answer"
+          summary: "An approval request is waiting for a response"
           description: "Next: lightsout questions"
       - alert: LightsoutRunParked
         expr: max by (job) (lightsout_runs{status="parked"}) > 0
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "A run cannot tell whether its act happened"
+          summary: "A run is paused because the outcome of an action is unknown"
           description: "Next: lightsout attention"
       - alert: LightsoutRunsQueued
         expr: max by (job) (lightsout_runs{status="queued"}) > 0
@@ -76,14 +76,14 @@ groups:
         for: 240m
         labels: { severity: warning }
         annotations:
-          summary: "Everything is still frozen, so no machine is recovered"
+          summary: "Lightsout is still frozen, so failed machines will not be recovered"
           description: "Next: lightsout unfreeze"
       - alert: LightsoutMachineLost
         expr: max by (job, pool, machine) (lightsout_machine_state{state="lost"})
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.machine }} is lost and has not come back"
+          summary: "{{ $labels.machine }} stopped responding and has not come back"
           description: "Next: lightsout why {{ $labels.machine }}"
       - alert: LightsoutMachineQuarantined
         expr: max by (job, pool, machine) (lightsout_machine_quarantined)
@@ -103,27 +103,27 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "The BMC of {{ $labels.machine }} does not answer"
+          summary: "The BMC of {{ $labels.machine }} is not responding"
           description: "Next: lightsout doctor {{ $labels.machine }}"
       - alert: LightsoutWakeSlow
         expr: max by (job, pool, machine) (lightsout_machine_wake_due_timestamp_seconds) < time()
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.machine }} needs more than twice its usual time to wake"
+          summary: "{{ $labels.machine }} is taking more than twice its usual time to wake"
           description: "Next: lightsout why {{ $labels.machine }}"
       - alert: LightsoutSnapshotMissing
         expr: max by (job) (lightsout_attention_causes{cause="snapshots"})
         labels: { severity: warning }
         annotations:
-          summary: "The last snapshot of etcd is missing or cannot be checked"
+          summary: "The latest etcd snapshot is missing or cannot be checked"
           description: "Next: lightsout attention"
       - alert: LightsoutWattsAboveLimit
         expr: max by (job) (lightsout_power_watts) > max by (job) (lightsout_power_limit_watts)
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "The machines draw more than watts.limit"
+          summary: "Total power draw exceeds watts.limit"
           description: "Next: lightsout capacity"
       - alert: LightsoutOnBattery
         expr: max by (job, ups) (lightsout_ups_on_battery) == 1

@@ -1,7 +1,7 @@
 # The Slack app of one site. docs/how-to/notifications.md says how to install it.
 display_information:
   name: Lightsout
-  description: Tells you what your machines need, and takes your answer
+  description: Notifications and approval requests for your machines
 features:
   app_home:
     messages_tab_enabled: true
@@ -10,7 +10,7 @@ features:
     display_name: Lightsout
   slash_commands:
     - command: /lightsout
-      description: Ask Lightsout, or give it an order
+      description: Check status or run a Lightsout command
       usage_hint: status | why <machine> | hold <machine> 2h | freeze
       should_escape: false
 oauth_config:
@@ -20,7 +20,7 @@ oauth_config:
       - commands
       - channels:read # finds a channel by its name, and checks who is in it
       - groups:read # the same for private channels
-      - users:read # tells members from guests
+      - users:read # distinguishes members from guests
 settings:
   interactivity:
     is_enabled: true

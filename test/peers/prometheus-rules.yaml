@@ -10,7 +10,7 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: { severity: critical }
-            exp_annotations: { summary: "No worker of Lightsout answers, so no machine is recovered", description: "Next: lightsout doctor" }
+            exp_annotations: { summary: "No Lightsout instance is responding, so failed machines will not be recovered", description: "Next: lightsout doctor" }
   - interval: 1m
     input_series:
       - { series: 'up{job="lightsout", instance="a"}', values: 1+0x9 0+0x6 }
@@ -20,7 +20,7 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: { job: lightsout, instance: a, severity: warning }
-            exp_annotations: { summary: "The worker a does not answer", description: "Next: lightsout doctor" }
+            exp_annotations: { summary: "Lightsout instance a is not responding", description: "Next: lightsout doctor" }
   - interval: 1m
     input_series:
       - { series: 'lightsout_store_up{job="lightsout", instance="a"}', values: 1+0x9 0+0x3 }
@@ -30,7 +30,7 @@ tests:
         eval_time: 12m
         exp_alerts:
           - exp_labels: { job: lightsout, instance: a, severity: critical }
-            exp_annotations: { summary: "The worker a cannot use its store", description: "Next: lightsout doctor" }
+            exp_annotations: { summary: "Lightsout instance a cannot use its store", description: "Next: lightsout doctor" }
   - interval: 1m
     input_series:
       - { series: 'lightsout_cluster_up{job="lightsout", instance="a"}', values: 1+0x9 0+0x6 }
@@ -41,7 +41,7 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: { job: lightsout, severity: critical }
-            exp_annotations: { summary: "The Kubernetes API answers no worker", description: "Next: lightsout doctor" }
+            exp_annotations: { summary: "No Lightsout instance can reach the Kubernetes API", description: "Next: lightsout doctor" }
   - interval: 1m
     input_series:
       - { series: 'lightsout_config_up_to_date{job="lightsout", instance="a"}', values: 1+0x9 0+0x16 }
@@ -51,7 +51,7 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: { job: lightsout, instance: a, severity: warning }
-            exp_annotations: { summary: "The worker a cannot use its changed configuration", description: "Next: lightsout config check" }
+            exp_annotations: { summary: "Lightsout instance a cannot load its changed configuration", description: "Next: lightsout config check" }
   - interval: 1m
     input_series:
       - { series: 'lightsout_attention{job="lightsout", instance="a", severity="urgent"}', values: 0+0x9 1+0x1 }
@@ -62,7 +62,7 @@ tests:
         eval_time: 10m
         exp_alerts:
           - exp_labels: { job: lightsout, severity: critical }
-            exp_annotations: { summary: "Something needs a person now", description: "Next: lightsout attention" }
+            exp_annotations: { summary: "An urgent problem needs attention", description: "Next: lightsout attention" }
   - interval: 1m
     input_series:
       - { series: 'lightsout_runs{job="lightsout", instance="a", status="asking"}', values: 0+0x9 1+0x16 }
@@ -73,7 +73,7 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: { job: lightsout, severity: warning }
-            exp_annotations: { summary: "A question waits for an answer", description: "Next: lightsout questions" }
+            exp_annotations: { summary: "An approval request is waiting for a response", description: "Next: lightsout questions" }
   - interval: 1m
     input_series:
       - { series: 'lightsout_runs{job="lightsout", instance="a", status="parked"}', values: 0+0x9 1+0x2 }
@@ -84,7 +84,7 @@ tests:
         eval_time: 11m
         exp_alerts:
           - exp_labels: { job: lightsout, severity: warning }
-            exp_annotations: { summary: "A run cannot tell whether its act happened", description: "Next: lightsout attention" }
+            exp_annotations: { summary: "A run is paused because the outcome of an action is unknown", description: "Next: lightsout attention" }
   - interval: 1m
     input_series:
       - { series: 'lightsout_runs{job="lightsout", instance="a", status="queued"}', values: 0+0x9 1+0x61 }
@@ -106,7 +106,7 @@ tests:
         eval_time: 250m
         exp_alerts:
           - exp_labels: { job: lightsout, severity: warning }
-            exp_annotations: { summary: "Everything is still frozen, so no machine is recovered", description: "Next: lightsout unfreeze" }
+            exp_annotations: { summary: "Lightsout is still frozen, so failed machines will not be recovered", description: "Next: lightsout unfreeze" }
   - interval: 1m
     input_series:
       - { series: 'lightsout_machine_state{job="lightsout", instance="a", machine="m1", pool="gpu", state="lost"}', values: _x10 1+0x31 }
@@ -117,7 +117,7 @@ tests:
         eval_time: 40m
         exp_alerts:
           - exp_labels: { job: lightsout, machine: m1, pool: gpu, severity: warning }
-            exp_annotations: { summary: "m1 is lost and has not come back", description: "Next: lightsout why m1" }
+            exp_annotations: { summary: "m1 stopped responding and has not come back", description: "Next: lightsout why m1" }
   - interval: 1m
     input_series:
       - { series: 'lightsout_machine_quarantined{job="lightsout", instance="a", machine="m1", pool="gpu"}', values: _x10 1+0x1 }
@@ -152,7 +152,7 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: { job: lightsout, machine: m1, pool: gpu, severity: warning }
-            exp_annotations: { summary: "The BMC of m1 does not answer", description: "Next: lightsout doctor m1" }
+            exp_annotations: { summary: "The BMC of m1 is not responding", description: "Next: lightsout doctor m1" }
   - interval: 1m
     input_series:
       - { series: 'lightsout_machine_wake_due_timestamp_seconds{job="lightsout", instance="a", machine="m1", pool="gpu"}', values: 9000+0x9 60+0x3 }
@@ -163,7 +163,7 @@ tests:
         eval_time: 12m
         exp_alerts:
           - exp_labels: { job: lightsout, machine: m1, pool: gpu, severity: warning }
-            exp_annotations: { summary: "m1 needs more than twice its usual time to wake", description: "Next: lightsout why m1" }
+            exp_annotations: { summary: "m1 is taking more than twice its usual time to wake", description: "Next: lightsout why m1" }
   - interval: 1m
     input_series:
       - { series: 'lightsout_attention_causes{job="lightsout", instance="a", cause="snapshots"}', values: _x10 1+0x1 }
@@ -174,7 +174,7 @@ tests:
         eval_time: 10m
         exp_alerts:
           - exp_labels: { job: lightsout, severity: warning }
-            exp_annotations: { summary: "The last snapshot of etcd is missing or cannot be checked", description: "Next: lightsout attention" }
+            exp_annotations: { summary: "The latest etcd snapshot is missing or cannot be checked", description: "Next: lightsout attention" }
   - interval: 1m
     input_series:
       - { series: 'lightsout_power_watts{job="lightsout", instance="a"}', values: 2800+0x9 2900+0x6 }
@@ -186,7 +186,7 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: { job: lightsout, severity: warning }
-            exp_annotations: { summary: "The machines draw more than watts.limit", description: "Next: lightsout capacity" }
+            exp_annotations: { summary: "Total power draw exceeds watts.limit", description: "Next: lightsout capacity" }
   - interval: 1m
     input_series:
       - { series: 'lightsout_ups_on_battery{job="lightsout", instance="a", ups="eaton"}', values: 0+0x9 1+0x2 }
@@ -208,4 +208,4 @@ tests:
         eval_time: 40m
         exp_alerts:
           - exp_labels: { job: lightsout, severity: warning }
-            exp_annotations: { summary: "Something needs a person, but is not urgent", description: "Next: lightsout attention" }
+            exp_annotations: { summary: "A non-urgent problem needs attention", description: "Next: lightsout attention" }

@@ -1,4 +1,4 @@
-# The file that --cloud-config names. Write the address of autoscaler.listen; the certificate of Lightsout must name it.
+# Pass this file to --cloud-config. Set the address to autoscaler.listen; Lightsout's certificate must be valid for it.
 address: 10.1.0.5:8086
 cert: /etc/lightsout/client.pem
 key: /etc/lightsout/client.key

@@ -10,9 +10,9 @@ extraArgs:
   daemonset-eviction-for-occupied-nodes: false
   # Lightsout recovers a machine that is not Ready, and never puts it to sleep.
   scale-down-unready-enabled: false
-  # With true, a refused deletion also removes a cordon that a person or a run has set.
+  # With true, a refused deletion also removes a cordon that an operator or a run has set.
   cordon-node-before-terminating: false
-  # Asks Lightsout for the template of a pool that sleeps, instead of remembering its last Node for ten years.
+  # Fetches a sleeping pool's Node template from Lightsout, instead of caching its last Node for ten years.
   node-info-cache-expire-time: 1m
 extraVolumeSecrets:
   lightsout: { name: lightsout-provider, mountPath: /etc/lightsout }
