@@ -1,7 +1,8 @@
 import type { Provenance } from "./chain.ts";
-import { type CloudEvent, type EventDefinition, stableId } from "./define-event.ts";
+import { type CloudEvent, type EventDefinition, type Origin, stableId } from "./define-event.ts";
 import { LightsoutError } from "./errors.ts";
 import { isObject, type Json } from "./json.ts";
+import { nearest } from "./nearest.ts";
 import { byName, definitionOf, isEventOf, ownerOf } from "./shadowing.ts";
 import { type EventStore, encodeToken, type LogRecord, type Signer, type Stop } from "./store.ts";
 
@@ -157,6 +158,18 @@ export function upcast(definition: EventDefinition, event: CloudEvent<unknown>):
   const parsed = definition.schema.safeParse(data);
   return parsed.success ? { data: parsed.data } : { unusable: invalidEvent(event.type, parsed.error.issues).message };
 }
+
+/** Creates the `LO_EVENT_UNKNOWN` error, which suggests the most similar of the `known` types. */
+export function unknownEvent(type: string, known: Iterable<string>): LightsoutError {
+  const similar = nearest(type, known);
+  return new LightsoutError("LO_EVENT_UNKNOWN", `unknown event type "${type}"`, {
+    hint: similar.length > 0 ? `Did you mean ${similar.join(" or ")}?` : "See docs/reference/events.md for the built-in event types",
+  });
+}
+
+/** The event types that a sender of this origin may send. */
+export const acceptedTypes = ({ known }: Pick<Bus, "known">, origin: Origin): string[] =>
+  [...known.values()].filter((item) => item.origin === "external" || item.origin === origin).map((item) => item.type);
 
 interface Issue {
   readonly code?: string | undefined;

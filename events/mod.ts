@@ -14,7 +14,7 @@ export { byPlace, type Found, groupByPlace, type Place, patienceMs } from "./att
 export type { AmendEntries, Source } from "./attention/update.ts";
 export { orderInstead } from "./attention/waits.ts";
 export type { Bus, StoredEvent } from "./bus.ts";
-export { createBus, invalidEvent, signedEvent, unsignedEvent } from "./bus.ts";
+export { acceptedTypes, createBus, invalidEvent, signedEvent, unknownEvent, unsignedEvent } from "./bus.ts";
 export { limitBytes, readAll, TooLongError } from "./byte-limit.ts";
 export * from "./catalogue/mod.ts";
 export { functionsIn, orderedBy } from "./chain.ts";
@@ -117,6 +117,7 @@ export type { LocalProblem } from "./local-problems.ts";
 export { coalesced, createPause, filterAsync, forEachConcurrently, jittered, startPolling } from "./loops.ts";
 export { cached, memoize, shareReadings } from "./memoize.ts";
 export { createMemoryStore } from "./memory-store.ts";
+export { edits, nearest } from "./nearest.ts";
 export { whyNotAt } from "./ordered-time.ts";
 export { endingText, isEndedByPerson, outcomeOfEnd, outcomeOfRun, outcomeText, type RunOutcome } from "./outcome.ts";
 export { type PauseSetting, pausesIn } from "./pauses.ts";

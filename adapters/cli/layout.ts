@@ -93,15 +93,15 @@ const prose = 28;
 
 /**
  * A table with a heading for each column. Empty columns are left out. If it is too wide, the columns in `spare` are dropped, in that order;
- * then the last column is wrapped; and what still does not fit goes beneath its row.
+ * then the last column is wrapped; and what still does not fit goes beneath its row. `legend` explains columns, if they are shown.
  */
 export const table = (
   heads: readonly string[],
   rows: readonly Row[],
-  options: { spare?: readonly string[]; indent?: number } = {},
+  options: { spare?: readonly string[]; indent?: number; legend?: Readonly<Partial<Record<string, string>>> } = {},
 ): Line[] => [
   (page) => {
-    const { indent = 0, spare = [] } = options;
+    const { indent = 0, legend = {}, spare = [] } = options;
     const room = Math.max(page.columns, minColumns) - indent;
     const all = heads
       .map((head, index) => {
@@ -138,6 +138,7 @@ export const table = (
           ...(more.length === 0 ? [] : wrapped(`${margin}  ${more.join("; ")}`, page.columns, indent + 4)),
         ];
       }),
+      ...shown.flatMap(({ head }) => (legend[head] ? wrapped(paint("dim", `${margin}(${head} is ${legend[head]})`), page.columns) : [])),
     ];
   },
 ];

@@ -14,6 +14,8 @@ interface TableOptions {
   readonly wide?: boolean;
   /** The devices were asked just now: shows their answers too. */
   readonly live?: boolean;
+  /** Adds a legend beneath the table. */
+  readonly explained?: boolean;
 }
 
 /** `machineLines` as they are printed at this width; by default unlimited. */
@@ -21,10 +23,13 @@ export const machineTable = (machines: readonly MachineRow[], options: TableOpti
   layOut(machineLines(machines, options), { columns: options.columns ?? Number.POSITIVE_INFINITY, now: undefined });
 
 /** The machines as a table, followed by the reasons not to act on them. */
-export function machineLines(machines: readonly MachineRow[], { live = false, wide = false }: TableOptions): Line[] {
+export function machineLines(machines: readonly MachineRow[], { explained = false, live = false, wide = false }: TableOptions): Line[] {
   if (machines.length === 0) return ["The inventory is empty; add machines to lightsout.yaml"];
+  const legend = explained ? { "OFF?": "✔ if a power-off can be confirmed, which fencing requires" } : {};
   return [
-    ...(wide ? table(wideHeads, machines.map(wideCells)) : table(narrowHeads, machines.map(narrowCells), { spare: spareOf(machines) })),
+    ...(wide
+      ? table(wideHeads, machines.map(wideCells), { legend })
+      : table(narrowHeads, machines.map(narrowCells), { legend, spare: spareOf(machines) })),
     ...sickLines(machines),
     ...declaredLines(machines, some),
     ...queuedLines(machines),
@@ -179,13 +184,19 @@ function objectionLines(machines: readonly MachineRow[]): string[] {
   return ["", paint("bold", "Current restrictions:"), ...lines];
 }
 
-function remarks({ asleep, drill, identity, identityDetail, incident, left, objections, readiness, run }: MachineRow): string[] {
-  const isAboutSleep = ({ code }: Objection) => asleep && code === "asleep";
+/** Retiring a machine neither drains it nor powers it off, which is easy to overlook. */
+const outOfServiceText = ({ offReason, status }: MachineRow): string =>
+  `out of service (${offReason}). ${status.node === "ready" && status.power !== "off" ? "Can still run pods; will" : "Will"} not be recovered`;
+
+function remarks(machine: MachineRow): string[] {
+  const { asleep, drill, identity, identityDetail, incident, left, objections, offReason, readiness, run } = machine;
+  const isOffOnPurpose = ({ code }: Objection) => (asleep && code === "asleep") || (offReason !== undefined && code === "ledger");
   const judged = objections.some(({ guard }) => guard === "identity");
   return [
+    ...(offReason === undefined ? [] : [outOfServiceText(machine)]),
     // For a machine without a BMC, no guard reports this.
     ...(identity === "contradicts" && !judged ? [`identity mismatch: ${identityDetail}`] : []),
-    ...objections.filter((one) => !shownElsewhere.includes(one.guard) && !isAboutSleep(one)).map(objectionText),
+    ...objections.filter((one) => !shownElsewhere.includes(one.guard) && !isOffOnPurpose(one)).map(objectionText),
     ...(readiness && isOwnReason(readiness, objections) ? [`recovery ${readiness.state} (${readiness.code}): ${readiness.reason}`] : []),
     ...(incident === undefined ? [] : [`not responding: ${incident}`]),
     ...left.map((mark) => `pending cleanup: ${mark}`),
@@ -206,6 +217,6 @@ const prospects = { recovery: "recovery", off: "power off", on: "power on" } as 
 function objectionText({ against, guard, reason, says }: Objection): string {
   const acts = against.length === 3 ? "everything" : against.map((one) => prospects[one]).join(" and ");
   const s = against.length === 2 ? "" : "s";
-  const verbs: Readonly<Record<string, string>> = { refuse: "refused", wait: `wait${s}`, ask: `ask${s} first` };
+  const verbs: Readonly<Record<string, string>> = { refuse: "refused", wait: `wait${s}`, ask: `need${s} approval` };
   return `${acts} ${verbs[says] ?? says} (${guard}): ${reason}`;
 }

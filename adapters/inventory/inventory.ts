@@ -1,5 +1,4 @@
-import { type Duration, LightsoutError } from "#events";
-import { nearest } from "./nearest.ts";
+import { type Duration, LightsoutError, nearest } from "#events";
 import type { Inventory, Machine } from "./port.ts";
 
 /**

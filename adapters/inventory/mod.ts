@@ -1,5 +1,5 @@
+export { nearest } from "#events";
 export { normaliseHost } from "../url-host.ts";
 export { createInventory, finderOf } from "./inventory.ts";
-export { nearest } from "./nearest.ts";
 export { type ImportedNode, importNightwatch } from "./nightwatch.ts";
 export type { Machine, Role, Trust } from "./port.ts";

@@ -1,8 +1,7 @@
 import { isMap, isScalar, LineCounter, type ParsedNode, parseDocument } from "yaml";
-import { LightsoutError } from "#events";
+import { LightsoutError, nearest } from "#events";
 import { findPasted } from "../files/yaml.ts";
 import { normaliseHost } from "../url-host.ts";
-import { nearest } from "./nearest.ts";
 
 /** A node in Nightwatch's `nodes.yml` (github.com/imlach/nightwatch, `internal/inventory`). */
 export interface ImportedNode {

@@ -69,6 +69,8 @@ export interface MachineRow extends Trusted {
   /** Absent until its BMC has been read, and if that cannot tell. */
   readonly hardware?: HardwareRow;
   readonly want?: string;
+  /** Why the machine is meant to stay off, and who requested that. */
+  readonly offReason?: string;
   /** It is off, and whoever needs it may wake it. */
   readonly asleep?: true;
   /** Every hold on the machine. */

@@ -1,5 +1,5 @@
-import { edits } from "#adapters/inventory/nearest.ts";
 import { Refused } from "#adapters/values.ts";
+import { edits } from "#events";
 import { type Column, folded } from "./csv-columns.ts";
 import { isMarker } from "./csv-markers.ts";
 import { changedToNumber, isSerialKey, isSheetNumber, macItems, nameItems, unquoted, visible, wordItems } from "./spellings.ts";

@@ -1,6 +1,6 @@
 import { z } from "zod";
-import { edits, nearest } from "#adapters/inventory/nearest.ts";
 import { named, Refused, shown, value } from "#adapters/values.ts";
+import { edits, nearest } from "#events";
 import { writtenMachine } from "./machine.ts";
 
 /** A key of a machine that fits into a cell. A map has a column for each of its keys, such as `talos.labels.example.com/gpu`. */

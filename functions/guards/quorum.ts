@@ -15,7 +15,15 @@ import {
 import type { Ports } from "../define.ts";
 import { canAskEtcd, controlPlanesOf, etcdOf, pictureOf } from "../probes/etcd-picture.ts";
 import { hasEtcdFailedToStart } from "../probes/etcd-service.ts";
-import { byOperator, isConfirmedCorrection, isHardOrder, isNameConfirmed, mayStopWork, worksWithoutCluster } from "../rules/acts.ts";
+import {
+  byOperator,
+  isConfirmedCorrection,
+  isHardOrder,
+  isNameConfirmed,
+  isPreflight,
+  mayStopWork,
+  worksWithoutCluster,
+} from "../rules/acts.ts";
 import { judgeQuorum, memberNameOf } from "../rules/etcd.ts";
 import { type Answer, allow, refuse, wait } from "../rules/verdict.ts";
 import { type ControlPlaneSources, judgeUnknownEtcd } from "./unknown-etcd.ts";
@@ -97,7 +105,10 @@ export function quorumGuard(options: QuorumOptions): Guard {
  * The command with which a person can cut the power of a control plane although quorum is lost or unknown. Often that is what brings the
  * control plane back.
  */
-function hardPowerHint({ event, machine }: ActIntent): string {
+function hardPowerHint(intent: ActIntent): string {
+  // In a list of machines nobody has asked for a power-off, so the command would read as advice for fixing etcd.
+  if (isPreflight(intent)) return "";
+  const { event, machine } = intent;
   const command = { [powerCycle.type]: "power cycle", [powerOffRequested.type]: "power off", [reviveRequested.type]: "revive" }[
     builtinTypeOf(event)
   ];

@@ -2,7 +2,16 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import { isIn, type Machine, machinesNamed } from "#adapters/inventory/port.ts";
 import type { MachineFilter, MachineList, MachineRow, OperatorApi, Queued } from "#adapters/operator/port.ts";
 import type { BmcIdentity } from "#adapters/power/port.ts";
-import { createPause, type EventStore, explain, type Guard, isPlaceholderUuid, powerFailureText, UnsupportedError } from "#events";
+import {
+  createPause,
+  type EventStore,
+  explain,
+  type Guard,
+  isPlaceholderUuid,
+  personText,
+  powerFailureText,
+  UnsupportedError,
+} from "#events";
 import { type MachineFacts, statusOf } from "../fleet/status.ts";
 import { createPrediction } from "../readiness/predict.ts";
 import { judgeIdentity, judgeNode, witnessesThatAgree } from "../rules/identity.ts";
@@ -117,6 +126,7 @@ async function rowOf(
     ...(queued && { queued }),
     ...(hardware && { hardware }),
     ...(ledger.want && { want: ledger.want }),
+    ...(ledger.want === "off" && !ledger.asleep && { offReason: `${ledger.why ?? "no reason given"}, by ${personText(ledger.by)}` }),
     ...(ledger.asleep && { asleep: true }),
     holds: facts.hold ? await holdsOn(machine, look, nodes ? node : "silent") : [],
     ...(ledger.quarantine && { quarantine: ledger.quarantine.reason }),

@@ -3,6 +3,7 @@ import type { Arms } from "#adapters/netboot/port.ts";
 import type { Health, OperatorApi, PlannedRun } from "#adapters/operator/port.ts";
 import {
   type AttentionEntry,
+  acceptedTypes,
   type Bucket,
   definitionOf,
   type Entry,
@@ -19,6 +20,7 @@ import {
   readJournal,
   shareReadings,
   summaryFromJournal,
+  unknownEvent,
   type Worker,
   waitsFor,
 } from "#events";
@@ -165,7 +167,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
 
   async function planned(incoming: Parameters<OperatorApi["plan"]>[0]): Promise<PlannedRun[]> {
     const definition = definitionOf(runtime.bus.known, incoming);
-    if (!definition) throw new LightsoutError("LO_EVENT_UNKNOWN", `unknown event type "${incoming.type}"`);
+    if (!definition) throw unknownEvent(incoming.type, acceptedTypes(runtime.bus, "operator"));
     const parsed = definition.schema.safeParse(incoming.data);
     if (!parsed.success) throw invalidEvent(incoming.type, parsed.error.issues);
     worker.check?.(definition, parsed.data);

@@ -298,6 +298,19 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
     await expectUsable(page);
   });
 
+  test("on a phone, the first screen gives the cause of a problem once", async (context) => {
+    const scene = await startScene(context, { prepare: (rack) => void rack.host("gpu").faults.parts.set("PSU2", "failed") });
+    const { what } = await scene.until("the fault is reported", async () =>
+      (await scene.call("GET", "/v1/attention")).attention.find((entry) => entry.what.includes("PSU2")),
+    );
+    for (const [view, loaded] of Object.entries({ "": "gpu needs attention.", "machines/gpu": "Failover" })) {
+      const page = await openPage(browser, `${scene.lightsout.url}/#/${view}`, phone);
+      for (const text of [loaded, what]) await sees(page, text);
+      expect(await page.getByText(what).count()).toBe(1);
+      expect((await page.getByText(what).boundingBox())?.y).toBeLessThan(400);
+    }
+  });
+
   test("a page follows a new configuration and a silent cluster, and weighs less than 150 kB with 1,000 machines", async (context) => {
     const scene = await startScene(context, { watch: false, scale: 1 });
     const page = await openPage(browser, `${scene.lightsout.url}/#/machines`);

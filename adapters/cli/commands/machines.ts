@@ -73,7 +73,7 @@ export function machinesCommand(program: Command, shell: Shell): void {
           ...ageLines(list),
           ...(list.machines.length === 0 && query.length > 0
             ? ["No machine matches"]
-            : machineLines(list.machines, { wide, live: only.live === true })),
+            : machineLines(list.machines, { wide, explained: true, live: only.live === true })),
         ]);
         if (watch) await printChanges(shell, list, read, wide);
         return "ok";

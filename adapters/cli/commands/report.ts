@@ -48,15 +48,15 @@ const durationLine = (label: string, some: DurationSummary | undefined): string[
 function summaryLines({ patterns, savedMoney, since, total, unobserved, until }: OutageReport): Line[] {
   const { availability, endedWithoutPerson, plannedOutages, savedKWh, unplannedOutages } = total;
   const unobservedMs = unobserved.reduce((sum, { from, to }) => sum + Date.parse(to) - Date.parse(from), 0);
+  const gap = unobservedMs > 0 ? ` (excludes ${time(unobservedMs)} that Lightsout did not observe)` : "";
   return [
-    paint("bold", `Availability from ${since} to ${until}: ${percent(availability)}`),
+    paint("bold", `Availability from ${since} to ${until}: ${percent(availability)}${gap}`),
     `Outages: ${unplannedOutages} unplanned${unplannedOutages > 0 ? ` (${endedWithoutPerson} ended without an operator)` : ""}, ${plannedOutages} planned`,
     ...durationLine("Time to recover", total.timeToRecover),
     ...durationLine("Time to free pods", total.timeToFreePods),
     `Waiting for an operator: ${time(total.waitingMs)}`,
     ...(savedKWh === undefined ? [] : [`Energy saved by sleep: ${savingText({ kWh: savedKWh, money: savedMoney })}`]),
     ...(savedKWh === undefined && total.asleepMs > 0 ? ["Energy saved by sleep: unknown, because no idle draw was measured"] : []),
-    ...(unobservedMs > 0 ? [`Unknown: Lightsout did not observe the cluster for ${time(unobservedMs)} of this period`] : []),
     ...patterns.map(({ summary }) => paint("bold", `Repeated: ${summary}`)),
   ];
 }

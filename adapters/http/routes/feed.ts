@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { LightsoutError } from "#events";
+import { LightsoutError, unknownEvent } from "#events";
 import type { EventFeed, FeedFilter, OperatorApi, PublicEvent } from "../../operator/port.ts";
 import { json, type Route, route } from "../route.ts";
 import { component } from "../schema/component.ts";
@@ -26,9 +26,9 @@ const filter = z.strictObject({
 /** Refuses a misspelt filter, which would look like a quiet site. */
 async function checkedFeed(operator: OperatorApi, { machine, type }: FeedFilter): Promise<EventFeed> {
   if (!operator.feed) throw new LightsoutError("LO_UNSUPPORTED", "This server has no event feed");
-  const unknown = type?.split(",").find((wanted) => !operator.events.some((known) => known.type === wanted));
-  if (unknown !== undefined)
-    throw new LightsoutError("LO_EVENT_UNKNOWN", `unknown event type "${unknown}"`, { hint: "docs/reference/events.md lists the events" });
+  const known = operator.events.map((event) => event.type);
+  const unknown = type?.split(",").find((wanted) => !known.includes(wanted));
+  if (unknown !== undefined) throw unknownEvent(unknown, known);
   // This throws the error for an unknown machine.
   if (machine !== undefined) await operator.held(machine);
   return operator.feed;

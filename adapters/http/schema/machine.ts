@@ -125,6 +125,7 @@ export const machineRow = component<MachineRow>()(
       queued: queued.exactOptional(),
       hardware: hardwareRow.exactOptional(),
       want: z.string().exactOptional(),
+      offReason: z.string().exactOptional().describe("why the machine is meant to stay off, and who requested that"),
       asleep: z.literal(true).exactOptional().describe("the machine is off and can be woken on demand"),
       holds: z.array(z.string()).describe("all holds on the machine"),
       quarantine: z.string().exactOptional(),

@@ -1,7 +1,7 @@
-import { invalidEvent } from "../../bus.ts";
+import { acceptedTypes, invalidEvent, unknownEvent } from "../../bus.ts";
 import { nodeLost } from "../../catalogue/node.ts";
 import { freezeReleased, functionPaused, functionResumed, holdReleased } from "../../catalogue/operator.ts";
-import { type EventDefinition, type Incoming, type Origin, type StoredCloudEvent, stableId } from "../../define-event.ts";
+import { type EventDefinition, type Incoming, type StoredCloudEvent, stableId } from "../../define-event.ts";
 import { humanDuration } from "../../duration.ts";
 import { LightsoutError } from "../../errors.ts";
 import { isFinished, journalSubject, readJournal, runIdOf } from "../../journal.ts";
@@ -43,16 +43,12 @@ export async function accept(
   },
 ): Promise<Accepted> {
   const definition = definitionOf(runtime.bus.known, incoming);
-  if (!definition) {
-    throw new LightsoutError("LO_EVENT_UNKNOWN", `unknown event type "${incoming.type}"`, {
-      hint: `Known: ${acceptedTypes(runtime, incoming.origin).join(", ")}`,
-    });
-  }
+  if (!definition) throw unknownEvent(incoming.type, acceptedTypes(runtime.bus, incoming.origin));
   if (definition.origin === "internal" || (definition.origin === "operator" && incoming.origin !== "operator")) {
     const [who, instead] =
       definition.origin === "internal" ? ["Lightsout itself", ""] : ["an operator", `Send it as an operator: ${asOperator}. `];
     throw new LightsoutError("LO_EVENT_FORBIDDEN", `only ${who} may send ${incoming.type}`, {
-      hint: `${instead}Accepted here: ${acceptedTypes(runtime, incoming.origin).join(", ")}`,
+      hint: `${instead}Accepted here: ${acceptedTypes(runtime.bus, incoming.origin).join(", ")}`,
     });
   }
   const parsed = definition.schema.safeParse(incoming.data);
@@ -159,9 +155,6 @@ function refusePast(runtime: Pick<BaseContext, "clock">, data: unknown): void {
     hint: `The time is now ${new Date(runtime.clock.now()).toISOString()}`,
   });
 }
-
-const acceptedTypes = (runtime: Pick<BaseContext, "bus">, origin: Origin) =>
-  [...runtime.bus.known.values()].filter((item) => item.origin === "external" || item.origin === origin).map((item) => item.type);
 
 /** How an operator sends an event, for the hints of errors. */
 const asOperator = "with a token over HTTP (POST /v1/events), or with the lightsout command";

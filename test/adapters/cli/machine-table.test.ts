@@ -120,3 +120,8 @@ test("a live list adds what the devices answered, once for each answer", () => {
     "Live power readings:\n  gpu-01, gpu-02, gpu-03: On\n  desk-01: no BMC\n",
   );
 });
+
+test("the legend explains OFF? only where that column is shown", () => {
+  expect(machineTable(rack, { explained: true })[5]).toBe("(OFF? is ✔ if a power-off can be confirmed, which fencing requires)");
+  expect(machineTable(rack, { explained: true, columns: 50 }).join()).not.toMatch(/OFF\?/i);
+});

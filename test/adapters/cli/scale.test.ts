@@ -161,7 +161,7 @@ test("in a freeze, capacity still says who wants a machine off, and promises no 
   expect(await cli("capacity")).toContain("periodic wake on");
   await cli("freeze --reason audit");
   const shown = await cli("capacity");
-  expect(shown).toMatch(/gpu-1 +away.*wants it off \(fans\)/);
+  expect(shown).toMatch(/gpu-1 +away.*requested that it stay off \(fans\)/);
   expect(shown).not.toContain("periodic wake on");
 });
 

@@ -88,7 +88,7 @@ test("status answers while the store hangs, and claims nothing about the machine
   const site = await startSite();
   site.faults.health = new Promise(() => undefined);
   expect(await site.status()).toMatchObject({ ok: false, machines: { serving: 0, unknown: 5 }, lightsout: { store: { ok: false } } });
-  expect((await site.cli("status")).out).toMatch(/Questions +unknown/);
+  expect((await site.cli("status")).out).toMatch(/Approvals +unknown/);
 });
 
 test("stale readings show as unknown", async () => {

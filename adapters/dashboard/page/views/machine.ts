@@ -30,6 +30,7 @@ export function Machine({ board, name }: { board: Board; name: string }): View {
   const holds = board.holds.filter((hold) => hold.scope === "all" || hold.name === { ...tile, machine: name }[hold.scope]);
   // The hold that the sentence names is not listed again.
   const hold = !shown && tile.state === "held" && holds.length === 1 ? holds[0] : undefined;
+  const problems = board.attention.filter(({ id, machines }) => id !== freezeEntry && machines.includes(name));
   const top = hold
     ? say(
         "held",
@@ -37,9 +38,10 @@ export function Machine({ board, name }: { board: Board; name: string }): View {
         holdText(hold, tile),
         hold.scope !== "machine" && orderButton(release(hold.scope), [hold.name], ""),
       )
-    : say(tile.state, sentence(tile, board), reasonOf(tile, board, story, why));
+    : say(tile.state, sentence(tile, board), reasonOf(tile, board, story, why, problems));
   return html`<p class="crumb small faint">${all} / ${joined([name, tile.model, `pool ${tile.pool}`, tile.rack && `rack ${tile.rack}`])}</p>
     ${shown ? [sayQuestion(shown), questionBox(shown)] : top}
+    ${problems.length > 0 && html`<div class="problems">${lines("Needs attention", problems.map(attentionLine))}</div>`}
     ${fourLamps(tile, list.data, story)}${problem(error ?? list.error)}
     <div class="cols machine">
       <div>
@@ -48,7 +50,6 @@ export function Machine({ board, name }: { board: Board; name: string }): View {
         ${versions(tile)}
       </div>
       <div>
-        ${lines("Needs attention", board.attention.filter(({ id, machines }) => id !== freezeEntry && machines.includes(name)).map(attentionLine))}
         ${why?.status?.diagnosis && diagnosisLines(why.status.diagnosis)}
         ${story && lines("GPU faults", faultLines(story.gpus))}
         ${row?.hardware && faultyParts(row.hardware)}
@@ -82,14 +83,22 @@ const holdText = ({ name, reason, scope, since, until }: Board["holds"][number],
   );
 
 /** Why it is as it is: first who or what started the run that works on it. */
-function reasonOf(tile: Tile, { frozen, runs }: Board, story: MachineDetails | undefined, why: Why | undefined): View {
+function reasonOf(
+  tile: Tile,
+  { frozen, runs }: Board,
+  story: MachineDetails | undefined,
+  why: Why | undefined,
+  problems: Board["attention"],
+): View {
   const cause = runs.find(({ id }) => id === tile.run)?.cause;
   // During a freeze the answer is the freeze, which the banner has.
   const [last] = story?.runs ?? [];
   const answer = frozen ? (tile.why ?? (last && !last.open && `${last.says} (${last.cause})`)) : why?.answer;
+  // The answer quotes the first problem, which is listed directly below.
+  const isListed = problems.some(({ id }) => id === why?.attention[0]?.id);
   const parts = [
     cause && capital(cause),
-    cause ? tile.why : (tile.state === "fault" && !why?.attention.length && tile.why) || answer,
+    cause ? tile.why : (tile.state === "fault" && !why?.attention.length && tile.why) || (!isListed && answer),
     tile.versions.drift && `It ${tile.versions.drift}`,
   ];
   return parts.filter(Boolean).map((part, index) => html`${index > 0 && html`<br />`}${part}`);

@@ -30,7 +30,7 @@ function headline({ attention, capacity, frozen, machines, questions, runs, trou
   const run = runs.find(({ open }) => open);
   const sentences: [Mark, string | false | null | undefined][] = [
     [entry ? markOfEntry(entry) : "fault", entry?.what],
-    ["lost", are(({ lost, state }) => lost && state !== "held" && state !== "work", "stopped responding", "stopped responding")],
+    ["lost", are(({ lost, state }) => lost && state !== "held" && state !== "work", "is down", "are down")],
     ["ask", questions.length > 0 && `${count(questions.length, "request is", "requests are")} waiting for approval.`],
     ["fault", troubles.store && "Lightsout cannot act without its store."],
     ["unknown", troubles.cluster && "Lightsout cannot reach the cluster."],
@@ -50,7 +50,7 @@ function headline({ attention, capacity, frozen, machines, questions, runs, trou
 /** What the lost machines share, or else how many machines do what. */
 function fleetSummary({ common, machines }: Board): string {
   if (isOld()) return "Everything below is from that time.";
-  const shared = common.map(({ lost, of, what }) => `${lost} unresponsive machines share ${what} (${figure(of)} machines in total).`);
+  const shared = common.map(({ lost, of, what }) => `${lost} failed machines share ${what} (${figure(of)} machines in total).`);
   // A machine with a faulty BMC or an open question is up all the same.
   const byState = Object.groupBy(machines, ({ lamps: [, , ready], state }) => (ready === "on" && state !== "held" ? "ready" : state));
   const part = (state: Tile["state"], one: string, many: string) => byState[state] && count(byState[state].length, one, many);
@@ -61,6 +61,15 @@ function fleetSummary({ common, machines }: Board): string {
     part("held", "is held", "are held"),
   ];
   return shared.join(" ") || (joined(parts) && `${joined(parts)}.`);
+}
+
+/** The headline above a list of problems. */
+function sayProblems(board: Board, due: Board["attention"]): View {
+  const [first] = due;
+  if (!first || isOld()) return undefined;
+  const isOneMachine = due.every(({ machines }) => machines.length === 1 && machines[0] === first.machines[0]);
+  const subject = isOneMachine ? `${first.machines[0]} needs` : count(due.length, "problem needs", "problems need");
+  return say(markOfEntry(first), `${subject} attention.`, `${fleetSummary(board)} ${otherViewers()}`);
 }
 
 /** The state of the site on top of a view. If that is a freeze, it takes the place of the freeze's banner. */
@@ -103,7 +112,9 @@ export function Now({ board }: { board: Board }): View {
       ({ versions }) => versions.drift,
     ).values(),
   ];
-  return html`${shown ? sayQuestion(shown, more) : sayState(board, more)}
+  // A problem's cause is given once, in its entry. The headline and the machine's past runs do not repeat it.
+  const pastLine = (run: Board["runs"][number]): Line => ({ ...runLine(run), ...(named.has(run.key) && { below: undefined }) });
+  return html`${shown ? sayQuestion(shown, more) : sayProblems(board, due) || sayState(board, more)}
     <div class="cols">
       <div>
         ${shown && questionBox(shown)}
@@ -112,7 +123,7 @@ export function Now({ board }: { board: Board }): View {
         ${firstLines("Version drift", drifted, driftLine, "#/machines?q=declared")}
         ${firstLines("In progress", working, runLine, "#/runs")}
         ${lines("Upcoming", next.map(nextLine))}
-        ${lines("Recent activity", done.map(runLine), allRuns) || section("Recent activity", html`<p class="empty">No finished runs yet.</p>`)}
+        ${lines("Recent activity", done.map(pastLine), allRuns) || section("Recent activity", html`<p class="empty">No finished runs yet.</p>`)}
         ${firstLines("Held", holds, holdLine, "#/machines?state=held")}
         ${lines("Not urgent", [...news.map(attentionLine), ...(is === "check" || is === "differs" ? drillLines(machines) : [])])}
       </div>
