@@ -28,7 +28,7 @@ export class TerminalError extends LightsoutError {
   }
 }
 
-/** A guard, a ledger entry or a capability refused an act. Nothing was done. */
+/** An action was refused because of a guard, the desired power state or a missing capability. Nothing was done. */
 export class RefusedError extends LightsoutError {
   override readonly name: string = "RefusedError";
   constructor(message: string, details: ErrorDetails & { code?: string } = {}) {
@@ -49,7 +49,7 @@ export class UnsupportedError extends RefusedError {
   }
 }
 
-/** A person said no, or nobody answered in time. */
+/** An approval request was declined or timed out. */
 export class DeniedError extends LightsoutError {
   override readonly name = "DeniedError";
   constructor(message: string, details: ErrorDetails = {}) {

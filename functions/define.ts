@@ -119,44 +119,44 @@ export interface FunctionOptions<Data, Use extends keyof GivenPorts> {
   /** The version of the API that the code is written for: 2, or 1 for that of Lightsout 0.1.0. Default: guessed from the source text. */
   readonly apiVersion?: 1 | 2;
   /**
-   * Raise it when you change the function's steps or their results. A run that another revision began is then not replayed, but made safe.
+   * Increment this when you change the steps or their results. Runs of another revision are then brought to a safe state, not replayed.
    * Default 0.
    */
   readonly revision?: number;
-  /** How a run of another revision goes on. Default: it restarts if it has done no more than cordon its machine, and parks otherwise. */
+  /** How a run of another revision continues. Default: it restarts if it has at most cordoned its machine, and is `parked` otherwise. */
   readonly ifInterrupted?: IfInterrupted<Unfinished<NoInfer<Use>>>;
   /** The event that starts a run. */
   readonly on: EventDefinition<string, Data>;
   /** The only ports that the handler gets. Default none. */
   readonly uses?: readonly Use[];
-  /** The only acts the function may perform; default none. A function with acts claims its event's machine for the whole run. */
+  /** The actions the function may perform; default none. A function with actions claims its event's machine for the whole run. */
   readonly acts?: readonly ActVerb[];
-  /** The acts that the function always performs. If a guard refuses one of them, the run is refused before its first act. Default none. */
+  /** The actions that the function always performs. If a guard refuses one, the run is refused before its first action. Default none. */
   readonly certain?: readonly ActVerb[];
-  /** The power state that the machine should end in. Acts are refused when the ledger wants the opposite. */
+  /** The power state that the machine should end in. Actions are refused if the desired power state is the opposite. */
   readonly aim?: Intent;
-  /** Lightsout starts the function by itself, so the storm guard may hold it back. Default false. */
+  /** Marks an automatic recovery, which the `storm` guard may block during a mass failure. Default false. */
   readonly recovery?: boolean;
   /** The marks (such as a cordon) that the function leaves on the machine on purpose when it succeeds. */
   readonly keeps?: readonly Obligation["kind"][];
   /** Cancels a run when this event arrives with the same key. */
   readonly cancelOn?: EventDefinition;
   /**
-   * When this event arrives for the machine, the run's open question no longer needs an answer. If a guard asked it, the act is checked
-   * again. If `step.approve` asked it, that throws `RefusedError`.
+   * When this event arrives for the machine, the run's pending approval request is withdrawn. If it came from a guard, the
+   * action is checked again. A pending `step.approve` throws `RefusedError`.
    */
   readonly overtakenBy?: EventDefinition;
   /**
-   * The opening of a guard's question, used until the run has done more than cordon its machine. Default: the function's id and its next
-   * act.
+   * How a guard's approval request starts, until the run has done more than cordon its machine. Default: the function's id and next
+   * action.
    */
   readonly question?: FunctionSpec["question"];
-  /** Working time. Waiting for people, guards and claims does not count. Default 1 h. */
+  /** Time limit for a run. Waiting for approvals, guards and claims does not count. Default 1 h. */
   readonly timeout?: Duration;
-  /** How often the function may restart machines, by its own acts or through the events that it emits. The site's budgets apply too. */
+  /** How often the function may restart machines, directly or through the events that it emits. The site's budgets apply too. */
   readonly limit?: { readonly perMachine?: readonly Rate[]; readonly fleet?: Rate };
   /**
-   * Something to record at the time of the order, before the run waits for its machine. The step of this name returns it, or `null` if it
+   * A value to record when the request arrives, before the run waits for its machine. The step of this name returns it, or `null` if it
    * could not be read.
    */
   readonly notes?: {

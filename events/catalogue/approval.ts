@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { defineEvent } from "../define-event.ts";
 
-/** A run asks a person to approve its plan. The decision must name the run, the step, the nonce and the digest of exactly this plan. */
+/** A run requests approval of its plan. The decision must name the run, the step, the nonce and the digest of exactly this plan. */
 export const approvalRequested = defineEvent("approval-requested", {
   schema: z.strictObject({
     run: z.string(),
@@ -16,7 +16,7 @@ export const approvalRequested = defineEvent("approval-requested", {
   key: (data) => data.run,
 });
 
-/** A person approved or refused the plan of a run. */
+/** An operator approved or declined a run's plan. */
 export const approvalDecided = defineEvent("approval-decided", {
   origin: "operator",
   schema: z.strictObject({

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { defineEvent } from "../define-event.ts";
 import { machine, reason } from "./fields.ts";
 
-/** An operator accepts what a machine provides now as its baseline. */
+/** An operator accepts a machine's current devices as its baseline. */
 export const baselineAccepted = defineEvent("baseline-accepted", {
   origin: "operator",
   schema: z.strictObject({

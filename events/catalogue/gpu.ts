@@ -2,7 +2,7 @@ import { z } from "zod";
 import { defineEvent } from "../define-event.ts";
 import { machine, machineOrder, reason } from "./fields.ts";
 
-/** Another program reports a fault of a GPU. This is only a hint: Lightsout looks at the machine itself. */
+/** Another program reports a GPU fault. Lightsout verifies the report on the machine before it acts. */
 export const gpuFault = defineEvent("gpu-fault", {
   origin: "external",
   schema: z.strictObject({
@@ -15,7 +15,7 @@ export const gpuFault = defineEvent("gpu-fault", {
   key: (data) => data.machine,
 });
 
-/** A person ends the open faults of a machine's GPUs. */
+/** An operator dismisses a machine's open GPU faults. */
 export const gpuFaultsDismissed = defineEvent("gpu-faults-dismissed", {
   origin: "operator",
   schema: z.strictObject({ machine, reason: z.string().max(500).optional() }),
@@ -28,14 +28,14 @@ export const gpuRepairDue = defineEvent("gpu-repair-due", {
   key: (data) => data.machine,
 });
 
-/** Repair the faulty GPUs of a machine, even if a storm or a used-up budget holds the repair back. */
+/** Repair the faulty GPUs of a machine, even during a mass failure or when the budget is exhausted. */
 export const gpuRepairRequested = defineEvent("gpu-repair-requested", {
   origin: "operator",
   schema: machineOrder,
   key: (data) => data.machine,
 });
 
-/** A person says that the GPUs of a machine work again: their faults end, and GPU pods may go there again. */
+/** An operator confirms that a machine's GPUs work again. Their faults are cleared, and GPU pods can be scheduled there. */
 export const gpuReleaseRequested = defineEvent("gpu-release-requested", {
   origin: "operator",
   schema: z.strictObject({ machine, reason }),

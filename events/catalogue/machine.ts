@@ -33,7 +33,7 @@ export const machineBooted = defineEvent("machine-booted", {
 });
 
 /**
- * The boot server refused a client that asked to boot as an armed machine, because it has another network card or address, or is a second
+ * The boot server refused a client claiming to be a machine with network boot enabled: it has a different MAC or address, or is a second
  * client. Either an address in lightsout.yaml is wrong, or another device is trying to take the machine's place.
  */
 export const bootRefused = defineEvent("boot-refused", {
@@ -47,7 +47,7 @@ export const maintenanceEntered = defineEvent("maintenance-entered", {
   key: (data) => data.machine,
 });
 
-/** Compare what is declared with what runs, on one machine, on several, on those of a pool or a rack, or on all. */
+/** Check for drift from the declared configuration on specific machines, a pool, a rack or all machines. */
 export const driftCheckRequested = defineEvent("drift-check-requested", {
   origin: "external",
   schema: z.strictObject({
@@ -59,7 +59,7 @@ export const driftCheckRequested = defineEvent("drift-check-requested", {
   key: (data) => data.machine ?? "fleet",
 });
 
-/** A machine does not run what is declared for it. Sent when the difference is found, and again whenever it changes. */
+/** A machine differs from its declared configuration. Sent when the difference is found, and again whenever it changes. */
 export const driftFound = defineEvent("drift-found", {
   schema: z.strictObject({
     machine,
@@ -76,7 +76,7 @@ export const driftFound = defineEvent("drift-found", {
   key: (data) => data.machine,
 });
 
-/** A machine runs what is declared for it again. */
+/** A machine matches its declared configuration again. */
 export const driftGone = defineEvent("drift-gone", {
   schema: z.strictObject({ machine }),
   key: (data) => data.machine,

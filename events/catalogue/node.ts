@@ -3,8 +3,8 @@ import { defineEvent } from "../define-event.ts";
 import { machine, machineOrder, reason } from "./fields.ts";
 
 /**
- * A Node is no longer Ready and its lease is no longer renewed, or another program reports the machine as lost. This is only a hint: the
- * recovery checks the machine itself.
+ * A Node is no longer Ready and its lease is no longer renewed, or another program reports the machine as unresponsive. The recovery
+ * verifies this before it acts.
  */
 export const nodeLost = defineEvent("node-lost", {
   origin: "external",
@@ -19,7 +19,7 @@ export const nodeLost = defineEvent("node-lost", {
   key: (data) => data.machine,
 });
 
-/** A Node reports that it is not ready. If that lasts, its machine gets a diagnosis, and a repair as far as `repair` allows. */
+/** A Node reports that it is not ready. If this persists, the machine is diagnosed, and repaired as far as `repair` allows. */
 export const nodeSick = defineEvent("node-sick", {
   schema: z.strictObject({ machine, reason: z.string() }),
   key: (data) => data.machine,
@@ -37,13 +37,13 @@ export const nodeReturnedLate = defineEvent("node-returned-late", {
   key: (data) => data.machine,
 });
 
-/** A machine was lost before Lightsout ever saw it healthy. It is listed for people, and not recovered. */
+/** A machine stopped responding before Lightsout ever saw it healthy. It is reported, but not recovered. */
 export const nodeLostBefore = defineEvent("node-lost-before", {
   schema: z.strictObject({ machine, reason: z.string() }),
   key: (data) => data.machine,
 });
 
-/** Stop recovering and waking a machine until a person wants it on. It keeps its power state, its pods, its Node and its etcd member. */
+/** Stop recovering and waking a machine until an operator powers it on. It keeps its power state, pods, Node and etcd member. */
 export const nodeRetired = defineEvent("node-retired", {
   origin: "operator",
   intends: "off",
@@ -51,14 +51,14 @@ export const nodeRetired = defineEvent("node-retired", {
   key: (data) => data.machine,
 });
 
-/** Recover a lost machine, even if a storm or a used-up budget holds its recovery back. */
+/** Recover an unresponsive machine, even during a mass failure or when the budget is exhausted. */
 export const recoveryRequested = defineEvent("recovery-requested", {
   origin: "operator",
   schema: machineOrder,
   key: (data) => data.machine,
 });
 
-/** Recover several lost machines, one after the other, in the given order. */
+/** Recover several unresponsive machines, one at a time, in the given order. */
 export const recoveriesRequested = defineEvent("recoveries-requested", {
   origin: "operator",
   schema: z.strictObject({ machines: z.array(machine).min(1), reason }),

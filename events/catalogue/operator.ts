@@ -22,14 +22,14 @@ export const holdReleased = defineEvent("hold-released", {
   key: (data) => data.name,
 });
 
-/** Freeze Lightsout: stop all acts on all machines immediately. */
+/** Freeze Lightsout: stop all actions on all machines immediately. */
 export const freezeRequested = defineEvent("freeze-requested", {
   origin: "operator",
   schema: z.strictObject({ reason: z.string().min(1) }),
   key: () => "fleet",
 });
 
-/** End the freeze, so that acts continue. */
+/** End the freeze, so that actions resume. */
 export const freezeReleased = defineEvent("freeze-released", {
   origin: "operator",
   schema: z.strictObject({ reason, asOf }),
@@ -43,14 +43,14 @@ export const peakCorrected = defineEvent("peak-corrected", {
   key: (data) => data.machine,
 });
 
-/** Set the trust of a machine or a pool: whether Lightsout only observes, asks a person, or acts by itself. */
+/** Set the trust of a machine or a pool: whether Lightsout only observes, asks for approval, or acts automatically. */
 export const trustChanged = defineEvent("trust-changed", {
   origin: "operator",
   schema: z.strictObject({ scope: z.enum(["machine", "pool"]), name: z.string().min(1), trust: z.enum(["observe", "ask", "auto"]) }),
   key: (data) => data.name,
 });
 
-/** Accept a file that lacks many of the machines in use. Counts for exactly this file, which `id` names by its content. */
+/** Accept a file that lacks many of the machines in use. Applies only to the file content that `id` identifies. */
 export const inventoryAccepted = defineEvent("inventory-accepted", {
   origin: "operator",
   schema: z.strictObject({ id: z.string().regex(/^[0-9a-f]{12}$/) }),
@@ -65,7 +65,7 @@ const board = z.strictObject({
   certificate: fingerprint.optional(),
 });
 
-/** An admin accepts a new mainboard, which voids the drill. `pin` replaces a certificate that was trusted on first use. */
+/** An admin accepts a new mainboard, which invalidates the drill. `pin` replaces a certificate that was trusted on first use. */
 export const replacementAccepted = defineEvent("replacement-accepted", {
   origin: "operator",
   schema: z.strictObject({ machine, before: board, after: board, pin: fingerprint.optional() }),
@@ -79,7 +79,7 @@ export const runCancelRequested = defineEvent("run-cancel-requested", {
   key: (data) => data.run,
 });
 
-/** Tell a parked run what happened to its act. If `abandon` would leave the machine half installed, `confirm` must name the machine. */
+/** Report the outcome of a parked run's action. If `abandon` would leave the machine half installed, `confirm` must name the machine. */
 export const runResumeRequested = defineEvent("run-resume-requested", {
   origin: "operator",
   schema: z.strictObject({
@@ -92,8 +92,8 @@ export const runResumeRequested = defineEvent("run-resume-requested", {
 });
 
 /**
- * A named person attests that a machine is off, because its BMC cannot report it. The machine counts as off until the given time, or until
- * it shows any sign of life.
+ * An operator confirms that a machine is off, because its BMC cannot report it. The machine is treated as off until the given time, or
+ * until it is seen running.
  */
 export const offAttested = defineEvent("off-attested", {
   origin: "operator",
@@ -101,7 +101,7 @@ export const offAttested = defineEvent("off-attested", {
   key: (data) => data.machine,
 });
 
-/** An attestation that a machine is off has ended: the person withdrew it, or the machine showed a sign of life. */
+/** An operator's confirmation that a machine is off has ended: it was withdrawn, or the machine was seen running. */
 export const attestationEnded = defineEvent("attestation-ended", {
   origin: "operator",
   schema: z.strictObject({ machine, reason: z.string().min(1) }),

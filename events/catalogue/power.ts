@@ -55,7 +55,7 @@ export const drillRequested = defineEvent("drill-requested", {
   intends: "on",
 });
 
-/** Drill several machines, one after the other. A person is asked once, and the first failure ends it. */
+/** Drill several machines, one after the other. Asks for approval once, and stops at the first failure. */
 export const drillsRequested = defineEvent("drills-requested", {
   origin: "operator",
   schema: machineOrder.omit({ machine: true }).extend({
@@ -75,7 +75,7 @@ export const bmcRestartRequested = defineEvent("bmc-restart-requested", {
   key: (data) => data.machine,
 });
 
-/** Revive a hung BMC by a restart, or by cutting its mains. `hard` is for a machine that hangs while the cluster does not answer. */
+/** Revive a hung BMC by restarting it or power-cycling its outlets. `hard` is for a hung machine while the cluster is unreachable. */
 export const reviveRequested = defineEvent("revive-requested", {
   origin: "operator",
   schema: stopOrder,
@@ -88,7 +88,7 @@ export const drillPassed = defineEvent("drill-passed", {
   key: (data) => data.machine,
 });
 
-/** A person made a machine's locator light blink, or stopped it (0 seconds). */
+/** An operator made a machine's locator light blink, or stopped it (0 seconds). */
 export const machineIdentified = defineEvent("machine-identified", {
   schema: z.strictObject({ machine: z.string(), seconds: z.number(), by: z.string() }),
   key: (data) => data.machine,
@@ -100,7 +100,7 @@ export const powerChanged = defineEvent("power-changed", {
   key: (data) => data.machine,
 });
 
-/** A machine's BMC has sent a warning or a critical event. `code` is the vendor's name for it. Lightsout has not checked that it is true. */
+/** A machine's BMC has sent a warning or a critical event. `code` is the vendor's name for it. Lightsout has not verified it. */
 export const bmcAlerted = defineEvent("bmc-alerted", {
   schema: z.strictObject({
     machine: z.string(),
@@ -117,13 +117,13 @@ export const machineFoundOff = defineEvent("machine-found-off", {
   key: (data) => data.machine,
 });
 
-/** The UPS of a machine has reached the stage at which the machine is shut down. With `offBy`, that person wants it off anyway. */
+/** A UPS has reached the stage that shuts this machine down. `offBy` names an operator who had already requested a power-off. */
 export const batteryOffRequested = defineEvent("battery-off-requested", {
   schema: z.strictObject({ machine: z.string(), reason: z.string(), offBy: z.string().optional() }),
   key: (data) => data.machine,
 });
 
-/** Mains and charge are steady again, and this machine is the next to be switched on. */
+/** Utility power and battery charge are stable again, and this machine is the next to be powered on. */
 export const batteryBackRequested = defineEvent("battery-back-requested", {
   schema: z.strictObject({ machine: z.string() }),
   key: (data) => data.machine,

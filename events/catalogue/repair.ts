@@ -3,13 +3,13 @@ import { defineEvent } from "../define-event.ts";
 import { repairLevels } from "../repair-levels.ts";
 import { confirm, machine, reason } from "./fields.ts";
 
-/** A machine is sick, and `repair` allows a level that was not tried for this cause yet. */
+/** A machine is unhealthy, and `repair` allows a level that was not tried for this cause yet. */
 export const repairDue = defineEvent("repair-due", {
   schema: z.strictObject({ machine, reason: z.string() }),
   key: (data) => data.machine,
 });
 
-/** Repair a sick machine as far as its diagnosis needs, whatever `repair` allows, and even if a storm or a budget holds the repair back. */
+/** Repair an unhealthy machine at the level that its diagnosis requires, regardless of `repair`, mass failures and budgets. */
 export const repairRequested = defineEvent("repair-requested", {
   origin: "operator",
   schema: z.strictObject({

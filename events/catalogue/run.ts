@@ -3,7 +3,7 @@ import { defineEvent } from "../define-event.ts";
 
 const about = z.object({ run: z.string(), function: z.string(), machine: z.string().optional() });
 
-/** A run stopped because it cannot know what happened to its act. It asks a person and never guesses. */
+/** A run is paused because the outcome of an action is unknown. It waits for an operator. */
 export const runParked = defineEvent("run-parked", {
   schema: about.extend({ step: z.string(), reason: z.string(), undo: z.array(z.string()) }),
   key: (data) => data.run,
@@ -16,21 +16,21 @@ export const runFinished = defineEvent("run-finished", {
 });
 
 /**
- * A run with higher precedence needs the machine. The current run ends within seconds, unless it has an act in flight, and the new run takes
- * over what still has to be undone, such as a cordon. With `urgent`, it does not wait for a shutdown or a boot either.
+ * A run with higher precedence needs the machine. The current run ends within seconds, unless an action is in progress, and the new
+ * run takes over its pending cleanup, such as a cordon. With `urgent`, it does not wait for a shutdown or a boot either.
  */
 export const runSuperseded = defineEvent("run-superseded", {
   schema: z.object({ run: z.string(), by: z.string(), function: z.string(), urgent: z.literal(true).optional() }),
   key: (data) => data.run,
 });
 
-/** A worker that is shutting down has released an unfinished run. Another worker takes it over at once. */
+/** A Lightsout instance that is shutting down has released an unfinished run. Another instance takes it over at once. */
 export const runReleased = defineEvent("run-released", {
   schema: about.omit({ machine: true }),
   key: (data) => data.run,
 });
 
-/** A machine was quarantined: Lightsout leaves it alone until a person releases it. */
+/** A machine was quarantined: Lightsout does not act on it until an operator releases it. */
 export const machineQuarantined = defineEvent("machine-quarantined", {
   schema: z.object({ machine: z.string(), reason: z.string(), run: z.string(), undo: z.array(z.string()) }),
   key: (data) => data.machine,

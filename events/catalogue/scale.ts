@@ -40,7 +40,7 @@ export const scaleUpRequested = defineEvent("scale-up-requested", {
   key: () => "capacity",
 });
 
-/** Wake a sleeping machine and bring it into service. It stays awake `for` at least that long. A machine that a person wants off stays off. */
+/** Wake a sleeping machine and bring it into service. It stays awake `for` at least that long. Machines powered off on request stay off. */
 export const wakeRequested = defineEvent("wake-requested", {
   origin: "operator",
   // Hundreds of wakes must not delay a person's order.
@@ -49,7 +49,7 @@ export const wakeRequested = defineEvent("wake-requested", {
   key: (data) => data.machine,
 });
 
-/** Put an empty machine to sleep. With `drain`, its pods are evicted first. Whoever needs the machine may wake it again. */
+/** Put an empty machine to sleep. With `drain`, its pods are evicted first. The machine can be woken again on demand. */
 export const sleepRequested = defineEvent("sleep-requested", {
   origin: "operator",
   lane: "std",

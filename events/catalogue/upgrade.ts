@@ -47,7 +47,7 @@ export const rolloutRequested = defineEvent("rollout-requested", {
   key: (data) => data.pool ?? "cluster",
 });
 
-/** Give machines their declared configuration, canaries first. A person is always asked, also for one machine. */
+/** Roll out the declared configuration, canaries first. Always requires approval, even for one machine. */
 export const configRolloutRequested = defineEvent("config-rollout-requested", {
   origin: "operator",
   schema: z.strictObject({
@@ -63,7 +63,7 @@ export const configRolloutRequested = defineEvent("config-rollout-requested", {
   key: (data) => data.pool ?? "cluster",
 });
 
-/** Give one machine the configuration that a person has approved in a rollout. */
+/** Apply an approved rollout's configuration to one machine. */
 export const configApplyRequested = defineEvent("config-apply-requested", {
   schema: z.strictObject({
     machine,
@@ -81,14 +81,14 @@ export const configApplyRequested = defineEvent("config-apply-requested", {
   key: (data) => data.machine,
 });
 
-/** Give machines their declared firmware and BIOS settings, canaries first. A person is always asked. */
+/** Roll out the declared firmware and BIOS settings, canaries first. Always requires approval. */
 export const firmwareRolloutRequested = defineEvent("firmware-rollout-requested", {
   origin: "operator",
   schema: z.strictObject({ ...scope, reason, now, confirm }),
   key: (data) => data.pool ?? "cluster",
 });
 
-/** Give one machine the firmware that a person has approved in the rollout that sends this. */
+/** Update one machine's firmware as part of an approved rollout. */
 export const firmwareUpdateRequested = defineEvent("firmware-update-requested", {
   // Uploads take minutes, and must not occupy the slots that recoveries need.
   lane: "op",

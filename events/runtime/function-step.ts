@@ -7,7 +7,7 @@ export interface RestartOptions {
   readonly how?: "power-cycle" | "reboot";
   /** Shown with the restart's run. Default: the name of your function. */
   readonly reason?: string | undefined;
-  /** The restart is cancelled if it cannot begin in this time, for example because of a freeze or an open question. Default 4 h. */
+  /** The restart is cancelled if it cannot start in this time, for example during a freeze or a pending approval. Default 4 h. */
   readonly within?: Duration;
 }
 
@@ -15,7 +15,7 @@ export interface RestartOptions {
 export interface NotifyOptions {
   /** `news` (default) is silent. `normal` makes a sound outside quiet hours. `urgent` always does, and also reaches pagers. */
   readonly severity?: "news" | "normal" | "urgent";
-  /** Names from `people`. Default: those in `notify.normal`, and those in the list that is named like the severity. */
+  /** Names from `people`. Default: everyone in `notify.normal` and in the `notify` list for this severity. */
   readonly to?: readonly string[];
 }
 
@@ -33,14 +33,14 @@ export type Notify = (notice: Notice) => Promise<string>;
 /** The steps that a handler gets. */
 export interface FunctionStep extends Step {
   /**
-   * Drains, restarts, verifies and uncordons a machine in a run of its own, under all guards. Returns when the machine is back in service,
+   * Drains, restarts, verifies and uncordons a machine in a separate run, under all guards. Returns when the machine is back in service,
    * and throws otherwise. The wait does not count against your function's timeout.
    * @example
    * await step.restart("restart", machine, { how: "reboot" });
    */
   restart(name: string, machine: string, options?: RestartOptions): Promise<{ readonly run: string }>;
   /**
-   * Sends plain text through the site's chats. Returns when the message is stored, so a chat service that is down delays no run.
+   * Sends plain text through the site's chats. Returns when the message is stored, so a chat service that is down does not delay the run.
    * @example
    * await step.notify("report", `${machine} is back in service`);
    */

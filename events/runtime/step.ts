@@ -57,7 +57,7 @@ export interface Act {
   readonly refusal?: (why: string) => RefusedError;
   /** The mark that the act leaves on the machine. It is recorded before the act is performed. */
   readonly leaves?: Obligation;
-  /** Decides from the response of `perform` whether the act left no mark after all, for example on a node that a person had cordoned. */
+  /** Decides from the response of `perform` whether the act left no mark after all, for example on a Node that an operator had cordoned. */
   readonly leftNothing?: (answer: string) => boolean;
 }
 
@@ -74,16 +74,16 @@ export interface RunOptions<Result> {
   readonly attempts?: number;
   /** Time limit of each attempt; default 30 s. */
   readonly timeout?: Duration;
-  /** The mark that the step leaves on the machine. Before the work, the guards are asked as for the first act, and the mark is recorded. */
+  /** The mark that the step leaves on the machine. Guards are first checked as for the first action, and the mark is recorded. */
   readonly leaves?: Obligation;
-  /** Decides from the result whether the step left no mark after all, for example on a node that a person had cordoned. */
+  /** Decides from the result whether the step left no mark after all, for example on a Node that an operator had cordoned. */
   readonly leftNothing?: (result: Result) => boolean;
   /**
    * The kind of mark that the step removes. If the run has neither set nor inherited an open mark of this kind, the work is skipped,
    * because any such mark belongs to somebody else.
    */
   readonly clears?: Obligation["kind"];
-  /** Asks the guards before the work and every five seconds during it. The work is aborted if one objects, and restarted when all agree. */
+  /** Checks the guards before the work and every 5 s during it. The work is aborted if one objects, and restarted when all allow it. */
   readonly guarded?: boolean;
   /** @deprecated Use `step.read`. The work only reads, so a plan does it too. */
   readonly reads?: boolean;
@@ -129,14 +129,14 @@ export interface Step {
     readonly restarts?: number;
   };
   /**
-   * The mark of this kind that the run has set or inherited, and not removed. It changes as the run goes on, so use it only inside a
-   * step.
+   * The run's pending mark (such as a cordon) of this kind, set or inherited. It changes during the run, so use it only inside
+   * a step.
    */
   left(kind: Obligation["kind"]): Obligation | undefined;
-  /** The plans that people have approved in this run so far. Like `left`, use it only inside a step. */
+  /** The plans approved in this run so far. Like `left`, use it only inside a step. */
   approved?(): readonly Json[];
   /**
-   * Reads or checks something. The result is recorded once. A plan does it too, unless `planned` or `assumed` is given.
+   * Reads or checks something. The result is recorded once. Also runs in a plan, unless `planned` or `assumed` is given.
    * @example
    * const node = await step.read("find its Node", async (signal) => (await ports.cluster.node(machine, signal))?.name ?? null);
    */
@@ -156,8 +156,8 @@ export interface Step {
     },
   ): Promise<Result>;
   /**
-   * Does something that may be done twice, such as an idempotent write. The result is recorded once. A plan does not do it. Long work
-   * awaits `showWait` with what holds it up: lists and the journal show each new reason.
+   * Runs work that is safe to repeat, such as an idempotent write. The result is recorded once. Skipped in a plan. Long-running
+   * work can await `showWait` with the reason for a delay, which appears in run lists and the journal.
    * @example
    * await step.run("tell its Node", (signal) => ports.cluster.report(machine, { type: "Normal", reason: "LinkUp", message: "up" }, signal));
    */
@@ -168,7 +168,7 @@ export interface Step {
     options?: RunOptions<Result>,
   ): Promise<Result>;
   /**
-   * Performs an act, and repeats it only if an observation has shown that it did not happen. Parks the run if the outcome stays unknown.
+   * Performs an action, and retries only after observing that it did not happen. Pauses the run as `parked` if the outcome is unknown.
    * @example
    * await step.act("power on", powerOn(machine, ports));
    */
@@ -198,14 +198,14 @@ export interface Step {
     },
   ): Promise<Result | undefined>;
   /**
-   * A durable timer. With `since`, it starts at the time when the outcome of the act with that name was recorded. With `paused`, it does
+   * A durable timer. With `since`, it starts when the outcome of the named action was recorded. With `paused`, it does
    * not count against the function's timeout.
    * @example
    * await step.sleep("let it cool down", "2m");
    */
   sleep(name: string, duration: Duration, options?: { readonly since?: string; readonly paused?: boolean }): Promise<void>;
   /**
-   * Waits for an event with this run's key, after the trigger, the last act and the last match. Returns `undefined` on timeout.
+   * Waits for an event with this run's key, after the trigger, the last action and the last match. Returns `undefined` on timeout.
    * @example
    * const booted = await step.waitFor("it has booted", machineBooted, { within: "10m" });
    */
@@ -215,7 +215,7 @@ export interface Step {
     options: { readonly within: Duration; readonly where?: (data: Data) => boolean },
   ): Promise<Data | undefined>;
   /**
-   * Asks a person to approve exactly this plan. Throws `DeniedError` on refusal or timeout, and `RefusedError` if the function's
+   * Requests approval of exactly this plan. Throws `DeniedError` if declined or timed out, and `RefusedError` if the function's
    * `overtakenBy` event arrives first.
    * @example
    * await step.approve("go on", { ask: `Restart ${machine}?`, plan: { machine }, within: "4h" });
@@ -233,6 +233,6 @@ export interface Step {
    * if (result === "already") step.endsAs("needless");
    */
   endsAs(code: OutcomeCode): void;
-  /** Tells people what a successful run has changed or found. Unlike a text that the handler returns, it leaves the run's `reason` at `ok`. */
+  /** Describes what a successful run changed or found. Unlike a string that the handler returns, it leaves the run's `reason` at `ok`. */
   endsAs(code: OutcomeCode | undefined, result: string): void;
 }

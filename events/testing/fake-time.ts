@@ -63,7 +63,7 @@ function afterTurns(turns: number, callback: () => void): void {
 }
 
 /**
- * Creates time that jumps to the next timer, so a test waits for nothing. `clock()` returns a clock on that time.
+ * Creates fake time that jumps to the next timer, so tests never wait. `clock()` returns a clock on that time.
  * @param options.turns how many turns of the event loop to wait before time jumps. Default 2; a store that answers in a later turn needs
  * more. With 0, time waits only for microtasks, which makes days pass ten times as fast
  * @example

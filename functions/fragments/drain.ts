@@ -9,7 +9,7 @@ type Serving = Pick<Ports, "inventory" | "cluster">;
 type Switching = Serving & Pick<Ports, "power">;
 
 /**
- * Cordons and drains a machine that serves, after checking that its BMC answers. A person is asked about pods that cannot be moved. With
+ * Cordons and drains a machine in service, after checking that its BMC responds. Asks for approval if pods cannot be moved. With
  * `hard` the power will be cut, so nothing is drained. With `hard`, or if the machine is already off, the run does not wait for a cluster
  * that does not answer: `undone` says what was skipped. `left` has the pods that the person agreed to leave on the machine.
  */

@@ -24,9 +24,9 @@ function judged({ raw, state, seems, suspended }: PowerStatus, want: "on" | "off
 }
 
 /**
- * Switches a machine on. A machine that still seems off afterwards may be starting with a loose wire on its power LED, and a second press
- * of its button would switch it off. An attestation from before the press shows nothing either. So both are `cannot-tell`, except with
- * Wake-on-LAN: a machine that runs ignores the packets.
+ * Powers a machine on. A machine that still seems off afterwards may be starting with a loose wire on its power LED, and a second press
+ * of its button would power it off. An operator's earlier `attest` is no evidence either. Both cases are `cannot-tell`, except with
+ * Wake-on-LAN: a running machine ignores the packets.
  * @example
  * await step.act("power on", powerOn(machine, ports));
  */
@@ -51,7 +51,7 @@ export function powerOn(machine: string, ports: Power & Partial<Pick<Ports, "inv
 }
 
 /**
- * Waits until a machine has been off for long enough, counted from the outcome of the act that switched it off.
+ * Waits until a machine has been off for long enough, counted from the outcome of the action that powered it off.
  * @example
  * await step.act("power off", forceOff(machine, ports));
  * await stayOff(machine, step, ports);
@@ -83,7 +83,7 @@ export const forceOff = (machine: string, ports: Power): Act => ({
   undo: `lightsout power on ${machine}`,
 });
 
-/** Asks the operating system to shut down. A machine that is still on proves nothing until `within` is over. Then a person is asked. */
+/** Asks the operating system to shut down. If the machine is still on after `within`, an operator is asked what to do. */
 export const gracefulOff = (machine: string, ports: Power, within: Duration = "5m"): Act => ({
   machine,
   verb: "power-off",

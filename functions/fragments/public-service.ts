@@ -2,9 +2,9 @@ import { wantsOldResult } from "../compat/old-result.ts";
 import { takeOutOfService as present } from "./drain.ts";
 
 /**
- * Cordons and drains a machine that serves, after checking that its BMC answers. A person is asked about pods that cannot be moved. With
+ * Cordons and drains a machine in service, after checking that its BMC responds. Asks for approval if pods cannot be moved. With
  * `hard` nothing is drained. `power` is the state that it found, `undone` what was skipped because the cluster does not answer, and `left`
- * the pods that a person agreed to leave. As text, the result is its `power`, which is all that it used to be.
+ * the pods that an operator agreed to leave. For compatibility, converting the result to a string gives `power`.
  * @example
  * const { power } = await takeOutOfService(machine, step, ports, false);
  */

@@ -38,9 +38,9 @@ interface CordonOptions {
 export const admissionHint = "If an admission webhook or policy rejected the change, fix it or exempt Lightsout's service account";
 
 /**
- * Keeps new pods off a machine. This is an act although no power is switched: it is the first change to a machine, so the guards must be
- * asked before it. A cordon that a person has set is left alone. If the cluster rejects the cordon, the run is refused, because
- * drained pods could return. With `unlessAway`, it continues then, and does not wait for a cluster that does not answer.
+ * Keeps new pods off a machine. This is an action because it is the first change to a machine, so the guards must
+ * be checked before it. An operator's existing cordon is not changed. If the cluster rejects the cordon, the run is refused, because
+ * drained pods could return. With `unlessAway`, the run continues instead, and does not wait for an unreachable cluster.
  */
 export async function cordon(machine: string, step: Step, ports: Serving, options: CordonOptions = {}): Promise<void> {
   await performCordon(cordoning(machine, step, ports, options), step, ports);
@@ -109,7 +109,7 @@ export function cordoning(machine: string, step: Step, ports: Serving, options: 
 }
 
 /**
- * Allows new pods again, if the cordon is ours.
+ * Uncordons the Node, if Lightsout cordoned it.
  * @example
  * await uncordon(machine, step, ports);
  */
@@ -187,7 +187,7 @@ export async function untilTheClusterAnswers(step: Step, ports: Pick<Ports, "clu
 /**
  * Checks that a machine has returned: it has a new boot id, the out-of-service taint is removed (GPU device plugins may not tolerate it),
  * the Node is Ready, all expected GPUs are allocatable, and it runs the same version as before, if that was noted. If the machine does not
- * return in time, it is never power-cycled again: the run fails, and a person has to look. If `ports` has `talos`, Talos must also be
+ * return in time, it is never power-cycled again: the run fails and needs attention. If `ports` has `talos`, Talos must also be
  * running, with a healthy etcd member on a control plane.
  * @example
  * const before = await step.read("note its boot id", async (signal) => (await ports.cluster.node(machine, signal))?.bootID ?? null);
