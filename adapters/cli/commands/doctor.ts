@@ -30,12 +30,24 @@ const marks = { ok: ["green", "✔"], warning: ["yellow", "!"], failure: ["red",
 
 const mark = (result: Check["result"]) => paint(marks[result][0], marks[result][1]);
 
+/** Display titles for checks whose name is unclear. JSON output keeps the name, because scripts select checks by it. */
+const titles: ReadonlyMap<string, string> = new Map([
+  ["abilities", "capabilities"],
+  ["abilities of mains", "outlet capabilities"],
+  ["answers", "approvals"],
+  ["life", "Node status"],
+  ["mains", "outlets"],
+  ["place", "location"],
+  ["rights", "permissions"],
+  ["sign of life", "liveness check"],
+]);
+
 /** Groups the checks by subject, in the order in which the subjects first appear. */
 export function groups(checks: readonly Check[]): string[] {
   return [...Map.groupBy(checks, ({ subject }) => subject)].flatMap(([subject, its]) => [
     paint("bold", subject),
     ...its.flatMap(({ name, result, seen, todo }) => [
-      `  ${mark(result)} ${name}: ${seen}`,
+      `  ${mark(result)} ${titles.get(name) ?? name}: ${seen}`,
       ...(todo === undefined ? [] : [`      → ${todo}`]),
     ]),
   ]);

@@ -20,7 +20,7 @@ test("doctor groups its findings by subject, and says what to do", async () => {
   expect(configs).toEqual(["other.yaml"]);
   expect(out.split("\n")).toEqual([
     "store",
-    "  ✔ place: /var/lib/lightsout.db",
+    "  ✔ location: /var/lib/lightsout.db",
     "  ! sync: not told",
     "      → sync_interval: always",
     "gpu-01",
