@@ -56,7 +56,7 @@ async function readAwaited(machine: string, id: string, runs: Runs, { store }: R
   if (end?.is !== "finished" || !(end.code === "not-booted" || entries.some(isReadyTimeout))) return undefined;
   return {
     timedOut: { machine, recovery: run.run, bootBefore: bootIdIn(entries), systemBefore: systemIn(entries) },
-    reason: `${run.function} ended ${end.status}: ${end.reason}`,
+    reason: `${run.function} ended with status ${end.status}: ${end.reason}`,
     endedAt: end.at,
   };
 }

@@ -222,7 +222,7 @@ describe("lightsout check", () => {
   test("does not disturb a machine for a condition, and refuses what it does not know", async () => {
     const { box, order } = await site({ checks: [database, load] });
     expect((await order("check-requested", { only: "database" })).status).toBe("ok");
-    expect((await order("check-requested", { only: "lode" })).reason).toContain("It has: database, load");
+    expect((await order("check-requested", { only: "lode" })).reason).toContain("Available checks: database, load");
     expect((await order("check-requested", { machine: "gpu-01" })).reason).toContain("gpu-01 has no checks");
     wasUntouched(box);
   });

@@ -57,7 +57,7 @@ test("the complete order is shown before anything is done, with the machines tha
   await rig.until("it asks", async () => (await rig.summary(run))?.status === "asking");
   const asked = (await rig.journal(run)).find((entry) => entry.is === "asked");
   expect(asked).toMatchObject({
-    ask: "Switch 4 machines on, 20s apart, in this order?",
+    ask: "Power on 4 machines, 20s apart, in this order?",
     plan: {
       stages: [
         { name: "pool storage", machines: ["ssd-01"], etcd: false },
@@ -271,7 +271,7 @@ describe("the health of etcd", () => {
     const members = [...three, member("4", { learner: true, name: "" })];
     expect(judgeEtcd({ members, statuses: ["1", "2", "3"].map((id) => status(id)) })).toEqual({
       is: "whole",
-      why: "all 3 etcd voters serve",
+      why: "all 3 etcd voters are healthy",
     });
   });
 
@@ -281,7 +281,7 @@ describe("the health of etcd", () => {
       why: "2 of 3 etcd voters are healthy, missing cp-3",
     });
     expect(judgeEtcd({ members: [...three, member("4", { name: "" })], statuses: ["1", "2", "3"].map((id) => status(id)) }).why).toContain(
-      "without 4, which has not started",
+      "missing 4, which has not started",
     );
   });
 

@@ -28,15 +28,19 @@ describe("a request for a serving certificate", () => {
 
   const hostile: readonly (readonly [what: string, request: ServingRequest, why: string])[] = [
     ["of another node", { ...honest, username: "system:node:gpu-03" }, "it was requested by system:node:gpu-03, not system:node:gpu-02"],
-    ["of a service account", { ...honest, username: "system:serviceaccount:x:y" }, "system:serviceaccount:x:y asks for it"],
-    ["of nobody", { ...honest, username: "" }, "nobody asks for it"],
+    ["of a service account", { ...honest, username: "system:serviceaccount:x:y" }, "requested by system:serviceaccount:x:y"],
+    ["of nobody", { ...honest, username: "" }, "requested by an unknown user"],
     ["of a user who is in no group of nodes", { ...honest, groups: ["system:authenticated"] }, "is not in the group system:nodes"],
     ["for a client", { ...honest, usages: [...honest.usages, "client auth"] }, "requests the usage client auth"],
     ["for signing", { ...honest, usages: [...honest.usages, "cert sign"] }, "requests the usage cert sign"],
     ["for no server", { ...honest, usages: ["digital signature"] }, "does not request the usage server auth"],
     ["for nothing", { ...honest, usages: [] }, "does not request the usage server auth"],
     ["that cannot be read", { ...honest, csr: undefined }, "cannot be read"],
-    ["in another name", asking({ commonName: "system:node:cp-01" }), "it is for system:node:cp-01, and system:node:gpu-02 asks for it"],
+    [
+      "in another name",
+      asking({ commonName: "system:node:cp-01" }),
+      "it is for system:node:cp-01, but was requested by system:node:gpu-02",
+    ],
     [
       "for the masters",
       asking({ organizations: ["system:nodes", "system:masters"] }),
@@ -182,7 +186,7 @@ test("csr-approver: a request that was held back is checked again before it is a
   await rig.say("freeze-released", {});
   expect(await rig.ended(run)).toBe("ok");
   expect(await rig.lines(run)).toContainEqual(
-    expect.stringContaining("left alone: Talos on the machine does not confirm the address 10.0.0.2"),
+    expect.stringContaining("skipped: Talos on the machine does not confirm the address 10.0.0.2"),
   );
   expect(rig.world.api.requests).toEqual([request]);
 });

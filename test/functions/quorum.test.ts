@@ -82,7 +82,7 @@ describe("all other voters must be healthy, even if the rest would be a majority
       safe: false,
       why: "etcd member cp3 has errors: disk is slow, etc",
     });
-    expect(withThird({}, { leader: undefined })).toMatchObject({ safe: false, why: "etcd member cp3 knows no leader" });
+    expect(withThird({}, { leader: undefined })).toMatchObject({ safe: false, why: "etcd member cp3 has no leader" });
     expect(withThird({}, { learner: true })).toMatchObject({ safe: false, why: "etcd member cp3 reports that it is a learner" });
   });
   test("refuses if one follows another leader", () => {

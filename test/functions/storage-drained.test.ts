@@ -73,7 +73,7 @@ test.each([
   await rig.answer(run, true);
   await rig.clock.sleep(600_000);
   expect(box.did).toMatchObject({ upgrade: 0, reboot: 0 });
-  expect(await question(rig, run)).toContain("ssd-02 went away");
+  expect(await question(rig, run)).toContain("ssd-02 went down");
   await rig.answer(run, yes);
   expect([await rig.ended(run), box.node.unschedulable]).toEqual([status, false]);
 });

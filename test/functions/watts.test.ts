@@ -109,7 +109,7 @@ test("a person corrects a false peak that keeps machines off", async () => {
     await rig.clock.sleep(120_000);
   }
   const run = await rig.say("power-on-requested", { machine: "b" });
-  await shows(rig, run, "the machines that are on 1900 W");
+  await shows(rig, run, "the machines that are on may draw 1900 W");
   await rig.say("peak-corrected", { machine: "a", watts: 450 });
   expect(await rig.ended(run)).toBe("ok");
 });

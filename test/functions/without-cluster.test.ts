@@ -51,9 +51,9 @@ test("a drill is passed with a sign, and counts until a cluster is added", async
 });
 
 test.each([
-  ["drill-requested", "on", /failed.*proves nothing/],
-  ["power-cycle", "on", /failed.*proves nothing/],
-  ["power-off-requested", "off", /failed.*reports off, but tcp:.* answers/],
+  ["drill-requested", "on", /failed.*cannot be verified/],
+  ["power-cycle", "on", /failed.*cannot be verified/],
+  ["power-off-requested", "off", /failed.*reports off, but tcp:.* responds/],
 ])("a sign that never goes away fails %s, also if every second packet is lost", async (type, power, end) => {
   const { box, order, rig } = await start({ alive });
   let tries = 0;
@@ -63,7 +63,7 @@ test.each([
 });
 
 test.each([
-  ["cannot be tried", () => Promise.reject(new Error("no ping")), /failed.*proves nothing.*no ping/],
+  ["cannot be tried", () => Promise.reject(new Error("no ping")), /failed.*cannot be verified.*no ping/],
   ["does not return", async () => ({ answered: false, seen: "silent" }), /failed.*did not respond in time/],
 ])("a sign that %s fails the cycle, and the machine is on", async (_, probe, end) => {
   const { box, order, rig } = await start({ alive });

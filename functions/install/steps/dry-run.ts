@@ -76,7 +76,7 @@ async function dryRun(judge: string, config: string, ports: Asking, signal: Abor
     const talos = ports.talos.of(judge);
     const { tag } = await talos.version(signal);
     const why = await talos.judgeConfiguration(config, signal);
-    return { tag, refusal: why === undefined ? undefined : `Talos ${tag} on ${judge} rejects it: ${why}` };
+    return { tag, refusal: why === undefined ? undefined : `Talos ${tag} on ${judge} refuses it: ${why}` };
   } catch (error) {
     if (error instanceof DeviceError || error instanceof UnsupportedError) return undefined;
     throw error;

@@ -90,7 +90,7 @@ export async function readChange(machine: string, ports: Comparing, signal: Abor
   if (fatal)
     throw refuse(`the volume ${fatal.volume} would fail at the next boot: ${volumeLimits[fatal.change]}`, volumeHint(machine, fatal));
   const { needsReboot, refusal } = given(await talos.dryRun?.(wanted, signal), machine);
-  if (refusal !== undefined) throw refuse(`Talos ${tag} rejects it: ${refusal}`, "Fix its base configuration or patches");
+  if (refusal !== undefined) throw refuse(`Talos ${tag} refuses it: ${refusal}`, "Fix its base configuration or patches");
   return {
     from,
     to,

@@ -65,7 +65,7 @@ test("the first failure ends it, and a repeated order begins with the machines t
 test("a machine is left out if it has no BMC, or is held after the question", async () => {
   const rig = await start({ withoutBmc: true });
   const run = await order(rig);
-  await rig.until("the question", async () => (await reasonOf(rig, run))?.includes("Left out: gpu-02."));
+  await rig.until("the question", async () => (await reasonOf(rig, run))?.includes("Skipped: gpu-02."));
   await rig.say("hold-requested", { scope: "machine", name: "gpu-03", reason: "fans" });
   await rig.answer(run, true);
   expect(await rig.ended(run)).toBe("ok");

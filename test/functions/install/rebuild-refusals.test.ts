@@ -28,7 +28,7 @@ describe("refuses before anybody is asked, and touches nothing:", () => {
           { ...problem, level: "error", message: "and no secret" },
         ]);
       },
-      "The configuration of gpu-02 is wrong: machine.install.image: it is of another version (and 1 more). Name the factory's installer. Nothing was installed",
+      "The configuration of gpu-02 is invalid: machine.install.image: it is of another version (and 1 more). Name the factory's installer. Nothing was installed",
     ],
     [
       "nothing declared",

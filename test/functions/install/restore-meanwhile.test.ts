@@ -73,7 +73,7 @@ test("old members that get power during a restore end it, although their etcd ha
   // Talos answers some time before it starts etcd.
   rig.world.etcd.members = [];
   for (const name of others) rig.world.machine(name).press("on");
-  expect((await endOf(rig, run)).reason).toContain("cp-02 was switched on");
+  expect((await endOf(rig, run)).reason).toContain("cp-02 was powered on");
   expect(rig.world.machine("cp-01").did.bootstrap).toBe(0);
 
   // They have no data after all. The next restore takes them in, and they are no longer kept off.
