@@ -34,7 +34,7 @@ export function capacityGuard({
     let staying = 0;
     while (staying < minimum && others.length > 0)
       staying += (await filterAsync(others.splice(0, Math.min(32, minimum - staying)), serves)).length;
-    const keeps = `pool ${pool} must keep ${minimum} awake`;
+    const keeps = `pool ${pool} keeps ${minimum} awake`;
     return staying >= minimum ? allow(keeps) : refuse(`${keeps}, and ${staying} would be left`);
   };
 

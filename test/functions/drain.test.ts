@@ -19,10 +19,10 @@ test("a blocked drain shows its reason in lists and in the journal, and its budg
   expect((await rig.summary(run))?.reason).toBe(`drain: ${reason}`);
   expect((await rig.journal(run)).at(-1)).toMatchObject({ is: "waiting", step: "drain", reason });
   await shows(rig, run, "Override the budget?");
-  expect((await rig.summary(run))?.reason.match(/default\/\S+/g)).toEqual(["default/web", "default/web-1"]);
+  expect((await rig.summary(run))?.reason.match(/default\/[\w-]+/g)).toEqual(["default/web", "default/web-1"]);
   await rig.answer(run, true);
   await shows(rig, run, "Stop them and continue?");
-  expect((await rig.summary(run))?.reason.match(/default\/\S+/g)).toEqual(["default/db-0"]);
+  expect((await rig.summary(run))?.reason.match(/default\/[\w-]+/g)).toEqual(["default/db-0"]);
   expect(rig.world.machine("gpu-01").power()).toBe("on");
   await rig.answer(run, true);
   expect(await rig.ended(run)).toBe("ok");

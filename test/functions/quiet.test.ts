@@ -12,7 +12,7 @@ const end = Date.parse("2026-01-01T03:00Z");
 const quietUntil = (now: number) => (now < end ? end : undefined);
 const policy = { hasQuiet: true, quietUntil };
 const order = { machine: "gpu-02", version: "v1.14.0" };
-const planned = "begins at 2026-01-01T03:00:00.000Z";
+const planned = "starts at 2026-01-01T03:00:00.000Z";
 
 async function waiting(watch = false) {
   const rig = await startRig({ machines: rack, policy, watch, functions: [upgrade, nodeLost, powerCycle] });

@@ -39,10 +39,10 @@ test("an unknown draw counts as the largest of the pool, or as 1,000 W, and each
     { name: "d", pool: "new", rack: "r2", isOn: false },
   ]);
   expect(take("b")).toContain(
-    "b may draw 600 W and the machines that are on in rack r1 600 W, but watts.perRack is 900 W. The draw of b is a guess",
+    "b may draw 600 W and the machines that are on in rack r1 may draw 600 W, but watts.perRack is 900 W. The draw of b is an estimate",
   );
   expect([take("a"), take("c"), take("c")]).toEqual([undefined, undefined, undefined]);
-  expect(take("d")).toContain("1000 W and the machines that are on in rack r2 600 W");
+  expect(take("d")).toContain("1000 W and the machines that are on in rack r2 may draw 600 W");
 });
 
 test("stores real changes of the draw, and ignores impossible readings", async () => {

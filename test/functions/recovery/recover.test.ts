@@ -17,7 +17,7 @@ async function storm(): Promise<Rig> {
   for (const name of rack.slice(0, 3)) rig.world.machine(name).hang();
   await rig.until("all are missed", async () => (await Array.fromAsync(rig.worker.runs.newest())).length === 3);
   const [run] = await rig.runsOf("gpu-01");
-  await shows(rig, run?.run ?? "", "too many machines in the fleet are lost at once");
+  await shows(rig, run?.run ?? "", "too many machines in the fleet stopped responding at once");
   return rig;
 }
 

@@ -37,7 +37,7 @@ test("two lost machines behind one switch are a storm, even if the fleet would a
   for (const name of ["gpu-01", "gpu-02"]) rig.world.machine(name).isolate();
   await rig.until("both are missed", async () => (await Array.fromAsync(rig.worker.runs.newest())).length === 2);
   const [run] = await rig.runsOf("gpu-01");
-  await shows(rig, run?.run ?? "", "too many machines in switch-1 are lost at once");
+  await shows(rig, run?.run ?? "", "too many machines in switch-1 stopped responding at once");
   expect(rig.world.machine("gpu-01").writes).toEqual([]);
 });
 
@@ -91,7 +91,7 @@ test("a worker that was started after a storm began holds recoveries back too, u
   const at = new Date(rig.clock.now()).toISOString();
   await createStorms(rig.runtime.store).change(() => [{ group: "the fleet", since: at, calm: at }]);
   const run = await lost(rig);
-  await shows(rig, run, "too many machines in the fleet are lost at once, or were a moment ago");
+  await shows(rig, run, "too many machines in the fleet stopped responding at once");
   await rig.clock.sleep(480_000);
   expect(rig.world.machine("gpu-02").did).toEqual(untouched);
   expect(await rig.ended(run)).toBe("ok");
@@ -104,7 +104,7 @@ test("machines that a person has taken out of service do not count towards a sto
   for (const name of gone) rig.world.machine(name).hang();
   await rig.until("all are missed", async () => (await Array.fromAsync(rig.worker.runs.newest())).length === 3);
   const [run] = await rig.runsOf("gpu-03");
-  await shows(rig, run?.run ?? "", "too many machines in the fleet are lost at once");
+  await shows(rig, run?.run ?? "", "too many machines in the fleet stopped responding at once");
   for (const name of gone.slice(0, 2)) await rig.say("hold-requested", { scope: "machine", name, reason: "out of service" });
   expect(await rig.ended(run?.run ?? "")).toBe("ok");
   expect(rig.world.machine("gpu-01").did).toEqual(untouched);

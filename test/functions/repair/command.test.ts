@@ -87,7 +87,7 @@ test("`recover` offers a recovery for a silent machine, and none for a sick one"
 test("the plans of a repair and a check read as words", async () => {
   const { cli } = await startServed({ checks: [database, load] });
   const [repair, check] = [await cli("repair", machine, "--plan"), await cli("check", "w-02", "--plan")];
-  expect(repair.out).toMatch(/decide what to try:\s+a restart of kubelet, for this: .*the kubelet is down/);
+  expect(repair.out).toMatch(/decide what to try:\s+a restart of kubelet \(.*the kubelet is down/);
   expect(repair.out).not.toMatch(/course|cause:|boot id:/);
   expect(check.out).toContain("note its checks: database, load");
 });
