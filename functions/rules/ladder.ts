@@ -9,7 +9,7 @@ export type RestartLevel = (typeof restartLevels)[number];
 
 export const levelNames: Readonly<Record<RestartLevel, string>> = {
   reboot: "a reboot through the firmware",
-  "cold-cycle": "a cold cycle",
+  "cold-cycle": "a power cycle",
   mains: "an outlet power cycle",
 };
 

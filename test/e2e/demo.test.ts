@@ -120,7 +120,7 @@ describe.concurrent("the demo and the lab", { timeout: 600_000 }, () => {
       exit: 1,
       powerActions: { off: 2, on: 2 },
       proof: { waitedForJob: true, bootIdChanged: true, gpus: { length: 3 }, setAside: { length: 1 } },
-      report: context.expect.stringMatching(/OUT OF SERVICE[\s\S]*tried: a cold cycle[\s\S]*repaired: 4 GPUs as before/),
+      report: context.expect.stringMatching(/OUT OF SERVICE[\s\S]*tried: a power cycle[\s\S]*repaired: 4 GPUs as before/),
     });
   });
 

@@ -12,12 +12,12 @@ const end = Date.parse("2026-01-01T03:00Z");
 const quietUntil = (now: number) => (now < end ? end : undefined);
 const policy = { hasQuiet: true, quietUntil };
 const order = { machine: "gpu-02", version: "v1.14.0" };
-const planned = "starts at 2026-01-01T03:00:00.000Z";
+const planned = "at 2026-01-01T03:00:00.000Z";
 
 async function waiting(watch = false) {
   const rig = await startRig({ machines: rack, policy, watch, functions: [upgrade, nodeLost, powerCycle] });
   const run = await rig.say("upgrade-requested", order);
-  await shows(rig, run, planned);
+  await shows(rig, run, `it starts ${planned}`);
   return { rig, run };
 }
 
@@ -50,7 +50,7 @@ test("a rollout finishes its machine, and waits before the next for longer than 
   rig.world.policy.quietUntil = (now) => (rig.world.machine("gpu-01").did.cordon > 0 ? quietUntil(now) : undefined);
   const run = await rig.say("rollout-requested", { version: order.version });
   await rig.answer(run, true);
-  await shows(rig, run, `gpu-02 ${planned}`);
+  await shows(rig, run, `gpu-02 begins ${planned}`);
   expect(rig.world.machines().map(({ did }) => did.upgrade)).toEqual([1, 0]);
   expect(await rig.ended(run)).toBe("ok");
 });

@@ -426,7 +426,7 @@ describe("in the middle of a repair", () => {
       cycledOnce,
       [{ id: "quarantine/gpu-02", severity: "normal" }, { kind: "gpu-fault" }],
     ]);
-    expect((await ports.gpuRepairs.reports(machine))[0]?.text).toContain("tried: a cold cycle");
+    expect((await ports.gpuRepairs.reports(machine))[0]?.text).toContain("tried: a power cycle");
   });
 
   test.each([
@@ -440,7 +440,7 @@ describe("in the middle of a repair", () => {
     box.hang();
     expect(await end(nth())).toMatch(/^superseded: node-lost/);
     expect(await end(nth(1, machine, "node-lost"))).toBe("ok");
-    expect(await end(nth(2))).toMatch(ends === serves ? /^ok: repaired/ : /a cold cycle did not help/);
+    expect(await end(nth(2))).toMatch(ends === serves ? /^ok: repaired/ : /a power cycle did not help/);
     expect([restarts(), state()]).toEqual([cycledOnce, ends]);
   });
 
@@ -542,7 +542,7 @@ describe("a lemon", () => {
       expect.stringContaining("on request"),
     ]);
     expect(text).toContain(`serial ${card.serial}, ${card.uuid}, OUT OF SERVICE`);
-    expect(text.match(/tried: a cold cycle|Z Xid 79 \(fallen off the bus\):|BMC event log/g)).toHaveLength(6);
+    expect(text.match(/tried: a power cycle|Z Xid 79 \(fallen off the bus\):|BMC event log/g)).toHaveLength(6);
     expect(await end(rig.say("gpu-repair-requested", { machine }))).toMatch(/^refused: .*out of service/);
     box.node.labels = {};
     expect([await end(nth(4)), state()]).toEqual([expect.stringMatching(/^ok: .*out of service/), aside]);
