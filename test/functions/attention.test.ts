@@ -256,7 +256,7 @@ test("a lost machine that is not being recovered is on the list until it is back
 test("a lost machine without a BMC is listed with the command that attests that it is off", async () => {
   const rig = await watched();
   await rig.runtime.incidents.open("gpu-10", "Node gpu-10 is Unknown", rig.clock.now());
-  expect((await rig.entry("lost/switch:0")).commands).toContain('lightsout attest gpu-10 off --reason "its cord is pulled"');
+  expect((await rig.entry("lost/switch:0")).commands).toContain('lightsout attest gpu-10 off --reason "it is unplugged"');
 });
 
 test("an order that was carried out only in part is on the list until it is settled", async () => {

@@ -40,7 +40,7 @@ test("why and the dashboard name the cause of a Ready machine", async () => {
   await site.pass(2);
   expect((await operatorOf(site).why("a")).answer).toMatch(/^It does not serve: the disk is full .* may still pass$/);
   await site.pass(5);
-  expect((await screenOf(site).board()).machines[0]).toMatchObject({ state: "fault", says: "Sick", why: "the disk is full" });
+  expect((await screenOf(site).board()).machines[0]).toMatchObject({ state: "fault", says: "Unhealthy", why: "the disk is full" });
 });
 
 test("a held machine has a diagnosis and no entry; one that is meant to be off has neither", async () => {
@@ -100,7 +100,7 @@ test("where trust is observe, no command is offered that would do nothing", asyn
   const site = await startSite({ machines: [{ name: "a", trust: "observe" }] });
   site.box("a").sickness.begin("hung-runtime");
   await site.pass(8);
-  expect(await site.entries()).toMatchObject([{ hands: expect.stringContaining("only observes"), commands: ["lightsout why a"] }]);
+  expect(await site.entries()).toMatchObject([{ hands: expect.stringContaining("observe mode"), commands: ["lightsout why a"] }]);
 });
 
 test("entries stay while the cluster does not answer", async () => {
