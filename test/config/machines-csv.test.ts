@@ -136,8 +136,8 @@ gpu-04,,,b0:7b:25:00:06:01,10.0.0.3,,
     expect(first('name,pool\n"a"b,c\n')).toBe("machines.csv:2:4 : There is text after a closing quote");
     expect(first("name,pool\na,b\nname,pool\nc,d\n")).toBe("machines.csv:3:1 : The first line is repeated here");
     expect(first(`name,pool,rack\na,b,c\nd,e`)).toBe("machines.csv:3:1 : The file ends in the middle of this line");
-    expect(first(Buffer.from("89504e470d0a1a0a0000000d", "hex"))).toBe("machines.csv:1:1 : The file is not a string file");
-    expect(first("name\n\0\n")).toBe("machines.csv:1:1 : The file is not a string file");
+    expect(first(Buffer.from("89504e470d0a1a0a0000000d", "hex"))).toBe("machines.csv:1:1 : The file is not a text file");
+    expect(first("name\n\0\n")).toBe("machines.csv:1:1 : The file is not a text file");
     expect(first(`name\n${"a".repeat(16_777_216)}`)).toMatch(/^machines\.csv:1:1 : The file has \d+ bytes; the limit is 16777216$/);
     expect(first(`name\n${"a\n".repeat(100_001)}`)).toMatch(/^machines\.csv:\d+:\d+ : The file has more than 100000 lines$/);
   });

@@ -39,7 +39,7 @@ async function listening(more: Record<string, unknown> = {}) {
 it("a prepared and armed machine loads its own kernel, and the boot server sends no secrets", async () => {
   const { get, notes, port, script, url } = await listening();
   const profile = await port.prepare("gpu-01", { wipe: false });
-  expect(await script("3c-ec-ef-00-00-02")).toContain("gpu-01 , booting from disk");
+  expect(await script("3c-ec-ef-00-00-02")).toContain("network boot is not enabled for gpu-01, booting from disk");
   await port.arms.arm("gpu-01", { run: "run-1", profile, within: "1h" });
   const booted = await script("3c-ec-ef-00-00-02");
   expect(booted).toContain("talos.platform=metal");

@@ -22,7 +22,7 @@ test("a machine that was dead when the question was asked, and serves again, is 
   rig.box.pods = [{ name: "train-0", owner: "StatefulSet/train" }];
   await rig.answer(run, true);
   await rig.until("it asks again", async () => (await questions(rig, run)).length === 2);
-  expect(await question(rig, run)).toContain("Pods on the Node: default/train-0");
+  expect(await question(rig, run)).toContain("Pods on it: default/train-0");
   await rig.answer(run, true);
   expect(await endOf(rig, run)).toMatchObject({ status: "ok" });
   expect(rig.box.did).toMatchObject({ drain: 1 });

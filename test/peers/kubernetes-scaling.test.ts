@@ -100,7 +100,7 @@ test.skipIf(!hasKubernetes || !nginx)(
     const [pod] = await list<SimPod>("namespaces/inference/pods");
     expect(
       await list(`namespaces/inference/events?fieldSelector=involvedObject.uid=${pod?.metadata.uid},reason=MachineWaking`),
-    ).toMatchObject([{ message: expect.stringMatching(/^gpu-01 for this pod\.* should be ready at /) }]);
+    ).toMatchObject([{ message: expect.stringMatching(/^Waking gpu-01 for this pod.* should be ready at /) }]);
     await soon(() => running("agent")).toContain("gpu-01");
     await soon(node).toMatchObject({ metadata: { labels }, spec: { taints: [taint] } });
     await soon(worker.runs.open).toEqual([]);

@@ -80,7 +80,7 @@ test.each([
   ["configuration", Buffer.concat([latin1("site: a\n"), utf16("keep: 1d\r\n")]), "changes to UTF-16 in line 2"],
   ["configuration", utf16("\uFEFFsite: a").subarray(0, -1), "cut off"],
   ["configuration", Buffer.concat([utf16("\uFEFFsite: a\n"), latin1("keep: 10d\n")]), "ends in another encoding"],
-  ["configuration", Buffer.alloc(100), "is not a string file"],
+  ["configuration", Buffer.alloc(100), "is not a text file"],
   ["certificate", latin1("0\x82\x01\x0a"), "DER"],
   ["secret", utf16("hunter2"), "UTF-16 without a byte order mark"],
   ["secret", latin1("hunter2\xe4"), "is not UTF-8"],

@@ -53,7 +53,7 @@ describe("the boot server", () => {
     expect(scripts).toMatchInlineSnapshot(`
       [
         "#!ipxe
-      echo Lightsout: gpu-02 , booting from disk
+      echo Lightsout: network boot is not enabled for gpu-02, booting from disk
       :disk
       iseq \${platform} efi && goto efi ||
       exit
@@ -61,17 +61,17 @@ describe("the boot server", () => {
       exit 1
       ",
         "#!ipxe
-      echo Lightsout: gpu-02 , booting from disk
+      echo Lightsout: network boot is not enabled for gpu-02, booting from disk
       :disk
       exit
       ",
         "#!ipxe
-      echo Lightsout: gpu-02 , booting from disk
+      echo Lightsout: network boot is not enabled for gpu-02, booting from disk
       :disk
       exit 1
       ",
         "#!ipxe
-      echo Lightsout: gpu-02 , booting from disk
+      echo Lightsout: network boot is not enabled for gpu-02, booting from disk
       :disk
       sanboot --no-describe --drive 0x80 || exit 1
       ",

@@ -30,10 +30,10 @@ test("reports a cluster without replicated storage as healthy, and says what it 
 
 test.each([
   ["HEALTH_OK", true, "Ceph is HEALTH_OK"],
-  ["HEALTH_WARN", false, "Ceph rook-ceph reads HEALTH_WARN (OSD_DOWN)"],
-  ["HEALTH_ERR", false, "Ceph rook-ceph reads HEALTH_ERR (OSD_DOWN)"],
-  [undefined, false, "Ceph rook-ceph reads nothing (OSD_DOWN)"],
-  [7, false, "Ceph rook-ceph reads nothing (OSD_DOWN)"],
+  ["HEALTH_WARN", false, "Ceph rook-ceph reports HEALTH_WARN (OSD_DOWN)"],
+  ["HEALTH_ERR", false, "Ceph rook-ceph reports HEALTH_ERR (OSD_DOWN)"],
+  [undefined, false, "Ceph rook-ceph reports nothing (OSD_DOWN)"],
+  [7, false, "Ceph rook-ceph reports nothing (OSD_DOWN)"],
 ])("reads the health of Ceph: %s", async (health, healthy, why) => {
   expect(await auto({ [ceph]: [cluster(health, { OSD_DOWN: {} })] })).toEqual({ healthy, why: expect.stringContaining(why) });
 });

@@ -38,7 +38,7 @@ test.each([
   Object.assign(rig.world.machine(machine).host, host);
   Object.assign(rig.world.machine(machine).bmc, bmc);
   const run = await rig.say("power-cycle", { machine, hard: true });
-  expect((await during(run)).slice(-2)).toEqual(["power-cycle works on it", "-"]);
+  expect((await during(run)).slice(-2)).toEqual(["power-cycle is in progress", "-"]);
   expect(await rig.ended(run)).toBe(end);
 });
 
@@ -102,7 +102,7 @@ test("a sleeping machine is silenced until it has woken, or has failed to", asyn
   const { during } = await watch(site);
   site.world.machine("gpu-2").host.neverBoots = true;
   for (const name of ["gpu-1", "gpu-2"])
-    expect(await during(await site.say("wake-requested", { machine: name }), name)).toEqual(["it is asleep", "wake works on it", "-"]);
+    expect(await during(await site.say("wake-requested", { machine: name }), name)).toEqual(["it is asleep", "wake is in progress", "-"]);
 });
 
 test("an act goes on while Alertmanager hangs, and a person is told until it answers", async () => {

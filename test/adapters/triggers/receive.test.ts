@@ -87,7 +87,7 @@ describe("an alert about a lost machine", () => {
     box.hang();
     await rig.clock.sleep(minutes);
     await rig.say("hold-requested", { scope: "machine", name: "gpu-02", reason: "hands in it" });
-    expect(await fire(down())).toEqual([{ result: "ignored", why: "gpu-02 is held" }]);
+    expect(await fire(down())).toEqual([{ result: "ignored", why: "gpu-02 is on hold" }]);
     await rig.say("hold-released", { scope: "machine", name: "gpu-02" });
     const [first, second] = await fire(down(), down("gpu-02", "2026-01-01T00:01:10Z"));
     expect([first?.result, second?.result]).toEqual(["accepted", "ignored"]);

@@ -149,7 +149,7 @@ test("an approval counts for what was asked: a question about less is not asked 
   await rig.spawn({ functions: [cycle], guards: [says("pet", async () => seen.shift() ?? pets("parrot"))] });
   const id = await rig.send(pressed, { machine: "box" });
   expect(await answer(rig, true)).toContain("pets run on it: cat, dog");
-  expect(await answer(rig, true, 1)).toContain("power-on box. pets run on it: cat, parrot");
+  expect(await answer(rig, true, 1)).toContain("power-on on box. pets run on it: cat, parrot");
   await rig.untilLine(cycle, id, "finished ok");
   expect(await rig.store.log.read("events", "*.approval-requested.>")).toHaveLength(2);
 });

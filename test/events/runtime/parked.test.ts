@@ -186,8 +186,8 @@ async function after(handler: Parameters<typeof toyFunction>[0], options: Parame
 test("promise 18: a run that ends with its own marks still set quarantines the machine and says how to undo them", async () => {
   const { left, quarantine, told, run } = await after(async ({ step }) => void (await step.run("cordon", () => 1, { leaves: cordon })));
   expect(left).toEqual([cordon]);
-  expect(quarantine).toBe("toy ended ok: ok");
-  expect(told).toEqual([{ machine: "box", reason: "toy ended ok: ok", run, undo: ["kubectl uncordon box"] }]);
+  expect(quarantine).toBe("toy ended with status ok: ok");
+  expect(told).toEqual([{ machine: "box", reason: "toy ended with status ok: ok", run, undo: ["kubectl uncordon box"] }]);
 });
 
 test("promise 18: marks that a run leaves on purpose when it ends well are handed to the next run, without a quarantine", async () => {

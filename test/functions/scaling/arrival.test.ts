@@ -28,7 +28,7 @@ test("why pod, capacity and one Event name the machine and the time at which it 
   expect([machine, (await operator.capacity()).machines[0]?.readyAt]).toEqual(["gpu-1", readyAt]);
   await site.until("the pod runs", () => workloads.running("model").length > 0);
   expect(Math.abs(site.clock.now() - Date.parse(readyAt))).toBeLessThan(5000);
-  const message = expect.stringMatching(`^gpu-1 for this pod. A boot takes about .* be ready at ${readyAt.slice(0, 19)}Z$`);
+  const message = expect.stringMatching(`^Waking gpu-1 for this pod. A boot takes about .* be ready at ${readyAt.slice(0, 19)}Z$`);
   expect(tellPod.mock.calls).toMatchObject([["default/model-0", { message }, {}]]);
 });
 

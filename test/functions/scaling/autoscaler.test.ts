@@ -95,7 +95,7 @@ test("a failed boot is reported; deleting it leaves the machine to a person, and
   const { add, group, groups, pass, remove, site } = await start({ machines: alike(2), asleep: true });
   site.world.machine("gpu-1").host.neverBoots = true;
   await add(1).then(() => pass(1));
-  await expect(remove("gpu-1")).rejects.toThrow(/wake \(run .*\\) is in progress/);
+  await expect(remove("gpu-1")).rejects.toThrow(/wake \(run .*\) is in progress/);
   await site.until("it has failed", async () => (await group()).instances[0]?.failure?.includes("in time"), (await group()).provisionMs);
   const fake = { name: idOf("gpu-1"), providerId: idOf("gpu-1") };
   expect((await groups.view()).groupOf(fake)).toMatchObject({ target: 1, instances: [{ state: "creating" }] });

@@ -10,7 +10,7 @@ test.each<[string, (box: Box) => unknown, string]>([
   ["boots another version", boots({ version: "v1.14.0" }), "runs v1.14.0 instead of v1.13.9"],
   ["boots another schematic", boots({ schematic: "other" }), "runs the schematic other"],
   ["never boots", ({ host }) => Object.assign(host, { neverBoots: true }), "did not start in time"],
-  ["has a deaf BMC", ({ bmc }) => Object.assign(bmc, { ignores: 99 }), "could not be turned on"],
+  ["has a deaf BMC", ({ bmc }) => Object.assign(bmc, { ignores: 99 }), "could not be powered on"],
 ])("a sleeper that %s is quarantined, and the next one serves", async (_, spoil, why) => {
   const site = await startAsleep({ machines: alike(2) });
   spoil(site.world.machine(machine));

@@ -54,7 +54,7 @@ test("waste decides, then watts, boot time and wear, and each other machine has 
     sleeperOf("does not fit", { cpu: 2 }),
     sleeperOf("limit", {}, { watts: 1 }),
     sleeperOf("draws", { memory: 127.99 * GiB }, { watts: 200, bootMs: 1 }),
-    sleeperOf("not known"),
+    sleeperOf("unknown"),
     sleeperOf("slower", {}, { watts: 100, bootMs: 90_000 }),
     sleeperOf("more often", {}, { watts: 100, wakes: 2 }),
     sleeperOf("z", {}, { watts: 100, wakes: 1 }),

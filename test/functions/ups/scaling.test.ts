@@ -29,7 +29,7 @@ test.each([false, true])("a wake that the battery ends is repeated, and asks onl
   await report("OB LB", 3);
   expect([site.wakes(), site.on()]).toEqual([1, []]);
   await report("OL", 8);
-  expect(await site.attention()).toEqual(opened ? [expect.stringContaining("slept: Chassis intrusion. Wake it?")] : []);
+  expect(await site.attention()).toEqual(opened ? [expect.stringContaining("asleep: Chassis intrusion. Wake it?")] : []);
   expect(first.pods.length).toBe(opened ? 0 : 1);
 });
 
