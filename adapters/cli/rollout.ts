@@ -22,19 +22,22 @@ export const findRollout = async (shell: Shell, about: Pick<RunSummary, "functio
 
 const stateText = ({ state }: RolloutRow): string => state.replaceAll("-", " ");
 
-function noteOf({ note, run, state }: RolloutRow): string | undefined {
-  return run !== undefined && (state === "asking" || state === "failed") ? `${note} (lightsout show ${run.slice(0, 12)})` : note;
+function noteOf({ note, run, state }: RolloutRow, omitsCause: boolean): string | undefined {
+  if (run === undefined || (state !== "asking" && state !== "failed")) return note;
+  const command = `lightsout show ${run.slice(0, 12)}`;
+  return state === "failed" && omitsCause ? command : `${note} (${command})`;
 }
 
 /** More machines than this that are up to date get one line together. */
 const maxUpToDate = 10;
 
-/** A rollout's table, with what else it changes and how far it is. */
-export function rolloutLines({ changes, of, rows, says }: RolloutTable): Line[] {
+/** A rollout's table, with what else it changes and how far it is. Causes that the run's `outcome` states are not repeated. */
+export function rolloutLines({ changes, of, rows, says }: RolloutTable, outcome = ""): Line[] {
   const current = rows.filter(({ state }) => state === "up-to-date");
   const isFolded = current.length > maxUpToDate;
   const shown = isFolded ? rows.filter(({ state }) => state !== "up-to-date") : rows;
-  const cells = shown.map((row) => [row.machine, row.from, row.to, stateText(row), noteOf(row)]);
+  const isInOutcome = ({ run }: RolloutRow): boolean => run !== undefined && outcome.includes(run);
+  const cells = shown.map((row) => [row.machine, row.from, row.to, stateText(row), noteOf(row, isInOutcome(row))]);
   const spare = of === "upgrade" ? [] : ["FROM", "TO"];
   return [
     ...(shown.length > 0 ? table(["MACHINE", "FROM", "TO", "STATE", "NOTE"], cells, { spare }) : []),
@@ -56,7 +59,8 @@ export function newsLines(before: RolloutTable, now: RolloutTable): string[] {
   const was = new Map(before.rows.map((row) => [row.machine, newsOf(row)]));
   const changed = now.rows.filter((row) => was.get(row.machine) !== newsOf(row) && row.state !== "queued" && row.state !== "not-started");
   return changed.map((row) => {
-    const note = row.state === "under-way" || row.state === "done" ? progressOf(row) : noteOf(row);
+    // The cause of a failure follows when the rollout ends.
+    const note = row.state === "under-way" || row.state === "done" ? progressOf(row) : noteOf(row, true);
     return `${row.machine} ${stateText(row)}${note ? `: ${note}` : ""} (${now.says})`;
   });
 }

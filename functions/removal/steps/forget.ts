@@ -55,7 +55,9 @@ export async function recordRemoval(facts: RemovalFacts, reason: string | undefi
   await step.run("record the removal", () => ports.restrictions.removals?.record(machine, reason), { attempts: outageAttempts });
   const sentences = [
     "It is off, and its Node is deleted",
-    disks ? "Its system disk was wiped" : "It was not wiped, and will try to rejoin if it is powered on",
+    disks
+      ? "Its system disk was wiped"
+      : "This run did not wipe it. If its system is still installed, it will try to rejoin when powered on",
     `Delete ${machine} from lightsout.yaml or its inventory file, then reload Lightsout`,
     member && "Remove its address from talosconfig endpoints, load balancers and DNS",
     ...new Set(storage.map(({ cleanup }) => cleanup)),

@@ -58,9 +58,13 @@ async function ask(facts: RemovalFacts, name: string, step: Step): Promise<void>
     const ask = `Removing ${machine} may lose data. ${risks.map(({ what }) => what).join(". ")}. Give up the data on ${machine}?`;
     await step.approve(`${name}: give up its data`, { ...common, ask, plan: { ...plan, atRisk: atRiskIn(facts) } });
   }
+  // The disks of a machine that is down cannot be read, and an earlier removal may have wiped them.
+  const notWiped = isRunning(facts)
+    ? "Its disks are not wiped, and keep the cluster's credentials"
+    : "Its disks are not wiped by this run. Erase them before you dispose of the machine, unless that was already done";
   const sentences = [
     `${stateTexts[state]}, and its Node ${node} will be deleted`,
-    disks ? `This wipes ${disks.wiped}` : "Its disks are not wiped, and keep the cluster's credentials",
+    disks ? `This wipes ${disks.wiped}` : notWiped,
     disks?.kept?.length && `Not wiped: ${disks.kept.join("; ")}`,
     member && `Its etcd member ${member.id} will be removed, which leaves ${votersLeft} voters`,
     votersLeft === 2 && "Two voters tolerate no failure",

@@ -27,6 +27,8 @@ interface Progress extends Rollout, Standing {
   /** The kinds of machines whose canary has succeeded. */
   readonly tested: Set<string>;
   readonly failures: string[];
+  /** The first machine that ended with each reason, so that a shared cause is reported once. */
+  readonly firstWith: Map<string, string>;
   /** The last machine of each kind. No other waits for it, so it does not soak. */
   readonly lastOfKind: ReadonlyMap<string, Planned>;
   /** How many more machines may begin by the last look. */
@@ -51,6 +53,7 @@ export async function rollOut(rollout: Rollout, step: Step, ports: RolloutPorts)
     underWay: new Map(),
     tested: new Set(),
     failures: [],
+    firstWith: new Map(),
     room: 0,
     looks: 0,
   };
@@ -159,10 +162,16 @@ function companions(index: number, progress: Progress): Planned[] {
   return other === -1 ? next : next.slice(0, other);
 }
 
-function noteEnd(one: Planned, { reason, run, status }: Ended, { done, failures, underWay }: Progress): void {
+function noteEnd(one: Planned, { reason, run, status }: Ended, { done, failures, firstWith, underWay }: Progress): void {
   underWay.delete(one.machine);
-  if (status === "ok") done.set(one.machine, one);
-  else failures.push(`${one.machine}: ${status}: ${reason} (lightsout show ${run})`);
+  if (status === "ok") {
+    done.set(one.machine, one);
+    return;
+  }
+  const cause = reason.replaceAll(one.machine, "");
+  const first = firstWith.get(cause);
+  if (first === undefined) firstWith.set(cause, one.machine);
+  failures.push(`${one.machine}: ${status}: ${first === undefined ? reason : `same cause as ${first}`} (lightsout show ${run})`);
 }
 
 /** While no machine is under way: waits until the next may begin, and returns how many may. Notes a failure if that takes too long. */

@@ -3,6 +3,7 @@ import { layOut } from "#adapters/cli/layout.ts";
 import { newsLines, rolloutLines } from "#adapters/cli/rollout.ts";
 import { planEvent } from "#events";
 import { createRollouts } from "#functions/operator/rollouts.ts";
+import { sentenceOf } from "#functions/operator/story.ts";
 import rollout from "#functions/rollout.ts";
 import upgrade from "#functions/upgrade.ts";
 import { startSite } from "../diagnosis/site.ts";
@@ -70,6 +71,21 @@ test("the table says which machine failed, and which were not started", async ()
   expect(await states(run)).toBe("done failed done not-started not-started");
   const { rows, says } = await table(run);
   expect([says, rows[1].note]).toEqual(["2 of 5 done, 1 failed", expect.stringContaining("manifest unknown")]);
+});
+
+test("a cause that several machines share is shown once", async () => {
+  const { rig, table } = await start();
+  for (const name of ["w-2", "w-3"]) rig.world.machine(name).system.faults.pullFails = "manifest unknown";
+  const run = await rig.say("rollout-requested", data);
+  await rig.answer(run, true);
+  const before = await table(run);
+  await rig.ended(run);
+  const after = await table(run);
+  const outcome = sentenceOf(await rig.summary(run));
+  const text = layOut([...newsLines(before, after), ...rolloutLines(after, outcome), outcome], { columns: 1000, now: 0 }).join("\n");
+  expect(text.match(/manifest unknown/g)).toHaveLength(1);
+  expect(outcome).toMatch(/w-\d: failed: same cause as w-\d/);
+  expect(layOut(rolloutLines(after), { columns: 1000, now: 0 }).join()).toContain("manifest unknown");
 });
 
 test("a machine that goes on after its rollout is cancelled is shown as its own run stands", async () => {

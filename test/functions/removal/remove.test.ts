@@ -55,6 +55,7 @@ test.each([
   await expectRemoved(rig, machine);
 
   const again = await request(rig, machine);
+  expect(await question(rig, again)).toMatch(/not wiped by this run.*unless that was already done/);
   expect([await approve(rig, again), await sent(rig, again)]).toEqual(["ok", []]);
 });
 
