@@ -124,7 +124,7 @@ test("the compose file never pulls its image, because that name in a registry is
 test("the configurations on the pages are valid", ({ onTestFinished }) => {
   const folder = mkdtempSync(join(tmpdir(), "lightsout-docs-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  writeFileSync(join(folder, "ci.secret"), "a secret");
+  for (const file of ["ci.secret", "tls.pem", "tls.key", "ca.pem"]) writeFileSync(join(folder, file), "a secret");
   mkdirSync(join(folder, "own"));
   writeFileSync(join(folder, "workers.seed"), "a secret");
   const env = {
