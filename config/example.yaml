@@ -91,7 +91,7 @@ coldStart: { pools: [], stagger: 15s }            # the order of pools after a p
 drift: { schedule: "@daily", repair: [] }         # repair: [labels, taints] corrects these without approval
 serving: report                  # kubelet serving certificates: report, or approve what Talos confirms (rbac-approve.yaml)
 # autoscaler: { listen: 127.0.0.1:8086 }          # cluster-autoscaler manages the pools that have scale set (docs/how-to/cluster-autoscaler.md)
-# nats: { servers: ["tls://nats.home.example:4222"], operatorEvents: true, feed: true }   # docs/how-to/nats.md
+# nats: { servers: ["tls://nats.home.example:4222"], operatorEvents: true, feed: true }   # docs/how-to/nats-events.md
 # mqtt: { url: "mqtts://broker.home.example", user: lightsout, password: "${env:MQTT_PASSWORD}" }   # docs/how-to/home-assistant.md
 # bmcEvents: { listen: 10.0.10.2:7482, key: "${env:BMC_EVENTS_KEY}" }   # creates a subscription on each BMC (docs/how-to/bmc-events.md)
 # cni: { manifests: [./cilium.yaml] }             # for a new cluster; or { command: [./install-cni.sh] }

@@ -11,7 +11,7 @@ export interface FileRules {
 const KiB = 2 ** 10;
 const MiB = 2 ** 20;
 
-/** The kinds of files that Lightsout reads whole. docs/concepts/configuration.md has a row for each. */
+/** The kinds of files that Lightsout reads whole. docs/reference/files.md has a row for each. */
 export const fileKinds = {
   // Enough for ten thousand machines. Parsing takes about a second for each MiB.
   configuration: {
