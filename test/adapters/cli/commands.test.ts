@@ -265,7 +265,8 @@ describe("what is shown", () => {
     const shown = async (command: string) => (await run(command, ...(command === "why" ? ["r740-01"] : []))).out;
     expect(await shown("machines")).toMatchInlineSnapshot(`
       "MACHINE  NODE   BMC      POWER  IDENTITY  OFF?  DRILL  TRUST
-      r740-01  Ready  redfish  on     ✔ 3/3     ✔     never  ask"
+      r740-01  Ready  redfish  on     ✔ 3/3     ✔     never  ask
+      (OFF? is ✔ if a power-off can be confirmed, which fencing requires)"
     `);
     expect(await shown("questions")).toMatchInlineSnapshot(`
       "RUN           FUNCTION     MACHINE  ASKS            WHOM       UNTIL
