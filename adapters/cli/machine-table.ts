@@ -198,7 +198,7 @@ function remarks(machine: MachineRow): string[] {
     ...(identity === "contradicts" && !judged ? [`identity mismatch: ${identityDetail}`] : []),
     ...objections.filter((one) => !shownElsewhere.includes(one.guard) && !isOffOnPurpose(one)).map(objectionText),
     ...(readiness && isOwnReason(readiness, objections) ? [`recovery ${readiness.state} (${readiness.code}): ${readiness.reason}`] : []),
-    ...(incident === undefined ? [] : [`not responding: ${incident}`]),
+    ...(incident === undefined ? [] : [`down: ${incident}`]),
     ...left.map((mark) => `pending cleanup: ${mark}`),
     ...(run === undefined ? [] : [`run ${run} is in progress`]),
     ...(drill?.lapsed === undefined ? [] : [`needs a new drill: ${drill.lapsed}`]),

@@ -158,7 +158,7 @@ test("without a server or a configuration, the bundle says what is missing; no f
   await served.close();
   const { host, missing, version } = await bundle();
   expect(`${version} ${host.node}`).toMatch(/^[\d.]+ [\d.]+$/);
-  expect(missing.join("\n")).toMatch(/the configuration .*\nthe server's state: Nothing answers.*\nthe doctor checks/);
+  expect(missing.join("\n")).toMatch(/the configuration .*\nthe server's state: Cannot connect to Lightsout.*\nthe doctor checks/);
   write("taken", "mine");
   expect(await run("support", "--out", "taken")).toMatchObject({ exit: 1, err: expect.stringContaining("already exists") });
   expect(await run("support", "--log", "absent")).toMatchObject({ exit: 1, err: expect.stringContaining("Cannot read the log") });

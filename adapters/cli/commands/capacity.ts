@@ -61,7 +61,7 @@ function linesOf({ causes, halted, machines, now, pools, saved, ups, watts }: Ca
     ...(halted === undefined ? [] : [paint("red", halted)]),
     ...(pools.length === 0
       ? [
-          `No pool${rack === undefined ? "" : ` in rack ${rack}`} has scaling enabled. To let idle machines sleep, set scale: { min: 1 } for a pool in lightsout.yaml`,
+          `No pool${rack === undefined ? "" : ` in rack ${rack}`} has scaling enabled. To let idle machines sleep, set scale.min for a pool in lightsout.yaml`,
         ]
       : []),
     ...pools.map(({ asleep, awake = "?", by, minimum, name, size }) =>

@@ -48,7 +48,7 @@ const durationLine = (label: string, some: DurationSummary | undefined): string[
 function summaryLines({ patterns, savedMoney, since, total, unobserved, until }: OutageReport): Line[] {
   const { availability, endedWithoutPerson, plannedOutages, savedKWh, unplannedOutages } = total;
   const unobservedMs = unobserved.reduce((sum, { from, to }) => sum + Date.parse(to) - Date.parse(from), 0);
-  const gap = unobservedMs > 0 ? ` (excludes ${time(unobservedMs)} that Lightsout did not observe)` : "";
+  const gap = unobservedMs > 0 ? ` (Lightsout did not observe ${time(unobservedMs)} of this period)` : "";
   return [
     paint("bold", `Availability from ${since} to ${until}: ${percent(availability)}${gap}`),
     `Outages: ${unplannedOutages} unplanned${unplannedOutages > 0 ? ` (${endedWithoutPerson} ended without an operator)` : ""}, ${plannedOutages} planned`,

@@ -70,7 +70,7 @@ describe("what is sent", () => {
     const { exit, out } = await run("recover");
     expect(exit).toBe(0);
     expect(out).toContain("Automatic recovery is paused: too many machines of the fleet failed at the same time");
-    expect(out).toContain("1 of 10 machines that should be on are down\n  1 of them share switch:a, which has 5");
+    expect(out).toContain("1 of 10 machines that should be on are down\n  1 of them share switch:a (5 machines in total)");
     expect(out).toContain("To recover one anyway: lightsout recover r740-01");
     expect(operator.accepted).toEqual([]);
     expect(await run("recover", "--all", "r740-01")).toMatchObject({ exit: 2, err: expect.stringContaining("cannot be used together") });
@@ -337,7 +337,7 @@ describe("what is shown", () => {
     };
     const { out } = await run("machines");
     expect(out).toContain("r740-01  Ready, cordoned");
-    expect(out).toContain("r740-01: left on it: cordon of run r: kubectl uncordon talos-r740-01");
+    expect(out).toContain("r740-01: pending cleanup: cordon of run r: kubectl uncordon talos-r740-01");
   });
 
   it("an empty inventory shows no machines", async () => {
@@ -480,7 +480,7 @@ describe("what is shown", () => {
     const seed = readFileSync(file);
     expect(nkeys.fromSeed(seed.subarray(0, -1)).getPublicKey()).toBe(out.trim());
     expect(statSync(file).mode & 0o777).toBe(0o600);
-    expect(await run("nkey", file)).toMatchObject({ exit: 1, err: expect.stringContaining("exists already") });
+    expect(await run("nkey", file)).toMatchObject({ exit: 1, err: expect.stringContaining("already exists") });
     expect(readFileSync(file)).toEqual(seed);
   });
 
@@ -551,7 +551,7 @@ describe("approve", () => {
 
   it("refuses without asking", async () => {
     const { run, operator } = await rig();
-    expect((await run("approve", "run-1", "--refuse")).out).toContain("Refused.");
+    expect((await run("approve", "run-1", "--refuse")).out).toContain("Declined.");
     expect(operator.accepted).toMatchObject([{ data: { ...decision, approve: false } }]);
   });
 

@@ -91,7 +91,7 @@ test("init passes on its options, and says what to do next", async () => {
     "gpu-01: R740, power On",
     "  uuid (none usable), serial 7V53JN2",
     "  ! its uuid is a placeholder",
-    "✔ rack.yaml is written, with trust observe: Lightsout only reports what it would do",
+    "✔ rack.yaml was written, with trust observe: Lightsout only reports what it would do",
     "  Set this where you start Lightsout: export BMC_PASSWORD=…",
     "  Next: lightsout doctor --config rack.yaml",
   ]);

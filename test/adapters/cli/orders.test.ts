@@ -111,7 +111,7 @@ test("runs lists those of several machines, a pool or a rack, the newest first",
 test("recover takes only the lost machines of a pool or a rack", async () => {
   const { run } = await rack();
   expect((await run("recover", "--pool", "gpu")).out).toContain("Accepted: recover r740-01 (");
-  expect(await run("recover", "--rack", "b")).toMatchObject({ exit: 1, err: expect.stringContaining("No machine there is lost") });
+  expect(await run("recover", "--rack", "b")).toMatchObject({ exit: 1, err: expect.stringContaining("No machine there is down") });
 });
 
 test.each([
@@ -157,7 +157,7 @@ test("machines --watch shows each change once, and keeps trying while the server
   };
   const rig = await createRig({ hooks: { clock: { ...systemClock, sleep } } });
   const { out, err } = await rig.run("machines", "--watch");
-  expect(out.match(/r740-01: it is lost: no lease/g)).toHaveLength(1);
+  expect(out.match(/r740-01: down: no lease/g)).toHaveLength(1);
   expect(err.match(/trying again/g)).toHaveLength(1);
   expect(err).toContain("the test is over");
 });
@@ -193,7 +193,7 @@ test("machines whose BMCs fail in the same way share one line", async () => {
   const { operator, run } = await rack();
   const machines = ["a1", "a2"].map((name) => ({ ...machineRow, name, bmc: `redfish ${name}.bmc`, incident: `${name}.bmc is silent` }));
   Object.assign(operator, { machines: async () => ({ machines, more: false, now: "2026-01-01T00:02:00.000Z" }) });
-  expect((await run("machines")).out).toContain("a1, a2: it is lost: <its BMC> is silent");
+  expect((await run("machines")).out).toContain("a1, a2: down: <its BMC> is silent");
 });
 
 test("a whole pool or rack is switched only after a confirmation", async () => {
@@ -214,7 +214,7 @@ test("a whole pool or rack is switched only after a confirmation", async () => {
 test.each([
   [["power", "on"], "No machine was specified"],
   [["power", "on", "r740-01", "--pool", "gpu"], "r740-01 and pool gpu cannot be used together"],
-  [["power", "on", "r740-01", "--at-once", "0"], "whole number from 1"],
+  [["power", "on", "r740-01", "--at-once", "0"], "whole number of at least 1"],
 ])("%j is wrong usage", async (argv, why) => {
   expect(await (await rack()).run(...argv)).toMatchObject({ exit: 2, err: expect.stringContaining(why) });
 });

@@ -62,8 +62,8 @@ describe("what is sent", () => {
 
   it.each([
     ["upgrade", "Use exactly one of: machine names, --rack <rack>, --pool <pool> or --all"],
-    ["upgrade r740-01 --all", "Give one of these"],
-    ["upgrade --pool gpu --all", "Give one of these"],
+    ["upgrade r740-01 --all", "Use exactly one of"],
+    ["upgrade --pool gpu --all", "Use exactly one of"],
     ["upgrade --pool gpu --confirm r740-01", "--confirm is for one machine"],
     ["upgrade r740-01 --to 1.13", '"1.13" is not a version'],
     ["config apply", "Use exactly one of: machine names, --pool <pool> or --all"],

@@ -66,7 +66,7 @@ const situations = [
   ["was left cordoned by a run", [cordon, leaveCordon, pass(1)],
     "Cordoned | Ready, cordoned / on | Ready, but not in service | ready | ready"],
   ["has a silent BMC", [(site) => Object.assign(host(site).bmc, { silent: true }), pass(3)],
-    "BMC silent | Ready / no answer | Ready | ready | ready"],
+    "BMC not responding | Ready / no answer | Ready | ready | ready"],
   ["is in a cluster that does not answer", [(site) => Object.assign(site.world.api, { reachable: false }), pass(1)],
     "Unknown | ? / on | not known to be Ready | unknown | -"],
   ["lacks a GPU", [(site) => Object.assign(host(site).host, { gpusMissing: 1 }), pass(1)],

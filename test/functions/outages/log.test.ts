@@ -50,7 +50,7 @@ test("the wait for an approval is in the report, the API and the histograms", as
     outages: [{ endedBy: { kind: "person", name: "bob", run }, versions: { os: "Talos (v1.13.9)" } }],
   });
   expect((await type(rig, "report --since 30d")).out).toMatch(
-    /% \(excludes 29d 23h[^)]* that Lightsout did not observe\).*Waiting for an operator: 10m.*bob +stopped responding/,
+    /% \(Lightsout did not observe 29d 23h[^)]* of this period\).*Waiting for an operator: 10m.*bob +stopped responding/,
   );
   expect(JSON.parse((await type(rig, "report --json")).out).outages).toEqual(body.outages);
   const metrics = await text(exposition(await operatorOf(rig).figures(), { site: "test", version: "0" }));
