@@ -33,7 +33,7 @@ export function describe(
   const [first] = sorted;
   if (wipes) lines.splice(lead ? 1 : 0, 0, "This wipes disks, so it cannot be approved from a message.");
   if (isOne && first?.why) lines.push(cut(first.why, 250));
-  if (isOne && first?.hands) lines.push(`What to do: ${cut(first.hands, 250)}`);
+  if (isOne && first?.hands) lines.push(`Manual step: ${cut(first.hands, 250)}`);
   const [until] = questions.map((question) => question.until).toSorted();
   if (until) lines.push(`Expires at ${policy.localTime(Date.parse(until))} unless approved.`);
   if (!canApprove) lines.push(...(isOne ? (first?.commands.slice(0, 2) ?? []) : ["lightsout attention"]));

@@ -37,7 +37,7 @@ const mistakes = [
   ["badVolume: EPHEMERAL", machine, "xfs != luks"],
   ["badKubeletFlag: max-pod", machine, "unknown flag: --max-pod"],
 ];
-const offersCycle = /lightsout (power cycle|recover|repair)|off and on|power-cycle it/;
+const offersCycle = /lightsout (power cycle|recover|repair)|off and on|power-cycle it|Power-cycle/;
 
 test.for(mistakes)("after a reboot by someone else, %s is diagnosed and never power-cycled", async ([line, name, error]) => {
   const { box, correct, diagnosis, done, entries, pass, run } = await misconfigured(line, name);

@@ -28,7 +28,7 @@ describe("whoever follows the advice after an upgrade", () => {
   test("is told both addresses of a machine that has got another, and restarts nothing", { timeout }, async () => {
     const story = await storyOf(upgrade("gets another address", 1));
     expect(story).toMatch(/worker-1 upgrade \w+: finished ok/);
-    expect(story).toMatch(/mends worker-1: Write address: 10\.0\.21\.2 .* reserve 10\.0\.20\.4/);
+    expect(story).toMatch(/mends worker-1: Set address: 10\.0\.21\.2 .* reserve 10\.0\.20\.4/);
     expect(story).not.toMatch(/lightsout rebuild|intent "power on"/);
   });
 });

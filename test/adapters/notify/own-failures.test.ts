@@ -31,7 +31,12 @@ test("an attention list that cannot be written is one message, which ends with t
   store.kv.put = (bucket, ...rest) => (bucket === "attention" ? Promise.reject(new Error("write refused")) : put(bucket, ...rest));
   world.machine("worker-1").hang();
   await pass(20);
-  expect(phones.of("sam")).toMatchObject([{ text: expect.stringContaining("cannot update the attention list"), lines: ["write refused"] }]);
+  expect(phones.of("sam")).toMatchObject([
+    {
+      text: expect.stringContaining("cannot update the attention list"),
+      lines: ["write refused", "Help: lightsout help problem controller"],
+    },
+  ]);
   store.kv.put = put;
   await pass(10);
   expect(phones.of("sam")).toMatchObject([{ over: true }, { machines: ["worker-1"] }]);

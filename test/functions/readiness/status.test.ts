@@ -129,7 +129,7 @@ test("after a new mainboard, each value that must change is named in turn, and t
   const { box, cli, faults, pass } = site;
   const problemsAfter = async (count: number) => pass(count).then(async () => (await site.status()).problems);
   box.bmc.silent = true;
-  expect(await problemsAfter(8)).toMatchObject([{ what: expect.stringContaining("no answer") }]);
+  expect(await problemsAfter(8)).toMatchObject([{ what: expect.stringContaining("no response") }]);
 
   Object.assign(box.facts, board);
   box.node.systemUUID = board.uuid;

@@ -8,7 +8,7 @@ test("a charge that falls under OL DISCHRG is urgent until the discharge ends, a
   await report("OL DISCHRG", 1, { charge: 99 });
   expect(await urgent()).toBe("");
   await report("OL DISCHRG", 0.2, { charge: 96 });
-  expect(await urgent()).toMatch(/running down although it reports mains.*96 %.*onlinedischarge_onbattery/);
+  expect(await urgent()).toMatch(/running down although it reports utility power.*96 %.*onlinedischarge_onbattery/);
   ups.silent = true;
   await pass(20);
   expect(await urgent()).toMatch(/running down.*DATA-STALE/);
