@@ -93,7 +93,7 @@ test.for(["role: viewer", "role: admin, program: true", "role: admin, expires: 2
       logWarnings(load(), { note: (_, line) => logged.push(line) });
       const doctor = await checkServer(load().config, { host: "127.0.0.1", port: 0 }, { running: undefined, now: Date.now });
       const all = [out, logged, doctor.filter(({ result }) => result === "warning"), (await checkFile({ config: file }, env)).warnings];
-      return all.map((one) => JSON.stringify(one).includes("No person has a valid admin token"));
+      return all.map((one) => JSON.stringify(one).includes("Nobody has a valid admin token"));
     };
     expect(await warned(await create())).toEqual([true, true, true, true]);
     expect(await warned(await create(documented("If you are locked out")))).toEqual([false, false, false, false]);

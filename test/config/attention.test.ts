@@ -22,7 +22,7 @@ test("a missing snapshot needs a person until this site has one", async () => {
   // Nothing was due since it began.
   expect(await find()).toEqual([]);
   await clock.sleep(30 * hourMs);
-  expect(await find()).toMatchObject([{ kind: "snapshots", what: "No snapshot of etcd has been taken since the start" }]);
+  expect(await find()).toMatchObject([{ kind: "snapshots", what: "No etcd snapshot has been taken since Lightsout started" }]);
   kept.unshift({ name: "hall-2026-11-28T03-00-00Z-cp-01.db", at: clock.now() });
   await clock.sleep(2 * hourMs);
   expect(await find()).toMatchObject([{ kind: "snapshots" }]);

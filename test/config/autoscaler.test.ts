@@ -16,7 +16,7 @@ test("with the key autoscaler, a pool is scaled by it unless the pool says other
 });
 
 test.each([
-  ["there is no tls", "autoscaler: { listen: 0.0.0.0:8086 }"],
+  ["tls is not set", "autoscaler: { listen: 0.0.0.0:8086 }"],
   ["The key autoscaler is missing", "pools: { a: { scale: { by: autoscaler } } }"],
   ["many Nodes are not Ready", `${local}pools: { a: { scale: { node: keep } } }`],
 ])("refuses: %s", (message, text) => expect(() => read(text)).toThrow(message));

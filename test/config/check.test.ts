@@ -67,12 +67,12 @@ test.each([
   [changed("version:", "versoin:"), "lightsout.yaml:2:10: error: talos.versoin"],
   [changed("w-2: {", "w-2: { serial: A1,"), "machines.w-2.serial"],
   [changed("v1.13.9", `"\${env:TALOS}"`), "References are allowed for secrets only"],
-  [changed("v1.36.3", "v1.37.0"), "Talos v1.13.9 runs Kubernetes 1.31 to 1.36, and v1.37.0 is declared"],
+  [changed("v1.36.3", "v1.37.0"), "Talos v1.13.9 supports Kubernetes 1.31 to 1.36, but v1.37.0 is declared"],
   [changed("machines:", oldServer), "Kubernetes v1.36.3 is newer than v1.35.1"],
   [{ "all.yaml": "machine: { sysctl: {} }" }, "machine.sysctl"],
   [{ "all.yaml": "machine: {" }, "all.yaml"],
   [{ "all.yaml": undefined }, "The patch all.yaml is not here"],
-  [changed("defaults: {", "defaults: { checks: { load: { job: ./load.yaml } },"), "The Job load.yaml is not here"],
+  [changed("defaults: {", "defaults: { checks: { load: { job: ./load.yaml } },"), "The Job file load.yaml does not exist"],
 ])("fails for a mistake, also without a base (%#)", async (files, message) => {
   expect(await check(files)).toEqual({ code: 1, text: expect.stringContaining(message) });
   const { code, text } = await check(files, "--json");
@@ -136,13 +136,17 @@ test.each([undefined, generated("worker")])("names every patch that is wrong (%#
 
 test("warns of a power cycle that nothing can do, and passes", async () => {
   const { code, text } = await check(changed("defaults: {", "defaults: { repair: power-cycle,"));
-  expect(text).toContain("warning: repair: power-cycle is allowed, but no BMC or outlet can power off w-2\n  → Write bmc or mains");
+  expect(text).toContain("warning: repair: power-cycle is allowed, but no BMC or outlet can power off w-2\n  → Set bmc or mains");
   expect(code).toBe(0);
   expect((await check(changed("defaults: {", "defaults: { repair: reboot,"))).text).not.toContain("warning");
 });
 
 test.each([
-  ["defaults: { bootTime: 8m }\npatience: 3m", "patience: it is shorter than bootTime", "defaults: { bootTime: 3m }\npatience: 3m"],
+  [
+    "defaults: { bootTime: 8m }\npatience: 3m",
+    "patience: the grace period is shorter than bootTime",
+    "defaults: { bootTime: 3m }\npatience: 3m",
+  ],
   ["upgrade: { propose: true }", "upgrade.propose: nothing is declared", "upgrade: { propose: true }\ntalos: { version: v1.13.9 }"],
   [nodeCheck, "checks: without a cluster, the checks of w-1 cannot pass", `${nodeCheck}\ncluster: { kubeconfig: ./kubeconfig }`],
 ])("warns of %j, and passes", async (settings, warning, mended) => {

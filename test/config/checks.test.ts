@@ -58,7 +58,7 @@ test.each([
   [["job: job.yaml", "every: 1h"], 6, "Add idle to when"],
   [["job: job.yaml", "when: [recovery]", "within: 2h"], 7, "at most 1h"],
   [[objects], 4, "neither a condition on objects nor a Job"],
-  [[objects, "job: job.yaml"], 4, "at once"],
+  [[objects, "job: job.yaml"], 4, "cannot be both"],
   [["job: absent.yaml"], 5, "is not a readable file"],
   [["job: pod.yaml"], 5, "is not a Job of batch/v1"],
   [["job: job.yaml", "when: [upgrade]"], 6, "Write before, after or both"],

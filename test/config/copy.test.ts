@@ -33,7 +33,7 @@ test("only the named files are copied, logins leave the home folder, and a secon
   expect([cluster.kubeconfig, talos.talosconfig]).toEqual([at("copied.kubeconfig"), at("copied.talosconfig")]);
   expect(readFileSync(at("lightsout.yaml"), "utf8")).toContain("} # mine");
   expect(["secrets", "secrets/a", "secrets.env"].map((name) => statSync(at(name)).mode & 0o777)).toEqual([0o750, 0o640, 0o600]);
-  await expect(copy()).rejects.toThrow("is not overwritten");
+  await expect(copy()).rejects.toThrow("was not overwritten");
 });
 
 test.for([

@@ -122,7 +122,7 @@ describe("a short line", () => {
     "name,node,address,role\na,10.0.0.1,10.0.0.1\n",
     "name,serial,rack\na,6513270e-269e-4d37-b2a7-4de452e6b438\n",
   ])("loads with a warning in %j", (csv) => {
-    expect(warnings(csv)).toEqual([expect.stringContaining("the last ones count as empty")]);
+    expect(warnings(csv)).toEqual([expect.stringContaining("the remaining cells are treated as empty")]);
     expect(machines(csv)).toEqual(machines(csv.replace(/\n$/, ",\n")));
   });
 
@@ -135,7 +135,7 @@ describe("a short line", () => {
     "name,rack,serial,macs\na,S1,b0:7b:25:00:00:01\n",
     "name,gpus,rack,serial\na,r1,S1\n",
   ])("is refused in %j", (csv) => {
-    expect(() => load(csv)).toThrow(/machines.csv:2:1 machines.a: This line has only \d of \d cells, .* may have slipped/);
+    expect(() => load(csv)).toThrow(/machines.csv:2:1 machines.a: This line has only \d of \d cells, .* may be in the wrong columns/);
   });
 });
 
@@ -146,7 +146,7 @@ it.each([
   ["name,rack\na,=UPPER(B2)\n", "is a formula"],
   ["name,bmc.kind\na,None\n", "is ambiguous: it could be one of the allowed values, or mean that the cell is empty"],
   ["name,IPv4 Address,IP Address\na,,10.0.0.256/24\n", "2:4 machines.a.address"],
-  ["gpu-1,r1\nname,rack\nweb-1,r2\n", "1:1 This looks like a machine"],
+  ["gpu-1,r1\nname,rack\nweb-1,r2\n", "1:1 This line looks like a machine"],
   ["name,rack\nWorkers,\na,r1\n", '"Workers" cannot be a name'],
   ["a,Server\nb,Server\n", "There is no column with the name"],
 ])("%j is refused", (csv, why) => {

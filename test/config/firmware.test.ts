@@ -29,7 +29,7 @@ test.each([
   ["{ bios: { version: 2, imgae: b } }", "image"],
   ["{ model: m, bios: { version: 2, image: b } }", "has no checksum"],
   ["{ model: m, bios: { version: 2, image: b, sha256: abc } }", "not a SHA-256"],
-  [`{ bios: { version: 2, image: b, sha256: ${sha256} } }`, "needs the model"],
+  [`{ bios: { version: 2, image: b, sha256: ${sha256} } }`, "requires a model"],
   ["{ settings: { RestoreManufacturingDefaults: Yes } }", "does not reset"],
   ["{ settings: { SetupPassword: secret } }", "does not set BIOS passwords"],
 ])("%s is refused", (written, why) => {

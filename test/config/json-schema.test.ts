@@ -145,7 +145,7 @@ describe("has exactly the keys of the loader", () => {
     const text = at(path, { ...Object.fromEntries(keys.map((key) => [key, null])), [stranger]: "x" });
     const unknown = problems(text).filter(({ message }) => message.endsWith("is not a known key"));
     expect(unknown.map((problem) => problem.path)).toEqual([[...path, stranger].join(".")]);
-    expect(unknown[0]?.fix.replace("Known here: ", "").split(", ").toSorted()).toEqual(keys.toSorted());
+    expect(unknown[0]?.fix.replace("Valid keys: ", "").split(", ").toSorted()).toEqual(keys.toSorted());
     const flagged = editorErrors(text).filter(
       ({ instancePath, keyword }) => keyword === "additionalProperties" && instancePath === `/${path.join("/")}`.replace(/\/$/, ""),
     );

@@ -414,7 +414,7 @@ machines:
     const token = (sha256: string) => `http: {listen: 0.0.0.0:7480, tokens: [{name: me, role: admin, sha256: ${sha256}}]}`;
     expect(problems(token("9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08"))).toEqual([]);
     expect(problems(token("e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855")).join()).toContain(
-      "SHA-256 of an empty text",
+      "SHA-256 of an empty string",
     );
     expect(problems(token("secret")).join()).toContain("is not a SHA-256 digest");
   });
@@ -433,7 +433,7 @@ machines:
     expect(problems(`${site("admin")}\npeople: {t0: {role: admin}}`)).toEqual([refused]);
     const two = "\npeople: {sam: {role: admin}, kim: {role: operator}}";
     expect(problems(site("viewer") + two)).toEqual([]);
-    expect(problems(site() + two).join()).toContain("one person could order as local");
+    expect(problems(site() + two).join()).toContain("one person could send a request as the local user");
     expect(problems("approvals: {fleet: nobody}").join()).toContain("is not anybody or somebody-else");
   });
 
@@ -476,7 +476,7 @@ machines:
     expect(() => loadConfig("no/such.yaml", { env })).toThrowErrorMatchingInlineSnapshot(`
       [ConfigError: no/such.yaml has a problem:
         no/such.yaml:1:1 The file does not exist
-          → Create it with: lightsout init; or name yours with --config]
+          → Create it with lightsout init, or specify another file with --config]
     `);
     expect(() => loadConfig(tmpdir(), { env })).toThrow("This is a folder");
   });
@@ -507,7 +507,7 @@ machines:
 it("says what to write instead of a scale without a value", () => {
   const withScale = (value: string) =>
     parseConfig(`pools:\n  gpu:\n    scale: ${value}\nmachines: { a: { pool: gpu } }`, { file: "lightsout.yaml", folder: ".", env: {} });
-  expect(() => withScale("")).toThrow("Write scale: {}");
+  expect(() => withScale("")).toThrow("Set scale: {}");
   expect(withScale("{}").scale).toHaveProperty("gpu");
 });
 
@@ -523,7 +523,7 @@ describe("Intel AMT", () => {
   });
 
   it.each([
-    ["serial: X1", "Write bmc.address, or the machine's address"],
+    ["serial: X1", "Set bmc.address, or the machine's address"],
     ["address: 10.0.20.11, alive: ping", "Intel AMT responds to it while the machine is off"],
     ["address: 10.0.20.11, alive: tcp:16993", "Intel AMT responds to it while the machine is off"],
     ['address: "fd00::11", alive: "http://[fd00::11]:16992/"', "Intel AMT responds to it while the machine is off"],

@@ -87,7 +87,7 @@ test("a file that lacks more than 5 % of the machines is used when a person acce
     hint: expect.stringContaining(idIn((await call("GET", "/v1/config/check")).refused)),
   });
   await call("POST", "/v1/config/accept", { id: idIn((await call("GET", "/v1/config/check")).refused) });
-  await site.says(/accepted: lightsout\.yaml is in use: it removes/);
+  await site.says(/accepted: lightsout\.yaml was reloaded: it removes/);
   expect(count()).toBe(50);
   expect(await call("GET", "/healthz")).toMatchObject({ upToDate: true });
   site.write(machines(10));

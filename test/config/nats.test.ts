@@ -20,12 +20,12 @@ test.for([
   ['nats: { servers: "nats://127.0.0.1,nats://bus.example", operatorEvents: true }', "unencrypted"],
   ["store: nats://bus.example\nnats: { operatorEvents: true }", "unencrypted"],
   [`store: nats://bus.example\nnats: { auth: { token: "\${env:T}" } }`, "No servers are given"],
-  ['nats: { servers: "nats://bus.example", auth: { user: a } }', "belong together"],
+  ['nats: { servers: "nats://bus.example", auth: { user: a } }', "must be set together"],
 ])("%s is refused", ([text, why]) => {
   expect(() => parse(text)).toThrow(why);
 });
 
 test("a program does not count as a second person", () => {
   const tokens = ["ana", "ci"].map((name) => ({ name, role: "operator", program: name === "ci", sha256: tokenDigest(name) }));
-  expect(() => parse(JSON.stringify({ approvals: { wipes: "somebody-else" }, http: { tokens } }))).toThrow("Nobody else could approve");
+  expect(() => parse(JSON.stringify({ approvals: { wipes: "somebody-else" }, http: { tokens } }))).toThrow("A second approver is required");
 });

@@ -38,7 +38,7 @@ test("the demo refuses a folder that does not exist", async () => {
 
 test.for([
   ['"node-lost"', "not an event"],
-  ['lo.defineSchedule("a", "0 25 * * *")', "not a cron expression"],
+  ['lo.defineSchedule("a", "0 25 * * *")', "not a valid cron expression"],
   ['lo.defineSchedule("a", "@daily", { timezone: "Mars" })', "not a time zone"],
   ['lo.defineSchedule("a", "@daily", { catchUp: "0s" })', "from 1m to 1d"],
   ['lo.defineSchedule("a", "@daily"), acts: ["cordon"]', "names no machine"],

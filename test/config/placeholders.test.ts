@@ -73,7 +73,7 @@ machines:
   c: { rack: r1, node: "<rack>-<name>", domains: [], bmc: { password: "\${file:./bmc/<rack>}" } }
 `),
     ).toEqual([
-      '5 machines.a.domains.0: "switch:<rack>" needs the rack of the machine, which has none → Write its rack, or its own domains',
+      '5 machines.a.domains.0: "switch:<rack>" needs the rack of the machine, which has none → Set the machine\'s rack, or set domains on the machine',
       "6 machines.b.bmc.password: The file bmc/b does not exist → Create it with the secret as its only content, readable by Lightsout alone (chmod 600)",
       "7 machines.c.bmc.password: The file bmc/r1 does not exist → Create it with the secret as its only content, readable by Lightsout alone (chmod 600)",
     ]);

@@ -22,8 +22,8 @@ test.each([
 });
 
 test.each([
-  ["00:00-24:00", "always quiet"],
-  ["[08:00-20:00, 20:00-08:00]", "always quiet"],
+  ["00:00-24:00", "cover the whole week"],
+  ["[08:00-20:00, 20:00-08:00]", "cover the whole week"],
   ["Fri 12:00-09:00", "not a time span"],
   ["25:00-07:00", "not a time span"],
 ])("refuses quiet: %s", (quiet, why) => expect(() => load(`quiet: ${quiet}`)).toThrow(why));

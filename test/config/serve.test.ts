@@ -50,7 +50,7 @@ test("with more trust, the next steps are not shown", { timeout: 120_000 }, asyn
 test("the start shows the trust in force, and the process ends although a socket opens during the stop", { timeout: 120_000 }, async () => {
   const opens = 'process.once("SIGTERM", () => process.getBuiltinModule("net").createServer().listen(0, "127.0.0.1"))';
   const { code, said } = await served("trust: auto", /^auto\b/m, ["--import", `data:text/javascript,${opens}`]);
-  expect(said).toMatch(/^ask: desk-01, desk-02 .*^auto is set for desk-01, desk-02, but counts as ask/ms);
-  expect(said).not.toContain("acts by itself");
+  expect(said).toMatch(/^ask: desk-01, desk-02 .*^auto is set for desk-01, desk-02, but is treated as ask/ms);
+  expect(said).not.toContain("acts automatically");
   expect([code, said]).toEqual([0, expect.stringContaining("still open")]);
 });

@@ -71,7 +71,7 @@ machines: {a: {talos: {installer: "ghcr.io/me/installer:{version}-rk1", secureBo
 
   it.each([
     ['installer: "ghcr.io/me/installer:v1.13.9"', "{version} in its tag"],
-    ['installer: "ghcr.io/me/installer:{version}", extensions: []', "cannot have a schematic"],
+    ['installer: "ghcr.io/me/installer:{version}", extensions: []', "cannot be combined with a schematic"],
     ["platform: no/cloud", "is not a platform"],
   ])("cannot be %s", (keys, words) => {
     expect(problems(`machines: {a: {talos: {${keys}}}}`)).toEqual([expect.stringContaining(words)]);
@@ -228,11 +228,11 @@ describe("a wrong Talos setting is refused", () => {
     ],
     [
       "machines: {a: {talos: {disk: {serial: x, wwid: y}}}}",
-      "1:24 machines.a.talos.disk: serial and wwid cannot be used together → Write one of the two, as `talosctl get disks -o yaml` shows it",
+      "1:24 machines.a.talos.disk: serial and wwid cannot be used together → Set one of the two, as shown by `talosctl get disks -o yaml`",
     ],
     [
       "machines: {a: {talos: {disk: {}}}}",
-      "1:24 machines.a.talos.disk: The disk's serial or wwid is missing → Write one of the two, as `talosctl get disks -o yaml` shows it",
+      "1:24 machines.a.talos.disk: The disk's serial or wwid is missing → Set one of the two, as shown by `talosctl get disks -o yaml`",
     ],
     [
       "machines: {a: {talos: {disk: {serial: x}}}, b: {talos: {disk: {serial: x}}}}",
@@ -288,7 +288,7 @@ describe("a wrong setting of the boot server, snapshots or policies is refused",
     ],
     [
       "snapshots: {keep: {last: 3}}",
-      "1:1 snapshots.to: No snapshot destination is set → Write to: ./snapshots, or to: { s3: { endpoint, bucket, region, accessKey, secretKey } }",
+      "1:1 snapshots.to: No snapshot destination is set → Set `to: ./snapshots` or `to: { s3: { endpoint, bucket, region, accessKey, secretKey } }`",
     ],
     [
       "snapshots: {to: {s3: {endpoint: http://x, bucket: etcd, accessKey: k, secretKey: s3-s3cret}}}",

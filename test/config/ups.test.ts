@@ -58,7 +58,7 @@ test.each([
   ["OL", { ...ut, "driver.flag.onlinedischarge_onbattery": "enabled" }, "ok", ""],
   ["OL", { ...ut, "ups.model": "CP1500PFCLCD" }, "ok", ""],
   ["OL DISCHRG CAL", {}, "ok", ""],
-  ["OB DISCHRG", {}, "warning", "does not report mains"],
+  ["OB DISCHRG", {}, "warning", "does not report utility power"],
 ])("for %s with %j the doctor says %s, and names the remedy", async (status, variables, result, remedy) => {
   const [found] = await checkUps(await load(status, "{ pools: [gpu, web] }", undefined, variables));
   expect(found.result).toBe(result);

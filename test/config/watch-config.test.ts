@@ -50,11 +50,11 @@ test("serve reads its file when it changes and on SIGHUP; a file with errors cha
   expect(await names()).toEqual(["one"]);
 
   write(config("  - name: one\n  - name: two\n"));
-  await says(`changed: ${file} is in use: it adds two`);
+  await says(`changed: ${file} was reloaded: it adds two`);
   expect(await names()).toEqual(["one", "two"]);
 
   write(config("  - name: one\n    bcm: {}\n"));
-  await says("is not used, and the previous configuration stays in use");
+  await says("was not reloaded, and the previous configuration stays in use");
   expect(said()).toContain("lightsout.yaml:5:5");
   expect(await names()).toEqual(["one", "two"]);
 
@@ -67,7 +67,7 @@ test("serve reads its file when it changes and on SIGHUP; a file with errors cha
   write(config("  - name: two\n"));
   await says("it removes one");
   child.kill("SIGHUP");
-  await says(`SIGHUP: ${file} is in use, and changes nothing`);
+  await says(`SIGHUP: ${file} was reloaded, with no changes`);
   expect(await names()).toEqual(["two"]);
   expect(await upToDate()).toBe(true);
 
@@ -88,12 +88,12 @@ test("a file that everybody may write to is not used until its mode is corrected
   expect(await check()).toMatchObject({ machines: [] });
 
   chmodSync(file, 0o666);
-  await says(`changed: ${file} is not used, and the previous configuration stays in use`);
+  await says(`changed: ${file} was not reloaded, and the previous configuration stays in use`);
   expect((await check()).refused).toContain(`chmod o-w ${file}`);
   expect(((await (await fetch(`${url}/v1/machines`)).json()) as { machines: unknown[] }).machines).toHaveLength(1);
 
   chmodSync(file, 0o600);
-  await says(`changed: ${file} is in use, and changes nothing`);
+  await says(`changed: ${file} was reloaded, with no changes`);
   expect(await check()).toMatchObject({ machines: [] });
 });
 
@@ -123,6 +123,6 @@ test("a configuration that came too early is tried again automatically, and logg
   writeFileSync(file, config("  - name: two\n"));
   await eventually(() => expect(notes).toHaveLength(2));
   expect(notes[0]).toContain("was not reloaded, and the previous configuration stays in use: gpu-01 is being recovered");
-  expect(notes[1]).toContain("is in use: it removes gpu-01");
+  expect(notes[1]).toContain("was reloaded: it removes gpu-01");
   expect(why).toHaveLength(3);
 });

@@ -104,7 +104,7 @@ test("two people log in over TLS with Lightsout's own certificate, and neither c
   const dropped = { http: { ...http, tokens: [tokens[0]] }, approvals: {} };
   scene.write(dropped);
   scene.server.kill("SIGHUP");
-  await eventually(() => expect(scene.said()).toContain("is in use"));
+  await eventually(() => expect(scene.said()).toContain("was reloaded"));
   expect((await open).exit).toBe(4);
   expect(await asBob(["machines"])).toMatchObject({ exit: 4, err: expect.stringContaining("lightsout login") });
   expect((await asAlice(["machines"])).exit).toBe(0);

@@ -56,9 +56,9 @@ it("the declared configuration is shown, checked and booted, and contains no sec
     "cp-01: no known problems\ngpu-01: no known problems\nNot checked:\n  the machine configuration of desk-01: no schematic or installer is declared",
   );
   expect(answers[3]?.out).toContain("The schematic of desk-01 is not declared");
-  expect(answers[4]?.out).toContain("Write talos.talosconfig in lightsout.yaml");
-  expect(answers[6]?.out).toContain("Write snapshots.to in lightsout.yaml");
-  expect(answers[7]?.out).toContain("Write netboot.url and netboot.dnsmasq in lightsout.yaml");
+  expect(answers[4]?.out).toContain("Set talos.talosconfig in lightsout.yaml");
+  expect(answers[6]?.out).toContain("Set snapshots.to in lightsout.yaml");
+  expect(answers[7]?.out).toContain("Set netboot.url and netboot.dnsmasq: { interface, subnet } in lightsout.yaml");
 
   const { netboot } = lightsout.ports;
   const profile = await netboot.prepare("gpu-01", { wipe: false });

@@ -57,7 +57,7 @@ const broken: readonly (readonly [Record<string, string>, RegExp])[] = [
   [{ "broken.ts": "export const nothing = 1;" }, /^: its default export is not.*subfolder/],
   [{ "broken.ts": 'import "no-such-package"; export default 1;' }, /no-such-package.*install other packages/],
   [{ "broken.ts": 'import { Ports } from "lightsout";' }, /^:1: .*import type/],
-  [{ "broken.ts": "export enum Color { red }" }, /use no enums/],
+  [{ "broken.ts": "export enum Color { red }" }, /do not use enums/],
   [{ "broken.ts": inventoryWalk, "package.json": '{ "type": "commonjs" }' }, /"type": "module"/],
   [{ "a.ts": inventoryWalk, "broken.ts": inventoryWalk }, /is used twice/],
   [

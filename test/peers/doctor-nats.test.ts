@@ -37,7 +37,7 @@ describe.skipIf(!program)("the doctor's report on a nats-server", () => {
     const { url } = await startServer();
     const checks = await ask(`nats://${url}`);
     expect(one(checks, "store", "server")).toMatchObject({ result: "ok", seen: expect.stringContaining("JetStream is on") });
-    expect(one(checks, "store", "streams").seen).toContain("none exists yet");
+    expect(one(checks, "store", "streams").seen).toContain("none exist yet");
     expect(one(checks, "store", "sync")).toMatchObject({ result: "warning", todo: expect.stringContaining("sync_interval: always") });
     const nc = await connect({ servers: url });
     expect(await (await jetstreamManager(nc)).streams.list().next()).toEqual([]);
@@ -113,17 +113,17 @@ describe.skipIf(!program)("the doctor's report on a nats-server", () => {
     const everybody = await ask(`nats://${open.url}`);
     expect(one(everybody, "store", "rights")).toMatchObject({
       result: "warning",
-      seen: expect.stringContaining("without a login"),
+      seen: expect.stringContaining("without logging in"),
       todo: expect.stringContaining("deploy/nats/nats-server.conf"),
     });
-    expect(one(everybody, "store", "events").seen).toContain("any program that may write into the stream can approve in a person's name");
+    expect(one(everybody, "store", "events").seen).toContain("any program that can write to the stream can approve in an operator's name");
 
     const shared = await startServer(`authorization { token: "t0ken" }`);
     const login = (url: string) => `{ nats: { servers: [nats://${url}], auth: { token: "\${env:TOKEN}" } } }`;
     const oneLogin = await ask(login(shared.url), { TOKEN: "t0ken" });
     expect(one(oneLogin, "store", "rights")).toMatchObject({
       result: "warning",
-      seen: expect.stringContaining("everything in its account"),
+      seen: expect.stringContaining("full access to its account"),
     });
     expect(one(oneLogin, "store", "events").result).toBe("ok");
 

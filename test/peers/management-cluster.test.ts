@@ -131,5 +131,5 @@ test.skipIf(!mayMount).each([
     ...files,
     "lightsout.yaml": files["lightsout.yaml"].replace("worker-01", "worker-02: { serial: CZC8257XNM, bmc: { kind: none } }\n  worker-01"),
   });
-  await soon(said).toMatch(/lightsout\.yaml is in use: it .*worker-02/);
+  await soon(said).toMatch(/lightsout\.yaml was reloaded: it .*worker-02/);
 });

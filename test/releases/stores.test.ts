@@ -227,11 +227,11 @@ test.each(["0.1.0", "0.2.0"])("doctor says what becomes of the open runs of %s, 
   const found = await checkOpenRuns({ site: "test", store: { kind: "embedded", path } } as Config, undefined, undefined);
   const about = (start: string) => found.find(({ seen }) => seen.startsWith(`${start} (run `))?.seen;
   expect(about("card-hung of own-function")).toContain("has no such function");
-  expect(about("rebuild of rebuild-armed")).toContain("would be made safe, and park");
-  expect(about("rebuild of rebuild-asking")).toContain("would begin anew, and ask");
-  expect(about("node-lost of lost-in-cut")).toContain("brought to an end");
+  expect(about("rebuild of rebuild-armed")).toContain("would be brought to a safe state, then pause");
+  expect(about("rebuild of rebuild-asking")).toContain("would restart, and repeat");
+  expect(about("node-lost of lost-in-cut")).toContain("end without its remaining steps");
   expect(about("power-cycle of cycle-parked")).toContain("would stay parked");
-  expect(about("rollout of rolled")).toContain("when the runs that it has ordered have ended");
+  expect(about("rollout of rolled")).toContain("after its child runs end");
   expect(about("drill of drilled")).toBeUndefined();
   expect(readFileSync(path).equals(bytes)).toBe(true);
 });

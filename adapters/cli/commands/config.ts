@@ -166,7 +166,7 @@ async function checkFile(shell: Shell, config: string, machine: string | undefin
     ...(found.warnings ?? []).flatMap(({ fix, message }) => [`${found.file}: ${paint("yellow", "warning")}: ${message}`, `  → ${fix}`]),
     ...groups.flatMap(problemLines).map(withHashes),
     ...notCheckedLines(found.notChecked),
-    found.ok ? paint("green", `${config}: no errors in what was checked`) : paint("red", `${config} has errors`),
+    found.ok ? paint("green", `${config}: no errors found`) : paint("red", `${config} has errors`),
   ]);
   return found.ok ? "ok" : "failed";
 }

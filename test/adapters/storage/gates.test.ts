@@ -158,7 +158,7 @@ test("the doctor reports unknown clients, missing addresses and wrong names, and
   const { nas, truenas } = await startNas();
   nas.sessions = [session("10.0.0.2"), session("10.9.0.1")];
   const { doctor } = site({ truenas, addresses: { d: ["10.9.0.1"] } });
-  expect((await doctor())[0]?.seen).toContain("it was not asked");
+  expect((await doctor())[0]?.seen).toContain("not checked, because the pinned fingerprint");
   expect((await doctor(new Map([["TrueNAS 127.0.0.1", "00"]])))[0]?.seen).toContain("the certificate changed");
   expect(nas.calls).toEqual([]);
   expect((await doctor(new Map())).map(({ seen }) => seen)).toEqual([

@@ -76,11 +76,12 @@ test("the BMC of a held machine is left alone", async () => {
 test("the doctor subscribes to nothing, and finds events that are off, a short key and an address that BMCs cannot use", async () => {
   const { bmc, bmcEvents, machines, site } = await prepare();
   const finds = (more: object) => site.doctor({ machines: { w1: machines.w1 }, bmcEvents: { ...bmcEvents, ...more } });
-  expect(await finds({})).toMatch(/no BMC can reach 127.0.0.1.*Lightsout subscribes when it runs/s);
+  expect(await finds({})).toMatch(/no BMC can reach 127.0.0.1.*Lightsout subscribes when it starts/s);
   expect(bmc.events.subscriptions.size).toBe(0);
   bmc.events.enabled = false;
   expect(await finds({ key: `\${env:PASSWORD}` })).toMatch(/fewer than 32 characters.*failure w1.events: events are turned off/s);
-  for (const more of [{ listen: "0.0.0.0:7482" }, { url: "http://10.0.0.1" }]) expect(await finds(more)).toContain("one address with TLS");
+  for (const more of [{ listen: "0.0.0.0:7482" }, { url: "http://10.0.0.1" }])
+    expect(await finds(more)).toContain("a specific HTTPS address");
 });
 
 function inFakeTime() {

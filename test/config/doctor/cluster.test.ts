@@ -55,7 +55,7 @@ test("says what a site gains that has an older rbac-scale.yaml", async () => {
   write({ more: { pools: { gpu: { scale: { min: 0 } } } }, moreOf: ({ name }) => (name === "gpu-01" ? { pool: "gpu" } : {}) });
   expect(one(await ask(), "cluster", "permissions")).toMatchObject({
     result: "warning",
-    seen: expect.stringContaining("which machine wakes for it, and by when, without: create events"),
+    seen: expect.stringContaining("which machine is waking for them and when it will be ready, without: create events"),
     todo: "kubectl apply -f deploy/kubernetes/rbac-scale.yaml",
   });
 });

@@ -64,7 +64,7 @@ test("reports whether another process or a running Lightsout has the store open"
   onTestFinished(() => lightsout.close());
   const listen = new URL(lightsout.url).host;
   const checks = await ask({ listen });
-  expect(one(checks, "server", "listener").seen).toContain(`runs at ${lightsout.url}`);
+  expect(one(checks, "server", "listener").seen).toContain(`is running at ${lightsout.url}`);
   expect(one(checks, "store", "file")).toMatchObject({
     result: "ok",
     seen: expect.stringContaining(`the Lightsout at ${lightsout.url} says: embedded: SQLite`),
@@ -185,14 +185,14 @@ test("recognises the running Lightsout by its certificate, and reports tokens th
   write(http({ tls: "on" }));
   expect(one(await ask(), "server", "TLS")).toMatchObject({
     result: "ok",
-    seen: expect.stringContaining("the first start creates the key and the certificate"),
+    seen: expect.stringContaining("creates the key and certificate on first start"),
   });
   const { config } = loadConfig(file, { env: rack.env });
   const lightsout = await compose(config, { log: { fact: () => undefined, note: () => undefined }, osAddress: rack.osAddress });
   onTestFinished(() => lightsout.close());
   const checks = await ask({ listen: new URL(lightsout.url).host });
   expect(one(checks, "server", "TLS").seen).toContain(lightsout.fingerprint);
-  expect(one(checks, "server", "listener").seen).toContain(`runs at ${lightsout.url}`);
+  expect(one(checks, "server", "listener").seen).toContain(`is running at ${lightsout.url}`);
   // A program that has the port but not the key is not this Lightsout.
   rmSync(join(folder, "lightsout-api.pem"));
   writeFileSync(join(folder, "lightsout-api.pem"), signOwn(createKey(), { names: [], now: Date.now(), days: 1 }), { mode: 0o600 });

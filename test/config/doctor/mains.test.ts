@@ -53,6 +53,6 @@ it("tells which outlets are open, switch by themselves, stay off, do not answer,
     "warning factory/outlet login: others on the network can control apc outlet 1: it uses the factory default community",
     "warning factory/outlet after outage: after a power failure apc outlet 1 stays off (power-on delay -1)",
   ]);
-  expect(one(checks, "good", "outlet").seen).toContain(`180 W; with id: "${devices.good.id}"`);
+  expect(one(checks, "good", "outlet").seen).toContain(`180 W; set id: "${devices.good.id}"`);
   expect(Object.values(devices).flatMap(({ relays }) => relays.flatMap(({ orders }) => orders))).toEqual([]);
 });

@@ -10,18 +10,18 @@ const machine = "machines: { one: { address: 10.0.0.1 } }";
 
 test.for<[string, RegExp]>([
   [machine, /^$/],
-  [`trust: ask\n${machine}`, /^warning: Lightsout may act, but nobody is told/],
+  [`trust: ask\n${machine}`, /^warning: Lightsout may act, but nobody is notified/],
   [`${sam}\n${links}\nnotify: { heartbeat: @TOPIC }`, /^$/],
   [`trust: auto\n${machine}\n${sam}\n${links}`, /^warning: Lightsout may act, but no heartbeat watches it[^\n]*$/],
   [`trust: auto\n${machine}\n${sam}\n${links}\nnotify: { heartbeat: @TOPIC }`, /^$/],
   [sam, /^warning: messages have no link/],
   [`${sam}\n${links}\nnotify: { urgent: [], normal: [sam] }`, /^warning: nobody is on this list$/],
   [`${sam.replace("admin", "viewer")}\n${links}`, /^warning: none of the recipients can approve from a notification: sam$/],
-  [`people: { sam: { role: admin, pagerduty: @TOKEN } }\n${links}`, /^warning: nobody who is told can answer/],
+  [`people: { sam: { role: admin, pagerduty: @TOKEN } }\n${links}`, /^warning: none of the recipients can approve/],
   [`${sam.replace("@TOKEN", "@WRONG")}\n${links}`, /^failure: ntfy answered HTTP 401/],
   [`${sam.replace("@TOPIC", "@WRONG")}\n${links}`, /^failure: people.sam.ntfy is not the URL of a topic$/],
   ["people: { sam: { webhook: { url: @WRONG, secret: @TOKEN } } }", /failure: people.sam.webhook.url must be a URL/],
-  ["notify: { heartbeat: @WRONG }", /^failure: notify.heartbeat is not a URL/],
+  ["notify: { heartbeat: @WRONG }", /^failure: notify.heartbeat must be a URL/],
 ])("of %j the doctor says %s, sends nothing and shows no secret", async ([yaml, said]) => {
   const ntfy = await forTest(startNtfy({ token }));
   const env = { TOPIC: `${ntfy.url}/s3cret-topic`, TOKEN: token, WRONG: "s3cret-wrong" };

@@ -171,8 +171,8 @@ test("replaces no file and follows no link to one, and then asks the BMC nothing
   const { asked, doctor, file, folder } = await recording();
   writeFileSync(file, "mine");
   symlinkSync(join(folder, "elsewhere"), join(folder, "link"));
-  expect(await doctor()).toMatchObject({ exit: 1, err: expect.stringContaining("exists already") });
-  expect((await doctor(join(folder, "link"))).err).toContain("exists already");
+  expect(await doctor()).toMatchObject({ exit: 1, err: expect.stringContaining("already exists") });
+  expect((await doctor(join(folder, "link"))).err).toContain("already exists");
   expect((await doctor(join(folder, "none", "bmc.json"))).err).toContain("cannot be written");
   expect([readFileSync(file, "utf8"), asked]).toEqual(["mine", []]);
 });

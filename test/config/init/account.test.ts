@@ -91,7 +91,7 @@ test("a manifest that a person has applied keeps their rules, and gets those tha
   const role = api.object("clusterroles", "lightsout") as KubeObject & { rules: object[] };
   const theirs = { apiGroups: ["apps"], resources: ["daemonsets"], verbs: ["list"] };
   api.put("clusterroles", { ...role, rules: [theirs, ...role.rules.slice(1)] } as KubeObject);
-  expect((await run("y")).said).toMatch(/add to ClusterRole lightsout\n +nodes: get, list, watch, patch\n +write a login/);
+  expect((await run("y")).said).toMatch(/add to ClusterRole lightsout\n +nodes: get, list, watch, patch\n +write a token/);
   expect(writes()).toHaveLength(2);
   expect(api.object("clusterroles", "lightsout")).toMatchObject({ rules: expect.arrayContaining([theirs]) });
   expect(await problems()).toEqual([]);
@@ -112,7 +112,7 @@ test.each([340, 400])("after %i days doctor names the command, which renews the 
   writeFileSync(file, `# mine\n${readFileSync(file, "utf8")}`);
   pass(days);
   expect((await problems())[0]).toMatchObject({ name: "kubeconfig", todo: expect.stringMatching(/^Renew.*: lightsout init --cluster$/) });
-  expect(await run("y", {})).toMatchObject({ did: "made", said: expect.stringContaining("renew the login") });
+  expect(await run("y", {})).toMatchObject({ did: "made", said: expect.stringContaining("renew the token") });
   expect(await problems()).toEqual([]);
   expect(readFileSync(file, "utf8")).toMatch(/^# mine/);
 });
@@ -132,7 +132,7 @@ test("the login of a person, or of another cluster, is never overwritten", async
   expect(readFileSync(join(folder, "kubeconfig"), "utf8")).toBe(api.kubeconfig);
   await expect(run("y", {}, other.api.kubeconfig)).rejects.toThrow(`is for the cluster at ${api.url}`);
   writeFileSync(file, api.kubeconfig);
-  await expect(run("y")).rejects.toThrow("is not overwritten");
+  await expect(run("y")).rejects.toThrow("was not overwritten");
   expect(other.writes()).toEqual([]);
 });
 

@@ -297,7 +297,7 @@ machines:
     const file = newFile("talos: { talosconfig: ./talosconfig }\nmachines:\n  a: { address: 10.0.0.11 }\n");
     const { made, said } = add(file, { name: "a" });
     expect((await made).machines).toMatchObject([{ name: "a", serial: "SN-r740" }]);
-    expect(said[0]).toMatch(/^Talos is not asked.*ENOENT/);
+    expect(said[0]).toMatch(/^Cannot read uuids from Talos.*ENOENT/);
   });
 
   test("from talhelper, which Talos tells from the others", async () => {
@@ -365,7 +365,7 @@ machines:
     const { add } = await dell();
     const file = newFile("machines: { a: {} }\n");
     const say = () => writeFileSync(file, "machines: { b: {} }\n");
-    await expect(add(file, { name: "a", say }).made).rejects.toThrow("was changed while init ran");
+    await expect(add(file, { name: "a", say }).made).rejects.toThrow("changed while init was running");
     expect(machinesOf(file)).toMatchObject([{ name: "b" }]);
   });
 });

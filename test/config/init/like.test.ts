@@ -143,7 +143,7 @@ describe("init --like", () => {
     expect((await init({ like: "w-03", plan: true })).install?.files).toEqual([path("w-04.yaml")]);
     expect(state()).toEqual(before);
     writeFileSync(path("w-04.yaml"), "# mine");
-    await expect(init({ like: "w-03" })).rejects.toThrow("w-04.yaml exists already");
+    await expect(init({ like: "w-03" })).rejects.toThrow("w-04.yaml already exists");
   });
 
   test.for([{}, { machines: "./machines.csv" }])("writes to the inventory %j, and --disk corrects a disk", async (more) => {

@@ -23,12 +23,16 @@ const decide = (facts: object) =>
   });
 
 test.for<[string, object, RegExp]>([
-  ["swapped entries", { bmc: sibling, row: seen("a", sibling) }, /gives uuid .* to b/],
-  ["swapped BMCs, in another byte order", { bmc: { ...fresh, uuid: uuidByteOrders(sibling.uuid)[1] }, row: silent }, /gives uuid .* to b/],
+  ["swapped entries", { bmc: sibling, row: seen("a", sibling) }, /assigns uuid .* to b/],
+  [
+    "swapped BMCs, in another byte order",
+    { bmc: { ...fresh, uuid: uuidByteOrders(sibling.uuid)[1] }, row: silent },
+    /assigns uuid .* to b/,
+  ],
   ["swapped BMCs, known by serial", { bmc: sibling, row: silent, others: [{ name: "b", serial: "SN2", macs: [] }] }, /serial SN2 to b/],
   ["swapped BMCs, known by MAC", { bmc: sibling, row: silent, others: [{ name: "b", macs: sibling.macs }] }, /MAC addresses to b/],
   ["swapped Node names", { bmc: old, row: seen("a", sibling) }, /but Node a reports/],
-  ["swapped Node names without a BMC", { bmc: undefined, row: seen("a", sibling) }, /gives uuid .* to b/],
+  ["swapped Node names without a BMC", { bmc: undefined, row: seen("a", sibling) }, /assigns uuid .* to b/],
   ["two new boards with swapped BMCs", { row: silent, fleet: [seen("b", fresh)] }, /b reports uuid .* too/],
   ["the old board under another name", { fleet: [seen("b", old)] }, /b now reports its old uuid/],
   ["an unknown BMC while the old board runs", { row: seen("a", old) }, /but Node a reports/],

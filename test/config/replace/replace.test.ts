@@ -148,7 +148,7 @@ test("a CSV file and a stored pin are updated; a file that changes meanwhile is 
     appendFileSync(csv, "# edited\n");
     return "y";
   };
-  expect(await type("replace gpu", ["y", editAndAgree])).toEqual({ exit: 1, out: expect.stringContaining("is not saved") });
+  expect(await type("replace gpu", ["y", editAndAgree])).toEqual({ exit: 1, out: expect.stringContaining("could not be saved") });
   expect(await drill()).toMatchObject({ voided: true });
   await scene.until("the new pin", async () => (await row()).pinned === fingerprintOf(bmc.fingerprint()));
   expect(JSON.parse((await type("replace gpu --yes --json")).out)).toMatchObject({ accepted: true, changed: ["uuid", "serial", "macs"] });

@@ -75,7 +75,7 @@ test("without a yes nothing changes in the cluster, and a later run completes th
   const { all, port } = await bmcsOf(lab, 2, [rack.host("w-1")]);
   const scan = `--scan 127.18.2.1/32 --kind redfish --port ${port} --user lightsout --yes`;
   const first = await lab.init(scan);
-  expect(first).toMatchObject({ exit: 0, out: expect.stringMatching(/w-2: its Talos was not read/) });
+  expect(first).toMatchObject({ exit: 0, out: expect.stringMatching(/w-2: Talos could not be read/) });
   expect(first.out).toContain("create token lightsout");
   expect(rack.kube.requests.filter(({ method, path }) => method !== "GET" && !/reviews$/.test(path))).toEqual([]);
   expect(all[0]?.requests.filter(({ method }) => method !== "GET")).toEqual([]);
@@ -114,7 +114,7 @@ test("a silent worker gets its pool when it answers", async () => {
   const { machines } = parse(lab.text());
   expect(machines["w-2"].talos).toEqual({ disk: { serial: "DISK-W-2" } });
   expect(machines["w-3"].talos.schematic).toBe(lab.machine("w-1")?.talos?.schematic?.id);
-  expect(lab.text()).not.toContain("finds its pool");
+  expect(lab.text()).not.toContain("choose its pool");
 });
 
 test("a scan that nobody can agree to writes nothing, and after a no the rest goes on", async () => {
@@ -146,7 +146,7 @@ machines:\r
   expect(lab.text()).toContain("bmc: { kind: none }   # not its BMC, please");
   expect(lab.text().match(/kubernetes:/g)).toHaveLength(1);
   expect(lab.text()).not.toMatch(/[^\r]\n/);
-  expect(out).toMatch(/keeps the login that you wrote.*w-1: its BMC was found at 127.18.3.1, and the file keeps what it says/s);
+  expect(out).toMatch(/still uses your kubeconfig.*w-1: its BMC was found at 127.18.3.1, but the existing setting was kept/s);
   expect(lab.config().machines.map(({ bmc, gpus, name, node, pool, serial }) => [name, node, pool, gpus, serial, bmc])).toEqual([
     ["w-1", "w-1", "small", 0, "SN-W-1", undefined],
     ["attic", "w-2", "small", 0, "SN-W-2", undefined],
@@ -192,7 +192,7 @@ test("a wrong password reaches one BMC only", async () => {
   const { all, port } = await bmcsOf(lab, 5, [...lab.rack.hosts.values()]);
   lab.env.BMC_PASSWORD = "a typo";
   const { out } = await lab.init(`127.18.5.1 127.18.5.2 --kind redfish --port ${port} --user lightsout`);
-  expect(out).toContain("127.18.5.2 was not asked");
+  expect(out).toContain("127.18.5.2 was skipped");
   expect(all[1]?.requests.filter(({ method }) => method !== "GET")).toEqual([]);
 });
 
@@ -242,7 +242,7 @@ test("takes its logins as kubectl and talosctl do, and refuses another cluster",
   expect(existsSync(lab.file)).toBe(false);
 
   lab.env.TALOSCONFIG = lab.write("foreign", createTalosAuthority().talosconfig(["os:admin"]));
-  expect((await lab.init("", ["y"])).out).toContain("another cluster's talosconfig");
+  expect((await lab.init("", ["y"])).out).toContain("the talosconfig belongs to another cluster");
   expect(lab.config().talos?.talosconfig).toBeUndefined();
   await lab.init(`--talosconfig ${lab.write("ours", lab.rack.talosconfig)}`);
   expect(lab.machine("w-1")).toMatchObject({ serial: "SN-W-1", talos: { schematic: { id: expect.any(String) } } });
@@ -263,7 +263,7 @@ test("takes what Kubernetes knows of Nodes without Talos, and declares no Talos 
   const addresses = [{ type: "InternalIP", address: "127.18.6.1" }];
   lab.rack.kube.put("nodes", { ...node, metadata: { ...metadata, name }, status: { ...status, addresses, nodeInfo } });
   lab.env.TALOSCONFIG = "/no/such/file";
-  expect(await lab.init()).toMatchObject({ exit: 0, out: expect.stringMatching(/Talos is not asked.*Next: .* --scan </s) });
+  expect(await lab.init()).toMatchObject({ exit: 0, out: expect.stringMatching(/Skipping Talos.*Next: .* --scan </s) });
   const { machines, talos } = parse(lab.text());
   expect([talos, machines.debian]).toEqual([undefined, { pool: "worker", address: "127.18.6.1", node: name }]);
   expect(lab.machine("w-1")).toMatchObject({ uuid: lab.rack.host("w-1").identity.uuid, talos: { version: "v1.13.9" } });
