@@ -63,6 +63,6 @@ test("the doctor checks the listener and the pools, and learns from the server w
   onTestFinished(() => running.close());
   const found = (await doctor({ config: file, env: { TOKEN: "old" } })).map(({ result, seen }) => `${result}: ${seen}`).join("\n");
   expect(found).toMatch(
-    /warning: without a cluster.*warning: the pool's minimum is 2.*warning: one can never sleep.*ok: its API is at.*ok: it sleeps/s,
+    /warning: without a cluster.*warning: the pool's minimum is 2.*warning: one can never sleep.*ok: its API is at.*ok: the machine is asleep/s,
   );
 });

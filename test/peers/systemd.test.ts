@@ -82,7 +82,7 @@ stat --format='%A %U:%G %n' /etc/lightsout/* /var/lib/lightsout /var/lib/lightso
 
 echo '  desk-02: { serial: CZC8257XNM, bmc: { kind: none } }' >> /etc/lightsout/lightsout.yaml
 systemctl reload lightsout
-${until("journalctl --unit=lightsout | grep -q 'is in use'")}
+${until("journalctl --unit=lightsout | grep -q 'was reloaded'")}
 ${until("lightsout machines | grep -q desk-02")}
 lightsout machines --json > /out/reloaded
 touch /var/lib/lightsout/STOP
@@ -179,7 +179,7 @@ ${transcript.slice(0, -1).join("\n")}
 ${until("journalctl --unit=lightsout | grep -q 'serves at'")}
 cat >> /etc/lightsout/lightsout.yaml <<'END'
 ${/^```yaml\n(.*?)^```/ms.exec(read(page))?.[1]}END
-${until("journalctl --unit=lightsout | grep -q 'is in use'")}
+${until("journalctl --unit=lightsout | grep -q 'was reloaded'")}
 ${commands.map(recorded).join("\n")}
 ss --udp --listening --numeric > /out/ports
 journalctl --unit='lightsout*' --output=cat > /out/journal`,

@@ -37,7 +37,7 @@ export function openCluster(options: Options, endpointOf = usualEndpoint): Clust
   const kubeconfig = { file: options.kubeconfig };
   const { kind } = credentialOf(kubeconfig);
   // A login program would take its credentials from the environment or the home folder.
-  ok(kind === "certificate" || kind === "token", `The token in ${kubeconfig.file} is of the kind "${kind}". Use a certificate or a token`);
+  ok(kind === "certificate" || kind === "token", `The login in ${kubeconfig.file} is of the kind "${kind}". Use a certificate or a token`);
   const { ca, cert, key } = loadTalosconfig({ file: options.talosconfig });
   const kube = createKubeClient({ kubeconfig, clock: systemClock, timeoutMs: 60_000 });
 

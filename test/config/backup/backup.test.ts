@@ -47,7 +47,7 @@ test("a backup is refused wherever it is cut or changed, and if anything follows
 });
 
 test.for([
-  ["cut off", (file, bytes) => writeFileSync(file, bytes.subarray(0, -20)), "LO_BACKUP_DAMAGED", /is cut off/],
+  ["cut off", (file, bytes) => writeFileSync(file, bytes.subarray(0, -20)), "LO_BACKUP_DAMAGED", /is truncated/],
   ["another file", (file) => writeFileSync(file, "SQLite format 3\0"), "LO_BACKUP_DAMAGED", /is not a backup of Lightsout/],
   ["newer", (file) => withHeader(file, { format: 99 }), "LO_STORE_NEWER", /format is 99/],
   ["of another site", (file) => withHeader(file, { site: "hall" }), "LO_STORE_SITE", /site hall, not home/],
@@ -79,7 +79,7 @@ test("a backup replaces no file, and creates no store", async () => {
 
 test.for([
   ["breaks off", (reply, bytes) => reply.write(bytes.subarray(0, -20), () => reply.destroy()), /closed the connection/],
-  ["ends early", (reply, bytes) => reply.end(bytes.subarray(0, -20)), /is cut off/],
+  ["ends early", (reply, bytes) => reply.end(bytes.subarray(0, -20)), /is truncated/],
   ["has no such route", (reply) => reply.writeHead(404).end('{"code":"LO_HTTP_PATH","detail":"Unknown path"}'), /too old/],
 ])("a server that %s leaves no file", async ([, answer, message]) => {
   const { bytes } = await smallBackup();

@@ -66,7 +66,7 @@ test("says what a site gains whose rbac-scale.yaml lacks the rights for volumes"
   write({ more: { pools: { spare: { scale: { min: 0 } } } }, moreOf: ({ name }) => (name === "gpu-01" ? { pool: "spare" } : {}) });
   expect(one(await ask(), "cluster", "permissions")).toMatchObject({
     result: "warning",
-    seen: expect.stringMatching(/^volumes that are not bound yet .* list storageclasses/),
+    seen: expect.stringMatching(/^unbound volumes .* list storageclasses/),
     todo: "kubectl apply -f deploy/kubernetes/rbac-scale.yaml",
   });
 });

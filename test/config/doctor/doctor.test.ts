@@ -127,7 +127,7 @@ test("with a token the doctor reads site and store from a running Lightsout that
   expect(one(stranger, "server", "listener")).toMatchObject({ result: "ok", seen: expect.stringContaining("LIGHTSOUT_TOKEN") });
   expect(one(stranger, "store", "file")).toMatchObject({ result: "warning", todo: expect.stringContaining("LIGHTSOUT_TOKEN") });
   const known = await ask({ listen, env: { ...rack.env, LIGHTSOUT_TOKEN: token } });
-  expect(one(known, "server", "listener").seen).toMatch(/^Lightsout \S+ runs at .* and is healthy$/);
+  expect(one(known, "server", "listener").seen).toMatch(/^Lightsout \S+ is running at .* and is healthy$/);
   expect(one(known, "store", "file")).toMatchObject({ result: "ok", seen: expect.stringContaining("says: embedded: SQLite") });
   write({ store: "{ embedded: { path: ./other.db } }" });
   expect(one(await ask({ listen }), "server", "listener")).toMatchObject({

@@ -321,7 +321,7 @@ machines:
     const flags = { addresses: [], add: true };
     const { made, said } = run(file, bmc.port, flags);
     expect(await made).toMatchObject({ machines: [], left: [{ kind: "amt" }] });
-    expect([bmc.requests, said[0]]).toEqual([[], expect.stringContaining("Nothing switches r740 yet")]);
+    expect([bmc.requests, said[0]]).toEqual([[], expect.stringContaining("No power control is configured for r740 yet")]);
     await run(file, bmc.port, { ...flags, accept: ["127.0.0.1"] }).made;
     expect(machinesOf(file)).toMatchObject([{ name: "elite", serial: host.identity.serial, bmc: { kind: "amt" } }, { name: "r740" }]);
   });
