@@ -49,7 +49,7 @@ export function talosController(options: {
     const before = await seen.of(machine);
     const os = talos.of(machine);
     const presence = await os.presence(signal);
-    if (presence.is === "foreign") throw new LightsoutError("LO_TALOS_IDENTITY", `${machine} shows ${presence.seen}`);
+    if (presence.is === "foreign") throw new LightsoutError("LO_TALOS_IDENTITY", `${machine} presents ${presence.seen}`);
     if (presence.is === "silent") return;
     const now =
       presence.is === "maintenance" ? { ...before, presence: "maintenance" as const } : await running(machine, os, before, signal);

@@ -83,7 +83,7 @@ export function createProxmoxPower(options: ProxmoxOptions): Power & SelfDescrib
     const task = String(await api.change("POST", `${pathOfVm(node, vmid)}/status/${command}`, body, permit));
     // A shutdown's task lasts as long as the shutdown.
     const ended = await follow(node, task, signal, command === "shutdown" ? 1 : taskPolls).catch(() => undefined);
-    const answer = `${command} of VM ${vmid} on ${node}: ${ended ?? "begun"}`;
+    const answer = `${command} of VM ${vmid} on ${node}: ${ended ?? "started"}`;
     if (ended === undefined || /^(OK|WARNINGS)/.test(ended)) return { did: "sent", answer };
     const effect = changedNothing(ended) ? "none" : "unknown";
     const now = effect === "none" ? await status(signal).catch(() => undefined) : undefined;
