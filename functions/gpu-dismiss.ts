@@ -7,7 +7,7 @@ export default defineFunction(
   async ({ event, step, ports }) => {
     const { machine, reason } = event.data;
     const ids = await step.read("find its open faults", async () => openFaults(await ports.gpus.of(machine)).map(({ id }) => id));
-    const why = `${event.lsactor ?? "an operator"} dismissed it${reason ? `: ${reason}` : ""}`;
+    const why = `${event.lsactor ?? "a person"} dismissed it${reason ? `: ${reason}` : ""}`;
     await step.run("end them", () => ports.gpus.end(machine, ids, { how: "dismissed", why }));
     return ids.length === 0
       ? `${machine} has no open fault`

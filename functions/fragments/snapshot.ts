@@ -53,7 +53,7 @@ async function healthOf(machine: string, ports: Copying, signal: AbortSignal): P
   try {
     const { member, leader, learner, errors } = await etcd.status(signal);
     if (errors.length > 0) return `${machine}: ${errors.join(", ")}`;
-    if (learner || leader === undefined) return `${machine}: ${learner ? "a learner" : "it has no leader"}`;
+    if (learner || leader === undefined) return `${machine}: ${learner ? "a learner" : "it knows no leader"}`;
     const corrupt = (await etcd.alarms(signal)).some((one) => one.member === member && one.alarm === "corrupt");
     if (corrupt) return `${machine}: its data is corrupt`;
     return leader === member ? "leads" : "follows";

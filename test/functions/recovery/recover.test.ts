@@ -175,7 +175,7 @@ test("two machines lost within minutes: the second is not touched before the fir
   const begunWith = first()?.name;
   const second = begunWith === one.name ? other : one;
   const [waiting] = await rig.runsOf(second.name);
-  await shows(rig, waiting?.run ?? "", `${begunWith}, which failed at the same time, is recovered first`);
+  await shows(rig, waiting?.run ?? "", `${begunWith}, which failed at the same time, is being recovered first`);
   expect(await rig.ended(waiting?.run ?? "")).toBe("ok");
   const [proven] = await rig.runsOf(begunWith ?? "");
   const back = (await rig.journal(proven?.run ?? "")).findLast((entry) => entry.is === "done" && entry.step === "uncordon");

@@ -110,7 +110,7 @@ test.each([
   change(rig);
   await rig.answer(run, true);
   expect(await rig.ended(run)).toBe("failed");
-  expect(await lastOf(rig, run)).toContain("no longer the one that was approved");
+  expect(await lastOf(rig, run)).toContain("has changed since it was approved");
   expect(counts(rig, "apply")).toEqual([0, 0, 0]);
 });
 

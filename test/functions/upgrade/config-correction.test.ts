@@ -62,7 +62,7 @@ test("the plan of the fleet leaves a broken machine out, and says what the other
   expect(left["cp-01"]).toMatch(/etcd.*lightsout config apply cp-01/);
   expect(ask).toMatch(/cp-02 cannot start yet: .*cp-01/);
   await site.rig.answer(run, true);
-  await shows(site.rig, run, "without cp-01");
+  await shows(site.rig, run, "missing cp-01");
   expect(await site.end(await site.apply({ machines: ["cp-01"], reboot: true }))).toMatchObject({ status: "ok" });
   expect(await site.end(run)).toMatchObject({ status: "ok" });
 });

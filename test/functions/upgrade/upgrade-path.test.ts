@@ -11,7 +11,7 @@ const start = (talos) => startRig({ machines: ["w1", "w2", "w3"].map((name) => (
 test.each([
   ["v1.14.2", "v1.15.0", "v1.33.0", undefined],
   ["v1.14.2", "v1.15.0", "v1.38.1", undefined],
-  ["v1.14.2", "v1.15.0", "v1.32.9", expect.stringContaining("runs Kubernetes 1.33 to 1.38")],
+  ["v1.14.2", "v1.15.0", "v1.32.9", expect.stringContaining("supports Kubernetes 1.33 to 1.38")],
   ["v1.15.2", "v1.17.0", "v1.36.0", expect.stringContaining("upgrade to the latest 1.16 first")],
   ["v1.16.2", "v1.16.1", "v1.36.0", expect.stringContaining("older than")],
   ["v1.7.6", "v1.8.4", "v1.30.0", expect.stringContaining("does not know Talos 1.8")],
