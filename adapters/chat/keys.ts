@@ -24,7 +24,7 @@ export const apiUrl = (usual: string) =>
 
 /** The id of a user or a channel. */
 export const idLike = (grammar: RegExp, form: string) =>
-  value(form, (given) => (grammar.test(given) ? given : new Refused("is not valid", `Write ${form}`)), {
+  value(form, (given) => (grammar.test(given) ? given : new Refused("is not valid", `Specify ${form}`)), {
     ...like(grammar),
     type: ["string", "integer"],
   });

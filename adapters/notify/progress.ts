@@ -75,7 +75,7 @@ async function readDecision(
     return [{ note: `Somebody cancelled ${about}.`, answersAll, knows: [leftAlone(key)] }];
   if (next.is !== "decided") return [];
   if (!isDecidedByPerson(next)) return [{ note: `Nobody has answered ${about}.`, answersAll: false, knows: [] }];
-  const [did, knows] = next.approved ? ["approved", approvedFor(key)] : ["refused", leftAlone(key)];
+  const [did, knows] = next.approved ? ["approved", approvedFor(key)] : ["declined", leftAlone(key)];
   return [{ note: `${next.who} ${did} ${about}.`, answersAll, knows: [knows] }];
 }
 

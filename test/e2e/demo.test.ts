@@ -129,7 +129,7 @@ describe.concurrent("the demo and the lab", { timeout: 600_000 }, () => {
     const [, url] = await hears(/in your browser: (http:\S+)[\s\S]*It keeps running/);
     context
       .expect(said.out)
-      .toMatch(/Bring it back\?[\s\S]*\[Approve\] \[Refuse\] \[Hold\][\s\S]*gpu-02 is back in service.\n.*sam approved/);
+      .toMatch(/Bring it back\?[\s\S]*\[Approve\] \[Decline\] \[Hold\][\s\S]*gpu-02 is back in service.\n.*sam approved/);
     context.expect(said.out).toContain("people: done. gpu-02 stayed off until sam approved, was switched on once");
     context.expect((await fetch(`${url}`)).status).toBe(200);
   });

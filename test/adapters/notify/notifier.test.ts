@@ -9,7 +9,7 @@ describe("one message for one matter", () => {
     const asked = await lose();
     expect(asked).toMatchObject({ severity: "urgent", url: expect.stringMatching(/^https:\/\/lightsout.example\/#\/runs\/\w+$/) });
     expect(asked?.text).toMatch(/^worker-1 stopped responding. May Lightsout power-cycle it\?/);
-    expect(labels(asked)).toEqual(["Approve", "Refuse", "Hold", "Freeze everything"]);
+    expect(labels(asked)).toEqual(["Approve", "Decline", "Hold", "Freeze everything"]);
     expect(await phones.press("sam", asked, "Approve")).toBe("Approved: node-lost of worker-1.");
     await pass(0.5);
     expect(phones.of("sam")).toMatchObject([{ text: "In progress: node-lost of worker-1.", buttons: [], over: false }]);
@@ -22,10 +22,10 @@ describe("one message for one matter", () => {
 
   test("after a refusal the message says that the machine is still down, and nobody is woken again", async () => {
     const { lose, pass, phones } = await startPeople();
-    await phones.press("sam", await lose(), "Refuse");
+    await phones.press("sam", await lose(), "Decline");
     await pass(40);
     expect(phones.all).toHaveLength(1);
-    expect(textOf(phones.of("sam")[0])).toMatch(/^worker-1 is down[\s\S]*lightsout recover worker-1[\s\S]*\nsam refused/);
+    expect(textOf(phones.of("sam")[0])).toMatch(/^worker-1 is down[\s\S]*lightsout recover worker-1[\s\S]*\nsam declined/);
   });
 
   test("a recovery that fails after its approval rings again", async () => {
@@ -215,9 +215,9 @@ describe("buttons", () => {
   test("of two answers at once the first counts, and a second press does nothing", async () => {
     const { lose, pass, phones, world } = await startPeople();
     const asked = await lose();
-    const presses = [phones.press("kim", asked, "Refuse"), phones.press("sam", asked, "Approve"), phones.press("sam", asked, "Refuse")];
+    const presses = [phones.press("kim", asked, "Decline"), phones.press("sam", asked, "Approve"), phones.press("sam", asked, "Decline")];
     const [first, ...later] = await Promise.all(presses);
-    expect(first).toMatch(/^Refused/);
+    expect(first).toMatch(/^Declined/);
     for (const reply of later) expect(reply).toMatch(/Already decided|out of date/);
     await pass(10);
     expect(world.machine("worker-1").writes).toEqual([]);
@@ -264,7 +264,7 @@ describe("buttons", () => {
     const { runs } = await process.submit("rebuild-requested", { machine: "worker-1" }, "1");
     await pass(2);
     const [message] = phones.of("sam");
-    expect(labels(message)).toEqual(["Open the plan", "Refuse", "Hold", "Freeze everything"]);
+    expect(labels(message)).toEqual(["Open the plan", "Decline", "Hold", "Freeze everything"]);
     expect(message?.buttons[0]).toMatchObject({ url: `https://lightsout.example/#/runs/${runs[0]}` });
   });
 
@@ -285,7 +285,9 @@ describe("commands", () => {
   test("a viewer reads, and cannot order", async () => {
     const { lose, phones } = await startPeople();
     await lose();
-    expect(await phones.write("vic", "Status")).toMatch(/^simulated: 9 Ready, 1 lost.\n1 problem needs attention:\nworker-1 is lost/);
+    expect(await phones.write("vic", "Status")).toMatch(
+      /^simulated: 9 Ready, 1 lost.\n1 problem needs attention:\nworker-1 stopped responding/,
+    );
     expect(await phones.write("vic", "machines control")).toBe("cp-1, cp-2, cp-3 are Ready.");
     expect(await phones.write("vic", "lightsout why worker-1")).toContain("May Lightsout power-cycle it?");
     expect(await phones.write("vic", "runs worker-1")).toContain("node-lost of worker-1, asking");

@@ -136,7 +136,7 @@ test("after a new mainboard, each value that must change is named in turn, and t
   box.bmc.silent = false;
   faults["w-1"] = certificate;
   expect(await problemsAfter(8)).toMatchObject([{ what: expect.stringContaining("certificate") }]);
-  expect((await cli("why w-1")).out).not.toContain("no answer");
+  expect((await cli("why w-1")).out).not.toMatch(/no (answer|response)/);
 
   site.fix();
   const hands = expect.stringContaining(`"uuid: ${board.uuid}" and "serial: ${board.serial}"`);
