@@ -45,7 +45,7 @@ test("an unknown certificate and a missing ping are errors, not silence", async 
 
 test.skipIf(!peer("ping", "iputils-ping"))("the doctor pings a machine, and says when the sign is not used", async () => {
   const machine = machineOf("address: 127.0.0.1, alive: ping");
-  expect(await checkAlive(machine, false)).toMatchObject([{ result: "ok", seen: "ping://127.0.0.1 answers (a reply)" }]);
+  expect(await checkAlive(machine, false)).toMatchObject([{ result: "ok", seen: "ping://127.0.0.1 responds (a reply)" }]);
   expect(await checkAlive(machine, true)).toMatchObject([{ result: "warning" }]);
 });
 
@@ -58,7 +58,7 @@ test("a sign needs an address, a valid port and no secret", () => {
 
 test("two machines cannot share a URL, because the start of one would prove both", () => {
   const text = 'defaults: { alive: "http://nas/health" }\nmachines: { nas: {}, web: {} }';
-  expect(() => parseConfig(text, { file: "lightsout.yaml", folder: "/", env: {} })).toThrow("The same sign of life is given for nas");
+  expect(() => parseConfig(text, { file: "lightsout.yaml", folder: "/", env: {} })).toThrow("The same liveness check is given for nas");
 });
 
 test.skipIf(!peer("ping", "iputils-ping"))("what ping complains of is the error", async () => {

@@ -222,7 +222,7 @@ test("logs a machine with another cluster's certificate once, and publishes noth
   await clock.sleep(60_000);
   box.system.faults.foreign = true;
   await clock.sleep(600_000);
-  expect(notes).toEqual(["cannot read the state of Talos: gpu-02 shows TLS, issued by another cluster"]);
+  expect(notes).toEqual(["cannot read the state of Talos: gpu-02 presents TLS, issued by another cluster"]);
   box.system.faults.foreign = false;
   await clock.sleep(120_000);
   expect(notes[1]).toBe("Talos on gpu-02 is responding again");

@@ -47,7 +47,10 @@ test.each([
   ["alertmanager: { alerts: { A: power-cycle } }", "External programs may not send power-cycle"],
   ["alertmanager: { alerts: { A: { event: node-lost, data: { incident: x } } } }", "may not set incident"],
   ["alertmanager: { alerts: { A: { event: node-lost, data: { mashine: <host> } } } }", "mashine"],
-  ["alertmanager: { alerts: { A: { event: scale-up-requested, data: { pool: gpu, add: two } } } }", "no valid scale-up-requested: add"],
+  [
+    "alertmanager: { alerts: { A: { event: scale-up-requested, data: { pool: gpu, add: two } } } }",
+    "does not produce a valid scale-up-requested: add",
+  ],
   [`alertmanager: { url: "http://a", token: "\${env:CI}" }`, "need https"],
   [`webhooks: { ci: { secret: "\${env:CI}", events: [approval-decided] } }`, "may not send approval-decided"],
 ])("%s is refused", (text, why) => {

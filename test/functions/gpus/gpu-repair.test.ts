@@ -749,7 +749,7 @@ describe("NVSentinel's label", () => {
     box.hang();
     await clock.sleep(5 * minute);
     box.node.labels[label] = "requested-by-nvsentinel";
-    expect(await end(rig.say("gpu-repair-requested", { machine }))).toMatch(/^refused: gpu-02 is lost/);
+    expect(await end(rig.say("gpu-repair-requested", { machine }))).toMatch(/^refused: gpu-02 is not responding/);
     await rig.say("hold-released", { scope: "machine", name: machine });
     expect([await end(nth(1, machine, "reboot-request")), restarts()]).toEqual(["ok: it was restarted since the request", cycledOnce]);
   });
