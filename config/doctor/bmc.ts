@@ -66,7 +66,7 @@ export async function checkBmc(machine: MachineConfig, context: BmcContext, chec
 function checkIdentity(machine: MachineConfig, identity: BmcIdentity): Finding {
   const { configured, firmware, manufacturer, model, serial, uuids } = identity;
   if (configured !== undefined) {
-    const seen = `the device does not report the identity of ${configured}: only a drill can verify that it is ${machine.name}`;
+    const seen = `the device does not report the identity of ${configured}: run a drill to verify that it is ${machine.name}`;
     if (machine.uuid !== undefined) return ok("identity", seen);
     return warning(
       "identity",

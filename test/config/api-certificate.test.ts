@@ -89,7 +89,7 @@ describe("a certificate of its own", () => {
     const theirs = makeCertificate({ subject, issuer: subject, subjectKey, issuerKey: key, days: [-1, 1], usage: "server" });
     writeFileSync(file, keyPem(key) + theirs);
     await expect(open({ kind: "self-signed", file, asked: true }).opened).rejects.toMatchObject({
-      hint: expect.stringContaining("cert and key"),
+      hint: expect.stringContaining("http.tls.cert and http.tls.key"),
     });
     expect(readFileSync(file, "utf8")).toContain(theirs);
   });

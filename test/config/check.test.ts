@@ -147,7 +147,11 @@ test.each([
     "patience: the grace period is shorter than bootTime",
     "defaults: { bootTime: 3m }\npatience: 3m",
   ],
-  ["upgrade: { propose: true }", "upgrade.propose: nothing is declared", "upgrade: { propose: true }\ntalos: { version: v1.13.9 }"],
+  [
+    "upgrade: { propose: true }",
+    "upgrade.propose: no version or configuration is declared",
+    "upgrade: { propose: true }\ntalos: { version: v1.13.9 }",
+  ],
   [nodeCheck, "checks: without a cluster, the checks of w-1 cannot pass", `${nodeCheck}\ncluster: { kubeconfig: ./kubeconfig }`],
 ])("warns of %j, and passes", async (settings, warning, mended) => {
   const withIt = (text) => check({ "lightsout.yaml": `${text}\nmachines: { w-1: { serial: A1 } }` });

@@ -51,12 +51,17 @@ test.for([
   ["another file", (file) => writeFileSync(file, "SQLite format 3\0"), "LO_BACKUP_DAMAGED", /is not a backup of Lightsout/],
   ["newer", (file) => withHeader(file, { format: 99 }), "LO_STORE_NEWER", /format is 99/],
   ["of another site", (file) => withHeader(file, { site: "hall" }), "LO_STORE_SITE", /site hall, not home/],
-  ["of workers elsewhere", (file) => withHeader(file, { workers: [{ host: "rack-b" }] }), "LO_STORE_SERVING", /may still run: on rack-b/],
+  [
+    "of workers elsewhere",
+    (file) => withHeader(file, { workers: [{ host: "rack-b" }] }),
+    "LO_STORE_SERVING",
+    /may still be running: on rack-b/,
+  ],
   [
     "of a worker whose process lives",
     (file) => withHeader(file, { workers: [{ host: hostname(), pid: process.ppid }] }),
     "LO_STORE_SERVING",
-    /may still run: as process/,
+    /may still be running: as process/,
   ],
 ])("a backup that is %s is refused before the store is created", async ([, spoil, code, message]) => {
   const { bytes, file } = await smallBackup();

@@ -107,7 +107,10 @@ test("says which open runs another revision would restart, whether a Lightsout h
   });
   await eventually(async () => expect((await lightsout.worker.runs.get(runs[0] ?? ""))?.status).toBe("asking"));
   const listen = new URL(lightsout.url).host;
-  expect(one(await ask({ listen }), "store", "open runs")).toMatchObject({ result: "ok", seen: expect.stringContaining("undisturbed") });
+  expect(one(await ask({ listen }), "store", "open runs")).toMatchObject({
+    result: "ok",
+    seen: expect.stringContaining("would continue normally"),
+  });
   declare(8);
   const restarts = { result: "warning", seen: `drill of gpu-01 (run ${runs[0]}) would restart, and repeat its approval requests` };
   expect(one(await ask({ listen }), "store", "open runs")).toMatchObject(restarts);

@@ -71,7 +71,7 @@ test("says what to write if the inventory has no uuid and no serial", async () =
         .filter((line) => !known(line))
         .join("\n"),
   });
-  expect(one(await ask(), "cp-01", "identity")).toMatchObject({ result: "warning", todo: `Write uuid: ${uuid} for cp-01` });
+  expect(one(await ask(), "cp-01", "identity")).toMatchObject({ result: "warning", todo: `Set uuid: ${uuid} for cp-01` });
 });
 
 test("BMCs that do not answer or hang do not stop other checks", async () => {
@@ -200,9 +200,12 @@ test("reports a BMC of another kind than the configured one", async () => {
   const checks = await ask({ withinMs: 3000 });
   expect(one(checks, "gpu-01", "BMC")).toMatchObject({
     result: "failure",
-    todo: expect.stringContaining("It speaks IPMI: set kind: ipmi"),
+    todo: expect.stringContaining("The device supports IPMI: set kind: ipmi"),
   });
-  expect(one(checks, "cp-01", "BMC")).toMatchObject({ result: "failure", todo: expect.stringContaining("It speaks Redfish (Dell") });
+  expect(one(checks, "cp-01", "BMC")).toMatchObject({
+    result: "failure",
+    todo: expect.stringContaining("The device supports Redfish (Dell"),
+  });
 });
 
 test("says what Proxmox, a PiKVM and Wake-on-LAN can do and prove, and what is wrong with them", async () => {

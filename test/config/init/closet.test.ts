@@ -340,7 +340,7 @@ machines:
     const { add, host } = await dell();
     const [mac, serial] = [`macs: ["${host.macs[0]}"]`, `serial: ${host.identity.serial}`];
     for (const [machines, name, why] of [
-      [`a: { ${mac} }, b: { ${serial} }`, undefined, "is a by its MAC address and b by its serial"],
+      [`a: { ${mac} }, b: { ${serial} }`, undefined, "matches more than one machine: a by its MAC address and b by its serial"],
       [`a: { ${mac}, serial: X1 }`, undefined, "would be a by its MAC address, but reports serial"],
       ["a: { serial: X1 }", "a", "would be a by its name, but reports serial"],
       [`a: { ${serial} }`, "b", "is a by its serial, not b"],
