@@ -341,9 +341,9 @@ machines:
     const [mac, serial] = [`macs: ["${host.macs[0]}"]`, `serial: ${host.identity.serial}`];
     for (const [machines, name, why] of [
       [`a: { ${mac} }, b: { ${serial} }`, undefined, "matches more than one machine: a by its MAC address and b by its serial"],
-      [`a: { ${mac}, serial: X1 }`, undefined, "would be a by its MAC address, but reports serial"],
-      ["a: { serial: X1 }", "a", "would be a by its name, but reports serial"],
-      [`a: { ${serial} }`, "b", "is a by its serial, not b"],
+      [`a: { ${mac}, serial: X1 }`, undefined, "matches a by its MAC address, but reports serial"],
+      ["a: { serial: X1 }", "a", "matches a by its name, but reports serial"],
+      [`a: { ${serial} }`, "b", "matches a by its serial, not b"],
       [`a: { bmc: { kind: ipmi, address: 10.0.10.21, user: u, password: '\${env:BMC_PASSWORD}' } }`, "a", "a has another bmc"],
       ["a: {}, b: {}", undefined, "may be a new machine or a, b"],
       ["a: &same { gpus: 1 }, b: *same", "a", "the anchor &same"],
