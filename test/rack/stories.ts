@@ -118,7 +118,7 @@ export const stories: Readonly<Record<string, (setting: Setting) => Promise<void
     const { lightsout } = rack;
     const { worker } = scene;
     lightsout.configure(scaling("24h"));
-    await until("the pool scales", async () => !(await lightsout.command("capacity")).includes("No pool scales"), 2);
+    await until("the pool scales", async () => !(await lightsout.command("capacity")).includes("No pool has scaling enabled"), 2);
     await lightsout.command("sleep", worker.name, "--drain", "--wait");
     await scene.see("it sleeps", async () => !(await rack.cluster.node(worker.name)));
     await lightsout.command("wake", worker.name, "--wait");

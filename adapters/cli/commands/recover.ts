@@ -27,7 +27,8 @@ export function recoverCommand(program: Command, shell: Shell): void {
     .option("--confirm <machine>", "repeat the machine's name; required if it runs Lightsout");
   addSendOptions(command).action(
     shell.action(async (given: string[], { all = false, guards, plan, wait, confirm, reason, ...group }: Options) => {
-      if (all && given.length > 0) throw new Failure("usage", "--all cannot be used with machine names", { hint: "Use only one of them" });
+      if (all && given.length > 0)
+        throw new Failure("usage", "--all and machine names cannot be used together", { hint: "Use only one of them" });
       const among = (group.pool ?? group.rack) === undefined ? undefined : new Set(await chooseMachines(shell, given, group));
       const machines = all || among ? (await lostNow(shell)).filter((name) => among?.has(name) ?? true) : given.map(readMachine);
       if (machines.length === 0) {
