@@ -44,12 +44,12 @@ const cli = createCli({
     const [{ serve }, { jsonLog, terminalLog }] = await Promise.all([import("./serve/serve.ts"), import("./serve/logging.ts")]);
     const { atLevel } = await import("./serve/log-level.ts");
     // A person at a terminal reads lines, a log collector reads JSON.
-    const log = atLevel(logLevel, process.stdout.isTTY ? terminalLog(out) : jsonLog());
+    const log = atLevel(logLevel, process.stdout.isTTY ? terminalLog(out, { all: logLevel === "debug" }) : jsonLog());
     return serve({ log, out, accept, config, listen: process.env.LIGHTSOUT_LISTEN, isInteractive: process.stdout.isTTY });
   },
   async demo(asked) {
-    const [{ demo }, { terminalLog }] = await Promise.all([import("./demo/demo.ts"), import("./serve/logging.ts")]);
-    return demo({ ...asked, log: asked.json ? quiet : terminalLog(out), out, listen: process.env.LIGHTSOUT_LISTEN });
+    const { demo } = await import("./demo/demo.ts");
+    return demo({ ...asked, ...(asked.json && { log: quiet }), out, listen: process.env.LIGHTSOUT_LISTEN });
   },
   async schema() {
     const { jsonSchema } = await import("./schema/json.ts");

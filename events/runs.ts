@@ -27,6 +27,8 @@ export interface RunSummary {
   /** The run that must end before this one can continue. */
   readonly behind?: string;
   readonly step?: string;
+  /** The display title of `step`, if it has one. */
+  readonly title?: string;
   /** ISO 8601. When the run checks again by itself, at the latest. Absent only if the run is parked or finished. */
   readonly nextWake?: string;
   readonly startedAt: string;

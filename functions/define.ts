@@ -151,6 +151,8 @@ export interface FunctionOptions<Data, Use extends keyof GivenPorts> {
    * action.
    */
   readonly question?: FunctionSpec["question"];
+  /** Display titles by step name. Unlike a name, a title can change without a new revision. Default: steps are shown under their names. */
+  readonly titles?: Readonly<Record<string, string>>;
   /** Time limit for a run. Waiting for approvals, guards and claims does not count. Default 1 h. */
   readonly timeout?: Duration;
   /** How often the function may restart machines, directly or through the events that it emits. The site's budgets apply too. */
@@ -192,8 +194,10 @@ export function defineFunction<Data, const Use extends keyof GivenPorts = never>
       hint: "Set apiVersion: 2, or upgrade Lightsout if the function needs a newer API",
     });
   }
+  const titles = new Map(Object.entries(options.titles ?? {}).map(([step, title]) => [step, { title: String(title) }]));
   return {
     id: options.id,
+    ...(titles.size > 0 && { titles: (step: string) => titles.get(step) }),
     ...(apiVersion && { apiVersion }),
     revision,
     ifInterrupted: options.ifInterrupted,

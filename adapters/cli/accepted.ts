@@ -57,9 +57,9 @@ export async function showAccepted(
   const atOnce = actsAtOnce(options.type);
   const lines = [
     `${repeated ? "Already known" : "Accepted"}: ${what} (event ${accepted.id})`,
-    ...(runs.length > 0 ? [] : [atOnce ? "It took effect at once" : "No function listens to it: nothing follows"]),
+    ...(runs.length > 0 ? [] : [atOnce ? "It took effect at once" : "No function handles this event, so nothing will happen"]),
     ...runs.map((run) => `Run ${run}; follow it with: lightsout show ${run} --follow`),
-    ...waits.map((wait) => paint("yellow", `It waits: ${wait}`)),
+    ...waits.map((wait) => paint("yellow", `Waiting: ${wait}`)),
   ];
   if (!options.wait) {
     if (!shell.json) shell.say(...lines);
@@ -94,7 +94,10 @@ export function refusalsOf(runs: readonly (Run | undefined)[]): { readonly refus
 function outlook(run: string, begun: Run | undefined, asks: string | undefined): string[] {
   const waiting = begun && waitsFor(begun.journal);
   if (waiting)
-    return [paint("yellow", waiting.is === "asked" ? "It waits for an approval." : "It waits for a person."), ...nextLines(run, waiting)];
+    return [
+      paint("yellow", waiting.is === "asked" ? "The run is waiting for approval." : "The run needs your attention."),
+      ...nextLines(run, waiting),
+    ];
   if (begun?.summary.status === "finished") return [saysOf(begun)];
   return asks === undefined ? [] : [`${asks}. It then waits for: lightsout approve ${run}`];
 }
@@ -104,7 +107,7 @@ type Plan = PlannedRun & { readonly machine?: string };
 /**
  * Prints where a run would stop, and what it would do step by step. Returns `ok` if everything would complete.
  *
- * @param options.guards lists every guard's verdict on each act
+ * @param options.guards lists every step with its raw result, and every guard's verdict on each act
  */
 export function showPlan(
   shell: Shell,
@@ -114,7 +117,7 @@ export function showPlan(
   const atOnce = actsAtOnce(type);
   shell.show(answer, () =>
     answer.plan.length === 0
-      ? [atOnce ? "It would take effect at once; no function listens to it" : "No function listens to this: nothing would follow"]
+      ? [atOnce ? "It would take effect at once, without starting a run" : "No function handles this event, so nothing would happen"]
       : answer.plan.flatMap((plan) => planLines(plan, guards)),
   );
   const goes = answer.plan.length === 0 ? atOnce : answer.plan.every(({ stops }) => stops === undefined);
@@ -129,6 +132,7 @@ function planLines({ fails, function: name, machine, needless, rollout, steps, s
     return [paint("bold", `${head} would do nothing: ${needless}`), ...reasons];
   }
   if (rollout && stops === undefined && !all) return rolloutLines(rollout);
+  const shown = all ? steps : steps.filter(({ bookkeeping }) => !bookkeeping);
   const verdicts = steps.flatMap((step) => step.verdicts ?? []);
   // A guard is asked before each act, and mostly gives the same reason.
   const distinct = Map.groupBy(blocking(verdicts), ({ guard, reason }) => `${guard} ${reason}`).values();
@@ -137,20 +141,21 @@ function planLines({ fails, function: name, machine, needless, rollout, steps, s
     ...(stops === undefined ? [] : reasons.length === 0 ? [stops] : reasons).map(
       (why) => `${about}${paint("yellow", "It would stop:")} ${why}`,
     ),
-    ...(steps.length === 0 && stops !== undefined ? [] : [paint("bold", `${head} would:`)]),
-    ...steps.flatMap((step, index) => [
+    ...(shown.length === 0 && stops !== undefined ? [] : [paint("bold", `${head} would:`)]),
+    ...shown.flatMap((step, index) => [
       ...stepLines(step, index, all),
       ...(all ? guardLines(step.verdicts ?? [], true) : []).map((line) => `       ${line}`),
     ]),
-    ...ways.map((way) => `  By ${way.name}: ${wayText(way)}`),
+    ...ways.map((way) => `  Power method ${way.name}: ${wayText(way)}`),
     ...(stops === undefined ? [paint("green", `  ${verdicts.length === 0 ? "" : "No guard blocks. "}It would complete.`)] : []),
   ];
 }
 
 /** Only data is shortened. The end of a sentence or a question may be the part that matters. */
-function stepLines({ assumed, found, says, step, what }: Plan["steps"][number], index: number, all: boolean | undefined): Line[] {
-  const head = `${`${index + 1}.`.padStart(4)} ${step}`;
-  if (assumed) return [head];
-  const sentence = says ?? (found === undefined ? what : undefined);
+function stepLines(planned: Plan["steps"][number], index: number, all: boolean | undefined): Line[] {
+  const { assumed, found, rawResult, says, step, title = step, verdicts, what } = planned;
+  const head = `${`${index + 1}.`.padStart(4)} ${title}`;
+  if (assumed || (rawResult && !all && says === undefined)) return [head];
+  const sentence = all && verdicts ? what : (says ?? (found === undefined ? what : undefined));
   return withValue(head, sentence ?? found, { all: all || sentence !== undefined, indent: 7 });
 }

@@ -1,18 +1,22 @@
 import type { RunCause, RunStory, Trusted } from "#adapters/operator/port.ts";
-import type { Entry, Obligation, RunSummary, Verdict } from "#events";
-import { humanDuration } from "#plain";
+import type { Entry, Obligation, RunSummary, Titled, Verdict } from "#events";
+import { humanDuration, isObject, titledReason } from "#plain";
 import type { Line } from "./layout.ts";
+import { createProgress, type Progress } from "./progress.ts";
 import { paint, timeText } from "./text.ts";
 import { withValue } from "./values.ts";
 
 /** A step and its message. Many waits repeat the step's name as their reason, so it is printed once. */
-const stepText = (step: string, detail: string): string =>
-  detail === step || detail.startsWith(`${step}:`) || detail === "" ? detail || step : `${step}: ${detail}`;
+export function stepText({ step, title = step }: Titled<{ readonly step: string }>, message = ""): string {
+  const detail = titledReason(message, step, title);
+  return detail === title || detail.startsWith(`${title}:`) || detail === "" ? detail || title : `${title}: ${detail}`;
+}
+
 const good = (text: string) => paint("green", text);
 const bad = (text: string) => paint("red", text);
 const warning = (text: string) => paint("yellow", text);
 
-const verbs = { allow: "allows", refuse: "refuses", wait: "makes it wait", ask: "asks a person", observe: "only observes" } as const;
+const verbs = { allow: "allows", refuse: "refuses", wait: "delays", ask: "requires approval", observe: "only observes" } as const;
 
 /** A guard's verdict as a line. */
 export const verdictText = ({ guard, says, reason }: Verdict): string =>
@@ -27,8 +31,8 @@ export function guardLines(verdicts: readonly Verdict[], all = false): string[] 
   const [against, allowing] = [blocking(verdicts).map(verdictText), verdicts.filter(({ says }) => says === "allow")];
   if (all || allowing.length === 0) return [...against, ...allowing.map(verdictText)];
   return against.length === 0
-    ? [`No guard blocks (${allowing.length} asked)`]
-    : [...against, `no other guard blocks (${allowing.length} asked)`];
+    ? [`No guard blocks (${allowing.length} checked)`]
+    : [...against, `no other guard blocks (${allowing.length} checked)`];
 }
 
 /** The trust level in force, and why it is lower than the one that was set, if so. */
@@ -40,7 +44,7 @@ const marks: Readonly<Record<Obligation["kind"], string>> = {
   cordon: "the cordon",
   "out-of-service-taint": "the out-of-service taint",
   "boot-override": "the boot override",
-  arm: "the permission to boot from the network",
+  arm: "the enabled network boot",
   "half-installed": "the half-installed system",
   "pending-upgrade": "the pending upgrade",
   "no-mains": "the outlets that are off",
@@ -50,101 +54,135 @@ const marks: Readonly<Record<Obligation["kind"], string>> = {
 /** What removing a cordon has found. Only somebody else's cordon is news. */
 const cordons: ReadonlyMap<unknown, string> = new Map([
   ["ours", ""],
-  ["theirs", "somebody else's cordon stays"],
+  ["theirs", "someone else's cordon stays"],
 ]);
 
+/** The result of a step. Of a raw result, only its explanation is shown by default. */
+function resultOf(entry: Titled<Entry>, all: boolean | undefined): unknown {
+  if (entry.is !== "done") return undefined;
+  const { rawResult, result, step } = entry;
+  if (step.endsWith("cordon") && cordons.has(result)) return cordons.get(result);
+  if (all || !rawResult) return result;
+  return isObject(result) ? (Reflect.get(result, "why") ?? Reflect.get(result, "reason")) : undefined;
+}
+
+interface JournalOptions {
+  /** Prints every entry, with raw results and all verdicts. */
+  readonly all?: boolean | undefined;
+  readonly cause?: RunCause | undefined;
+  /** See `createProgress`. */
+  readonly slowMs?: number;
+}
+
+/** Prints the entries of a run as they are added. */
+export function createJournalPrinter(print: (...lines: Line[]) => void, now: number, options: JournalOptions): Progress<Titled<Entry>> {
+  const linesOf = createJournalLines(now, options);
+  const add = (entry: Titled<Entry>): void => print(...linesOf(entry));
+  return options.all ? { add, flush: () => undefined } : createProgress(add, options.slowMs);
+}
+
+/** The lines of a run's journal so far. */
+export function journalLines(journal: readonly Titled<Entry>[], now: number, options: JournalOptions): Line[] {
+  const lines: Line[] = [];
+  const printer = createJournalPrinter((...more) => lines.push(...more), now, options);
+  for (const entry of journal) printer.add(entry);
+  printer.flush();
+  return lines;
+}
+
 /** Returns a function that gives the lines of a run's entries, in their order. A time has its date if that is not the one before. */
-export function createJournalLines(
-  now: number,
-  { all, cause }: { all?: boolean | undefined; cause?: RunCause | undefined },
-): (entry: Entry) => Line[] {
+function createJournalLines(now: number, { all, cause }: JournalOptions): (entry: Titled<Entry>) => Line[] {
   let before = now;
   const indent = 10;
   return (entry) => {
     const [time = "", day] = timeText(entry.at, before).split(" ").toReversed();
     before = entry.at;
-    const head = `${paint("dim", time)}  ${entryText(entry, cause?.text)}`;
-    const result =
-      entry.is === "done" ? ((entry.step.endsWith("cordon") ? cordons.get(entry.result) : undefined) ?? entry.result) : undefined;
+    const head = `${paint("dim", time)}  ${entryText(entry, cause?.text, !all && entry.rawResult === true)}`;
     const verdicts = entry.is === "judged" || (all && entry.is === "intent") ? entry.verdicts : [];
     return [
       ...(day === undefined ? [] : [paint("dim", day)]),
-      ...withValue(head, result, { all, indent }),
+      ...withValue(head, resultOf(entry, all), { all, indent }),
       ...(all ? guardLines(verdicts, true) : blocking(verdicts).map(verdictText)).map((line) => `${" ".repeat(indent)}${line}`),
     ];
   };
 }
 
-function entryText(entry: Entry, cause: string | undefined): string {
+function entryText(entry: Entry, cause: string | undefined, isBrief: boolean): string {
   switch (entry.is) {
     case "started":
       return `started: ${entry.function} for ${entry.key}, ${cause ?? `on the event ${entry.event.type}`}`;
     case "interrupted":
       return `${warning("interrupted")}: ${entry.reason}`;
     case "restarted":
-      return `begins anew, with revision ${entry.revision}`;
+      return `restarted with revision ${entry.revision}`;
     case "fenced":
       return `taken over from ${entry.victim}`;
     case "released":
-      return "released: its worker stops, and another continues it";
+      return "released: this Lightsout instance is stopping, and another will continue the run";
     case "inherited":
-      return `takes over from run ${entry.from.slice(0, 12)}: ${entry.obligations.map(({ kind }) => marks[kind] ?? kind).join(", ") || "nothing"}`;
+      return `inherited cleanup from run ${entry.from.slice(0, 12)}: ${entry.obligations.map(({ kind }) => marks[kind] ?? kind).join(", ") || "nothing"}`;
     case "done":
-      if (entry.timedOut) return `${bad("timed out")}  ${entry.step}`;
-      return `${good("done")}  ${entry.step}`;
+      if (entry.timedOut) return `${bad("timed out")}  ${stepText(entry)}`;
+      return `${good("done")}  ${stepText(entry)}`;
     case "failed":
-      if (entry.refused !== undefined) return `${bad("refused")}  ${entry.step}: ${entry.error}`;
-      return `${bad("failed")}  ${entry.step} (attempt ${entry.attempt}): ${entry.error}`;
+      if (entry.refused !== undefined) return `${bad("refused")}  ${stepText(entry)}: ${entry.error}`;
+      return `${bad("failed")}  ${stepText(entry)} (attempt ${entry.attempt}): ${entry.error}`;
     case "waiting": {
       const limit = (entry.until ?? 0) - entry.at;
-      return `waits  ${stepText(entry.step, entry.reason)}${limit < 1000 ? "" : `, at most ${humanDuration(limit)}`}`;
+      return `waiting  ${stepText(entry, entry.reason)}${limit < 1000 ? "" : `, up to ${humanDuration(limit)}`}`;
     }
     case "obliged":
-      return `to clean up later: ${marks[entry.obligation.kind] ?? entry.obligation.kind} (by hand: ${entry.obligation.undo})`;
+      return `pending cleanup: ${marks[entry.obligation.kind] ?? entry.obligation.kind} (to do it manually: ${entry.obligation.undo})`;
     case "cleared":
       return `cleaned up: ${marks[entry.kind] ?? entry.kind}`;
     case "intent":
-      return `${paint("bold", "acts")}  ${entry.step}: ${entry.verb} ${entry.machine} (before: ${entry.before})`;
+      if (isBrief) return `${paint("bold", "sending")}  ${stepText(entry)}`;
+      return `${paint("bold", "sending")}  ${stepText(entry)}: ${entry.verb} ${entry.machine} (before: ${entry.before})`;
     case "resumed":
-      return `resumed; checks whether this happened: ${entry.step}`;
+      return `resumed; checking whether this took effect: ${stepText(entry)}`;
     case "outcome":
-      return `${entry.result === "cannot-tell" ? warning(entry.result) : good(entry.result)}  ${stepText(entry.step, entry.seen)}`;
+      return `${outcomeText(entry.result)}  ${stepText(entry, isBrief && entry.result === "done" ? "" : entry.seen)}`;
     case "judged":
-      return `guards  ${entry.step}${blocking(entry.verdicts).length === 0 ? ": no guard blocks" : ":"}`;
+      return `guards  ${stepText(entry)}${blocking(entry.verdicts).length === 0 ? ": no guard blocks" : ":"}`;
     case "asked":
-      return `${warning("asks")}  ${stepText(entry.step, entry.ask)}`;
+      return `${warning("needs approval")}  ${stepText(entry, entry.ask)}`;
     case "decided":
-      return `${entry.approved ? good("approved") : bad("refused")} by ${speaker(entry)}${entry.note === undefined ? "" : `: ${entry.note}`}`;
+      return `${entry.approved ? good("approved") : bad("declined")} by ${speaker(entry)}${entry.note === undefined ? "" : `: ${entry.note}`}`;
     case "parked":
-      return `${warning("parked")}  ${stepText(entry.step, entry.reason)}`;
+      return `${warning("parked")}  ${stepText(entry, entry.reason)}`;
     case "word":
-      return `${speaker(entry)} says of ${entry.step}: ${entry.word}`;
+      return `${speaker(entry)} reported the outcome of ${stepText(entry)}: ${entry.word}`;
     case "finished":
       return `${entry.status === "ok" ? good("finished ok") : bad(`finished ${entry.status}`)}${[entry.result, entry.reason].map((text) => (text ? `: ${text}` : "")).join("")}`;
   }
+}
+
+function outcomeText(result: Extract<Entry, { is: "outcome" }>["result"]): string {
+  if (result === "done" || result === "already") return good(result === "done" ? "done" : "skipped");
+  return warning(result === "not-done" ? "not done" : "unknown");
 }
 
 /** Who answered, and through which entry point. */
 const speaker = ({ who, door }: { readonly who: string; readonly door?: string }): string =>
   door === undefined ? who : `${who} over ${door}`;
 
-const decideLines = (run: string): string[] => [`Decide with: lightsout approve ${run}`, `To say no: lightsout approve ${run} --refuse`];
+const decideLines = (run: string): string[] => [`To approve: lightsout approve ${run}`, `To decline: lightsout approve ${run} --refuse`];
 
 /** What a person can do next about a run that waits for them. */
 export function nextLines(run: string, waiting: Extract<Entry, { is: "asked" | "parked" }>): string[] {
   if (waiting.is === "asked") {
-    return [`It asks ${waiting.from}: ${waiting.ask}`, ...decideLines(run)];
+    return [`Approval needed from ${waiting.from}: ${waiting.ask}`, ...decideLines(run)];
   }
   return [
-    `It has stopped at "${waiting.step}": ${waiting.reason}`,
-    ...waiting.undo.map((command) => `  To undo it by hand: ${command}`),
-    `Look at the machine, then report what happened: lightsout resume ${run} happened|did-not-happen|abandon`,
+    `The run is paused at "${stepText(waiting)}": ${waiting.reason}`,
+    ...waiting.undo.map((command) => `  To undo manually: ${command}`),
+    `Check the machine, then report what happened: lightsout resume ${run} happened|did-not-happen|abandon`,
   ];
 }
 
 /** A run in one line, without its reason. */
-export const summaryLine = ({ function: name, key, run, status, step }: RunSummary): string =>
-  `${run}  ${name} for ${key}: ${status}${step === undefined ? "" : ` at "${step}"`}`;
+export const summaryLine = ({ function: name, key, run, status, step, title = step }: RunSummary): string =>
+  `${run}  ${name} for ${key}: ${status}${title === undefined ? "" : ` at "${title}"`}`;
 
 /** What a run does or how it ended. A server of an earlier release tells no story. */
 export const saysOf = ({ says, summary }: Partial<RunStory> & { readonly summary: RunSummary }): string =>

@@ -24,7 +24,7 @@ export const addSendOptions = (command: Command): Command =>
 export const addPlanAndWait = (command: Command): Command =>
   command
     .option("--plan", "show what would happen, without changing anything")
-    .option("--guards", "with --plan: list every guard's verdict on each action")
+    .option("--guards", "with --plan: include every guard's verdict, bookkeeping steps and raw results")
     .option("--wait", "follow the run until it finishes or needs your input");
 
 /**

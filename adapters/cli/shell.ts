@@ -289,6 +289,8 @@ export interface Shell {
 
 /** The options of the demonstration. Without `story` it shows a recovery. */
 export interface DemoOptions {
+  /** Also prints bookkeeping steps. */
+  readonly all?: boolean;
   readonly json: boolean;
   /** Ends after the story. Otherwise the lab stays up for a person to look around. */
   readonly once: boolean;

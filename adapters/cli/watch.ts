@@ -4,7 +4,7 @@ import { waitsFor } from "#plain";
 import { segment } from "./client.ts";
 import type { Exit } from "./failure.ts";
 import { Failure } from "./failure.ts";
-import { createJournalLines, nextLines, saysOf } from "./journal.ts";
+import { createJournalPrinter, nextLines, saysOf } from "./journal.ts";
 import type { Line } from "./layout.ts";
 import { findRollout, newsLines, type RolloutRun, readRollout, rolloutLines } from "./rollout.ts";
 import type { Shell } from "./shell.ts";
@@ -17,6 +17,8 @@ export interface Run extends Partial<RunStory> {
 }
 
 const beginMs = 30_000;
+/** A step that takes longer than this is shown while it is in progress. */
+const slowMs = 2000;
 const maxDisconnects = 5;
 
 /** Reads a run and its journal. */
@@ -54,15 +56,14 @@ export async function watch(
   const { cause, summary } = await begun(shell, run);
   const rollout = options.all ? undefined : await findRollout(shell, summary);
   if (rollout) return await watchRollout(shell, rollout, options.untilPerson);
-  const linesOf = createJournalLines(shell.clock.now(), { cause, all: options.all });
+  const printer = createJournalPrinter((...lines) => shell.say(...lines), shell.clock.now(), { cause, all: options.all, slowMs });
   for (;;) {
     for await (const sent of shell.client.events(`/v1/runs/${segment(run)}/events`, last)) {
       last = sent.id;
       breaks = 0;
       const entry = JSON.parse(sent.data) as Entry;
-      const lines = linesOf(entry);
       if (entry.id === options.answered) continue;
-      shell.say(...lines);
+      printer.add(entry);
       const stops = entry.is === "parked" || entry.is === "asked";
       if (!stops && entry.is !== "finished") continue;
       const now = await readRun(shell, run);
@@ -77,7 +78,7 @@ export async function watch(
     breaks += 1;
     if (breaks > maxDisconnects) {
       throw new Failure("unreachable", `The connection that shows the progress of run ${run} broke ${breaks} times`, {
-        hint: `The run continues; look again with: lightsout show ${run}`,
+        hint: `The run continues; check it with: lightsout show ${run}`,
       });
     }
     await shell.clock.sleep(500);
@@ -107,7 +108,7 @@ async function watchRollout(shell: Shell, first: RolloutRun, untilPerson: boolea
       if (!waiting) continue;
       shell.say("", ...nextLines(run, waiting));
       if (untilPerson) return { exit: "person", ...whole };
-    } else if (told !== summary.reason && told !== undefined && isHeldUp(now)) shell.say(`waits  ${summary.reason}`);
+    } else if (told !== summary.reason && told !== undefined && isHeldUp(now)) shell.say(`waiting  ${summary.reason}`);
     told = summary.reason;
   }
 }
@@ -140,7 +141,7 @@ export async function* poll<Answer extends object>(shell: Shell, read: () => Pro
       if (!(error instanceof Failure) || error.exit !== "unreachable") throw error;
       if (reachable) shell.hooks.err(`${error.message}; trying again`);
     });
-    if (now && !reachable) shell.hooks.err("Lightsout answers again");
+    if (now && !reachable) shell.hooks.err("Lightsout is responding again");
     reachable = now !== undefined;
     if (now) yield now;
   }

@@ -1,3 +1,4 @@
+import { formatIsoTimes } from "#plain";
 import {
   type Accepted,
   cut,
@@ -86,10 +87,10 @@ const handlers: Readonly<Record<Name, Handler>> = {
     const { machines } = await operator.machines({ pool });
     return machines.length === 0 ? [`No machine is ${pool === undefined ? "configured" : `in the pool ${pool}`}.`] : statesOf(machines);
   },
-  async why([machine, ...more], _, { operator }) {
+  async why([machine, ...more], _, { operator, policy }) {
     if (machine === undefined || more.length > 0) return undefined;
     const { answer, attention } = await operator.why(machine);
-    return [answer, ...attention.map(({ what }) => what).filter((what) => !answer.includes(what))];
+    return [formatIsoTimes(answer, policy.localTime), ...attention.map(({ what }) => what).filter((what) => !answer.includes(what))];
   },
   async runs([machine, ...more], _, { operator, policy }) {
     if (more.length > 0) return undefined;

@@ -205,7 +205,7 @@ export interface WhyRun extends Partial<RunStory> {
   readonly summary: RunSummary;
   readonly verdicts: readonly Verdict[];
   /** The act that the guards judged. `at` is ISO 8601; `verb` is absent if they held the act back before it started. */
-  readonly act?: { readonly step: string; readonly verb?: ActVerb; readonly at: string };
+  readonly act?: { readonly step: string; readonly title?: string; readonly verb?: ActVerb; readonly at: string };
   readonly ended?: string;
 }
 

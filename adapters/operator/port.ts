@@ -1,4 +1,4 @@
-import type { Accepted, AttentionEntry, Entry, EventDefinition, Incoming, RunSummary, Stop, StoreHealth, Verdict } from "#events";
+import type { Accepted, AttentionEntry, Entry, EventDefinition, Incoming, RunSummary, Stop, StoreHealth, Titled, Verdict } from "#events";
 import type { AuditFilter, AuditPage, Note } from "./audit.ts";
 import type { BaselineView } from "./baseline.ts";
 import type { CapacityView, SleepShadow, WhyPod } from "./capacity.ts";
@@ -56,7 +56,7 @@ export interface OperatorApi extends ConsoleApi {
    * A run's summary and its journal, newest entry last; `undefined` if there is no such run. The beginning of an id is enough if no other
    * run's id begins so; otherwise throws LO_RUN_AMBIGUOUS.
    */
-  run(id: string): Promise<{ readonly summary: RunSummary; readonly journal: readonly Entry[] } | undefined>;
+  run(id: string): Promise<{ readonly summary: RunSummary; readonly journal: readonly Titled<Entry>[] } | undefined>;
   /** Like `run`, without reading the journal. */
   summaryOf?(id: string): Promise<RunSummary | undefined>;
   /** Who or what started a run, and what it does or how it ended. Reads the store only the first time. */
@@ -66,7 +66,7 @@ export interface OperatorApi extends ConsoleApi {
   /** The machines that wait for their turn in an approved rollout, by name. */
   queued?(): Promise<ReadonlyMap<string, Queued>>;
   /** Calls `onEntry` for every journal entry of the run: first for the existing entries, then for new ones as they are written. */
-  follow(id: string, onEntry: (entry: Entry, seq: number) => void): Promise<Stop>;
+  follow(id: string, onEntry: (entry: Titled<Entry>, seq: number) => void): Promise<Stop>;
   /** Everything that needs a person, urgent entries first. */
   attention(): Promise<readonly AttentionEntry[]>;
   /** Questions waiting for a person. */
@@ -269,6 +269,8 @@ export interface Question {
   readonly function: string;
   readonly machine?: string;
   readonly step: string;
+  /** The display title of `step`, if it has one. */
+  readonly title?: string;
   readonly nonce: string;
   readonly digest: string;
   readonly ask: string;
@@ -293,10 +295,14 @@ export interface PlannedRun {
   readonly function: string;
   readonly steps: readonly {
     readonly step: string;
+    /** These three are those of `StepTitle`, if the step has a title. */
+    readonly title?: string;
+    readonly bookkeeping?: true;
+    readonly rawResult?: true;
     readonly what: string;
     /** What the step has read, which `what` has as JSON. */
     readonly found?: unknown;
-    /** `found` in words, if the step has its own. */
+    /** What the step has found or would do, in words. */
     readonly says?: string;
     /** The step was not executed: its result is made up. */
     readonly assumed?: true;

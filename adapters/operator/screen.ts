@@ -175,7 +175,9 @@ export interface RunDetails extends RunLine {
   readonly rollout?: RolloutTable | undefined;
   readonly obligations: readonly Obligation[];
   readonly evidence: readonly Evidence[];
-  readonly parked?: { readonly step: string; readonly reason: string; readonly undo: readonly string[] } | undefined;
+  readonly parked?:
+    | { readonly step: string; readonly title?: string | undefined; readonly reason: string; readonly undo: readonly string[] }
+    | undefined;
   readonly decisions: readonly {
     readonly digest: string;
     readonly approved: boolean;
@@ -188,6 +190,9 @@ export interface RunDetails extends RunLine {
 
 export interface StepLine {
   readonly name: string;
+  readonly title?: string | undefined;
+  /** Hidden by default: it is bookkeeping, has succeeded and has changed no machine. */
+  readonly bookkeeping?: true;
   readonly is: "act" | "look" | "wait" | "ask" | "fault";
   readonly from: number;
   /** Absent while it lasts. */

@@ -8,7 +8,7 @@ export interface RunCause {
   readonly reason?: string;
   /** The id of the run that started this one. */
   readonly parent?: string;
-  /** All of that in words, such as `ordered by alex: new firmware`. It includes the cause of the parent. */
+  /** All of that in words, such as `requested by alex: new firmware`. It includes the cause of the parent. */
   readonly text: string;
 }
 

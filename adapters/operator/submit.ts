@@ -167,8 +167,9 @@ export async function findParked(operator: OperatorApi, id: string, step?: strin
       hint: "You can only resume a run that is paused because the outcome of an action is unknown",
     });
   }
-  if (step !== undefined && step !== parked.step) {
-    throw new LightsoutError("LO_RUN_NOT_PARKED", `Run ${id} is parked at "${parked.step}", not at "${step}"`, {
+  // `lightsout runs` shows the title, so that is accepted too.
+  if (step !== undefined && step !== parked.step && step !== summary.title) {
+    throw new LightsoutError("LO_RUN_NOT_PARKED", `Run ${id} is parked at "${summary.title ?? parked.step}", not at "${step}"`, {
       hint: "Check the run again: it may have continued",
     });
   }

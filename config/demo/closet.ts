@@ -82,7 +82,7 @@ const byHand = "a person";
 /** Loses one machine of each kind in turn. If Lightsout asks, a person says yes. */
 export async function playCloset(lab: Lab, say: (line: string) => void, lost = losses): Promise<ClosetResult> {
   for (const { machine } of lost.filter((one) => drilled.includes(one.machine))) {
-    say(`A drill shows that the power method of ${machine} switches this machine`);
+    say(`A drill verifies that the power method of ${machine} controls the right machine`);
     const { runs } = await lab.lightsout.worker.accept({ type: drillRequested.type, data: { machine }, ...person });
     await followAndApprove(runs[0] ?? "", lab);
   }
@@ -113,7 +113,7 @@ async function lose(lab: Lab, { bmcDies = false, kind, machine, needsHands }: Lo
     if (!asked || answered.has(asked.nonce)) return;
     if (answered.size === 0) beforeAnswer = switched().off + switched().on;
     answered.set(asked.nonce, asked.ask);
-    say(needsHands ? `A person holds the power button of ${machine}, and says yes` : "A person says yes");
+    say(needsHands ? `An operator holds the power button of ${machine}, and approves` : "An operator approves");
     if (needsHands && host.press("force-off", byHand)) await until(lab, `${machine} is off`, () => host.power() === "off");
     await approve((await recovery())?.run ?? "", asked, lab);
   };
@@ -130,7 +130,7 @@ async function lose(lab: Lab, { bmcDies = false, kind, machine, needsHands }: Lo
   const powerActions = { ...switched(), beforeAnswer };
   const isBack = status === "ok" && Object.values(proof).every(Boolean) && powerActions.on === 1 && powerActions.off <= 1;
   const [question] = answered.values();
-  const why = isBack ? question : ((await recovery())?.reason ?? "no recovery has begun");
+  const why = isBack ? question : ((await recovery())?.reason ?? "no recovery has started");
   const outcome = !isBack || beforeAnswer > 0 ? "failed" : question === undefined ? "back" : "asked";
   const fenced = journal.some((entry) => entry.is === "intent" && entry.verb === "taint-out-of-service");
   return { machine, kind, fault, outcome, ...(why !== undefined && { why }), status, fenced, powerActions, proof };
@@ -140,7 +140,7 @@ async function lose(lab: Lab, { bmcDies = false, kind, machine, needsHands }: Lo
 export const closetLine = ({ machines }: ClosetResult): string =>
   `closet: ${machines
     .map(({ kind, machine, outcome, why }) => {
-      const what = { back: "back and verified", asked: `a person was asked (${why?.split(/[.?] /)[0]})`, failed: `failed: ${why}` }[
+      const what = { back: "back and verified", asked: `needed an operator (${why?.split(/[.?] /)[0]})`, failed: `failed: ${why}` }[
         outcome
       ];
       return `${machine} (${kind}) ${what}`;

@@ -1,8 +1,10 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import type { DemoOptions } from "#adapters/cli/mod.ts";
-import { humanDuration, type RuntimeLog } from "#events";
+import { timeText } from "#adapters/cli/text.ts";
+import { type Clock, humanDuration, type RuntimeLog, systemClock } from "#events";
 import type { SimPod } from "#test/lab/kube-objects.ts";
+import { terminalLog } from "../serve/logging.ts";
 import { printAddress, stopSignal } from "../serve/serve.ts";
 import { closet, closetLine, closetRack, deafAmt, playCloset } from "./closet.ts";
 import { functionsLine, openFunctions, playFunctions, watchFunctions, watchPhone } from "./functions.ts";
@@ -34,6 +36,11 @@ type ByStory<Value> = Partial<Record<NonNullable<DemoOptions["story"]>, Value>>;
 const machine = "gpu-02";
 const pod = "db-0";
 
+function timeOfDay(clock: Clock): string {
+  const now = clock.now();
+  return timeText(now, now);
+}
+
 /** Kubernetes never moves a StatefulSet's pod off a lost Node by itself, so the one on the machine shows what fencing is for. */
 function addPods({ kube }: Lab["rack"]): void {
   kube.addPod({ name: pod, node: machine, owner: "StatefulSet", requests: { cpu: "4", memory: "16Gi" } });
@@ -46,7 +53,7 @@ async function recoverOne(lab: Lab, say: (line: string) => void): Promise<DemoRe
   const { rack, lightsout } = lab;
   const host = rack.host(machine);
   const before = { bootId: host.bootId(), off: host.count.off, on: host.count.on, busy: host.busyMs() };
-  say(`${machine} hangs now: its kernel is dead, its power is on, and the pod ${pod} is stuck on it`);
+  say(`${timeOfDay(lab.clock)}  ${machine} hangs with its power on, and the pod ${pod} is stuck on it`);
   host.faults.hang = true;
   const failedAt = lab.clock.now();
   const recovery = async () => (await lightsout.worker.runs.since(0, machine)).find((summary) => summary.function === "node-lost");
@@ -84,8 +91,11 @@ async function recoverOne(lab: Lab, say: (line: string) => void): Promise<DemoRe
  * `lightsout demo`: starts the lab, runs one story and prints the result. Unless asked to run once, the lab then stays up until it is
  * stopped, and commands reach it as they reach a Lightsout that serves. Returns the exit code.
  */
-export async function demo(options: DemoOptions & { log: RuntimeLog; out: (line: string) => void; listen?: string | undefined }) {
-  const { fault, json, listen = "127.0.0.1:7480", log, once, out, store, story } = options;
+export async function demo(options: DemoOptions & { log?: RuntimeLog; out: (line: string) => void; listen?: string | undefined }) {
+  const { all, fault, json, listen = "127.0.0.1:7480", once, out, store, story } = options;
+  // The lab needs the log before its own clock exists.
+  let clock: Clock = systemClock;
+  const log = options.log ?? terminalLog(out, { all, time: () => timeOfDay(clock) });
   const say = (line: string) => {
     if (!json) out(line);
   };
@@ -119,6 +129,7 @@ export async function demo(options: DemoOptions & { log: RuntimeLog; out: (line:
     await closeOthers();
     throw error;
   });
+  clock = lab.clock;
   const watches = [
     ...(functions && stopping ? [watchFunctions(lab, functions.folder, say)] : []),
     ...(functions && phone ? [watchPhone(phone.ntfy, say)] : []),
@@ -141,7 +152,7 @@ export async function demo(options: DemoOptions & { log: RuntimeLog; out: (line:
     return end(await recoverOne(lab, say), recoveryLine);
   };
   try {
-    say("A rack of simulated machines runs; BMCs, Talos, kubelets and the Kubernetes API speak their real protocols on loopback");
+    say("Started a simulated rack. Its BMCs, Talos, kubelets and Kubernetes API use their real protocols on loopback");
     say("The lab trusts every machine from the start. On a real site, trust auto needs a passed drill");
     if (!stopping) return await play();
     if (existsSync("lightsout.yaml")) say("The lightsout.yaml here is not used. To serve it: lightsout serve");
@@ -174,7 +185,7 @@ function next(story: DemoOptions["story"]): string[] {
   };
   const usual = ["machines", `why ${machine}`, "attention", "power cycle worker-01 --plan"];
   return [
-    `It keeps running until you press Ctrl+C. In another terminal${isCheckout ? " in this folder" : ""}, try:`,
+    `The lab keeps running until you press Ctrl+C. In another terminal${isCheckout ? " in this folder" : ""}, try:`,
     ...(isCheckout ? ['  alias lightsout="$PWD/config/bin.js"'] : []),
     ...((story && tries[story]) ?? usual).map((one) => `  lightsout ${one}`),
   ];
@@ -185,19 +196,19 @@ const took = ({ hardwareMs, wasteMs }: Pick<DemoResult, "hardwareMs" | "wasteMs"
 
 function recoveryLine(result: DemoResult): string {
   if (!result.ok) return `${machine} is not back: ${JSON.stringify(result)}`;
-  return `${machine} is back: off once, on once, new boot id, Ready, ${result.proof.gpus.length} GPUs. ${pod} runs on ${result.moved.to}. ${took(result)}`;
+  return `${machine} is back: power-cycled once, and Ready with ${result.proof.gpus.length} GPUs. ${pod} runs on ${result.moved.to}. ${took(result)}`;
 }
 
 function scaleLine(result: ScaleResult): string {
   if (!result.ok) return `scale: not as expected: ${JSON.stringify(result)}`;
   const failed = result.proof.quarantined.map((name) => `${name} did not boot, and is left on in quarantine. `).join("");
   const { after, idle } = result.watts;
-  return `scale: done. ${failed}${result.machine} woke, ran the pod and sleeps again: ${after} W instead of ${idle} W. ${took(result)}`;
+  return `scale: done. ${failed}${result.machine} woke, ran the pod and is asleep again: ${after} W instead of ${idle} W. ${took(result)}`;
 }
 
 function peopleLine(result: PeopleResult): string {
   if (!result.ok) return `people: not as expected: ${JSON.stringify(result)}`;
-  return `people: done. ${result.machine} stayed off until sam approved, was switched on once, and is back in service`;
+  return `people: done. ${result.machine} stayed off until sam approved, was powered on once, and is back in service`;
 }
 
 function storyLine(result: StoryResult): string {

@@ -37,7 +37,7 @@ export async function openFunctions(given: string | undefined): Promise<{ readon
     return { folder, close: () => rmSync(folder, { recursive: true, force: true }) };
   }
   if (!statSync(given, { throwIfNoEntry: false })?.isDirectory()) {
-    const hint = "Name the folder of your functions, or create one: lightsout functions new nic-stuck";
+    const hint = "Specify the folder with your functions, or create one: lightsout functions new nic-stuck";
     throw new LightsoutError("LO_FUNCTION", `--functions: ${given} is not a folder`, { hint });
   }
   return { folder: resolve(given), close: () => undefined };

@@ -54,7 +54,7 @@ export async function playGpu(lab: Lab, { isLemon, say }: { say(line: string): v
   await clock.sleep(30_000);
   const waitedForJob = !rack.kube.node(machine).spec.unschedulable && rack.kube.object("pods", "train", "default") !== undefined;
   rack.kube.remove("pods", "train", "default");
-  say("The job has ended. No reboot helps against Xid 79, so the machine is switched off and on");
+  say("The job has ended. A reboot does not fix Xid 79, so the machine is power-cycled");
   let last = await ended(1);
   for (const [count, when] of isLemon
     ? ([
@@ -85,5 +85,5 @@ export async function playGpu(lab: Lab, { isLemon, say }: { say(line: string): v
 
 export function gpuLine({ ok, powerActions: { off, on }, proof, reason }: GpuResult): string {
   if (!ok) return `gpu: ${reason}`;
-  return `gpu: done. ${machine} is back with the same ${proof.gpus.length} GPUs and a new boot id, after ${off} off and ${on} on`;
+  return `gpu: done. ${machine} is back with the same ${proof.gpus.length} GPUs and a new boot id, after ${off} power-off and ${on} power-on`;
 }

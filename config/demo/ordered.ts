@@ -48,19 +48,19 @@ const plans: Readonly<Record<Story, Plan>> = {
   upgrade: {
     asks: { type: "upgrade-requested", data: { machine: "gpu-02", version: to } },
     machines: () => ["gpu-02"],
-    says: `gpu-02 is upgraded to Talos ${to}`,
+    says: `Upgrading gpu-02 to Talos ${to}`,
     as: (seen, lab) => serves(seen, lab) && seen.version === to && seen.bootIdChanged,
   },
   rebuild: {
     asks: { type: "rebuild-requested", data: { machine: "gpu-01" } },
     machines: () => ["gpu-01"],
-    says: "gpu-01 is wiped and installed again",
+    says: "Wiping and reinstalling gpu-01",
     as: (seen, lab) => serves(seen, lab) && seen.bootIdChanged,
   },
   bootstrap: {
     asks: { type: "bootstrap-requested", data: {} },
     machines: ({ rack }) => [...rack.hosts.keys()],
-    says: "Machines that are off and have empty disks become a cluster",
+    says: "Creating a cluster from powered-off machines with empty disks",
     as: serves,
   },
 };

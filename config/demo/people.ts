@@ -30,12 +30,12 @@ export function showOnPhone(text: string, say: (line: string) => void): void {
   for (const line of text.split("\n")) say(`  phone │ ${line}`);
 }
 
-/** Somebody switches a machine off. Lightsout asks on the phone, and the answer comes back the same way. */
+/** Someone powers a machine off. Lightsout asks on the phone, and the answer comes back the same way. */
 export async function playPeople(lab: Lab, ntfy: LabNtfy, say: (line: string) => void): Promise<PeopleResult> {
   const host = lab.rack.host(machine);
   const before = { bootId: host.bootId(), on: host.count.on };
   const show = (text: string): void => showOnPhone(text, say);
-  say(`Somebody switches ${machine} off with its power button`);
+  say(`Someone powers ${machine} off with its power button`);
   host.press("force-off", "its button");
 
   const question = await until(lab, "the phone asks", () =>

@@ -89,7 +89,7 @@ export async function playScale(lab: Lab, { say, bootFails }: { say(line: string
   const bootIds = names.map((name) => rack.host(name).bootId());
   const idle = await sayWatts("gpu-01, gpu-02 and gpu-03 have 4, 2 and 1 GPUs, and no work for ten minutes");
   await untilAsleep(lab, names);
-  const asleep = await sayWatts("All three sleep");
+  const asleep = await sayWatts("All three are asleep");
   await clock.sleep(30_000);
 
   if (bootFails) rack.host("gpu-02").loader = async () => false;
@@ -126,7 +126,7 @@ export async function playScale(lab: Lab, { say, bootFails }: { say(line: string
   rack.kube.remove("pods", "train", "default");
   await sayWatts(`The pod has ended, and ${machine} has no work for ten minutes`);
   await untilAsleep(lab, [machine]);
-  const after = await sayWatts(`${machine} sleeps again`);
+  const after = await sayWatts(`${machine} is asleep again`);
   const { members } = await capacity.fleet();
   const proof = {
     switchedOn: switchedOn(),

@@ -1,7 +1,9 @@
 import { type DestinationStream, pino } from "pino";
+import { stepText } from "#adapters/cli/journal.ts";
 import type { LogLevel } from "#adapters/cli/log-levels.ts";
 import { paint, printable, shortened } from "#adapters/cli/mod.ts";
-import { type Fact, harmlessJson, type RunName, type RuntimeLog } from "#events";
+import { createProgress, type Progress } from "#adapters/cli/progress.ts";
+import { type Fact, harmlessJson, type RunName, type RuntimeLog, type Titled } from "#events";
 
 /** Writes messages of every level; `atLevel` filters them. */
 export interface LogOutput extends RuntimeLog {
@@ -14,25 +16,27 @@ const levelColours = { debug: "cyan", warn: "yellow", error: "red" } as const;
 const most = 2000;
 
 /** Formats a journal entry as one line for a person. Returns `undefined` for entries that only machines need. */
-function formatFact(fact: Fact): string | undefined {
+function formatFact(fact: Titled<Fact>, isBrief = false): string | undefined {
   switch (fact.is) {
     case "started":
       return `${fact.event.type} received: run started`;
     case "done":
-      return fact.timedOut ? `${paint("red", "✘")} ${fact.step}: timed out` : `${paint("green", "✔")} ${fact.step}`;
+      return fact.timedOut ? `${paint("red", "✘")} ${stepText(fact)}: timed out` : `${paint("green", "✔")} ${stepText(fact)}`;
     case "waiting":
-      return `… ${fact.paused ? fact.reason : fact.step}`;
+      return `… ${stepText(fact, fact.reason)}`;
     case "intent":
+      if (isBrief) return `${paint("yellow", "→")} ${stepText(fact)}`;
       return `${paint("yellow", "→")} ${fact.verb} (guards: ${fact.verdicts.length === 0 ? "none" : fact.verdicts.every((verdict) => verdict.says === "allow") ? `all ${fact.verdicts.length} allow` : "not all allow"})`;
     case "outcome":
-      if (fact.result === "not-done" && fact.sent === false) return `… ${fact.step}: ${fact.seen}`;
-      return `${fact.result === "done" || fact.result === "already" ? paint("green", "✔") : paint("red", "✘")} ${fact.step}: ${fact.result}, ${fact.seen}`;
+      if (isBrief && fact.result === "done") return `${paint("green", "✔")} ${stepText(fact)}`;
+      if (fact.result === "not-done" && fact.sent === false) return `… ${stepText(fact)}: ${fact.seen}`;
+      return `${fact.result === "done" || fact.result === "already" ? paint("green", "✔") : paint("red", "✘")} ${stepText(fact)}: ${fact.result}, ${fact.seen}`;
     case "failed":
-      return `${paint("yellow", "!")} ${fact.step}: ${fact.error}`;
+      return `${paint("yellow", "!")} ${stepText(fact)}: ${fact.error}`;
     case "asked":
       return `${paint("cyan", "?")} ${fact.ask}`;
     case "decided":
-      return `${fact.approved ? "approved" : "refused"} by ${fact.who}`;
+      return `${fact.approved ? "approved" : "declined"} by ${fact.who}`;
     case "judged":
       return fact.verdicts
         .filter((verdict) => verdict.says !== "allow")
@@ -55,23 +59,42 @@ function formatFact(fact: Fact): string | undefined {
 
 /** The entries that a terminal leaves out, for a log that has a line for each. */
 function bookkeeping(fact: Fact): string {
-  if (fact.is === "obliged") return `to clean up later: ${fact.obligation.kind} (by hand: ${fact.obligation.undo})`;
+  if (fact.is === "obliged") return `pending cleanup: ${fact.obligation.kind} (to do it manually: ${fact.obligation.undo})`;
   if (fact.is === "cleared") return `cleaned up: ${fact.kind}`;
   if (fact.is === "inherited") return `took over the pending cleanup of run ${fact.from}`;
-  if (fact.is === "resumed") return `checking whether this action took effect: ${fact.step}`;
-  if (fact.is === "word") return `${fact.who} reported the outcome of ${fact.step}: ${fact.word}`;
+  if (fact.is === "resumed") return `checking whether this action took effect: ${stepText(fact)}`;
+  if (fact.is === "word") return `${fact.who} reported the outcome of ${stepText(fact)}: ${fact.word}`;
   return fact.is === "released" ? "this instance is stopping; another will continue the run" : fact.is;
 }
 
+/** A step that takes longer than this is shown while it is in progress. */
+const slowMs = 10_000;
+
+interface TerminalOptions {
+  /** Also prints bookkeeping, and the start of every step. */
+  readonly all?: boolean | undefined;
+  /** Returns the time with which the line of a run starts. Default: none. */
+  readonly time?: () => string;
+}
+
 /**
- * Prints journal entries and messages as they happen, for a person at a terminal.
+ * Prints the progress of runs and messages as they happen, for a person at a terminal.
  * @param out prints a line, as `createPrinter` does
  */
-export function terminalLog(out: (line: string) => void): LogOutput {
+export function terminalLog(out: (line: string) => void, { all, time }: TerminalOptions = {}): LogOutput {
+  const runs = new Map<string, Progress<Fact>>();
+  const print = ({ function: functionId, key }: RunName, fact: Titled<Fact>): void => {
+    const line = formatFact(fact, !all && fact.rawResult);
+    const start = time ? `${paint("dim", time())}  ` : "";
+    if (line !== undefined) out(shortened(`${start}${paint("bold", key)} ${functionId}: ${line}`, most));
+  };
   return {
-    fact({ function: functionId, key }: RunName, fact: Fact) {
-      const line = formatFact(fact);
-      if (line !== undefined) out(shortened(`${paint("bold", key)} ${functionId}: ${line}`, most));
+    fact(name: RunName, fact: Fact) {
+      if (all) return print(name, fact);
+      const progress = runs.get(name.run) ?? createProgress((shown: Fact) => print(name, shown), slowMs);
+      progress.add(fact);
+      if (fact.is === "finished" || fact.is === "released") runs.delete(name.run);
+      else runs.set(name.run, progress);
     },
     note(level, message) {
       out(shortened(`${level === "info" ? "" : `${paint(levelColours[level], level)} `}${message}`, most));

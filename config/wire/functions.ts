@@ -58,6 +58,7 @@ import revive from "#functions/revive.ts";
 import rollout from "#functions/rollout.ts";
 import scaleUp from "#functions/scale-up.ts";
 import sleep from "#functions/sleep.ts";
+import { builtinTitles } from "#functions/titles/mod.ts";
 import upgrade from "#functions/upgrade.ts";
 import wake from "#functions/wake.ts";
 import type { Config } from "../schema/schema.ts";
@@ -200,7 +201,7 @@ export function withBudgets(
   const budget = { perMachine, fleet };
   return functions.map((spec): FunctionSpec => {
     if (spec.budget) return spec;
-    if (isBuiltin(spec)) return { ...spec, apiVersion: 2, budget, limit: spec.limit && budget };
+    if (isBuiltin(spec)) return { ...spec, apiVersion: 2, titles: builtinTitles, budget, limit: spec.limit && budget };
     const replaces = builtinFunctions.some(({ id, on }) => id === spec.id && on === spec.on);
     return { ...spec, budget, own: replaces ? "replacement" : "added" };
   });

@@ -121,7 +121,7 @@ function ofWait({ cause, root, runs }: Wait, site: SiteRecords): Problem[] {
     case "parked": {
       const decisions = ["happened", "did-not-happen", "abandon"].map((word) => lightsout("resume", run, word));
       const what = `${nameOf(root)} is paused until you check the outcome: ${reason}`;
-      const hands = `Check whether the step "${root.step}" took effect, then report the result with lightsout resume`;
+      const hands = `Check whether the step "${root.title ?? root.step}" took effect, then report the result with lightsout resume`;
       return [{ ...about, ...also, run, what, hands, commands: [show, ...decisions] }];
     }
     case "behind": {

@@ -30,8 +30,8 @@ export interface RuntimeContext extends BaseContext {
   readonly ports: Readonly<Record<string, unknown>>;
   readonly guards: readonly Guard[];
   readonly makeSafe: MakeSafe;
-  /** Lists what a run of the function would do to its machine, for a run that only observes. Default: every act that it declares. */
-  readonly planActs?: ((id: string, machine: string, journal: readonly Entry[]) => Promise<readonly string[]>) | undefined;
+  /** Completes "would …" for a run that only observes. Default: every act that it declares. */
+  readonly planActs?: ((id: string, machine: string, journal: readonly Entry[]) => Promise<string | undefined>) | undefined;
   /** Says why a machine does not serve, for the reason of a run that has failed to bring it back. */
   readonly explainOutage?: ((machine: string, signal: AbortSignal) => Promise<string | undefined>) | undefined;
   /** Stores the messages of `step.notify`. Without it they are not sent. */

@@ -4,6 +4,7 @@ import type { PastAct } from "../interruptions.ts";
 import type { Entry, Obligation, Verdict } from "../journal.ts";
 import type { Json } from "../json.ts";
 import type { Rate } from "../reservations.ts";
+import type { StepTitles } from "../step-titles.ts";
 import type { ActVerb } from "./permit.ts";
 import type { Observation, Step } from "./step.ts";
 
@@ -48,6 +49,8 @@ export interface FunctionSpec {
   readonly apiVersion?: 1 | 2 | undefined;
   /** Set for a site's own function. A replacement has the id and the event of a built-in one. */
   readonly own?: "added" | "replacement" | undefined;
+  /** How its steps are shown. Default: under their names. */
+  readonly titles?: StepTitles | undefined;
   /** The file that a site's function was loaded from. */
   readonly file?: string | undefined;
   /** The site's configured budgets for restarts. */

@@ -9,6 +9,7 @@ import {
   type Entry,
   encodeToken,
   explain,
+  type FunctionSpec,
   finishedRunNames,
   type Guard,
   invalidEvent,
@@ -21,8 +22,10 @@ import {
   shareReadings,
   summaryFromJournal,
   unknownEvent,
+  type Titled,
   type Worker,
   waitsFor,
+  withTitle,
 } from "#events";
 import { createBaselines } from "../baseline/baselines.ts";
 import type { ConsoleOf } from "../crashes/console-sharing.ts";
@@ -44,6 +47,7 @@ import { listGpus } from "./gpus.ts";
 import { readLosses } from "./losses.ts";
 import { heldByStore, waysNow } from "./machine-state.ts";
 import { listMachines, type MachineListOptions } from "./machines.ts";
+import { withDrainedPods } from "./planned-drain.ts";
 import { createRollouts } from "./rollouts.ts";
 import { scorecard } from "./shadow.ts";
 import { createStories } from "./story.ts";
@@ -94,7 +98,11 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
   };
   const rollouts = createRollouts(sources);
   const note = createNotes(runtime, ingress);
-  const journalOf = async (summary: RunSummary) => (await readJournal(store, summary.subject)).entries;
+  const specOf = (run: Pick<RunSummary, "function">): FunctionSpec | undefined => runtime.specs.find(({ id }) => id === run.function);
+  const journalOf = async (summary: RunSummary): Promise<Titled<Entry>[]> => {
+    const [spec, { entries }] = [specOf(summary), await readJournal(store, summary.subject)];
+    return entries.map((entry) => withTitle(spec, entry, entries));
+  };
   const find = async (id: string): Promise<RunSummary | undefined> => {
     const known = (await runs.get(encodeToken(id))) ?? (await runs.find(id));
     if (known) return known;
@@ -122,7 +130,13 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     async follow(id, onEntry) {
       const summary = await find(id);
       if (!summary) throw new LightsoutError("LO_UNKNOWN_RUN", `there is no run ${id}`, { hint: "lightsout runs" });
-      return store.log.follow("journal", summary.subject, 0, (record) => onEntry(record.data as unknown as Entry, record.seq));
+      const spec = specOf(summary);
+      const entries: Entry[] = [];
+      return store.log.follow("journal", summary.subject, 0, ({ data, seq }) => {
+        const entry = data as unknown as Entry;
+        entries.push(entry);
+        onEntry(withTitle(spec, entry, entries), seq);
+      });
     },
     async questions() {
       const asking = (await runs.open()).filter((summary) => summary.status === "asking");
@@ -171,11 +185,13 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     const parsed = definition.schema.safeParse(incoming.data);
     if (!parsed.success) throw invalidEvent(incoming.type, parsed.error.issues);
     worker.check?.(definition, parsed.data);
-    const plans = (await planEvent(runtime, incoming)).map((plan) => {
-      const rollout = rollouts.planned(plan);
-      return rollout ? { ...plan, rollout } : plan;
-    });
     const key = definition.key(parsed.data);
+    const withDetails = async (plan: PlannedRun): Promise<PlannedRun> => {
+      const rollout = rollouts.planned(plan);
+      if (rollout) return { ...plan, rollout };
+      return ports.inventory.has(key) && !specOf(plan)?.own ? withDrainedPods(plan, key, ports) : plan;
+    };
+    const plans = await Promise.all((await planEvent(runtime, incoming)).map(withDetails));
     const switches = ({ function: id }: PlannedRun) =>
       runtime.specs.some((spec) => spec.id === id && spec.acts.some((verb) => verb.startsWith("power-")));
     if (!ports.inventory.has(key) || !plans.some(switches)) return plans;
@@ -212,10 +228,15 @@ function openQuestion(summary: RunSummary, journal: readonly Entry[]) {
   const asked = waitsFor(journal);
   if (asked?.is !== "asked") return undefined;
   const { run, function: functionId, key } = summary;
-  const { step, nonce, digest, ask, plan, from, except, until } = asked;
+  const { step, nonce, digest, ask, plan, from, except, until, title }: Titled<typeof asked> = asked;
   const question = { run, function: functionId, machine: key, step, nonce, digest, ask, plan, from, until: new Date(until).toISOString() };
   // A question from an older version does not say whether it wipes.
-  return { ...question, ...(except !== undefined && { except }), ...(asked.wipes !== false && { wipes: true as const }) };
+  return {
+    ...question,
+    ...(title && { title }),
+    ...(except !== undefined && { except }),
+    ...(asked.wipes !== false && { wipes: true as const }),
+  };
 }
 
 const patienceMs = 20_000;

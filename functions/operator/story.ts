@@ -19,12 +19,12 @@ import { subjects } from "../upgrade/rules/rollout-plan.ts";
 type Phrases = readonly [doing: string, done: string, notDone: string];
 
 const passive = (done: string): Phrases => [`is being ${done}`, `was ${done}`, `was not ${done}`];
-const repair: Phrases = ["is being repaired", "was sick, and is back in service", "was not repaired"];
-const gpuRepair: Phrases = ["has its GPUs repaired", "had its GPU faults handled", "was not repaired"];
+const repair: Phrases = ["is being repaired", "was unhealthy, and is back in service", "was not repaired"];
+const gpuRepair: Phrases = ["is having its GPUs repaired", "had its GPU faults handled", "was not repaired"];
 
 /** What a function does to its subject. Others, such as a site's own, are told by their id. */
 const phrases: Readonly<Record<string, Phrases>> = {
-  "node-lost": ["is being recovered", "was lost, and is back in service", "was not recovered"],
+  "node-lost": ["is being recovered", "was recovered", "was not recovered"],
   // An order also ends well for a machine that was never lost.
   recover: ["is being recovered", "is in service", "was not recovered"],
   "late-return": ["is back, and is being verified", "returned late, and is back in service", "was not returned to service"],
@@ -36,12 +36,12 @@ const phrases: Readonly<Record<string, Phrases>> = {
   "gpu-release": passive("opened to GPU pods"),
   "reboot-request": passive("rebooted for NVSentinel"),
   "machine-reboot": passive("rebooted"),
-  "power-cycle": passive("switched off and on"),
-  "power-on": passive("switched on"),
-  "power-off": passive("switched off"),
+  "power-cycle": passive("power-cycled"),
+  "power-on": passive("powered on"),
+  "power-off": passive("powered off"),
   wake: ["is waking", "was woken", "was not woken"],
   sleep: ["is going to sleep", "went to sleep", "did not go to sleep"],
-  drill: ["is in a drill", "passed its drill", "did not pass its drill"],
+  drill: ["is being drilled", "passed its drill", "did not pass its drill"],
   "drill-each": ["are being drilled, one at a time", "were drilled, one at a time", "were not drilled"],
   check: ["is being checked", "passed its checks", "did not pass its checks"],
   upgrade: passive("upgraded"),
@@ -55,10 +55,10 @@ const phrases: Readonly<Record<string, Phrases>> = {
   remove: passive("removed from the cluster"),
   install: passive("installed"),
   "scale-up": passive("planned"),
-  "battery-off": passive("shut down to spare a battery"),
+  "battery-off": passive("shut down to save battery"),
   "battery-back": passive("started after a power failure"),
-  "drift-check": passive("compared with what is declared"),
-  "drift-repair": ["is being set as declared", "was set as declared", "was left as it is"],
+  "drift-check": passive("checked for drift"),
+  "drift-repair": ["is having its drift corrected", "had its drift corrected", "was not changed"],
 };
 
 const sites: Readonly<Record<string, string>> = { cluster: "The cluster", fleet: "The fleet", capacity: "Capacity" };
@@ -69,7 +69,7 @@ const endings: Readonly<Record<Exclude<RunStatus, "ok">, string>> = {
   observed: "was only observed",
   denied: "was not approved",
   cancelled: "was cancelled",
-  superseded: "gave way to another run",
+  superseded: "was superseded by another run",
 };
 
 function subjectOf(name: string, key: string): string | undefined {
@@ -86,8 +86,9 @@ export function headlineOf(summary: RunSummary): string {
   const phrase = Object.hasOwn(phrases, name) ? phrases[name] : undefined;
   const say = (index: 0 | 1 | 2, otherwise: string) => (phrase ? `${subject} ${phrase[index]}` : `${name} for ${key} ${otherwise}`);
   const outcome = outcomeOfRun(summary);
-  if (status === "asking" || status === "parked") return `${name} for ${key} waits for a person`;
-  if (!outcome) return guard !== undefined || status === "queued" ? `${name} for ${key} waits` : say(0, "is running");
+  if (status === "asking" || status === "parked")
+    return `${name} for ${key} ${status === "asking" ? "is waiting for approval" : "is paused and needs attention"}`;
+  if (!outcome) return guard !== undefined || status === "queued" ? `${name} for ${key} is waiting` : say(0, "is running");
   if (outcome.status !== "ok") return `${name} for ${key} ${endings[outcome.status]}`;
   return outcome.code === "needless" ? say(2, "had nothing to do") : say(1, "has finished");
 }
@@ -111,7 +112,7 @@ const parts: Readonly<Record<string, string>> = {
   gpus: "a GPU fault",
   repair: "its diagnosis",
   bmc: "its BMC",
-  talos: "a change in its Talos",
+  talos: "a change in Talos",
   serving: "its kubelet's request for a certificate",
 };
 
@@ -125,12 +126,12 @@ function ownCause(event: Trigger, site: string): RunCause {
     reason === undefined ? { is, by, text: what } : { is, by, reason, text: `${what}: ${reason}` };
   const isLoss = builtinTypeOf(event) === nodeLost.type;
   if (lsactor !== undefined && event.lsauto) return cause("program", lsactor, `${type}, after a request by ${personText(lsactor)}`);
-  if (lsactor !== undefined) return cause("person", lsactor, `${isLoss ? "reported lost" : "ordered"} by ${personText(lsactor)}`);
+  if (lsactor !== undefined) return cause("person", lsactor, `${isLoss ? "reported lost" : "requested"} by ${personText(lsactor)}`);
   if (!source.startsWith(`lightsout/${site}/`)) {
     const by = source.replace(/^lightsout\//, "");
     return cause("program", by, isLoss ? `reported lost by ${by}` : `${type} from ${by}`);
   }
-  if (isLoss) return cause("lightsout", "Lightsout", "its Node was lost");
+  if (isLoss) return cause("lightsout", "Lightsout", "stopped responding");
   const part = parts[source.slice(`lightsout/${site}/`.length)];
   return cause("lightsout", part ?? "Lightsout", `started by ${part ?? `the event ${type}`}`);
 }
@@ -178,7 +179,7 @@ export function createStories(
     const before = parent && (await causeOf(parent, depth + 1));
     const part = `${isAuto ? "caused by" : "part of"} ${parent ? parent.function : "another run"}`;
     const why = own.reason === undefined || own.reason === parent?.function ? part : `${own.reason}; ${part}`;
-    const origin = before ?? (own.is === "person" ? { by: own.by, text: `ordered by ${personText(own.by)}` } : undefined);
+    const origin = before ?? (own.is === "person" ? { by: own.by, text: `requested by ${personText(own.by)}` } : undefined);
     return { ...own, is: "run", by: origin?.by ?? own.by, parent: id, text: origin ? `${why}, ${origin.text}` : why };
   }
 

@@ -37,6 +37,7 @@ import { waitsInVain } from "./losses.ts";
 import { drillOf, holdsOn, leftOn, trustedNow, waysNow } from "./machine-state.ts";
 import { readVersions } from "./machine-versions.ts";
 import { createObjections } from "./objections.ts";
+import { recoverySummary } from "./recovery-summary.ts";
 import { readShownFacts } from "./shown-facts.ts";
 import { silenceOf, silenceText } from "./silence.ts";
 import { createStories } from "./story.ts";
@@ -103,7 +104,9 @@ export async function explainMachine(
     silent: [...(node === "silent" && !isRejected ? ["the cluster's API"] : []), ...(failure && !failure.cause ? ["its BMC"] : [])],
     runs,
   };
-  return { ...found, answer: answerTo(found, status, foreignCordon(facts.node, runtime.site)) };
+  const told = lastNotable(runs);
+  const recovery = incident && told && recoverySummary((await readJournal(runtime.store, told.summary.subject)).entries, incident);
+  return { ...found, answer: answerTo(found, status) ?? foreignCordon(facts.node, runtime.site) ?? lastNews(found, recovery) };
 }
 
 async function timedWakesOf(name: string, { runtime: { clock, picture } }: FleetSources): Promise<string[]> {
@@ -133,6 +136,7 @@ async function runsAbout(name: string, holder: Claim | undefined, { runtime, run
       .map(async (listed) => {
         const { entries } = await readJournal(runtime.store, listed.subject);
         const judged = entries.findLast((entry) => entry.is === "judged" || entry.is === "intent");
+        const title = judged && runtime.specs.find(({ id }) => id === listed.function)?.titles?.(judged.step)?.title;
         const last = entries.at(-1);
         const outcome = last?.is === "finished" ? outcomeOfEnd(last) : undefined;
         // The index is a moment behind the journal, and `why` is often typed right after `--wait`.
@@ -142,7 +146,12 @@ async function runsAbout(name: string, holder: Claim | undefined, { runtime, run
           ...(await tell(summary)),
           verdicts: judged?.verdicts ?? [],
           ...(judged && {
-            act: { step: judged.step, at: new Date(judged.at).toISOString(), ...(judged.is === "intent" && { verb: judged.verb }) },
+            act: {
+              step: judged.step,
+              ...(title && { title }),
+              at: new Date(judged.at).toISOString(),
+              ...(judged.is === "intent" && { verb: judged.verb }),
+            },
           }),
           ...(outcome && { ended: summary.reason }),
         };
@@ -157,7 +166,7 @@ function foreignCordon(node: NodeView | undefined, site: string): string | undef
   return `Someone else has cordoned its Node, so it takes no new pods. To undo that: ${commandText(program("kubectl", "uncordon", node.name))}`;
 }
 
-function answerTo(found: WhyFacts, status: MachineStatus, cordon: string | undefined): string {
+function answerTo(found: WhyFacts, status: MachineStatus): string | undefined {
   const [waiting] = found.attention;
   if (waiting) {
     // Leaves out `lightsout why`, which the reader has just typed.
@@ -170,7 +179,7 @@ function answerTo(found: WhyFacts, status: MachineStatus, cordon: string | undef
   if (latest && latest.summary.status !== "finished")
     return (waitsInVain(latest.summary, status.diagnosis) && sickness(status)) || workOf(latest.summary);
   if (found.frozen !== undefined) return `Everything is frozen: ${found.frozen}`;
-  return wordFor(status, answers)?.(found) ?? sickness(status) ?? blockedRecovery(found) ?? cordon ?? lastNews(found);
+  return wordFor(status, answers)?.(found) ?? sickness(status) ?? blockedRecovery(found);
 }
 
 const blockedRecovery = ({ incident, readiness }: WhyFacts): string | undefined =>
@@ -181,16 +190,16 @@ const blockedRecovery = ({ incident, readiness }: WhyFacts): string | undefined 
 /** A loss has an answer of its own. */
 function sickness({ diagnosis, states }: MachineStatus): string | undefined {
   if (!diagnosis || (diagnosis.code === "silent" && states.includes("lost"))) return undefined;
-  return `It does not serve: ${causeText(diagnosis)}. ${diagnosis.lasting ? `Next: ${nextText(diagnosis.next)}` : "That may still pass"}`;
+  return `It is unhealthy: ${causeText(diagnosis)}. ${diagnosis.lasting ? `Next: ${nextText(diagnosis.next)}` : "This may be temporary"}`;
 }
 
 const asleep = ({ ledger, machine, timedWakes: [next] = [] }: WhyFacts): string =>
-  `It sleeps (${personText(ledger.by)}: ${ledger.why}). ${next ? `It ${next}. ` : ""}To wake it now: lightsout wake ${machine}`;
+  `It is asleep (${personText(ledger.by)}: ${ledger.why}). ${next ? `It ${next}. ` : ""}To wake it now: lightsout wake ${machine}`;
 
 const meantOff = ({ ledger: { by = "somebody", why = "no reason given", shed }, machine }: WhyFacts): string =>
   shed
-    ? `It was shut down during a power failure (${why}). Lightsout starts it again when mains is stable and the battery has recharged`
-    : `It is meant to be off (${personText(by)}: ${why}). It stays off until somebody runs: lightsout power on ${machine}`;
+    ? `It was shut down during a power failure (${why}). Lightsout starts it again when utility power is stable and the battery has recharged`
+    : `It is meant to be off (${personText(by)}: ${why}). It stays off until you run: lightsout power on ${machine}`;
 
 /** The states that explain why Lightsout leaves a machine as it is. */
 const answers: Words<(found: WhyFacts) => string | undefined> = {
@@ -198,23 +207,27 @@ const answers: Words<(found: WhyFacts) => string | undefined> = {
   held: ({ holds }) => `It is on hold: ${holds.join("; ") || "its Node was last seen with the annotation lightsout.dev/hold"}`,
   lost: ({ incident, machine }) =>
     incident?.ended &&
-    `It is lost, and a person has ended its recovery (${incident.ended.why}). To begin it again: lightsout release ${machine}`,
+    `It is not responding, and an operator stopped its recovery (${incident.ended.why}). To restart the recovery: lightsout release ${machine}`,
   asleep,
   "asleep-but-on": asleep,
   off: meantOff,
   "out-of-service": meantOff,
 };
 
-function lastNews({ incident, left, now, runs, trust }: WhyFacts): string {
+/** A run that only read, such as a drift check, must not hide why the machine was restarted. */
+const lastNotable = (runs: Why["runs"]): Why["runs"][number] | undefined =>
+  runs.find(({ act, summary }) => act !== undefined || summary.outcome?.status !== "ok") ?? runs[0];
+
+function lastNews({ incident, left, machine, now, runs, trust }: WhyFacts, recovery: string | undefined): string {
   const [latest] = runs;
-  if (left.length > 0) return `An earlier run left this on it: ${left.join("; ")}`;
+  if (left.length > 0) return `An earlier run left cleanup pending: ${left.join("; ")}`;
   if (trust === "observe") return "Its trust is observe: Lightsout shows what it would do, but does nothing";
   // A run that ended before the loss says nothing about it.
   if (incident?.state === "open" && (!latest || Date.parse(latest.summary.updatedAt) < incident.openedAt))
-    return `It has been lost for ${humanDuration(Date.parse(now) - incident.openedAt)}: ${incident.reason}`;
-  // A run that only looked, such as a comparison with what is declared, must not hide why the machine was restarted.
-  const told = runs.find(({ act, summary }) => act !== undefined || summary.outcome?.status !== "ok") ?? latest;
-  if (!told) return "Nothing has happened to it that Lightsout knows of";
+    return `It has not responded for ${humanDuration(Date.parse(now) - incident.openedAt)}: ${incident.reason}`;
+  if (recovery !== undefined) return recovery;
+  const told = lastNotable(runs);
+  if (!told) return `Lightsout has no recorded activity for ${machine}`;
   const { cause, says } = told;
   // The result of a repair names the diagnosis that has started it.
   const isSaid = cause?.is === "lightsout" && cause.reason !== undefined && says?.includes(cause.reason);
@@ -222,10 +235,10 @@ function lastNews({ incident, left, now, runs, trust }: WhyFacts): string {
 }
 
 /** What a run is doing now. A step's name says what the run looks for, not what it has found. */
-function workOf({ function: name, reason, run, status, step }: RunSummary): string {
-  if (status === "asking") return `${name} asks: ${reason}${/[.?]$/.test(reason) ? "" : "."} Next: lightsout approve ${run}`;
-  if (status === "parked") return `${name} waits for a person to check: ${reason}. Next: lightsout show ${run}`;
-  return `${name} is working on it${reason === step ? `, at its step "${step}"` : `: ${reason}`}`;
+function workOf({ function: name, reason, run, status, step, title = step }: RunSummary): string {
+  if (status === "asking") return `${name} needs approval: ${reason}${/[.?]$/.test(reason) ? "" : "."} Next: lightsout approve ${run}`;
+  if (status === "parked") return `${name} is paused until you check the machine: ${reason}. Next: lightsout show ${run}`;
+  return `${name} is running${reason === title ? `, at the step "${title}"` : `: ${reason}`}`;
 }
 
 /** A refused boot, with its time as ISO 8601. */

@@ -79,7 +79,7 @@ function explain(pod: PendingPod, fleet: Fleet, load: Load, plan: Plan): WhyPod 
 /** What a run does or waits for, as the end of a sentence. */
 export function progressOf(run: RunSummary): string {
   if (waitsForPerson(run)) return `is waiting for an operator (lightsout show ${run.run})`;
-  return run.guard === undefined && run.step !== undefined ? `is at the step "${run.step}"` : `is waiting (${run.reason})`;
+  return run.guard === undefined && run.step !== undefined ? `is at the step "${run.title ?? run.step}"` : `is waiting (${run.reason})`;
 }
 
 /** Why a machine takes no pods although it does not sleep. */

@@ -10,6 +10,7 @@ import {
   type FunctionSpec,
   type Guard,
   type GuardSources,
+  type RuntimeLog,
   type Worker,
 } from "#events";
 import { createRuns } from "#events/runs.ts";
@@ -33,6 +34,7 @@ import { createRepairs } from "#functions/repair/repairs.ts";
 import { precedence } from "#functions/rules/precedence.ts";
 import { createCapacity } from "#functions/scaling/capacity.ts";
 import type { FakeWorld } from "#functions/testing/mod.ts";
+import { builtinTitles } from "#functions/titles/mod.ts";
 
 export const storm = { share: 0.2, most: 10, windowMs: 600_000, cooldownMs: 600_000 };
 
@@ -102,10 +104,24 @@ export function assemble(options: {
   const worker = createWorkerOn(base, {
     ports: { ...ports },
     makeSafe: createMakeSafe(ports),
+    log: requiringTitles(functions),
     planActs: createPlanActs({ runtime: base.runtime, ports, isBuiltin }),
     explainOutage: (machine, signal) => explainOutage(ports.diagnoses, machine, signal),
     guards: ({ runtime }) => guardsOf(runtime, { ports }, stopFile, options.drills),
     ...(options.approvals && { approvals: options.approvals }),
   });
   return { worker, ports };
+}
+
+/** Fails a built-in run at a step without a title. This covers the names that are computed, which titles.test.ts cannot find. */
+function requiringTitles(functions: readonly FunctionSpec[]): RuntimeLog {
+  const builtin = new Set(functions.filter(isBuiltin).map(({ id }) => id));
+  return {
+    note: () => undefined,
+    fact(run, fact) {
+      const isNew = fact.is === "done" || fact.is === "intent" || fact.is === "asked";
+      if (isNew && builtin.has(run.function) && !builtinTitles(fact.step))
+        throw new Error(`The step "${fact.step}" of ${run.function} has no title. Add one in functions/titles/`);
+    },
+  };
 }

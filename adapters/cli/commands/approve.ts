@@ -47,10 +47,10 @@ export function approveCommand(program: Command, shell: Shell): void {
     );
 }
 
-const questionLines = ({ ask, digest, from, function: name, machine, run, step, until }: Question): Line[] => [
+const questionLines = ({ ask, digest, from, function: name, machine, run, step, title = step, until }: Question): Line[] => [
   paint("bold", ask),
   `  run      ${run} (${name}${machine === undefined ? "" : ` for ${machine}`})`,
-  `  step     ${step}`,
+  `  step     ${title}`,
   `  asked    ${from}, until ${until}`,
   `  plan     ${digest}`,
 ];

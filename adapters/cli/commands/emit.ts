@@ -21,7 +21,7 @@ export function emitCommand(program: Command, shell: Shell): void {
     .option("--data <json>", "event data as one JSON object; key=value adds to it")
     .option("--id <id>", "the event id; a second event with the same id is ignored")
     .option("--plan", "show what would happen, without changing anything")
-    .option("--guards", "with --plan: list every guard's verdict on each action")
+    .option("--guards", "with --plan: include every guard's verdict, bookkeeping steps and raw results")
     .option("--wait", "follow the event's runs until they finish or need your input")
     .action(
       shell.action(async (type: string, pairs: string[], { data, guards, id, plan, wait }: Options) => {

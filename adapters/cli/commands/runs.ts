@@ -5,7 +5,7 @@ import { waitsFor } from "#plain";
 import type { Accepted } from "../accepted.ts";
 import { segment } from "../client.ts";
 import { findRun, findRunOrMachine } from "../find-run.ts";
-import { createJournalLines, nextLines, saysOf, summaryLine } from "../journal.ts";
+import { journalLines, nextLines, saysOf, summaryLine } from "../journal.ts";
 import { table } from "../layout.ts";
 import { findRollout, rolloutLines } from "../rollout.ts";
 import { chooseMachines, type GroupOptions, readMachine } from "../scope.ts";
@@ -69,10 +69,10 @@ const row = (run: Listed) => [
   run.function,
   run.key,
   run.status,
-  run.step,
+  run.title ?? run.step,
   run.startedAt,
   run.cause?.text,
-  run.reason === run.step ? "" : [run.reason, run.outcome?.result].filter(Boolean).join(": "),
+  run.reason === (run.title ?? run.step) ? "" : [run.reason, run.outcome?.result].filter(Boolean).join(": "),
 ];
 
 /** `show`: prints a run's journal, and with `--follow` also new entries. */
@@ -82,7 +82,7 @@ export function showCommand(program: Command, shell: Shell): void {
     .description("show what a run did, step by step; takes a run or a machine")
     .argument("<run>", "its id or the start of it; or a machine, for its only unfinished run, else its latest")
     .option("--follow", "follow it until it has finished")
-    .option("--all", "with the verdict of every guard, long results in full, and the steps of a rollout")
+    .option("--all", "include bookkeeping steps, raw results, every guard's verdict and the steps of a rollout")
     .action(
       shell.action(async (given: string, { all, follow }: { all?: boolean; follow?: boolean }) => {
         const { run } = await findRunOrMachine(shell, given, { orLatest: true });
@@ -100,7 +100,7 @@ export function showCommand(program: Command, shell: Shell): void {
           ...(cause ? [`  cause  ${cause.text}${cause.parent === undefined ? "" : ` (lightsout show ${cause.parent})`}`] : []),
           `  run    ${summaryLine(summary)}`,
           "",
-          ...(rollout && !all ? [] : journal.flatMap(createJournalLines(shell.clock.now(), { all }))),
+          ...(rollout && !all ? [] : journalLines(journal, shell.clock.now(), { all })),
           ...(rollout ? rolloutLines(rollout) : []),
           ...(waiting ? ["", ...nextLines(run, waiting)] : []),
         ]);
@@ -113,7 +113,7 @@ export function showCommand(program: Command, shell: Shell): void {
 export function cancelCommand(program: Command, shell: Shell): void {
   program
     .command("cancel")
-    .description("end a run at its next step; an act that has begun is finished first; takes a run or a machine")
+    .description("cancel a run at its next step; an action in progress finishes first; takes a run or a machine")
     .argument("<run>", "its id or the start of it; or a machine that has one unfinished run")
     .option("--reason <text>", "why; it is recorded with your name")
     .option("--confirm <machine>", "the machine's name; needed if the run would leave it half installed")
@@ -123,10 +123,10 @@ export function cancelCommand(program: Command, shell: Shell): void {
         const accepted = await shell.client.post<Accepted & { off?: string }>(`/v1/runs/${segment(run)}/cancel`, body);
         const { off } = accepted;
         shell.show(accepted, () => [
-          `Run ${run} ends at its next step; see it with: lightsout show ${run}`,
+          `Run ${run} will stop at its next step; see it with: lightsout show ${run}`,
           ...(off === undefined
             ? []
-            : [paint("yellow", `It has switched ${off} off, and ${off} stays off. To switch it on: lightsout power on ${off}`)]),
+            : [paint("yellow", `The run powered ${off} off, and it stays off. To power it on: lightsout power on ${off}`)]),
         ]);
         return "ok";
       }),
@@ -137,16 +137,16 @@ export function cancelCommand(program: Command, shell: Shell): void {
 export function resumeCommand(program: Command, shell: Shell): void {
   program
     .command("resume")
-    .description("tell a parked run whether its act happened; look at the machine first")
+    .description("tell a parked run whether its action took effect; check the machine first")
     .argument("<run>", "its id, or the first characters of it")
     .addArgument(new Argument("<outcome>", "what you saw; abandon ends the run").choices(["happened", "did-not-happen", "abandon"]))
-    .option("--step <name>", "the step that you mean; refused if the run is parked at another")
+    .option("--step <name>", "the step's name or title; refused if the run is parked at another")
     .option("--confirm <machine>", "the machine's name; needed where `abandon` would leave it half installed")
     .action(
       shell.action(async (given: string, word: string, more: { step?: string; confirm?: string }) => {
         const { run } = await findRun(shell, given);
         const accepted = await shell.client.post<Accepted>(`/v1/runs/${segment(run)}/resume`, { word, ...more });
-        shell.show(accepted, () => [`Run ${run} goes on: ${word}. Follow it with: lightsout show ${run} --follow`]);
+        shell.show(accepted, () => [`Reported "${word}" to run ${run}. Follow it with: lightsout show ${run} --follow`]);
         return "ok";
       }),
     );

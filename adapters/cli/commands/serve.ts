@@ -23,7 +23,7 @@ export function serveCommand(program: Command, shell: Shell): void {
     );
 }
 
-type Flags = Pick<DemoOptions, "fault" | "functions" | "store"> & { readonly once?: boolean; readonly stay?: boolean };
+type Flags = Pick<DemoOptions, "all" | "fault" | "functions" | "store"> & { readonly once?: boolean; readonly stay?: boolean };
 
 const storyOf = { rollback: "upgrade", boot: "scale", lemon: "gpu", deaf: "closet" } as const;
 
@@ -45,6 +45,7 @@ export function demoCommand(program: Command, shell: Shell): void {
         "lifecycle",
       ]),
     )
+    .option("--all", "include bookkeeping steps")
     .option("--once", "exit when the story has ended; --json does the same")
     .addOption(new Option("--stay", "keep running when the story has ended, with the dashboard").conflicts("once"))
     .option("--functions <folder>", "load your own functions into the lab, and reload them when they change")
@@ -56,7 +57,7 @@ export function demoCommand(program: Command, shell: Shell): void {
       ).choices(Object.keys(storyOf)),
     )
     .action(
-      shell.action((story: DemoOptions["story"], { fault, functions, once, stay, store }: Flags) => {
+      shell.action((story: DemoOptions["story"], { all, fault, functions, once, stay, store }: Flags) => {
         if (fault !== undefined && story !== storyOf[fault])
           throw new Failure("usage", `--fault ${fault} works only with the story ${storyOf[fault]}`, {
             hint: `lightsout demo ${storyOf[fault]} --fault ${fault}`,
@@ -71,6 +72,7 @@ export function demoCommand(program: Command, shell: Shell): void {
           });
         return shell.hooks.demo({
           json: shell.json,
+          ...(all && { all }),
           once: once === true || shell.json || (!stay && story !== undefined && story !== "scale"),
           ...(story !== undefined && { story }),
           ...(store !== undefined && { store }),

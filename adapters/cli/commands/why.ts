@@ -5,7 +5,7 @@ import type { DrillRow, Readiness, Why, WhyPod, WhyRun } from "#adapters/operato
 import { humanDuration, listed, personText } from "#plain";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
-import { blocking, guardLines, saysOf, trustLine } from "../journal.ts";
+import { blocking, guardLines, saysOf, trustLine, verdictText } from "../journal.ts";
 import { firstOf, type Line } from "../layout.ts";
 import type { Shell } from "../shell.ts";
 import { paint } from "../text.ts";
@@ -21,7 +21,7 @@ export function whyCommand(program: Command, shell: Shell): void {
     .argument("<machine>", "or the word pod")
     .argument("[pod]", "after the word pod: <namespace>/<name>, or only the name")
     .option("-n, --namespace <name>", "the namespace of a pod that is given without one", "default")
-    .option("--all", "with the verdict of every guard")
+    .option("--all", "include the verdict of every guard")
     .action(
       shell.action(async (machine: string, pod: string | undefined, { all = false, namespace }: { all?: boolean; namespace: string }) => {
         if (pod !== undefined) return explainPod(shell, machine, pod, namespace);
@@ -37,7 +37,7 @@ async function explainPod(shell: Shell, word: string, name: string, namespace: s
   const pod = name.includes("/") ? name : `${namespace}/${name}`;
   if (word !== "pod" || !/^\w[^/]*\/\w[^/]*$/.test(pod)) {
     throw new Failure("usage", `"${word} ${name}" is neither one machine nor a pod`, {
-      hint: "Write lightsout why <machine>, or lightsout why pod <namespace>/<name>",
+      hint: "Use lightsout why <machine>, or lightsout why pod <namespace>/<name>",
     });
   }
   const found = await shell.client.get<WhyPod>(`/v1/pods/${pod.split("/").map(segment).join("/")}/why`);
@@ -57,32 +57,35 @@ function lines(why: Why, all: boolean): Line[] {
   const diagnosis = why.status?.diagnosis;
   const field = (label: string, texts: readonly (string | false | undefined)[]) =>
     texts.flatMap((text) => (text ? `  ${label.padEnd(11)}  ${text}` : []));
+  const headline = attention.length === 0 ? answer : attention.map((entry) => `${entry.what} ${entry.why}`).join("\n");
+  const above = [headline, ...runs.map(({ cause }) => cause?.text)].join("\n");
+  const unlessAbove = (cause: string): string => (above.includes(cause) ? "" : `: ${cause}`);
   return [
     // `answer` repeats the first attention entry, so it is printed only if there are no entries.
     ...(attention.length === 0 ? [paint("bold", answer)] : attention.flatMap((entry) => attentionLines(entry, now))),
-    ...runs.flatMap((run, index) => runLines(run, { all, isLast: index === runs.findIndex(({ verdicts }) => verdicts.length > 0) })),
+    ...runs.flatMap((run) => runLines(run, { all, headline })),
     "",
     ...field(
-      "no answer",
+      "unreachable",
       silent.map((whom) => `${whom}; this report may be incomplete`),
     ),
-    ...field("diagnosis", [diagnosis && `${diagnosis.summary} (${diagnosis.code}), since ${diagnosis.since}`]),
+    ...field("diagnosis", [diagnosis && `${diagnosis.code}, since ${diagnosis.since}${unlessAbove(diagnosis.summary)}`]),
     ...field("evidence", diagnosis?.evidence.map(({ at, source, text }) => `${at} ${source}: ${text}`) ?? []),
     ...field("next", [diagnosis?.lasting && nextText(diagnosis.next)]),
     ...field("frozen", [frozen]),
     ...field("quarantine", [ledger.quarantine && `${ledger.quarantine.reason} (release it with: lightsout release ${ledger.machine})`]),
     ...field("hold", holds),
-    ...field("attested", [attested]),
+    ...field("confirmed", [attested]),
     ...field("timed wake", why.timedWakes ?? []),
-    ...field("incident", [incident && `${incident.state}, recovery attempt ${incident.round}: ${incident.reason}`]),
+    ...field("incident", [incident && `${incident.state}, recovery attempt ${incident.round}${unlessAbove(incident.reason)}`]),
     ...field("last outage", [why.lastCrash && crashLine(why.lastCrash)]),
     ...field("full text", [why.lastCrash && `lightsout log ${why.machine} --crashes`]),
-    ...field("left on it", left),
+    ...field("to clean up", left),
     ...field(
       "boot refused",
       refusedBoots.map(({ address, at, why }) => `${at} to ${address}: ${why}`),
     ),
-    ...field("meant to be", [wantText(ledger)]),
+    ...field("desired", [wantText(ledger)]),
     ...field("Talos", [versionText(versions, "talos")]),
     ...field("Kubernetes", [versionText(versions, "kubernetes")]),
     ...ways.flatMap((way) => field(way.key === "bmc" ? "BMC" : "outlets", [`${way.name}: ${wayText(way)}`])),
@@ -104,18 +107,23 @@ function wantText({ asleep, by, since, want, why }: Why["ledger"]): string | und
   return want && `${asleep ? "asleep" : want}${order}${want === "off" && why ? `: ${why}` : ""}`;
 }
 
-/** When and why a run began, and what became of it. Guards that allowed are named only for the last run that they judged. */
-function runLines(run: WhyRun, { all, isLast }: { readonly all: boolean; readonly isLast: boolean }): string[] {
+/** When and why a run started, and its result. Neither is repeated if the headline has it. Guards that allowed are listed only with `all`. */
+function runLines(run: WhyRun, { all, headline }: { readonly all: boolean; readonly headline: string }): string[] {
   const { act, cause, summary, verdicts } = run;
-  const guards = all || isLast || blocking(verdicts).length > 0 ? guardLines(verdicts, all) : [];
-  const before = all && act && guards.length > 0 ? [`guards before ${act.verb ?? `"${act.step}"`} at ${act.at}:`] : [];
-  const details = [...(cause ? [saysOf(run)] : []), ...before, ...guards, `lightsout show ${summary.run.slice(0, 12)}`];
-  return ["", `  ${summary.startedAt}  ${cause?.text ?? saysOf(run)}`, ...details.map((line) => `      ${line}`)];
+  const says = saysOf(run);
+  const isNew = (text: string): boolean => all || !headline.includes(text);
+  const others = blocking(verdicts).filter(({ reason }) => isNew(reason) && !says.includes(reason));
+  const guards = all ? guardLines(verdicts, true) : others.map(verdictText);
+  const before = all && act && guards.length > 0 ? [`guards before "${act.title ?? act.verb ?? act.step}" at ${act.at}:`] : [];
+  const isCauseNew = cause && isNew(cause.is === "lightsout" ? (cause.reason ?? cause.text) : cause.text);
+  const [first = summary.function, ...rest] = [...(isCauseNew ? [cause.text] : []), ...(isNew(says) ? [says] : [])];
+  const details = [...rest, ...before, ...guards, `lightsout show ${summary.run.slice(0, 12)}`];
+  return ["", `  ${summary.startedAt}  ${first}`, ...details.map((line) => `      ${line}`)];
 }
 
 function drillLine(drill: DrillRow | undefined): string {
   if (!drill) return "never passed";
   const { at, bootMs, gpus, lapsed, offMs } = drill;
   const passed = `passed at ${at}: off in ${humanDuration(offMs)}, back in ${humanDuration(bootMs)}, ${gpus} GPUs`;
-  return lapsed === undefined ? passed : `${passed}. It no longer counts: ${lapsed}`;
+  return lapsed === undefined ? passed : `${passed}. No longer valid: ${lapsed}`;
 }

@@ -232,12 +232,12 @@ export const stop = ({ function: name, id }: RunLine): Order =>
   );
 
 /** The three answers to a run that is parked at this step. */
-export function resumptions(id: string, step: string): Order[] {
+export function resumptions(id: string, step: string, title: string): Order[] {
   const answer = (word: string, label: string, explains: string, ...fields: Field[]) =>
     order(label, explains, fields, (_, values) => ["POST", path`v1/runs/${id}/resume`, { step, word, ...values }]);
   return [
-    answer("happened", "It happened", `You confirm that “${step}” took effect. The run continues.`),
-    answer("did-not-happen", "It did not happen", `You confirm that “${step}” had no effect. The run may try it again.`),
+    answer("happened", "It happened", `You confirm that “${title}” took effect. The run continues.`),
+    answer("did-not-happen", "It did not happen", `You confirm that “${title}” had no effect. The run may try it again.`),
     answer("abandon", "Abandon the run", "The run ends, and leaves the machine as it is.", halfInstalled),
   ];
 }

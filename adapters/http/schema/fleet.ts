@@ -15,7 +15,7 @@ import type {
 import { action } from "./action.ts";
 import { sleepShadow } from "./capacity.ts";
 import { component } from "./component.ts";
-import { timestamp, verdict } from "./run.ts";
+import { timestamp, titled, verdict } from "./run.ts";
 
 /** An accepted event. */
 export const accepted = component<Omit<Accepted, "position">>()(
@@ -38,6 +38,7 @@ export const question = component<Question>()(
       function: z.string(),
       machine: z.string().exactOptional(),
       step: z.string(),
+      title: titled.title,
       nonce: z.string(),
       digest: z.string(),
       ask: z.string(),

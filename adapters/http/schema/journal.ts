@@ -1,7 +1,7 @@
 import { z } from "zod";
-import type { CloudEvent, Entry, Json } from "#events";
+import type { CloudEvent, Entry, Json, Titled } from "#events";
 import { component } from "./component.ts";
-import { conduct, obligation, outcomeCode, runResult, runStatus, verb, verdict } from "./run.ts";
+import { conduct, obligation, outcomeCode, runResult, runStatus, titled, verb, verdict } from "./run.ts";
 
 const json = z.custom<Json>().describe("any JSON");
 const step = z.string();
@@ -62,9 +62,9 @@ const written = {
 };
 
 const entryOf = <const Is extends string, Shape extends z.ZodRawShape>(is: Is, shape: Shape) =>
-  z.strictObject({ is: z.literal(is), ...shape, ...written });
+  z.strictObject({ is: z.literal(is), ...shape, ...titled, ...written });
 
-export const entry = component<Entry>()(
+export const entry = component<Titled<Entry>>()(
   "JournalEntry",
   z
     .discriminatedUnion("is", [

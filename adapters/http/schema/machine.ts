@@ -10,7 +10,7 @@ import { attentionEntry, refusedBoot } from "./fleet.ts";
 import { hardwareRow } from "./hardware.ts";
 import { readiness } from "./readiness.ts";
 import { queued, rolloutTable } from "./rollout.ts";
-import { obligation, runStatus, runSummary, story, switched, timestamp, verb, verdict } from "./run.ts";
+import { obligation, runStatus, runSummary, story, switched, timestamp, titled, verb, verdict } from "./run.ts";
 
 const text = z.string().exactOptional();
 
@@ -293,7 +293,7 @@ export const why = component<Why>()(
             summary: runSummary,
             ...story,
             verdicts: z.array(verdict),
-            act: z.strictObject({ step: z.string(), verb: verb.exactOptional(), at: timestamp }).exactOptional(),
+            act: z.strictObject({ step: z.string(), title: titled.title, verb: verb.exactOptional(), at: timestamp }).exactOptional(),
             ended: text,
           }),
         )
@@ -311,6 +311,7 @@ export const plannedRun = component<PlannedRun>()(
       steps: z.array(
         z.strictObject({
           step: z.string(),
+          ...titled,
           what: z.string(),
           found: z.unknown().exactOptional().describe("what the step has read"),
           says: z.string().exactOptional().describe("`found` as display text"),

@@ -97,6 +97,13 @@ export const verdict = component<Verdict>()(
     .describe("a guard's verdict before an action"),
 );
 
+/** The fields that say how a step is shown. */
+export const titled = {
+  title: z.string().exactOptional().describe("the display title of the step; unlike its name, it may change with any release"),
+  bookkeeping: z.literal(true).exactOptional().describe("the step is hidden by default while it succeeds and changes no machine"),
+  rawResult: z.literal(true).exactOptional().describe("the step's result is internal data, and is hidden by default"),
+};
+
 export const runSummary = component<RunSummary>()(
   "RunSummary",
   z
@@ -118,6 +125,7 @@ export const runSummary = component<RunSummary>()(
       guard: z.string().exactOptional().describe("the guard that is blocking the run"),
       behind: z.string().exactOptional().describe("the run that must finish first"),
       step: z.string().exactOptional(),
+      title: titled.title,
       nextWake: timestamp.exactOptional().describe("the latest time of the run's next check"),
       startedAt: timestamp,
       updatedAt: timestamp,

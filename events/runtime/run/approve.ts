@@ -8,6 +8,7 @@ import { DeniedError, RefusedError } from "../../errors.ts";
 import { replayable } from "../../interruptions.ts";
 import { type Entry, type Fact, proposalSource, sourceOfRun } from "../../journal.ts";
 import { canonical, type Json } from "../../json.ts";
+import { stepTitle } from "../../step-titles.ts";
 import { isUnlisted } from "../../unlisted.ts";
 import { jumpSince } from "../../uptime.ts";
 import type { RunContext, RuntimeContext } from "../context.ts";
@@ -86,9 +87,9 @@ export async function approveStep(memory: StepMemory, step: string, approval: Ap
   const decided = await (lacksOrderer ? decideByTwo : decide)(context, step, question);
   if (decided.who === overtaken && !approval.doneWhenOvertaken)
     throw new RefusedError(
-      `${step}: ${needless ? "the approval request was withdrawn" : `${context.spec.overtakenBy?.type} arrived`} before anyone responded`,
+      `${stepTitle(context.spec, step)}: ${needless ? "the approval request was withdrawn" : `${context.spec.overtakenBy?.type} arrived`} before anyone responded`,
     );
-  if (!decided.approved && decided.who !== overtaken) throw new DeniedError(`${step}: ${denialText(decided)}`);
+  if (!decided.approved && decided.who !== overtaken) throw new DeniedError(`${stepTitle(context.spec, step)}: ${denialText(decided)}`);
   await memory.record(step, { by: decided.who });
   return { by: decided.who };
 }

@@ -109,14 +109,10 @@ export async function judge(
   if (held.says !== "wait") await journal.append({ is: "judged", step, verdicts });
   if (held.says === "refuse") throw new GuardRefusal(`${act.verb} on ${act.machine} refused by ${reason}`, held.quarantine ?? false);
   if (held.says === "observe") {
-    const planned = (await runtime.planActs?.(spec.id, act.machine, journal.entries)) ?? [];
-    throw new RunEnd({
-      kind: "finish",
-      status: "observed",
-      reason: intent.first
-        ? `would run ${(planned.length > 0 ? planned : spec.acts).join(", ")} on ${act.machine}; ${reason}`
-        : `stopped before ${act.verb} on ${act.machine}; ${reason}`,
-    });
+    const planned = await runtime.planActs?.(spec.id, act.machine, journal.entries);
+    const would = `would ${planned ?? `run ${spec.acts.join(", ")} on ${act.machine}`}`;
+    const what = intent.first ? would : `stopped before ${act.verb} on ${act.machine}`;
+    throw new RunEnd({ kind: "finish", status: "observed", reason: `${what}; ${held.reason}` });
   }
   if (held.says === "ask") {
     const plan = {

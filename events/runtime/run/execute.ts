@@ -9,6 +9,7 @@ import { type Entry, isFinished, RunLostError, type RunStatus, sourceOfRun } fro
 import { hasActed } from "../../journal-queries.ts";
 import { outcomeOfEnd, outcomeText } from "../../outcome.ts";
 import { isBuiltinThat } from "../../shadowing.ts";
+import { stepTitle } from "../../step-titles.ts";
 import { elapsedBetween } from "../../uptime.ts";
 import { portsOf, type RunContext } from "../context.ts";
 import { type End, RunEnd } from "../control.ts";
@@ -194,7 +195,7 @@ function watchTimeout({ runtime: { clock, workTimer }, spec, journal, control }:
     before = now;
     if (used < limit) return;
     const doing = journal.entries.findLast((entry) => "step" in entry);
-    const where = doing && "step" in doing ? ` at "${doing.step}"` : "";
+    const where = doing && "step" in doing ? ` at "${stepTitle(spec, doing.step)}"` : "";
     control.end({ kind: "finish", status: "failed", reason: `timed out after ${spec.timeout}${where}` });
   });
 }

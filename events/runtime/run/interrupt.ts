@@ -15,6 +15,7 @@ import {
 import { type Entry, type InterruptionCause, sourceOfRun } from "../../journal.ts";
 import { inheritedRuns, openObligations } from "../../journal-queries.ts";
 import { createRuns, maxClockSkewMs, type RunSummary } from "../../runs.ts";
+import { stepTitle } from "../../step-titles.ts";
 import { machineOf, type RunContext } from "../context.ts";
 import type { End } from "../control.ts";
 import type { Observation, Step } from "../function.ts";
@@ -157,7 +158,7 @@ async function refusalOf(context: RunContext, { acts, entries }: Interrupted): P
   const recorded = acts.every(({ verb }) => verb === "cordon") ? entries.findLast((entry) => entry.is === "decided") : undefined;
   const last = unrecorded ?? recorded;
   if (!last || last.approved || !isDecidedByPerson(last)) return undefined;
-  return `${last.step}: ${denialText(last)}`;
+  return `${stepTitle(context.spec, last.step)}: ${denialText(last)}`;
 }
 
 function parkWithCommands(context: RunContext, why: string | undefined): Promise<never> {

@@ -1,7 +1,9 @@
 import type { Incoming } from "../../define-event.ts";
+import { humanDuration, milliseconds } from "../../duration.ts";
 import { explain, RefusedError } from "../../errors.ts";
 import type { Obligation, OutcomeCode, Verdict } from "../../journal.ts";
 import { definitionOf, ownerOf } from "../../shadowing.ts";
+import { powerOffMethods, type StepTitle, stepTitle } from "../../step-titles.ts";
 import { portsOf, type RuntimeContext } from "../context.ts";
 import type { Act, ActIntent, FunctionSpec, HandlerContext, Observation } from "../function.ts";
 import type { FunctionStep } from "../function-step.ts";
@@ -11,12 +13,12 @@ import { whomToAsk } from "./approve.ts";
 import { askGuards, previews } from "./ask-guards.ts";
 import { parseRestart, restartRequest } from "./restart.ts";
 
-export interface PlannedStep {
+export interface PlannedStep extends Partial<StepTitle> {
   readonly step: string;
   readonly what: string;
   /** What the step has read, which `what` has as JSON. */
   readonly found?: unknown;
-  /** `found` in words, if the step has its own. */
+  /** What the step has found or would do, in words. */
   readonly says?: string;
   /** The step was not executed: its result is made up. */
   readonly assumed?: true;
@@ -69,6 +71,12 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
 
   const left = new Map<Obligation["kind"], Obligation>();
 
+  /** `says` replaces the raw result of a titled step. A step that `matters` is shown even if it is bookkeeping. */
+  const add = (planned: PlannedStep, { matters, says }: { matters?: boolean | undefined; says?: string | undefined } = {}): void => {
+    const { bookkeeping, ...title }: Partial<StepTitle> = spec.titles?.(planned.step) ?? {};
+    steps.push({ ...planned, ...title, ...(bookkeeping && !matters && { bookkeeping }), ...(title.rawResult && says && { says }) });
+  };
+
   const plannedAct = async (name: string, act: Act) => {
     const observed = await (act.before ?? act.observe)(signal).catch((error): Observation => ({ is: "cannot-tell", seen: explain(error) }));
     const intent: ActIntent = {
@@ -84,9 +92,11 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
       planned: true,
     };
     const verdicts = await askGuards(previews(runtime.guards), intent);
-    steps.push({ step: name, what: `${act.verb} ${act.machine} (now: ${stillOff.has(act.machine) ? "off" : observed.seen})`, verdicts });
+    const what = `${act.verb} ${act.machine} (now: ${stillOff.has(act.machine) ? "off" : observed.seen})`;
+    add({ step: name, what, verdicts }, { matters: true, says: powerOffMethods[act.verb] });
     if (switchesOn(act.verb) && observed.is === "not-done") stillOff.add(act.machine);
-    for (const { guard, says, reason } of verdicts) if (says !== "allow") held.push(`${name}: ${guard} says ${says}: ${reason}`);
+    for (const { guard, says, reason } of verdicts)
+      if (says !== "allow") held.push(`${stepTitle(spec, name)}: ${guard} says ${says}: ${reason}`);
     if (act.leaves) left.set(act.leaves.kind, act.leaves);
     acted = true;
     return { result: "done" as const, seen: "planned" };
@@ -100,7 +110,7 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
     },
     async read(name, work, { assumed, brief, planned, says } = {}) {
       if (assumed || planned !== undefined) {
-        steps.push({
+        add({
           step: name,
           what: assumed ? "assumes that it passes" : `assumes ${JSON.stringify(planned)}`,
           ...(!assumed && { assumed: true }),
@@ -109,13 +119,14 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
       }
       const result = await work(signal);
       const found = brief ? Boolean(result) : result;
-      if (result === undefined) steps.push({ step: name, what: "checked" });
-      else steps.push({ step: name, what: `reads ${JSON.stringify(found)}`, found, ...(says && { says: says(result) }) });
+      if (result === undefined) add({ step: name, what: "checked" });
+      else add({ step: name, what: `reads ${JSON.stringify(found)}`, found, ...(says && { says: says(result) }) });
       return result;
     },
     async run(name, work, { clears, leaves, planned, reads } = {}) {
       if (reads) return step.read(name, () => work(signal, async () => undefined));
-      steps.push({ step: name, what: leaves ? `sets ${leaves.kind}` : clears ? `removes ${clears}` : "would be done" });
+      const what = leaves ? `sets ${leaves.kind}` : clears ? `removes ${clears}` : "would be done";
+      add({ step: name, what }, { matters: leaves !== undefined || (clears && left.has(clears)) });
       if (clears) left.delete(clears);
       return planned as never;
     },
@@ -123,40 +134,39 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
     async until(name, probe, { planned, within }) {
       const later = acted || planned !== undefined;
       const met = later ? undefined : await probe(signal);
-      steps.push({
-        step: name,
-        what: later ? `waits up to ${within}` : met ? `met now: ${JSON.stringify(met)}` : `not met now; would wait up to ${within}`,
-        ...(met && { found: met }),
-      });
+      const what = later ? `waits up to ${within}` : met ? `met now: ${JSON.stringify(met)}` : `not met now; would wait up to ${within}`;
+      add({ step: name, what, ...(met && { found: met }) }, { matters: !later && !met, says: met ? undefined : `up to ${within}` });
       return (planned ?? (acted ? true : (met ?? undefined))) as never;
     },
     async sleep(name, duration) {
-      steps.push({ step: name, what: `waits ${duration}` });
+      add({ step: name, what: `waits ${duration}` }, { says: humanDuration(milliseconds(duration)) });
     },
     async waitFor(name, wanted, { within }) {
-      steps.push({ step: name, what: `waits up to ${within} for ${wanted.type}` });
+      add({ step: name, what: `waits up to ${within} for ${wanted.type}` });
       return undefined;
     },
     async approve(name, approval) {
       const asked = whomToAsk(runtime, event, approval);
-      if (asked) steps.push({ step: name, what: `asks ${asked.from}: ${approval.ask}` });
+      const what = asked && `asks ${asked.from}: ${approval.ask}`;
+      if (what) add({ step: name, what }, { matters: true, says: what });
       return { by: "plan" };
     },
     async restart(name, machine, options) {
       const { data, isOrder, runbook } = restartRequest(runtime, spec, parseRestart(machine, options));
       const isUnattended = !isOrder || event.lsauto;
       const child = await planFunction(runtime, runbook, { ...incoming, ...(isUnattended && { isProgram: true }), data });
-      steps.push(...child.steps.map((one) => ({ ...one, step: `${name}: ${one.step}` })));
+      for (const one of child.steps)
+        steps.push({ ...one, step: `${name}: ${one.step}`, ...(one.title && { title: `${stepTitle(spec, name)}: ${one.title}` }) });
       if (child.fails !== undefined) throw new RefusedError(child.fails);
-      if (child.stops !== undefined) held.push(`${name}: ${child.stops}`);
+      if (child.stops !== undefined) held.push(`${stepTitle(spec, name)}: ${child.stops}`);
       acted = true;
       return { run: "plan" };
     },
     async notify(name, text) {
-      steps.push({ step: name, what: `sends the message ${JSON.stringify(text)}` });
+      add({ step: name, what: `sends the message ${JSON.stringify(text)}` });
     },
     async emit(name, emitted) {
-      steps.push({ step: name, what: `emits ${emitted.type}` });
+      add({ step: name, what: `emits ${emitted.type}` });
     },
   };
 

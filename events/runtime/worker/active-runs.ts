@@ -3,6 +3,7 @@ import { type StoredCloudEvent, senderOf } from "../../define-event.ts";
 import { explain } from "../../errors.ts";
 import { createJournal, type Entry, type Journal, type ResumeDecision, RunLostError } from "../../journal.ts";
 import type { Runs } from "../../runs.ts";
+import { withTitle } from "../../step-titles.ts";
 import type { RunContext, RuntimeContext } from "../context.ts";
 import { createControl } from "../control.ts";
 import type { FunctionSpec } from "../function.ts";
@@ -184,7 +185,7 @@ function activeRunOf(
     ...journal,
     async append(fact) {
       const stored = await journal.append(fact);
-      runtime.log.fact(name, fact);
+      runtime.log.fact(name, withTitle(spec, fact, entries));
       return stored;
     },
   };

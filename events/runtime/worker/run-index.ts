@@ -6,6 +6,7 @@ import { outcomeOfEnd, outcomeText } from "../../outcome.ts";
 import { switchedIn } from "../../power-latest.ts";
 import { eventInSummary, type RunSummary, type Runs } from "../../runs.ts";
 import { definitionOf } from "../../shadowing.ts";
+import { titledReason } from "../../step-titles.ts";
 import type { RunContext, RunState, RuntimeContext } from "../context.ts";
 
 /** Writes what one run is doing to the index. */
@@ -38,6 +39,11 @@ export function createIndexWriter(runs: Runs, context: Omit<RunContext, "show">,
     const switched = switchedIn(journal.entries);
     return switched && { switched };
   };
+  const stepOf = ({ reason, step }: RunState): Partial<RunSummary> => {
+    if (step === undefined) return {};
+    const title = context.spec.titles?.(step, journal.entries)?.title;
+    return title === undefined ? { step } : { step, title, reason: titledReason(reason, step, title) };
+  };
   const summaryOf = (state: RunState): RunSummary => ({
     run: name.run,
     function: name.function,
@@ -50,7 +56,7 @@ export function createIndexWriter(runs: Runs, context: Omit<RunContext, "show">,
     ...(state.outcome && { outcome: state.outcome }),
     ...(state.guard === undefined ? {} : { guard: state.guard }),
     ...(state.behind === undefined ? {} : { behind: state.behind }),
-    ...(state.step === undefined ? {} : { step: state.step }),
+    ...stepOf(state),
     ...(state.nextWake === undefined ? {} : { nextWake: new Date(state.nextWake).toISOString() }),
     startedAt: new Date(journal.entries[0]?.at ?? runtime.clock.now()).toISOString(),
     updatedAt: new Date(runtime.clock.now()).toISOString(),

@@ -9,6 +9,7 @@ import {
   outcomeOfRun,
   type RunSummary,
   runOfSource,
+  type Titled,
   waitsFor,
 } from "#events";
 import { sawReady } from "../../rules/journals.ts";
@@ -62,7 +63,7 @@ export function detailsOf(summary: RunSummary, journal: readonly Entry[], site: 
     earlier: Math.max(0, steps.length - maxSteps),
     obligations: openObligations(journal),
     evidence: findingsOf(journal),
-    parked: waits?.is === "parked" ? { step: waits.step, reason: waits.reason, undo: waits.undo } : undefined,
+    parked: waits?.is === "parked" ? { step: waits.step, title: steps.at(-1)?.title, reason: waits.reason, undo: waits.undo } : undefined,
     decisions: journal.filter((entry) => entry.is === "decided").map(decisionOf),
   };
 }
@@ -71,7 +72,7 @@ function decisionOf({ approved, at, digest, who }: Extract<Entry, { is: "decided
   return { approved, at, digest, who, ...(!isDecidedByPerson({ who }) && { lapsed: who === noAnswer ? "unanswered" : "overtaken" }) };
 }
 
-type OfStep = Extract<Entry, { step: string }>;
+type OfStep = Titled<Extract<Entry, { step: string }>>;
 type Group = { readonly name: string; readonly from: number; readonly entries: OfStep[]; clears?: boolean };
 
 /** Joins the entries that follow each other in one step. */
@@ -94,10 +95,12 @@ function stepsOf(journal: readonly Entry[]): StepLine[] {
     const last = entries.at(-1);
     const notes = entries.flatMap(notesOf);
     const isOver = last?.is === "done" || last?.is === "outcome" || last?.is === "decided";
-    const seen = notes.findLast(({ title }) => title === "Answer") ?? (last?.is === "asked" ? undefined : notes.at(-1));
+    const seen = notes.findLast(({ title }) => title === "Decision") ?? (last?.is === "asked" ? undefined : notes.at(-1));
     const proves = entries.some((entry) => entry === probe || sawReady(entry));
     return {
       name,
+      title: last?.title,
+      ...(isBookkeeping(group) && { bookkeeping: true }),
       from,
       notes,
       proves,
@@ -106,6 +109,13 @@ function stepsOf(journal: readonly Entry[]): StepLine[] {
       seen: seen?.text ?? "",
     };
   });
+}
+
+function isBookkeeping({ clears, entries }: Group): boolean {
+  const isRoutine = (entry: OfStep): boolean =>
+    entry.is === "waiting" ? entry.reason === entry.step : entry.is === "done" && !entry.timedOut;
+  const last = entries.at(-1);
+  return last?.is === "done" && last.bookkeeping === true && !clears && entries.every(isRoutine);
 }
 
 function kindOf({ clears, entries }: Group): StepLine["is"] {
@@ -117,42 +127,39 @@ function kindOf({ clears, entries }: Group): StepLine["is"] {
   return has("waiting") ? "wait" : "look";
 }
 
-const outcomes = { done: "Saw it done", already: "Found it done already", "not-done": "Saw it not done", "cannot-tell": "Could not tell" };
+const outcomes = { done: "Done", already: "Already done", "not-done": "Not done", "cannot-tell": "Outcome unknown" };
 
 function notesOf(entry: OfStep): StepNote[] {
   const note = (title: string, text: string, more: Partial<StepNote> = {}) => [{ at: entry.at, title, text, ...more }];
   switch (entry.is) {
     case "intent":
-      return [
-        ...note("Was allowed", "", { verdicts: entry.verdicts }),
-        ...note("Meant to", `${actWords[entry.verb]}. Before: ${entry.before}`),
-      ];
+      return [...note("Allowed", "", { verdicts: entry.verdicts }), ...note("Action", `${actWords[entry.verb]}. Before: ${entry.before}`)];
     case "outcome":
       return note(outcomes[entry.result], entry.seen);
     case "judged": {
       const against = entry.verdicts.filter(({ says }) => says !== "allow").map(({ reason }) => reason);
-      return note("Was held back", against.join("; "), { verdicts: entry.verdicts });
+      return note("Blocked", against.join("; "), { verdicts: entry.verdicts });
     }
     case "waiting": {
-      const limit = entry.until === undefined || entry.until - entry.at < 1000 ? "" : `at most ${humanDuration(entry.until - entry.at)}`;
-      return note("Began to wait", entry.reason === entry.step ? limit : entry.reason);
+      const limit = entry.until === undefined || entry.until - entry.at < 1000 ? "" : `up to ${humanDuration(entry.until - entry.at)}`;
+      return note("Waiting", entry.reason === entry.step ? limit : entry.reason);
     }
     case "asked":
-      return note("Question", entry.ask, { value: entry.plan });
+      return note("Approval request", entry.ask, { value: entry.plan });
     case "decided":
-      return note("Answer", `${entry.who}: ${entry.approved ? "yes" : "no"}${entry.note ? `, ${entry.note}` : ""}`);
+      return note("Decision", `${entry.who}: ${entry.approved ? "approved" : "declined"}${entry.note ? `, ${entry.note}` : ""}`);
     case "failed":
       return note(`Attempt ${entry.attempt} failed`, entry.error);
     case "resumed":
-      return note("Was resumed", "checks whether it happened");
+      return note("Resumed", "checking whether the action took effect");
     case "parked":
-      return note("Was parked", entry.reason);
+      return note("Paused", entry.reason);
     case "word":
-      return note("Answer", `${entry.who}: ${entry.word}`);
+      return note("Decision", `${entry.who}: ${entry.word}`);
     case "done":
-      if (entry.timedOut) return note("Gave up", "not in time");
+      if (entry.timedOut) return note("Failed", "timed out");
       return note(
-        "Ended",
+        "Finished",
         sawReady(entry) ? readyText(entry.result) : brief(entry.result),
         typeof entry.result === "object" ? { value: entry.result } : {},
       );
@@ -165,7 +172,7 @@ function readyText(result: unknown): string {
 }
 
 /** The codes with which steps end. */
-const results = new Map(Object.entries({ ours: "schedulable", theirs: "a person’s cordon stays", already: "was so already" }));
+const results = new Map(Object.entries({ ours: "schedulable", theirs: "someone else’s cordon stays", already: "already done" }));
 
 function brief(result: unknown): string {
   if (typeof result === "boolean") return result ? "yes" : "no";

@@ -8,5 +8,5 @@ export const checksDue = (machine: Machine | undefined, when: CheckOccasion): re
 /** The steps of these checks. Jobs come before the uncordon, and conditions after it. */
 export const checksToCome = (checks: readonly Check[]): readonly [jobs: StepToCome[], conditions: StepToCome[]] => [
   checks.filter(isJobCheck).map(({ name }) => ({ is: "act", what: `Run the Job of the check ${name} on it` })),
-  checks.filter((check) => !isJobCheck(check)).map(({ name }) => ({ is: "look", what: `See the check ${name} pass` })),
+  checks.filter((check) => !isJobCheck(check)).map(({ name }) => ({ is: "look", what: `Wait for the check ${name} to pass` })),
 ];

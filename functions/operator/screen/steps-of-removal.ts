@@ -2,6 +2,7 @@ import type { Machine } from "#adapters/inventory/port.ts";
 import type { StepToCome } from "#adapters/operator/port.ts";
 import { type ActVerb, type Entry, hasActed, isObject, lastAct, switchesOff } from "#events";
 import { hasOnlyOutlets } from "../../rules/mains.ts";
+import { titleOf } from "../../titles/mod.ts";
 import { fieldsOf } from "./question.ts";
 
 /** What a removal has yet to do, by the plan of its last question. Before that, the machine is assumed to serve. */
@@ -17,19 +18,19 @@ export function stepsOfRemoval(
   const isOff = state === "off" || lastAct(journal, (verb) => switchesOff(verb) || verb === "os-reset") !== undefined;
   const act = (verb: ActVerb, isDue: unknown = true, what: string = words[verb]): StepToCome[] =>
     isDue && !hasActed(journal, verb) ? [{ is: "act", what }] : [];
-  const proof: StepToCome = { is: "look", what: "Verify that it is off" };
+  const proof: StepToCome = { is: "look", what: titleOf("read Off a second time") };
   const leave = act("etcd-remove-member", Boolean(member));
   if (state === "off" || state === "dead")
     return [
       ...act("cordon"),
-      ...act("force-off", !isOff, "Cut its power"),
+      ...act("force-off", !isOff, "Force off"),
       proof,
       ...act("taint-out-of-service"),
       ...leave,
       ...act("delete-node"),
     ];
   const isDrained = state !== "serving" || journal.some((entry) => entry.is === "done" && entry.step === "drain");
-  const drain: StepToCome[] = isDrained ? [] : [{ is: "act", what: "Evict its pods, if needed" }];
+  const drain: StepToCome[] = isDrained ? [] : [{ is: "act", what: "Drain, if needed" }];
   return [
     ...act("cordon"),
     ...drain,

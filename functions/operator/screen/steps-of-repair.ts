@@ -2,6 +2,7 @@ import type { Machine } from "#adapters/inventory/port.ts";
 import type { StepToCome } from "#adapters/operator/port.ts";
 import { type Entry, hasActed, type RepairLevel, repairDue, repairLevels } from "#events";
 import { allowsRepair, decidedIn, meansOf } from "../../repair/rules/repair.ts";
+import { titleOf } from "../../titles/mod.ts";
 import { checksDue, checksToCome } from "./steps-of-checks.ts";
 
 /** A repair tries the level that its diagnosis needs, and stronger ones only until one helps. */
@@ -19,11 +20,11 @@ export function stepsOfRepair(journal: readonly Entry[], machine: Machine | unde
     .filter((level) => repairLevels.indexOf(level) >= repairLevels.indexOf(now?.level ?? "restart"))
     .filter((level) => (only ? level === only : level === now?.level || mayFollow(level)));
   const act = (what: string, isSure: boolean): StepToCome => ({ is: "act", what: isSure ? what : `${what}, if needed` });
-  const yes = only || now?.level === "power-cycle" || allowsRepair(machine, "power-cycle") ? "" : ", with a person’s yes";
+  const yes = only || now?.level === "power-cycle" || allowsRepair(machine, "power-cycle") ? "" : ", after approval";
   const words: Readonly<Record<RepairLevel, string>> = {
     restart: `Restart ${now?.service ?? "its failed service"}`,
-    reboot: "Reboot it through its firmware",
-    "power-cycle": `${podsCanEnd ? "Switch it off and on" : "Switch it off, release its pods and volumes, and switch it on"}${yes}`,
+    reboot: titleOf("reboot through the firmware"),
+    "power-cycle": `${podsCanEnd ? "Power-cycle" : "Power off, release pods and volumes, and power on"}${yes}`,
   };
   const of = (level: RepairLevel) => act(words[level], level === now?.level);
   const heavy = levels.filter((level) => level !== "restart");
@@ -31,12 +32,12 @@ export function stepsOfRepair(journal: readonly Entry[], machine: Machine | unde
   const [jobs, conditions] = checksToCome(checksDue(machine, "repair"));
   return [
     ...(levels.includes("restart") ? [of("restart")] : []),
-    ...(heavy.length > 0 && !hasActed(journal, "cordon") ? [act("Take it out of scheduling", goesDown)] : []),
-    ...(heavy.length > 0 && podsCanEnd ? [act("Evict its pods", false)] : []),
+    ...(heavy.length > 0 && !hasActed(journal, "cordon") ? [act(titleOf("cordon"), goesDown)] : []),
+    ...(heavy.length > 0 && podsCanEnd ? [act(titleOf("drain"), false)] : []),
     ...heavy.map(of),
-    { is: "look", what: "See it Ready, and the cause gone" },
+    { is: "look", what: titleOf("it serves, and the cause is gone") },
     ...(heavy.length > 0 ? jobs.map(({ what }) => act(what, goesDown)) : []),
-    act("Put it back into scheduling", goesDown),
+    act(titleOf("uncordon"), goesDown),
     ...conditions,
   ];
 }

@@ -22,6 +22,7 @@ import { cutQuestion, hungPrefix, isOfWake, sawReady, snapshotStep, storeStep, w
 import { allowedLevels, hasBmcThatCuts, type RestartLevel, restartLevels } from "../../rules/ladder.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../../rules/mains.ts";
 import { wakesOnly } from "../../rules/ways.ts";
+import { titleOf } from "../../titles/mod.ts";
 import { fieldsOf, probeIn } from "./question.ts";
 import { checksDue, checksToCome } from "./steps-of-checks.ts";
 import { stepsOfRemoval } from "./steps-of-removal.ts";
@@ -29,29 +30,29 @@ import { stepsOfRepair } from "./steps-of-repair.ts";
 
 /** What each act does, in the order in which runbooks do them. */
 export const actWords: Readonly<Record<ActVerb, string>> = {
-  "service-restart": "Restart one of its services",
-  cordon: "Take it out of scheduling",
-  "etcd-remove-member": "Remove its etcd member",
-  "os-reset": "Wipe its system disk",
-  "os-shutdown": "Shut it down",
-  "power-off": "Press its power button through its BMC",
-  flash: "Update its firmware",
-  "set-bios": "Change its BIOS settings",
-  "force-off": "Cut its power through its BMC",
-  "mains-off": "Switch its outlets off",
-  "taint-out-of-service": "Release its pods and volumes",
-  "delete-node": "Delete its Node",
-  "mains-on": "Switch its outlets on",
-  reset: "Reset it through its BMC",
-  "reset-controller": "Restart its BMC",
-  "boot-once": "Set what it boots from",
-  "power-on": "Switch it on",
+  "service-restart": "Restart a service",
+  cordon: titleOf("cordon"),
+  "etcd-remove-member": titleOf("etcd: remove its member"),
+  "os-reset": titleOf("wipe its system disk"),
+  "os-shutdown": titleOf("shut down"),
+  "power-off": titleOf("press the power button"),
+  flash: "Update the firmware",
+  "set-bios": titleOf("BIOS settings"),
+  "force-off": "Force off through the BMC",
+  "mains-off": "Turn off the outlets",
+  "taint-out-of-service": "Release pods and volumes",
+  "delete-node": titleOf("delete its Node"),
+  "mains-on": "Turn on the outlets",
+  reset: "Reset through the BMC",
+  "reset-controller": titleOf("restart the BMC"),
+  "boot-once": "Set the boot device",
+  "power-on": titleOf("power on"),
   configure: "Install Talos with its declared configuration",
-  "apply-config": "Change its running configuration",
-  upgrade: "Install the new version of Talos",
-  "os-reboot": "Restart it",
-  rollback: "Go back to the previous version of Talos",
-  bootstrap: "Start etcd on it",
+  "apply-config": titleOf("hand it its configuration"),
+  upgrade: titleOf("install beside what runs"),
+  "os-reboot": titleOf("restart"),
+  rollback: "Roll back Talos",
+  bootstrap: titleOf("start etcd"),
   "approve-serving": "Approve its kubelet’s certificate",
   "settle-node": "Set its declared labels and taints",
 };
@@ -71,8 +72,8 @@ export interface PlanSources {
 
 type Planned = Pick<Member, "name" | "machine" | "entry" | "power" | "scale">;
 
-/** A step, with the few words for it in a one-line plan. */
-type NamedStep = StepToCome & { readonly short?: string };
+/** A step, with its verb for a one-line plan. */
+type NamedStep = StepToCome & { readonly verb?: string };
 
 interface Run {
   readonly spec: FunctionSpec;
@@ -89,36 +90,39 @@ interface Run {
   };
 }
 
-const act = (what: string, short?: string): NamedStep => ({ is: "act", what, ...(short && { short }) });
+const act = (what: string, verb?: string): NamedStep => ({ is: "act", what, ...(verb && { verb }) });
 const look = (what: string): StepToCome => ({ is: "look", what });
-const uncordon = "Put it back into scheduling";
+const uncordon = titleOf("uncordon");
 
 /** What the functions for many machines start runs for. Their plans name the machines. */
 const ofFleet: Readonly<Record<string, readonly StepToCome[]>> = {
-  rollout: [act("Upgrade each machine, canaries first"), look("See each one Ready; begin no more after one that fails")],
+  rollout: [act("Upgrade each machine, canaries first"), look("Wait until each is Ready; stop at the first failure")],
   "config-rollout": [
     act("Give each machine its configuration, canaries first; drain and restart only those that the plan marks"),
-    look("See each one answer and serve before a trial becomes permanent; begin no more after one that fails"),
+    look("Verify that each is healthy before the change becomes permanent; stop at the first failure"),
   ],
   "firmware-rollout": [
     act("Drain each machine, change its firmware and power-cycle it, canaries first"),
     look("Verify its versions and settings, and drill it after a flash; stop at the first failure"),
   ],
-  "kubernetes-upgrade": [act("Change the version of each component, one machine at a time"), look("See each one run before the next")],
+  "kubernetes-upgrade": [
+    act("Change the version of each component, one machine at a time"),
+    look("Wait until each is running before the next"),
+  ],
   "recover-each": [act("Recover each machine, one at a time")],
   "drill-each": [
-    act("Drain each machine, and switch it off and on as a drill, one at a time"),
-    look("See each one Ready; stop at the first failure"),
+    act("Drain and power-cycle each machine as a drill, one at a time"),
+    look("Wait until each is Ready; stop at the first failure"),
   ],
-  "cold-start": [act("Switch each machine on, in the order of the plan"), look("See each one Ready")],
+  "cold-start": [act("Power on each machine, in the order of the plan"), look("Wait until each is Ready")],
   bootstrap: [
     act("Install Talos on the control planes"),
     act("Start etcd on the first"),
-    act("Install a network for pods, if needed"),
+    act("Install the CNI, if needed"),
     act("Install Talos on the workers"),
-    look("See each one Ready"),
+    look("Wait until each is Ready"),
   ],
-  "etcd-restore": [act("Start etcd from the snapshot"), look("See the cluster’s API answer")],
+  "etcd-restore": [act("Start etcd from the snapshot"), look("Wait for the Kubernetes API")],
 };
 
 /** Each image, the settings and the drill repeat some of these, so all stay listed. */
@@ -130,39 +134,34 @@ const ofFirmware: readonly StepToCome[] = (["flash", "reset-controller", "set-bi
 const bringIn = ["wake", "power-on", "battery-back", "install"];
 
 /** The acts that a run of this function can still do, with the checks between them. */
-export const stepsToCome = (...run: Parameters<typeof stepsOf>): StepToCome[] => stepsOf(...run).map(({ short: _, ...step }) => step);
+export const stepsToCome = (...run: Parameters<typeof stepsOf>): StepToCome[] => stepsOf(...run).map(({ verb: _, ...step }) => step);
 
-/** Only the acts among those steps, for a plan in one line. */
-export const actsToCome = (...run: Parameters<typeof stepsOf>): string[] =>
-  stepsOf(...run).flatMap(({ is, short, what }) => (is === "act" ? (short ?? what.replace(/^./, (first) => first.toLowerCase())) : []));
+/** Only the acts among those steps, for a plan in one line. None for a site's own function, whose order of acts is unknown. */
+export function actsToCome(...[name, journal, member, sources]: Parameters<typeof stepsOf>): NamedStep[] {
+  const isBuiltin = sources.runtime.specs.some((spec) => spec.id === name && sources.isBuiltin(spec));
+  return isBuiltin ? stepsOf(name, journal, member, sources).filter(({ is }) => is === "act") : [];
+}
 
 function stepsOf(name: string, journal: readonly Entry[], member: Planned | undefined, sources: PlanSources): NamedStep[] {
   const [started] = journal;
   const spec = sources.runtime.specs.find(({ id }) => id === name);
   if (!spec || started?.is !== "started" || interruptionOf(journal)) return [];
   // A site's own function may do each of its acts at any time, and more than once.
-  if (!sources.isBuiltin(spec))
-    return spec.acts.map((verb) =>
-      act(
-        actWords[verb].replace(/^./, (first) => `May ${first.toLowerCase()}`),
-        verb,
-      ),
-    );
+  if (!sources.isBuiltin(spec)) return spec.acts.map((verb) => act(actWords[verb].replace(/^./, (first) => `May ${first.toLowerCase()}`)));
   const bootsImage = member !== undefined && spec.acts.includes("os-reset") && bootsFromImage(member.name, sources.ports);
   const run = { spec, member, bootsImage, order: started.event.data as Run["order"], journal: journal.filter((entry) => !isOfWake(entry)) };
   const wake = isAsleep(member?.entry) && wakeFirst.includes(name) ? [act("Wake it")] : [];
   if (isGpuRepair(spec.on.type)) return ofGpuRepair(run, !sources.ports.talos.absent);
   if (isSickRepair(spec.on.type)) return stepsOfRepair(journal, member?.machine, !sources.ports.talos.absent);
-  if (name === "config-apply")
-    return [...wake, ...snapshotOf(run, sources), ...ofConfiguration(run), look("Compare it with what is declared")];
+  if (name === "config-apply") return [...wake, ...snapshotOf(run, sources), ...ofConfiguration(run), look("Check for drift")];
   if (name === "remove") return stepsOfRemoval(journal, member?.machine, actWords);
   if (name === "firmware-update")
-    return [...snapshotOf(run, sources), ...outOfService(run), ...ofFirmware, ...lastSteps(run), look("Compare it with what is declared")];
+    return [...snapshotOf(run, sources), ...outOfService(run), ...ofFirmware, ...lastSteps(run), look("Check for drift")];
   if (journal.some((entry) => entry.is === "asked" && entry.step === listDisksStep))
     return [...actsOf(run, (verb) => verb === "boot-once" || verb === "power-on"), look("List its disks")];
   if (name === "check") return ofCheck(run);
   if (name === "late-return") return [act("Remove its out-of-service taint, if needed"), ...lastSteps(run)];
-  if (name === "gpu-release") return [act("Allow GPU pods on it"), act(`${uncordon}, if needed`)];
+  if (name === "gpu-release") return [act(titleOf("allow GPU pods")), act(`${uncordon}, if needed`)];
   if (spec.acts.length === 0) return journal.some(({ is }) => is === "decided") ? [] : [...(ofFleet[name] ?? [])];
   const cordons = spec.acts.includes("cordon");
   // Without a cluster, a drill calibrates nothing.
@@ -182,7 +181,7 @@ function snapshotOf({ journal, member, order, spec }: Run, { ports }: PlanSource
   const reboots = ["upgrade", "firmware-update"].includes(spec.id) || (spec.id === "config-apply" && order.reboot === true);
   const isTaken = journal.some((entry) => entry.is === "done" && entry.step === snapshotStep);
   const isDue = reboots && !isTaken && member !== undefined && isIndispensable(member.name, ports);
-  return isDue ? [look("Take a snapshot of etcd, and verify it")] : [];
+  return isDue ? [look(titleOf("take a snapshot of etcd and verify it"))] : [];
 }
 
 function ofConfiguration(run: Run): StepToCome[] {
@@ -209,7 +208,7 @@ function outOfService({ journal, order, spec }: Run): StepToCome[] {
   const hasDrained = lastDisruption(journal) !== undefined || journal.some((entry) => entry.is === "done" && entry.step === "drain");
   return [
     ...(hasActed(journal, "cordon") ? [] : [act(actWords.cordon, "cordon")]),
-    ...(drains && !hasDrained ? [act("Evict its pods, if needed", "drain")] : []),
+    ...(drains && !hasDrained ? [act("Drain, if needed", "drain")] : []),
   ];
 }
 
@@ -234,8 +233,8 @@ function actsOf(run: Run, isWanted: (verb: ActVerb) => boolean = () => true): St
   ];
   return verbs.flatMap((verb) => {
     const isSure = !unsure.includes(verb) || spec.certain.includes(verb) || (order.hard && verb === "force-off");
-    const step = act(`${actWords[verb]}${isSure ? "" : ", if needed"}`, isSure ? verb : `${verb} if needed`);
-    return verb === "taint-out-of-service" ? [look("Read “off” twice"), step] : [step];
+    const step = act(`${actWords[verb]}${isSure ? "" : ", if needed"}`, verb);
+    return verb === "taint-out-of-service" ? [look(titleOf("read Off a second time")), step] : [step];
   });
 }
 
@@ -250,7 +249,7 @@ function orCycle({ journal, member, order }: Run, acts: StepToCome[]): StepToCom
     return (["force-off", "power-on"] as const).flatMap((verb) => (hasActed(journal, verb) ? [] : act(actWords[verb])));
   if (!member || !hasBmcThatCuts(member.machine)) return acts;
   const isAgreed = order.cycleIfHung || allowsRepair(member.machine, "power-cycle");
-  return [...acts, act(`Power-cycle it once if its reboot hangs${isAgreed ? "" : ", with a person’s yes"}, if needed`)];
+  return [...acts, act(`Power-cycle it once if its reboot hangs${isAgreed ? "" : ", after approval"}, if needed`)];
 }
 
 function ofCheck(run: Run): StepToCome[] {
@@ -262,9 +261,9 @@ function ofCheck(run: Run): StepToCome[] {
 }
 
 const levelWords: Readonly<Record<RestartLevel, string>> = {
-  reboot: "Reboot it through its firmware",
-  "cold-cycle": "Shut it down, cut its power if that hangs, and switch it on",
-  mains: "Switch its outlets off and on, with a person’s yes",
+  reboot: titleOf("reboot through the firmware"),
+  "cold-cycle": "Shut down, force off if that hangs, and power on",
+  mains: "Power-cycle the outlets, after approval",
 };
 
 /** A repair tries only the restarts that its fault needs, and stops at the first that helps. */
@@ -280,16 +279,16 @@ function ofGpuRepair(run: Run, hasTalos: boolean): StepToCome[] {
   );
   const emptying = reached >= 0 ? [] : outOfService(run);
   const back = act(uncordon, "uncordon");
-  if (isRequest) return [...emptying, ...restarts, look("See it Ready"), act("Remove NVSentinel’s label"), back];
+  if (isRequest) return [...emptying, ...restarts, look(titleOf("Node Ready")), act("Remove NVSentinel’s label"), back];
   const [jobs, conditions] = checksToCome(checksDue(member?.machine, "repair"));
   return [
-    ...(journal.some((entry) => entry.is === "outcome") ? [] : [act("Keep new GPU pods off it")]),
+    ...(journal.some((entry) => entry.is === "outcome") ? [] : [act(titleOf("keep new GPU pods off"))]),
     ...(reached >= 0 || journal.some((entry) => "step" in entry && entry.step === "find its GPU jobs")
       ? []
       : [look(`Wait up to ${gpuFaults?.wait} for its GPU jobs`)]),
     ...emptying,
     ...restarts,
-    look(`See its ${gpus} GPUs without a fault for ${gpuFaults?.soak}, or set the faulty one aside`),
+    look(`Watch the ${gpus} GPUs for ${gpuFaults?.soak}, and take a faulty one out of service`),
     ...jobs,
     back,
     ...conditions,
@@ -298,11 +297,11 @@ function ofGpuRepair(run: Run, hasTalos: boolean): StepToCome[] {
 
 function lastSteps(run: Run): StepToCome[] {
   const { journal, member, spec } = run;
-  if (spec.id === "sleep") return member?.scale?.node === "keep" ? [] : [act("Delete its Node, until it wakes")];
+  if (spec.id === "sleep") return member?.scale?.node === "keep" ? [] : [act("Delete the Node until the machine wakes")];
   const gpus = member?.machine.gpus ? `, with ${member.machine.gpus} of ${member.machine.gpus} GPUs` : "";
   const returns = spec.id === "revive" ? member?.entry.want !== "off" : spec.aim !== "off";
   if (!returns || spec.id === "restart-bmc") return [];
-  const ready = journal.some(sawReady) ? [] : [look(`See it Ready${gpus}`)];
+  const ready = journal.some(sawReady) ? [] : [look(`Wait until Ready${gpus}`)];
   const back = journal.some((entry) => entry.is === "done" && entry.step === "uncordon") ? [] : [act(uncordon, "uncordon")];
   // A kubelet asks for its certificate only when it has joined.
   const certificate = actsOf(run, (verb) => verb === "approve-serving");
@@ -310,7 +309,7 @@ function lastSteps(run: Run): StepToCome[] {
   const when = ["upgrade", "config-apply", "firmware-update"].includes(spec.id) ? "after" : spec.id === "rebuild" ? "rebuild" : undefined;
   const occasion = ["node-lost", "recover", "late-return"].includes(spec.id) ? "recovery" : when;
   const [jobs, conditions] = checksToCome(occasion ? checksDue(member?.machine, occasion) : []);
-  return [...ready, ...certificate, ...(when ? [look("See that it takes pods")] : []), ...jobs, ...back, ...conditions];
+  return [...ready, ...certificate, ...(when ? [look(titleOf("it takes pods"))] : []), ...jobs, ...back, ...conditions];
 }
 
 /** The acts that this order and this machine rule out. */

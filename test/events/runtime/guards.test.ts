@@ -112,7 +112,7 @@ test("promise 14: a refusal has priority over every other verdict, and observe o
   );
   for (const [count, end] of [
     [5, "finished refused"],
-    [4, "finished observed: would act on box now (power-on, force-off); observe: observe"],
+    [4, "finished observed: would run power-on, force-off on box; observe"],
   ] as const) {
     const { worker } = await rig.spawn({ functions: [off], guards: guards.slice(0, count) });
     const id = await rig.send(pressed, { machine: "box" });

@@ -85,22 +85,28 @@ export function usePlans(targets: readonly string[], requestOf: (target: string)
   return known?.version === version ? known.plans : new Map();
 }
 
+function stepList(label: string, steps: PlannedRun["steps"], more?: View): View {
+  const row = ({ assumed, found, rawResult, says, step, title = capital(step), verdicts, what }: PlannedRun["steps"][number]): View => {
+    // What a step has read or assumed is JSON, and the verdicts say what follows from it.
+    const detail = says ?? (found === undefined && !assumed && !rawResult && what);
+    return html`<li>${mark(verdicts ? "act" : "look")}<span>${title}</span><span class="faint">${detail}</span></li>`;
+  };
+  return html`<details><summary>${label}</summary><ol class="guards small">${steps.map(row)}</ol>${more}</details>`;
+}
+
 /** What the guards say, with machines grouped by verdict. */
 export function preview(targets: readonly string[], plans: ReadonlyMap<string, Preview>): View {
   if (plans.size < targets.length)
-    return html`<p class="quiet">Asking the guards${targets.length > 1 && `: ${plans.size} of ${targets.length}`}…</p>`;
+    return html`<p class="quiet">Checking the guards${targets.length > 1 && `: ${plans.size} of ${targets.length}`}…</p>`;
   const [first] = plans.values();
   if (targets.length === 1 && first) {
     const { is, rollout, steps = [], text } = first;
     if (rollout) return h(Rollout, rollout);
-    // What a step has read or assumed is JSON, and the verdicts say what follows from it.
-    const list = steps.map(
-      ({ assumed, found, step, verdicts, what }) =>
-        html`<li>${mark(verdicts ? "act" : "look")}<span>${capital(step)}</span><span class="faint">${found === undefined && !assumed && what}</span></li>`,
-    );
+    const main = steps.filter(({ bookkeeping }) => !bookkeeping);
+    const all = main.length < steps.length && stepList(`All ${steps.length}, with bookkeeping`, steps);
     const verdicts = steps.find((step) => step.verdicts)?.verdicts;
     return html`<p class="marked">${mark(is)}${text}</p>
-      ${steps.length > 0 && html`<details><summary>${count(steps.length, "step")}</summary><ol class="guards small">${list}</ol></details>`}
+      ${steps.length > 0 && stepList(count(main.length, "step"), main, all)}
       ${verdicts && verdictList(verdicts.filter(({ reason }) => reason !== first.reason))}`;
   }
   const groups = Map.groupBy(targets, (name) =>

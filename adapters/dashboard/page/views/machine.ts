@@ -195,7 +195,7 @@ function guards({ name, objections, readiness }: MachineRow, why: Why | undefine
   return [
     readiness && lines("If it hangs now", [{ ...readinessLooks[readiness.state], key: name, subject: name, below }]),
     now && section("Recovery guards", now),
-    act && section(`Guards before “${act.step}”`, verdictList(then), `${age(Date.parse(act.at))} ago`),
+    act && section(`Guards before “${act.title ?? act.step}”`, verdictList(then), `${age(Date.parse(act.at))} ago`),
   ];
 }
 

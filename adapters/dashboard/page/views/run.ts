@@ -43,8 +43,8 @@ export function Run({ board, id }: { board: Board; id: string }): View {
     <div class="cols run">
       ${h(Journal, { run, choose, current: step, isChosen: chosen !== undefined })}
       <div>
-        ${step && html`<div class="wide-only">${section(capital(step.name), notes(step))}</div>`}
-        ${byHand.length > 0 && section(open ? "Pending cleanup" : "Left on it when it ended", byHand, "to do it by hand")}
+        ${step && html`<div class="wide-only">${section(step.title ?? capital(step.name), notes(step))}</div>`}
+        ${byHand.length > 0 && section(open ? "Pending cleanup" : "Cleanup left behind", byHand, "to do it manually")}
         ${!shown && evidence.length > 0 && section("What Lightsout knew", evidenceList(evidence))}
       </div>
     </div>`;
@@ -53,24 +53,26 @@ export function Run({ board, id }: { board: Board; id: string }): View {
 function crumb({ function: name, id, key, parent, startedAt }: RunDetails): View {
   const subject = tiles.value.has(key) ? html`<a class="to" href=${toMachine(key)}>${key}</a>` : key;
   const by = parent && html` by <a class="to" href=${toRun(parent)}>another run</a>`;
-  return html`<p class="crumb small faint">${allRuns} / ${name} ${id.slice(0, 8)} of ${subject}, begun ${when(startedAt)}${by}</p>`;
+  return html`<p class="crumb small faint">${allRuns} / ${name} ${id.slice(0, 8)} of ${subject}, started ${when(startedAt)}${by}</p>`;
 }
 
 function status(run: RunDetails): string {
   const { key, nextWake = 0, open, startedAt, updatedAt } = run;
-  const looks = run.status === "waiting" && nextWake > now.value && `Looks again within ${span(nextWake - now.value)}`;
+  const looks = run.status === "waiting" && nextWake > now.value && `Next check within ${span(nextWake - now.value)}`;
   if (open && run.rollout?.rows.some(({ run, state }) => run && state !== "done")) return "";
   const detail = detailOf(run).replace(/\.$/, "");
   const end = open ? looks : `It ended at ${when(updatedAt)}, after ${span(updatedAt - startedAt)}`;
   return `${joined([detail.startsWith(key) ? detail : capital(detail), end], ". ")}.`;
 }
 
-function parkedBox({ id, key }: RunDetails, { step, undo }: NonNullable<RunDetails["parked"]>): View {
-  const answers = mayAct.value ? resumptions(id, step).map((order) => orderButton(order, [key], "btn-big")) : "An operator can answer.";
-  const body = html`<p>Lightsout cannot tell, and does not guess. Look at ${key}, then say what you saw.</p>
-    ${undo.length > 0 && html`<p class="obligation">To undo it by hand ${undo.map((command) => html`<code>${command}</code>`)}</p>`}
+function parkedBox({ id, key }: RunDetails, { step, title = step, undo }: NonNullable<RunDetails["parked"]>): View {
+  const answers = mayAct.value
+    ? resumptions(id, step, title).map((order) => orderButton(order, [key], "btn-big"))
+    : "An operator can report the outcome.";
+  const body = html`<p>The outcome is unknown. Check ${key}, then report what happened.</p>
+    ${undo.length > 0 && html`<p class="obligation">To undo manually ${undo.map((command) => html`<code>${command}</code>`)}</p>`}
     <p class="btns">${answers}</p>`;
-  return html`<div class="ask parked"><div>${section(`Did “${step}” happen?`, body)}</div></div>`;
+  return html`<div class="ask parked"><div>${section(`Did “${title}” happen?`, body)}</div></div>`;
 }
 
 const kinds = { act: "changes something", look: "step", wait: "waits", ask: "asks", fault: "failed" };
@@ -96,29 +98,27 @@ function axis(steps: readonly StepLine[], widths: readonly number[], total: numb
     return 0;
   };
   return html`<div class="axis small faint" aria-hidden="true">
-    <span>${widths.includes(foldMs) && "Long waits are folded."}</span>
+    <span>${widths.includes(foldMs) && "Long waits are shortened."}</span>
     <span class="spread">${[0, 0.5, 1].map((share) => html`<time>${clock(timeAt(share), true)}</time>`)}</span>
   </div>`;
 }
 
-const isSmall = ({ from, is, proves, to }: StepLine) => (is === "look" || is === "wait") && !proves && to !== undefined && to - from < 2000;
-
 function Journal({ choose, current, isChosen, run: { earlier, id, steps, toCome } }: JournalProps): View {
   const [all, setAll] = useState(false);
-  const small = new Set(steps.length > 10 ? steps.filter(isSmall) : []);
+  const hidden = steps.filter(({ bookkeeping }) => bookkeeping).length;
   const lengthOf = ({ from, to = now.value }: StepLine) => Math.max(0, to - from);
   const widths = steps.map((step) => Math.min(foldMs, lengthOf(step)));
   const total = widths.reduce((sum, width) => sum + width, 1);
   let passed = 0;
   const row = (step: StepLine, at: number) => {
-    const { from, is, name, seen, to } = step;
+    const { from, is, name, seen, title = capital(name), to } = step;
     const [left, width] = [passed, ((widths[at] ?? 0) / total) * 99];
     passed += width;
-    if (!all && small.has(step)) return undefined;
+    if (!all && step.bookkeeping) return undefined;
     const kind = to === undefined && is !== "ask" ? "work" : is;
     return html`<li key=${earlier + at} class="is-${kind}">
       <button class="step" data-row aria-pressed=${step === current} onClick=${() => choose(at)}>
-        <time>${clock(from, true)}</time>${mark(kind, kinds[is])}<span class="name">${capital(name)}</span><span class="seen">${seen}</span>
+        <time>${clock(from, true)}</time>${mark(kind, kinds[is])}<span class="name">${title}</span><span class="seen">${seen}</span>
         <svg class="bars" aria-hidden="true">
           ${[0, 49.5, 99].map((x) => html`<line class="tick" x1="${x}%" x2="${x}%" y1="-6" y2="26" />`)}
           <rect x="${left}%" width="${Math.max(width, 0.8)}%" y=${kind === "look" ? 8 : 4.5} height=${kind === "look" ? 4 : 11} rx="1.5" />
@@ -131,12 +131,12 @@ function Journal({ choose, current, isChosen, run: { earlier, id, steps, toCome 
   };
   const coming = ({ is, what }: StepToCome) =>
     html`<li class="faint"><div class="step"><time />${mark(is, "to come")}<span class="coming">${what}</span></div></li>`;
-  const label = `${all ? "Hide" : "Show"} ${count(small.size, "small step")}`;
-  const body = html`${earlier > 0 && html`<p class="empty">${count(earlier, "earlier step")}: <code>lightsout show ${id}</code></p>`}
-    ${steps.length === 0 && html`<p class="empty">Its journal has no step.</p>`}
+  const label = `${all ? "Hide" : "Show"} ${count(hidden, "bookkeeping step")}`;
+  const body = html`${earlier > 0 && html`<p class="empty">${count(earlier, "earlier step")}: <code>lightsout show ${id} --all</code></p>`}
+    ${steps.length === 0 && html`<p class="empty">This run has no steps.</p>`}
     ${steps.length > 0 && axis(steps, widths, total)}
     <ol class="timeline">${steps.map(row)}${toCome.map(coming)}</ol>`;
-  return section("Steps", body, small.size > 0 && html`<button class="btn-text" onClick=${() => setAll(!all)}>${label}</button>`);
+  return section("Steps", body, hidden > 0 && html`<button class="btn-text" onClick=${() => setAll(!all)}>${label}</button>`);
 }
 
 function notes(step: StepLine): View {
@@ -144,7 +144,7 @@ function notes(step: StepLine): View {
     html`<li><time>${clock(at, true)}</time><div>
       <b>${title}</b><p class="quiet">${text}</p>
       ${verdicts && verdictList(verdicts.filter(({ says }) => says === "allow" || text === ""))}
-      ${!isEmpty(value) && html`<details class="small"><summary>What it recorded</summary>${tree(value)}</details>`}
+      ${!isEmpty(value) && html`<details class="small"><summary>Raw result</summary>${tree(value)}</details>`}
     </div></li>`;
   return html`<ol class="entry">${step.notes.map(note)}</ol>`;
 }

@@ -1,0 +1,37 @@
+import type { Entry, Fact } from "./journal.ts";
+
+/** How a step is shown. Journals store only the step's name, so a title can change with any release. */
+export interface StepTitle {
+  readonly title: string;
+  /** The step is hidden by default while it succeeds and changes no machine. */
+  readonly bookkeeping?: true;
+  /** The step's result is internal data, and is hidden by default. */
+  readonly rawResult?: true;
+}
+
+/** Looks up the title of a stored step name. A step without a title is shown under its name, and is never hidden. */
+export type StepTitles = (step: string, journal?: readonly Entry[]) => StepTitle | undefined;
+
+export type Titled<Value> = Value & Partial<StepTitle>;
+
+type HasTitles = { readonly titles?: StepTitles | undefined } | undefined;
+
+/** The title of a function's step, or else its name. */
+export const stepTitle = (spec: HasTitles, step: string): string => spec?.titles?.(step)?.title ?? step;
+
+/** A journal entry with the title of its step, if it has one. */
+export function withTitle<Item extends Fact>(spec: HasTitles, entry: Item, journal?: readonly Entry[]): Titled<Item> {
+  const title = "step" in entry ? spec?.titles?.(entry.step, journal) : undefined;
+  return title ? { ...entry, ...title } : entry;
+}
+
+/** The reason of a wait may be the step's name, or start with it. Replaces that name with the title. */
+export const titledReason = (reason: string, step: string, title: string): string =>
+  reason === step || reason.startsWith(`${step}: `) ? title + reason.slice(step.length) : reason;
+
+/** One step may power a machine off in several ways, so its title does not say which. */
+export const powerOffMethods: Readonly<Record<string, string>> = {
+  "force-off": "forced",
+  "os-shutdown": "graceful shutdown",
+  "power-off": "power button",
+};

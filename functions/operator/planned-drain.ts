@@ -1,0 +1,24 @@
+import { hasEnded, type PodView } from "#adapters/cluster/port.ts";
+import type { PlannedRun } from "#adapters/operator/port.ts";
+import { explain, listed } from "#events";
+import type { Ports } from "../define.ts";
+
+const timeoutMs = 5000;
+
+const namesOf = (pods: readonly PodView[]): string => listed(pods.map(({ name, namespace }) => `${namespace}/${name}`));
+
+function drainText(pods: readonly PodView[]): string {
+  const affected = pods.filter((pod) => !pod.daemonSet && !pod.mirror && !hasEnded(pod));
+  const { evicted, kept } = Object.groupBy(affected, (pod) => (pod.irreplaceable ? "kept" : "evicted"));
+  return [evicted ? `evict ${namesOf(evicted)}` : "no pods to evict", ...(kept ? [`cannot move ${namesOf(kept)}`] : [])].join("; ");
+}
+
+/** Names the pods in the drain step of a built-in function's plan. A plan does not execute that step, so they are read here. */
+export async function withDrainedPods(plan: PlannedRun, machine: string, { cluster }: Pick<Ports, "cluster">): Promise<PlannedRun> {
+  const drain = plan.steps.find(({ step }) => step === "drain" || step.endsWith(": drain"));
+  if (!drain) return plan;
+  const says = await cluster
+    .pods(machine, AbortSignal.timeout(timeoutMs))
+    .then(drainText, (error: unknown) => `cannot list the pods: ${explain(error)}`);
+  return { ...plan, steps: plan.steps.map((step) => (step === drain ? { ...step, says } : step)) };
+}

@@ -1,0 +1,19 @@
+import { type Entry, humanDuration, type Incident, isObject, lastAct, switchesOff, switchesOn } from "#events";
+import { sawReady } from "../rules/journals.ts";
+
+const iso = (at: number): string => new Date(at).toISOString();
+
+/** The timeline of a successful recovery of this incident. `undefined` for any other run, and if the run did not power the machine on. */
+export function recoverySummary(journal: readonly Entry[], incident: Incident | undefined): string | undefined {
+  const [started, end] = [journal[0], journal.at(-1)];
+  if (!incident || started?.is !== "started" || end?.is !== "finished" || end.status !== "ok") return undefined;
+  if (!isObject(started.event.data) || Reflect.get(started.event.data, "incident") !== incident.id) return undefined;
+  const [off, on, ready] = [lastAct(journal, switchesOff), lastAct(journal, switchesOn), journal.findLast(sawReady)];
+  if (!on || !ready) return undefined;
+  const since = incident.silentSince ?? incident.openedAt;
+  return [
+    `${started.key} stopped responding at ${iso(since)}.`,
+    `${off ? "Power-cycled" : "Powered on"} at ${iso((off ?? on).at)}, Ready at ${iso(ready.at)}.`,
+    `Down for ${humanDuration(Math.max(0, ready.at - since))}.`,
+  ].join(" ");
+}

@@ -1,0 +1,50 @@
+import type { TitleTable } from "./table.ts";
+
+/** The steps that the runtime adds to a run, and the prefixes and suffixes that many runbooks share. */
+export const runtimeTitles: TitleTable = {
+  shown: {
+    claim: "Wait for another run to release the machine",
+    settle: "Wait for an earlier request to take effect",
+    "wait until the function is resumed": "Wait until the function is resumed",
+    "ask: {name}": "Approval required by the $1 guard",
+    "the rest of its work": "Finish the interrupted run",
+    agree: "Approve the plan",
+    "agree to it": "Approve the plan",
+    "agree to the plan": "Approve the plan",
+    "agree to the order": "Approve the plan",
+    "the runs that it ordered have ended": "Wait for the child runs",
+    "everybody is back": "Wait until all machines are back",
+    "{text} begins at {name}, after the quiet hours. {text}":
+      "Wait until the quiet hours end at $2. To continue now, cancel this run and repeat the command with --now",
+    "{text}: end it": "Cancel the child run ($1)",
+  },
+  bookkeeping: {
+    "no other {name} is under way": "Wait until no other $1 is running",
+    "{text}: so far": "Check the child run ($1)",
+    "whether it is quiet before {text}": "Check for quiet hours",
+    "see whether it is as it was left": "Check for changes since the interruption",
+    "see whose cordon it is": "Check who cordoned the Node",
+    "look at it": "Check the machine",
+    "look again": "Check the machine again",
+    "look again after the {name}": "Check the machine again after the $1",
+    "let the last run that it ordered start": "Wait for the last child run to start",
+    "see how they ended": "Read the results of the child runs",
+    "it is not {name}": "Clear the $1 mark",
+    report: "Record a Kubernetes Event",
+    "record the request": "Record the request",
+    "what speaks against {name}": "Check whether to skip $1",
+    "{step}: why not": "$1 (find the cause)",
+    "{step}: last reading": "$1 (last reading)",
+    "{step} after the answer": "$1 (after the approval)",
+  },
+  variants: {
+    "{step} ({number})": "$1 ($2)",
+    "{text}, try {number}: {step}": "$3 (attempt $2)",
+    "{step}: order it": "$1 (first approver)",
+    "{step}: confirm it": "$1 (next approver)",
+    "make safe: {step}": "$1 (after an interruption)",
+    "again: {step}": "$1 (again)",
+    "once more: {step}": "$1 (again)",
+    "{step}, once more": "$1 (again)",
+  },
+};

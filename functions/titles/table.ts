@@ -1,0 +1,75 @@
+import type { StepTitle } from "#events";
+
+/** Titles by stored step name. A name may contain the placeholders below, which its title quotes as `$1`, `$2` and so on. */
+type Titles = Readonly<Record<string, string>>;
+
+/** The titles of one feature. Keep the entry of a step that no longer exists, because old journals still contain it. */
+export interface TitleTable {
+  /** Steps that an operator would put in a runbook, and every step that changes a machine or its Node. */
+  readonly shown: Titles;
+  /** Shown together with their result. */
+  readonly withResult?: Titles;
+  /** Hidden, unless they fail, wait, ask for approval or complete a pending cleanup. */
+  readonly bookkeeping: Titles;
+  /** Another `{step}` with a prefix or suffix, shown or hidden like that step. */
+  readonly variants?: Titles;
+}
+
+/** `{step}` matches only a name that has a title itself, and is quoted as that title. */
+const placeholders: Readonly<Record<string, string>> = {
+  "{name}": "(\\S+)",
+  "{number}": "(\\d+)",
+  "{label}": "([^:]+)",
+  "{text}": "(.+?)",
+  "{step}": "(.+)",
+};
+const placeholder = /\{\w+\}/g;
+
+type Flags = Omit<StepTitle, "title">;
+
+const flagsOf: Readonly<Record<keyof TitleTable, Flags | undefined>> = {
+  variants: undefined,
+  shown: { rawResult: true },
+  withResult: {},
+  bookkeeping: { bookkeeping: true, rawResult: true },
+};
+
+interface Pattern {
+  readonly expression: RegExp;
+  /** The index of `{step}` among the placeholders, or -1. */
+  readonly inner: number;
+  readonly title: string;
+  readonly flags: Flags | undefined;
+}
+
+function patternOf(name: string, title: string, flags: Flags | undefined): Pattern {
+  const source = name.replace(/[.*+?^$()|[\]\\]/g, "\\$&").replace(placeholder, (found) => placeholders[found] ?? found);
+  return { expression: new RegExp(`^${source}$`), inner: name.match(placeholder)?.indexOf("{step}") ?? -1, title, flags };
+}
+
+/** Returns a lookup in these tables. Exact names have priority; patterns are tried in order, variants first. */
+export function createTitleLookup(tables: readonly TitleTable[]): (step: string) => StepTitle | undefined {
+  const exact = new Map<string, StepTitle>();
+  const patterns: Pattern[] = [];
+  for (const kind of Object.keys(flagsOf) as (keyof TitleTable)[]) {
+    for (const [name, title] of tables.flatMap((table) => Object.entries(table[kind] ?? {}))) {
+      if (name.includes("{")) patterns.push(patternOf(name, title, flagsOf[kind]));
+      else exact.set(name, { title, ...flagsOf[kind] });
+    }
+  }
+
+  function byPattern(step: string): StepTitle | undefined {
+    for (const { expression, flags, inner, title } of patterns) {
+      const parts = expression.exec(step)?.slice(1);
+      if (!parts) continue;
+      const wrapped = inner < 0 ? undefined : lookUp(parts[inner] ?? "");
+      if (wrapped) parts[inner] = wrapped.title;
+      else if (inner >= 0) continue;
+      return { ...(flags ?? wrapped), title: title.replace(/\$(\d)/g, (_, number: string) => parts[Number(number) - 1] ?? "") };
+    }
+    return undefined;
+  }
+
+  const lookUp = (step: string): StepTitle | undefined => exact.get(step) ?? byPattern(step);
+  return lookUp;
+}
