@@ -1,4 +1,3 @@
-import { formatIsoTimes } from "#plain";
 import {
   type Accepted,
   cut,
@@ -15,6 +14,7 @@ import {
   sleepRequested,
   wakeRequested,
 } from "#events";
+import { formatIsoTimes } from "#plain";
 import { commands } from "../chat/port.ts";
 import type { Caller, NotifierContext, Send } from "./context.ts";
 import { commandEvents, runFunctionCommand, usageOf } from "./function-commands.ts";
