@@ -38,7 +38,7 @@ const forms = {
   digest: String.raw`\b[0-9a-f]{16}\b`,
   host: String.raw`(?<=\bhttp@)\S+`,
   port: String.raw`(?<=127\.0\.0\.1:)\d+`,
-  guards: String.raw`(?<=\bguards: all )\d+|\d+(?= asked\))`,
+  guards: String.raw`(?<=\bguards: all )\d+|\d+(?= checked\))`,
   took: String.raw`\b\d+[hms](?: \d+[ms])?\b`,
   blanks: String.raw`\s{2,}`,
 } as const;

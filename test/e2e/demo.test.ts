@@ -87,7 +87,7 @@ describe.concurrent("the demo and the lab", { timeout: 600_000 }, () => {
     share('export const reply = "second reply";');
     await hears(/Reloaded your functions: ping/);
     // The story's recovery continues in the new instance.
-    await hears(/gpu-02 is back: off once/);
+    await hears(/gpu-02 is back: power-cycled once/);
     await fetch(topic, { method: "POST", body: "ping" });
     await hears(/phone │ .*second reply/);
     child.kill("SIGTERM");
@@ -98,7 +98,7 @@ describe.concurrent("the demo and the lab", { timeout: 600_000 }, () => {
     const { child, said, ended, hears } = start(context, ["demo", "scale"], { LIGHTSOUT_LISTEN: "127.0.0.1:0", NO_COLOR: "1" });
     const [, url] = await hears(/serves at (http:\S+)[\s\S]*lightsout capacity/);
     context.expect(said.out).toContain("gpu-02 wakes: the pods use 2 of its 2 devices");
-    context.expect(said.out).toContain("scale: done. gpu-02 woke, ran the pod and sleeps again: 24 W instead of 1380 W");
+    context.expect(said.out).toContain("scale: done. gpu-02 woke, ran the pod and is asleep again: 24 W instead of 1380 W");
     context.expect(await (await fetch(`${url}/healthz`)).json()).toMatchObject({ ok: true, site: "lab" });
     child.kill("SIGTERM");
     context.expect([await ended, said.err]).toEqual([[0, null], ""]);
@@ -126,17 +126,17 @@ describe.concurrent("the demo and the lab", { timeout: 600_000 }, () => {
 
   test("a machine that somebody switched off asks on the phone; with --stay the dashboard outlasts the story", async (context) => {
     const { said, hears } = start(context, ["demo", "people", "--stay"], { LIGHTSOUT_LISTEN: "127.0.0.1:0", NO_COLOR: "1" });
-    const [, url] = await hears(/in your browser: (http:\S+)[\s\S]*It keeps running/);
+    const [, url] = await hears(/in your browser: (http:\S+)[\s\S]*The lab keeps running/);
     context
       .expect(said.out)
       .toMatch(/Bring it back\?[\s\S]*\[Approve\] \[Decline\] \[Hold\][\s\S]*gpu-02 is back in service.\n.*sam approved/);
-    context.expect(said.out).toContain("people: done. gpu-02 stayed off until sam approved, was switched on once");
+    context.expect(said.out).toContain("people: done. gpu-02 stayed off until sam approved, was powered on once");
     context.expect((await fetch(`${url}`)).status).toBe(200);
   });
 
   test("SIGTERM also ends the lab cleanly before the recovery is complete", async (context) => {
     const { child, said, ended, hears } = start(context, ["demo"], { LIGHTSOUT_LISTEN: "127.0.0.1:0", NO_COLOR: "1" });
-    await hears(/gpu-02 hangs now/);
+    await hears(/gpu-02 hangs with its power on/);
     child.kill("SIGTERM");
     context.expect(await ended).toEqual([0, null]);
     context.expect(said.err).toBe("");

@@ -177,11 +177,11 @@ describe("a machine with a BMC and two outlets", () => {
       [],
     ]);
     expect((await screenOf(site).board()).questions[0]?.steps.map(({ what }) => what).slice(0, 5)).toEqual([
-      "Switch its outlets off",
-      "Read “off” twice",
-      "Release its pods and volumes, if needed",
-      "Switch its outlets on",
-      "Set what it boots from, if needed",
+      "Turn off the outlets",
+      "Confirm that the power is off",
+      "Release pods and volumes, if needed",
+      "Turn on the outlets",
+      "Set the boot device, if needed",
     ]);
     expect([await agreed(run), box.did.taint, serves(box)]).toEqual([expect.stringMatching(/^ok/), 1, true]);
     expect((await runtime.ledger.of(machine)).revival).toBeUndefined();

@@ -69,7 +69,7 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
     const page = await open("operator", "", phone, line.url);
     await sees(page, "All well.");
     lab.rack.host("gpu").faults.hang = true;
-    await sees(page, "Cut its power through its BMC");
+    await sees(page, "Force off through the BMC");
     expect(await page.getByLabel("Approval request").innerText()).toMatch(/firmware silent[\s\S]*ago[\s\S]*Why approval is needed/);
     await expectUsable(page);
     for (const name of ["Approve", "Decline", "Freeze"]) {
@@ -85,8 +85,8 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
 
     await button(page, "Approve").tap();
     await page.getByText("Show the run").tap();
-    await sees(page, "gpu was lost, and is back in service");
-    await sees(page, "operator-name: yes");
+    await sees(page, "gpu was recovered");
+    await sees(page, "operator-name: approved");
     await expectUsable(page);
     expect(lab.rack.host("gpu").count).toMatchObject({ off: 1, on: 1 });
     for (const [view, text] of Object.entries({
@@ -106,7 +106,7 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
     await api("freeze", { reason: "new wiring" });
     const page = await open("admin", "machines/gpu");
     await page.getByText("More", { exact: true }).click();
-    for (const text of ["Cold boot in", "Its Node was lost", "as declared", "guards allow it"]) await sees(page, text);
+    for (const text of ["Cold boot in", "Stopped responding", "as declared", "guards allow it"]) await sees(page, text);
     const shown = await page.locator("body").innerText();
     expect([shown.match(/loud fans/g)?.length, shown.match(/new wiring/g)?.length, shown.match(/\dT\d\d:/)]).toEqual([1, 1, null]);
     await button(page, "BMC log").click();

@@ -159,7 +159,7 @@ describe.skipIf(!hasKubernetes || !kubectl)("Lightsout on a real control plane, 
     await shell("kubectl cordon w3");
     await lab.lightsout.worker.accept({ type: "power-cycle", data: { machine: "w3" }, origin: "operator", source: "test", actor: "anna" });
     await soon(async () => (await runOf("w3", "power-cycle"))?.reason).toMatch(
-      /^drain: default\/web-.*The disruption budget web needs 1 healthy pods and has 1 currently/,
+      /^Drain: default\/web-.*The disruption budget web needs 1 healthy pods and has 1 currently/,
     );
     expect([await running("web"), lab.rack.host("w3").power()]).toEqual([["w3"], "on"]);
     await kube.apply(budget(0));

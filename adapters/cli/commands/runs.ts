@@ -115,7 +115,7 @@ export function cancelCommand(program: Command, shell: Shell): void {
     .command("cancel")
     .description("cancel a run at its next step; an action in progress finishes first; takes a run or a machine")
     .argument("<run>", "its id or the start of it; or a machine that has one unfinished run")
-    .option("--reason <text>", "why; it is recorded with your name")
+    .option("--reason <text>", "the reason, recorded with your name")
     .option("--confirm <machine>", "the machine's name; needed if the run would leave it half installed")
     .action(
       shell.action(async (given: string, body: { reason?: string; confirm?: string }) => {

@@ -115,8 +115,10 @@ function runLines(run: WhyRun, { all, headline }: { readonly all: boolean; reado
   const others = blocking(verdicts).filter(({ reason }) => isNew(reason) && !says.includes(reason));
   const guards = all ? guardLines(verdicts, true) : others.map(verdictText);
   const before = all && act && guards.length > 0 ? [`guards before "${act.title ?? act.verb ?? act.step}" at ${act.at}:`] : [];
+  const detail = summary.outcome?.detail ?? summary.reason;
+  const result = isNew(detail) || !says.endsWith(`: ${detail}`) ? says : says.slice(0, -detail.length - 2);
   const isCauseNew = cause && isNew(cause.is === "lightsout" ? (cause.reason ?? cause.text) : cause.text);
-  const [first = summary.function, ...rest] = [...(isCauseNew ? [cause.text] : []), ...(isNew(says) ? [says] : [])];
+  const [first = summary.function, ...rest] = [...(isCauseNew ? [cause.text] : []), ...(isNew(says) ? [result] : [])];
   const details = [...rest, ...before, ...guards, `lightsout show ${summary.run.slice(0, 12)}`];
   return ["", `  ${summary.startedAt}  ${first}`, ...details.map((line) => `      ${line}`)];
 }

@@ -81,7 +81,7 @@ describe("what is sent", () => {
     operator.begin("parked-1", { status: "running" });
     const off = { step: "off", attempt: 1, machine: "r740-01", verb: "force-off", settleMs: 90_000, before: "on", verdicts: [] } as const;
     operator.write("parked-1", { is: "intent", ...off });
-    expect((await run("cancel", "parked-1")).out).toContain("r740-01 stays off. To switch it on: lightsout power on r740-01");
+    expect((await run("cancel", "parked-1")).out).toContain("r740-01 off, and it stays off. To power it on: lightsout power on r740-01");
     operator.write("parked-1", { is: "intent", ...off, step: "on", verb: "power-on" });
     expect((await run("cancel", "parked-1")).out).not.toContain("stays off");
     operator.write("parked-1", { is: "intent", ...off, step: "off again" });
@@ -136,7 +136,7 @@ describe("what is sent", () => {
   it("a second event with the same id is ignored", async () => {
     const { run } = await createRig();
     const emit = ["emit", "node-lost", "machine=r740-01", "--id", "once"];
-    expect((await run(...emit)).out).toMatch(/^Accepted: node-lost \(event once\)\nNo function listens/);
+    expect((await run(...emit)).out).toMatch(/^Accepted: node-lost \(event once\)\nNo function handles/);
     expect((await run(...emit)).out).toMatch(/^Already known: node-lost/);
   });
 
@@ -145,7 +145,7 @@ describe("what is sent", () => {
     const { accept } = operator;
     const wait = "r740-01 is busy with upgrade (run u1). To cancel that run: lightsout cancel u1";
     operator.accept = async (incoming) => ({ ...(await accept(incoming)), waits: [wait] });
-    expect(await run("power", "cycle", "r740-01")).toMatchObject({ exit: 0, out: expect.stringContaining(`It waits: ${wait}`) });
+    expect(await run("power", "cycle", "r740-01")).toMatchObject({ exit: 0, out: expect.stringContaining(`Waiting: ${wait}`) });
   });
 
   it.each(["emit node-lost machine=r740-01 --plan", "power cycle r740-01 --plan"])("%s shows the plan and sends nothing", async (line) => {
@@ -153,7 +153,7 @@ describe("what is sent", () => {
     const { exit, out } = await run(...line.split(" "));
     expect([exit, out.split("\n")]).toEqual([
       1,
-      ["It would stop: trust asks a person: trust is ask", "power-cycle would:", "  1. power off: cuts the power"],
+      ["It would stop: trust requires approval: trust is ask", "power-cycle would:", "  1. power off: cuts the power"],
     ]);
     expect([operator.accepted.length, operator.planned.length]).toEqual([0, 1]);
     const steps = [{ step: "power off", what: "cuts the power" }];
@@ -191,7 +191,7 @@ describe("what is sent", () => {
     expect(await run("emit", ...event, "--plan")).toEqual({
       exit: 0,
       err: "",
-      out: "It would take effect at once; no function listens to it",
+      out: "It would take effect at once, without starting a run",
     });
     expect(await run("emit", "node-lost", "machine=r740-01", "--plan")).toMatchObject({ exit: 1 });
   });
@@ -276,7 +276,7 @@ describe("what is shown", () => {
       "r740-01 is held.
 
         hold         held by me (pool gpu): disks
-        meant to be  on
+        desired      on
         trust        ask
         drill        never passed"
     `);
@@ -358,9 +358,9 @@ describe("what is shown", () => {
       00:00:00  done  look
       00:00:01  parked  power off: the BMC is silent
 
-      It has stopped at "power off": the BMC is silent
-        To undo it by hand: look
-      Look at the machine, then report what happened: lightsout resume run-1 happened|did-not-happen|abandon"
+      The run is paused at "power off": the BMC is silent
+        To undo manually: look
+      Check the machine, then report what happened: lightsout resume run-1 happened|did-not-happen|abandon"
     `);
   });
 
@@ -381,12 +381,12 @@ describe("what is shown", () => {
         { summary, verdicts: [], ended: "ok" },
       ],
     });
-    expect((await run("why", "r740-01")).out.match(/.*(guard|storm).*/g)).toEqual(["      No guard blocks (1 asked)"]);
+    expect((await run("why", "r740-01")).out).not.toMatch(/guard|storm/);
     expect((await run("why", "r740-01", "--all")).out).toMatchInlineSnapshot(`
       "r740-01 is held.
 
         2026-01-01 00:00:00  power-cycle for r740-01: ok
-            guards before force-off at 2026-01-01 00:01:02:
+            guards before "force-off" at 2026-01-01 00:01:02:
             storm allows: 1 of 7 lost
             lightsout show run-1
 
@@ -402,7 +402,7 @@ describe("what is shown", () => {
         2026-01-01 00:00:00  power-cycle for r740-01: ok
             lightsout show run-1
 
-        meant to be  on
+        desired      on
         trust        ask
         drill        never passed"
     `);
@@ -433,9 +433,9 @@ describe("what is shown", () => {
       00:00:02  done  sort it out
       00:00:03  done  power off: power off (chassis status 200040)
       00:00:04  done  cordon
-      00:00:05  waits  a new boot id, at most 5m
-      00:00:06  waits  power on: frozen by me
-      00:00:07  waits  power on: freeze: storm"
+      00:00:05  waiting  a new boot id, up to 5m
+      00:00:06  waiting  power on: frozen by me
+      00:00:07  waiting  power on: freeze: storm"
     `);
     expect((await run("runs")).out.match(/a new boot id/g)).toHaveLength(1);
     const late = await createRig({ hooks: { clock: createFakeTime().clock({ wallOffsetMs: 86_400_000 }) } });

@@ -96,7 +96,7 @@ describe("show --follow", () => {
     };
     const { exit, out } = await run("show", "run-1", "--follow");
     expect(exit).toBe(0);
-    expect(out).toContain("Look at the machine, then report what happened");
+    expect(out).toContain("Check the machine, then report what happened");
     expect(out.split("\n").at(-1)).toBe("00:00:02  finished ok");
     const document = JSON.parse((await run("show", "run-1", "--follow", "--json")).out);
     expect(document.journal).toHaveLength(3);

@@ -100,21 +100,21 @@ test("the help of every command fits 80 columns", async () => {
   }
 });
 
-test("why, runs and show tell the cause before the steps, and the guards in one line", async () => {
+test("why, runs and show tell the cause before the steps, and why tells it once", async () => {
   const { cli, done } = await start();
   const run = await done("power-cycle", { machine: "gpu-01", reason: "new firmware" });
   const why = await cli("why gpu-01");
-  expect(why.split("\n")[0]).toBe("gpu-01 was switched off and on (ordered by alice: new firmware)");
-  expect(why.match(/guard/g)).toHaveLength(1);
+  expect(why.split("\n")[0]).toBe("gpu-01 was power-cycled (requested by alice: new firmware)");
+  expect(why.match(/guard|power-cycled|new firmware/g)).toEqual(["power-cycled", "new firmware"]);
   expect(await cli("why gpu-01 --all")).toContain("freeze allows: not frozen");
-  expect(await cli("runs")).toContain("ordered by alice: new firmware");
-  expect(await cli(`show ${run}`)).toMatch(/^gpu-01 was switched off and on\n {2}cause {2}ordered by alice: new firmware\n/);
+  expect(await cli("runs")).toContain("requested by alice: new firmware");
+  expect(await cli(`show ${run}`)).toMatch(/^gpu-01 was power-cycled\n {2}cause {2}requested by alice: new firmware\n/);
 });
 
 test("an order says that it waits for an approval, that it is refused, or that there is nothing to do", async () => {
   const { cli, site } = await start();
   const drill = await cli("drill gpu-01");
-  expect(drill).toContain("It waits for an approval.");
+  expect(drill).toContain("The run is waiting for approval.");
   expect(drill).toMatch(/lightsout approve [0-9a-f]{24}\n/);
   expect(await cli("upgrade --pool gpu --plan")).toBe("rollout would do nothing: All 3 already run v1.13.9");
   await site.say("hold-requested", { scope: "machine", name: "gpu-02", reason: "fans" });

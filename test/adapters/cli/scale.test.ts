@@ -28,7 +28,7 @@ async function start(options: Parameters<typeof startSite>[0]) {
 
 test("why pod and capacity follow a pod from pending until its machine is idle again", async () => {
   const { cli, pend, site } = await start({ machines: mixed, policy: { watts: { limit: 2000, price: 30 } } });
-  expect(await cli("why gpu-1")).toMatch(/^It sleeps .*\n {2}meant to be {2}asleep.*v1.13.9 when last seen/s);
+  expect(await cli("why gpu-1")).toMatch(/^It is asleep .*\n {2}desired +asleep.*v1.13.9 when last seen/s);
   const machines = await cli("machines");
   expect(machines).toMatch(/gpu-1 +asleep/);
   expect(machines).not.toContain("recovery refused");
@@ -180,7 +180,7 @@ test("why says that pending pods woke a machine, and not that it is still meant 
   await site.clock.sleep(3 * minutes);
   const why = await cli("why gpu-2");
   expect(why).toMatch(/^gpu-2 was woken.*started by the scaler: pending pods of default\/Deployment\/train/);
-  expect(why).toMatch(/meant to be {2}on, by Lightsout, since [\d :-]+\n/);
+  expect(why).toMatch(/desired +on, by Lightsout, since [\d :-]+\n/);
 });
 
 test("wake --at says when the machine starts, shows in capacity and why, and is cancelled", async () => {
@@ -192,7 +192,7 @@ test("wake --at says when the machine starts, shows in capacity and why, and is 
   );
   expect(await cli("wake --pool workers --yes --at 23:00")).toMatch(/gpu-1 starts at .*23:00:00.*gpu-2 starts at .*23:00:00/s);
   expect(await cli("capacity")).toMatch(/gpu-1 +asleep.*timed wake in.*request:gpu-1:.*waiting/s);
-  expect(await cli("why gpu-1")).toMatch(/^It sleeps .*It starts at .*timed wake .*22:00:00.*timed wake .*23:00:00/s);
+  expect(await cli("why gpu-1")).toMatch(/^It is asleep .*It starts at .*timed wake .*22:00:00.*timed wake .*23:00:00/s);
   expect(await cli("wake gpu-1 --cancel --at 21:00")).toContain("has no timed wake at");
   expect(await cli("wake gpu-1 --cancel --at 22:00")).toMatch(/cancelled the timed wake of \S+ at .*22:00:00/);
   expect(await cli("wake gpu-1 gpu-2 --cancel")).toMatch(/cancelled the timed wake of gpu-1.*cancelled the timed wake of gpu-2/s);

@@ -38,7 +38,7 @@ test("why and the dashboard name the cause of a Ready machine", async () => {
   const site = await startSite({ machines });
   site.box("a").sickness.begin("full-disk");
   await site.pass(2);
-  expect((await operatorOf(site).why("a")).answer).toMatch(/^It does not serve: the disk is full .* may still pass$/);
+  expect((await operatorOf(site).why("a")).answer).toMatch(/^It is unhealthy: the disk is full .* may be temporary$/);
   await site.pass(5);
   expect((await screenOf(site).board()).machines[0]).toMatchObject({ state: "fault", says: "Unhealthy", why: "the disk is full" });
 });

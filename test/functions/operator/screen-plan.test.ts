@@ -22,7 +22,7 @@ test("an order without --hard announces no cut, and no eviction of the pods that
   const rig = await startRig({ machines: alike(3) });
   rig.world.machine(machine).pods = [stuckPod];
   await rig.say("power-off-requested", { machine });
-  expect(await planAt(rig, "break a disruption budget")).toEqual(["Shut it down", "Press its power button through its BMC, if needed"]);
+  expect(await planAt(rig, "break a disruption budget")).toEqual(["Shut down", "Press the power button, if needed"]);
 });
 
 test("the drill of a sleeper announces its wake, and after the wake still announces the shutdown", async () => {
@@ -34,7 +34,7 @@ test("the drill of a sleeper announces its wake, and after the wake still announ
   await site.answer(run, true);
   await site.until("it is on", () => site.wakes() === 1);
   site.world.machine(machine).pods = [stuckPod];
-  expect(await planAt(site, "break a disruption budget")).toEqual(expect.arrayContaining(["Shut it down", "Switch it on"]));
+  expect(await planAt(site, "break a disruption budget")).toEqual(expect.arrayContaining(["Shut down", "Power on"]));
 });
 
 test("a sleep that a freeze holds back says so, evicts nothing, and announces that it deletes the Node", async () => {
@@ -46,7 +46,7 @@ test("a sleep that a freeze holds back says so, evicts nothing, and announces th
   const { reason, toCome } = await screenOf(site).run(run);
   expect([reason, ...toCome.map(({ what }) => what.split(" ")[0])]).toEqual([
     "for the end of the freeze",
-    "Take",
+    "Cordon",
     "Shut",
     "Press",
     "Delete",
@@ -57,7 +57,7 @@ test("without a cluster, a plan says nothing of pods, scheduling and Ready", asy
   const site = await startSite({ machines: [{ name: machine, alive: "tcp://10.0.0.5:22" }] });
   Object.assign(site.ports.cluster, clusterless);
   await site.say("drill-requested", { machine, now: true });
-  expect((await planAt(site, "agree"))?.join()).toMatch(/^Shut it down,.*Switch it on$/);
+  expect((await planAt(site, "agree"))?.join()).toMatch(/^Shut down,.*Power on$/);
 });
 
 test("the plan of a site's own function hides none of its acts, and invents none", async () => {
@@ -71,5 +71,5 @@ test("the plan of a site's own function hides none of its acts, and invents none
   );
   const rig = await startRig({ machines: [{ name: machine, off: true }, "gpu-2", "gpu-3"], functions: [own] });
   await rig.say("power-cycle", { machine });
-  expect(await planAt(rig, "go on")).toEqual(["May switch it on", "May take it out of scheduling", "May cut its power through its BMC"]);
+  expect(await planAt(rig, "go on")).toEqual(["May power on", "May cordon", "May force off through the BMC"]);
 });

@@ -40,7 +40,7 @@ test("lists tell who ordered a run and why, and an upgrade that touched no machi
   const screen = screenOf(site);
   const cycle = await site.say("power-cycle", { machine: "gpu-1", reason: "new firmware" }, { actor: "sam" });
   await site.ended(cycle);
-  const told = { says: "gpu-1 was switched off and on", cause: "ordered by sam: new firmware" };
+  const told = { says: "gpu-1 was power-cycled", cause: "requested by sam: new firmware" };
   const { boots, runs } = await screen.machine("gpu-1");
   const details = await screen.run(cycle);
   expect([(await screen.board()).runs[0], runs[0], details, ...(await screen.findRuns("cycle"))]).toMatchObject([told, told, told, told]);
@@ -72,5 +72,5 @@ test("the cause of a run that was listed before its journal began is read again"
   const summary = (await site.summary(run)) as RunSummary;
   const story = createStories(site.runtime, site.worker.runs);
   await story({ ...summary, subject: "drill.unwritten" });
-  expect((await story(summary)).cause.text).toBe("ordered by alice");
+  expect((await story(summary)).cause.text).toBe("requested by alice");
 });

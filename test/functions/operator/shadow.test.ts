@@ -37,7 +37,7 @@ test("shadow lists what would have been done, with the verdict of every guard, a
     ["gpu-05", "open", ["pet"]],
   ]);
   expect(rows[0]?.verdicts.map(({ guard }) => guard)).toEqual(rig.runtime.guards.map(({ name }) => name));
-  expect(rows[0]).toMatchObject({ function: "node-lost", would: expect.stringContaining("force-off"), afterMs: expect.any(Number) });
+  expect(rows[0]).toMatchObject({ function: "node-lost", would: expect.stringContaining("power-cycle it"), afterMs: expect.any(Number) });
   for (const { machine } of rows) if (machine !== "gpu-03") expect(rig.world.machine(machine).writes, machine).toEqual([]);
 
   await rig.clock.sleep(apart);
@@ -50,7 +50,7 @@ test("with trust observe a loss is listed at once, shows the machine's own plan,
   rig.world.machine("gpu-02").isolate();
   await rig.until("it is lost", async () => (await rig.runtime.incidents.of("gpu-02"))?.state === "open");
   await rig.clock.sleep(10_000);
-  expect(await rig.runtime.attention.all()).toMatchObject([{ kind: "lost", hands: expect.stringContaining("trust is observe") }]);
+  expect(await rig.runtime.attention.all()).toMatchObject([{ kind: "lost", hands: expect.stringContaining("observe mode") }]);
 
   await rig.clock.sleep(apart);
   // Every reload does this.
@@ -58,7 +58,7 @@ test("with trust observe a loss is listed at once, shows the machine's own plan,
   await rig.clock.sleep(apart);
   await rig.ended(await rig.say("node-lost", { machine: "gpu-02" }));
   expect((await rig.runsOf("gpu-02")).filter(({ outcome }) => outcome?.status === "observed")).toHaveLength(3);
-  const plan = "(cordon, force-off, taint-out-of-service, boot-once if needed, power-on, uncordon)";
+  const plan = "would cordon gpu-02, power-cycle it over Redfish and release its pods and volumes;";
   expect((await scorecard(rig.worker, 14)).rows).toMatchObject([{ would: expect.stringContaining(plan) }]);
 
   rig.world.machine("gpu-02").isolate(false);

@@ -157,41 +157,41 @@ async function runOf(rig: Rig, id: string, given?: object): Promise<string> {
 
 /** The words that announce a step which is no act, by the step's name. */
 const ofStep: readonly (readonly [RegExp, RegExp])[] = [
-  [/^drain$/, /^Evict its pods/],
-  [/^it has loaded what wipes it$/, /^Wipe its system disk/],
+  [/^drain$/, /^Drain/],
+  [/^it has loaded what wipes it$/, /^Wipe the system disk/],
   [/: start its Job$/, /^Run the Job/],
-  [/^uncordon$/, /^Put it back/],
-  [/^delete its Node$/, /^Delete its Node/],
+  [/^uncordon$/, /^Uncordon/],
+  [/^delete its Node$/, /^Delete the Node/],
   [/^remove the label$/, /^Remove NVSentinel/],
-  [/^allow GPU pods$/, /^Allow GPU pods|^See its \d GPUs/],
-  [/^install a network/, /^Install a network/],
+  [/^allow GPU pods$/, /^Allow GPU pods|^Watch the \d GPUs/],
+  [/^install a network/, /^Install the CNI/],
 ];
 const ofChild: Record<string, RegExp> = {
   upgrade: /^Upgrade each/,
-  "drift-check": /^Compare it/,
+  "drift-check": /^Check for drift/,
   "config-apply": /^Give each machine/,
   "firmware-update": /^Drain each machine, change/,
   "component-upgrade": /^Change the version/,
   recover: /^Recover each/,
-  "power-on": /^Switch each machine on/,
+  "power-on": /^Power on each machine/,
   install: /^Install Talos on/,
   "etcd-bootstrap": /^Start etcd/,
 };
 const ofLevel: Record<string, RegExp> = {
-  restart: /^Restart/,
-  "power-cycle": /^Switch it off/,
-  reboot: /^Reboot it/,
-  "cold-cycle": /^Shut it down, cut/,
+  restart: /^Restart|^Reboot$/,
+  "power-cycle": /^Power-cycle|^Power off, release/,
+  reboot: /^Reboot through/,
+  "cold-cycle": /^Shut down, force/,
 };
 
 /** The words that must have announced what this entry records; none if it changes nothing. */
 function wordsFor(entry: Entry): RegExp[] {
   if (isOfWake(entry)) return [/^Wake it/];
-  if (sawReady(entry)) return [/^See it/];
+  if (sawReady(entry)) return [/^Wait until (Ready|healthy)|^Watch the \d GPUs/];
   if (entry.is === "done") return ofStep.flatMap(([step, words]) => (step.test(entry.step) ? words : []));
   if (entry.is !== "intent") return [];
-  if (entry.step.startsWith(hungPrefix)) return [/^Power-cycle it|^Cut its power|^Switch it on/];
-  if (entry.step === "keep new GPU pods off") return [/^Keep new GPU pods/];
+  if (entry.step.startsWith(hungPrefix)) return [/^Power-cycle it|^Force off|^Power on/];
+  if (entry.step === "keep new GPU pods off") return [/^Block new GPU pods/];
   return [ofLevel[entry.step.split(":")[0] ?? ""] ?? new RegExp(`^${actWords[entry.verb]}`)];
 }
 
@@ -231,7 +231,7 @@ test.each(rows)("%s (%i) does what “If you approve” lists, in that order, an
     at = announced.findIndex(({ what }, index) => index >= at && words.test(what));
     expect(at, `${words} in order, in: ${told}`).not.toBe(-1);
   }
-  const promised = announced.filter(({ is, what }) => (is === "act" || what.startsWith("See it ")) && !what.endsWith("if needed"));
+  const promised = announced.filter(({ is, what }) => (is === "act" || /^Wait until (Ready|healthy)/.test(what)) && !what.endsWith("if needed"));
   expect(promised.filter(({ what }) => !done.some(({ words }) => words.test(what)))).toEqual([]);
 
   // A later question lists all that still follows.
@@ -252,5 +252,5 @@ test("the upgrade of an only control plane announces its snapshot until that is 
   const member = (await rig.ports.capacity.fleet()).members.get(machine);
   const taken = journal.findIndex((entry) => entry.is === "done" && entry.step === snapshotStep);
   const first = (count: number) => stepsToCome("upgrade", journal.slice(0, count), member, { ...rig, isBuiltin })[0]?.what;
-  expect([first(taken), first(taken + 1)]).toEqual(["Take a snapshot of etcd, and verify it", actWords.cordon]);
+  expect([first(taken), first(taken + 1)]).toEqual(["Take and verify an etcd snapshot", actWords.cordon]);
 });

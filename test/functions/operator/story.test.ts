@@ -32,12 +32,12 @@ async function site() {
 test("an order is told with who gave it and why, and a loss with what was seen", async () => {
   const rig = await site();
   expect(await rig.ended(await rig.say("power-cycle", { machine: "gpu-03", reason: "new firmware" }))).toEqual({
-    cause: { is: "person", by: "alice", reason: "new firmware", text: "ordered by alice: new firmware" },
-    says: "gpu-03 was switched off and on",
+    cause: { is: "person", by: "alice", reason: "new firmware", text: "requested by alice: new firmware" },
+    says: "gpu-03 was power-cycled",
   });
   const { cause, says } = await rig.ended(await lost(rig));
   expect(cause.text).toMatch(/lost/);
-  expect(says).toBe("gpu-02 was lost, and is back in service: it was power-cycled");
+  expect(says).toBe("gpu-02 was recovered: it was power-cycled");
 });
 
 test("a machine that serves is not said to have been lost because somebody has ordered its recovery", async () => {
@@ -69,7 +69,7 @@ test("another version than the declared one is said in words, and its report car
   const repair = async () => (await Array.fromAsync(rig.runs.newest("gpu-02"))).find((run) => run.function === "drift-repair");
   await rig.until("it is reported", async () => (await repair()) !== undefined);
   expect(await rig.ended((await repair())?.run ?? "")).toMatchObject({
-    cause: { is: "run", by: "alice", parent: check, text: "part of drift-check, ordered by alice" },
-    says: "gpu-02 was left as it is: it runs Talos v1.14.0 (declared: v1.13.9)",
+    cause: { is: "run", by: "alice", parent: check, text: "part of drift-check, requested by alice" },
+    says: "gpu-02 was not changed: it runs Talos v1.14.0 (declared: v1.13.9)",
   });
 });

@@ -32,7 +32,7 @@ test("why names the run that asks a person, not the newest run", async () => {
   await rig.until("it waits", async () => (await rig.summary(newer))?.status === "waiting");
   const { answer, runs } = await rig.why();
   expect(runs.map(({ summary }) => summary.run)).toEqual([asking, newer]);
-  expect(answer).toMatch(/^node-lost asks: /);
+  expect(answer).toMatch(/^node-lost needs approval: /);
   expect(answer).toContain(`lightsout approve ${asking}`);
 });
 
@@ -48,7 +48,7 @@ test("the name of a step is shown as the current step, not as something that was
   const rig = await site();
   const run = await lost(rig);
   await rig.until("it is at a step", async () => (await rig.summary(run))?.step === "a new boot id");
-  expect((await rig.why()).answer).toBe('node-lost is working on it, at its step "a new boot id"');
+  expect((await rig.why()).answer).toBe('node-lost is running, at the step "a new boot id"');
 });
 
 test("a cordon that a Lightsout run left is shown with the command that removes it, and a person's cordon is not", async () => {

@@ -70,7 +70,7 @@ test("`why` names the cause of a repair once in its first line", async () => {
   await pass(16);
   const { answer, runs } = await operatorOf(rig).why(machine);
   const cause = "the container runtime is down (NotReady: container runtime is down)";
-  expect(answer).toBe(`w-01 was sick, and is back in service: repaired by a power cycle: ${cause}`);
+  expect(answer).toBe(`w-01 was unhealthy, and is back in service: repaired by a power cycle: ${cause}`);
   expect(runs[0]?.cause?.text).toBe(`started by its diagnosis: ${cause}`);
 });
 

@@ -11,7 +11,7 @@ const untitled = (names: readonly string[]): string[] => names.filter((name) => 
 // Computed names are checked whenever a test runs a built-in function: see `requiringTitles` in ../assemble.ts.
 test("every step name that is written out in a runbook has a title", () => {
   const source = globSync(join(root, "functions/**/*.ts")).map((file) => readFileSync(file, "utf8").replace(/^ *\*.*$/gm, ""));
-  const call = /(?:(?<!\blog)\.(?:read|run|act|until|sleep|waitFor|approve|emit)(?:<.*>)?|actWhenDrained|titleOf)\(\s*"([^"]+)"/g;
+  const call = /(?:(?<!\blog|\.)\.(?:read|run|act|until|sleep|waitFor|approve|emit)(?:<.*>)?|actWhenDrained|titleOf)\(\s*"([^"]+)"/g;
   const names = namesIn(source.join("\n"), call);
   expect(names.length).toBeGreaterThan(300);
   expect(untitled(names)).toEqual([]);
