@@ -120,7 +120,11 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
       const result = await work(signal);
       const found = brief ? Boolean(result) : result;
       if (result === undefined) add({ step: name, what: "checked" });
-      else add({ step: name, what: `reads ${JSON.stringify(found)}`, found, ...(says && { says: says(result) }) }, { matters: says !== undefined });
+      else
+        add(
+          { step: name, what: `reads ${JSON.stringify(found)}`, found, ...(says && { says: says(result) }) },
+          { matters: says !== undefined },
+        );
       return result;
     },
     async run(name, work, { clears, leaves, planned, reads } = {}) {
@@ -135,7 +139,10 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
       const later = acted || planned !== undefined;
       const met = later ? undefined : await probe(signal);
       const what = later ? `waits up to ${within}` : met ? `met now: ${JSON.stringify(met)}` : `not met now; would wait up to ${within}`;
-      add({ step: name, what, ...(met && { found: met }) }, { matters: !later && !met, says: met ? undefined : `up to ${humanDuration(milliseconds(within))}` });
+      add(
+        { step: name, what, ...(met && { found: met }) },
+        { matters: !later && !met, says: met ? undefined : `up to ${humanDuration(milliseconds(within))}` },
+      );
       return (planned ?? (acted ? true : (met ?? undefined))) as never;
     },
     async sleep(name, duration) {

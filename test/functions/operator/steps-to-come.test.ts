@@ -231,7 +231,9 @@ test.each(rows)("%s (%i) does what “If you approve” lists, in that order, an
     at = announced.findIndex(({ what }, index) => index >= at && words.test(what));
     expect(at, `${words} in order, in: ${told}`).not.toBe(-1);
   }
-  const promised = announced.filter(({ is, what }) => (is === "act" || /^Wait until (Ready|healthy)/.test(what)) && !what.endsWith("if needed"));
+  const promised = announced.filter(
+    ({ is, what }) => (is === "act" || /^Wait until (Ready|healthy)/.test(what)) && !what.endsWith("if needed"),
+  );
   expect(promised.filter(({ what }) => !done.some(({ words }) => words.test(what)))).toEqual([]);
 
   // A later question lists all that still follows.
