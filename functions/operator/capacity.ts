@@ -47,7 +47,7 @@ export async function viewCapacity(
   const first = new Set(pools.map((pool) => cheapestFirst(pool.members.filter((one) => one.state === "asleep" && !blockOf(one)))[0]));
   const nextOfSleeper = (one: Member) => {
     const block = blockOf(one);
-    return block ? `not woken: ${block}` : (otherScaler(one.scale) ?? (first.has(one) ? "next to wake" : undefined));
+    return block ? `cannot be woken: ${block}` : (otherScaler(one.scale) ?? (first.has(one) ? "next to wake" : undefined));
   };
   const on = all.filter(countsAsOn);
   const timed = Map.groupBy(timedWakes(fleet.demands, now), ({ machine }) => machine);

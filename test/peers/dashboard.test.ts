@@ -299,9 +299,10 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
   });
 
   test("on a phone, the first screen gives the cause of a problem once", async (context) => {
-    const scene = await startScene(context, { prepare: (rack) => void rack.host("gpu").faults.parts.set("PSU2", "failed") });
+    const scene = await startScene(context, { change: (config) => Object.assign(config, { trust: "observe" }) });
+    scene.host("gpu").faults.hang = true;
     const { what } = await scene.until("the fault is reported", async () =>
-      (await scene.call("GET", "/v1/attention")).attention.find((entry) => entry.what.includes("PSU2")),
+      (await scene.call("GET", "/v1/attention")).attention.find((entry) => entry.kind === "lost"),
     );
     for (const [view, loaded] of Object.entries({ "": "gpu needs attention.", "machines/gpu": "Failover" })) {
       const page = await openPage(browser, `${scene.lightsout.url}/#/${view}`, phone);

@@ -36,7 +36,7 @@ test("why pod and capacity follow a pod from pending until its machine is idle a
   await site.clock.sleep(1500);
   expect(await cli("why pod default/train-0")).toContain("not been pending long enough");
   expect(await pend(2)).toMatch(
-    /waits for gpu-2, whose wake began.*should be ready at [\d :-]+\n.*✔ gpu-2: the pods use 2 of its 2.*gpu-4: fits, but it leaves more.*gpu-1: does not fit/s,
+    /is waiting for gpu-2, whose wake started.*should be ready at [\d :-]+\n.*✔ gpu-2: the pods use 2 of its 2.*gpu-4: fits, but it leaves more.*gpu-1: does not fit/s,
   );
   // The poll of BMCs has jitter, so the waking machine may still have its reading from the sleep.
   expect(await cli("capacity")).toMatch(
@@ -46,7 +46,7 @@ test("why pod and capacity follow a pod from pending until its machine is idle a
   expect(await cli("why pod default/train-0")).toContain("it runs on gpu-2");
   expect(await pend(2, 0)).toContain("the cluster has no pod");
   expect(await cli("capacity --pool workers")).toMatch(/gpu-2 +serving.*sleeps in/);
-  expect(await cli("capacity --pool gpu")).toContain("These scale: workers");
+  expect(await cli("capacity --pool gpu")).toContain("Pools with scaling enabled: workers");
 });
 
 test("why pod says why the sleeping machines are not woken", async () => {
