@@ -26,7 +26,7 @@ describe.concurrent("a machine that only looks lost, or returns slowly", { timeo
     scene.host("gpu").faults.missingGpus = 1;
     scene.host("gpu").faults.hang = true;
     const { last } = await scene.ended("gpu");
-    context.expect(last).toMatchObject({ status: "failed", reason: context.expect.stringContaining("not Ready with 2 GPUs") });
+    context.expect(last).toMatchObject({ status: "failed", reason: context.expect.stringContaining("did not become Ready with 2 GPUs") });
     context.expect({ ...scene.counts("gpu"), cordoned: scene.cordoned("gpu"), tainted: scene.tainted("gpu") }).toEqual({
       off: 1,
       on: 1,

@@ -70,7 +70,7 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
     await sees(page, "All well.");
     lab.rack.host("gpu").faults.hang = true;
     await sees(page, "Force off through the BMC");
-    expect(await page.getByLabel("Approval request").innerText()).toMatch(/firmware silent[\s\S]*ago[\s\S]*Why approval is needed/);
+    expect(await page.getByLabel("Approval request").innerText()).toMatch(/no firmware activity[\s\S]*ago[\s\S]*Why approval is needed/);
     await expectUsable(page);
     for (const name of ["Approve", "Decline", "Freeze"]) {
       const { height = 0, y = 0 } = (await button(page, name).boundingBox()) ?? {};
