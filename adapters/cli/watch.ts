@@ -98,7 +98,7 @@ async function watchRollout(shell: Shell, first: RolloutRun, untilPerson: boolea
       const time = paint("dim", timeText(shell.clock.now(), shell.clock.now()));
       shell.say(...newsLines(shown, rollout).map((line) => `${time}  ${line}`));
     }
-    if (rollout && (!shown || isOver)) shell.say("", ...rolloutLines(rollout));
+    if (rollout && (!shown || isOver)) shell.say("", ...rolloutLines(rollout, summary.reason));
     shown = rollout;
     if (isOver || (["asking", "parked"].includes(summary.status) && told !== summary.reason)) {
       const whole = { ...(await readRun(shell, run)), ...(rollout && { rollout }) };

@@ -101,7 +101,7 @@ export function showCommand(program: Command, shell: Shell): void {
           `  run    ${summaryLine(summary)}`,
           "",
           ...(rollout && !all ? [] : journalLines(journal, shell.clock.now(), { all })),
-          ...(rollout ? rolloutLines(rollout) : []),
+          ...(rollout ? rolloutLines(rollout, saysOf(found)) : []),
           ...(waiting ? ["", ...nextLines(run, waiting)] : []),
         ]);
         return "ok";

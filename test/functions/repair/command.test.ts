@@ -77,7 +77,7 @@ test("`why` names the cause of a repair once in its first line", async () => {
 test("`recover` offers a recovery for a silent machine, and none for a sick one", async () => {
   const { cli, pass, rig } = await startServed();
   const { out } = await cli("recover");
-  expect(out).toMatch(/w-01 .* sick: .*the kubelet is down[\s\S]*lightsout why w-01/);
+  expect(out).toMatch(/w-01 .* unhealthy: .*the kubelet is down[\s\S]*lightsout why w-01/);
   expect(out).not.toContain("lightsout recover");
   rig.world.machine("w-02").hang();
   await pass(1.5);
