@@ -79,7 +79,7 @@ test("the doctor subscribes to nothing, and finds events that are off, a short k
   expect(await finds({})).toMatch(/no BMC can reach 127.0.0.1.*Lightsout subscribes when it starts/s);
   expect(bmc.events.subscriptions.size).toBe(0);
   bmc.events.enabled = false;
-  expect(await finds({ key: `\${env:PASSWORD}` })).toMatch(/fewer than 32 characters.*failure w1.events: events are turned off/s);
+  expect(await finds({ key: `\${env:PASSWORD}` })).toMatch(/fewer than 32 characters.*failure w1.events: events are disabled/s);
   for (const more of [{ listen: "0.0.0.0:7482" }, { url: "http://10.0.0.1" }])
     expect(await finds(more)).toContain("a specific HTTPS address");
 });
