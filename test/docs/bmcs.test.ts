@@ -45,7 +45,7 @@ test("the how-to restarts a hung BMC once", { timeout: 120_000 }, async () => {
   bmc.intercept = ({ path }) => (restarts() === 0 && path.includes("/Systems") ? { status: 500 } : undefined);
   const [plan, restart] = shellBlocks("docs/how-to/restart-a-bmc.md", "Restart it").join("").split("\n");
   expect([await run(plan), restarts()]).toEqual([expect.stringContaining("over Redfish"), 0]);
-  expect([await run(restart), restarts()]).toEqual([expect.stringContaining("answers again"), 1]);
+  expect([await run(restart), restarts()]).toEqual([expect.stringContaining("responds again"), 1]);
 });
 
 test("the how-to ends a rejected login without a reload", { timeout: 120_000 }, async () => {
