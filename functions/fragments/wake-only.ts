@@ -57,7 +57,7 @@ export async function wakeLost(machine: string, run: Step, ports: Pick<Ports, "i
   const unasked = { ...powerOn(machine, ports), within: "1m" } as const;
   if (facts.foundOff !== "power-on" || (await step.act("try to wake it", unasked, { attempts: 1 })).result === "left-undone") {
     const ask =
-      `${machine} stopped responding. Lightsout can only wake it and cannot confirm that it is off, so its volumes stay attached. ` +
+      `${machine} stopped responding, and Lightsout cannot confirm that it is off, so its volumes stay attached. Lightsout can only wake it. ` +
       `If it is hung, power it off manually. If it is off, somebody may be working on it. Wake it now? To free its volumes instead: lightsout attest ${machine} off --reason "I saw it off"`;
     const question = { ask, plan: { machine }, within: "24h", needless: look, doneWhenOvertaken: true } as const;
     await orBackInService(machine, step, ports, () => step.approve("look at it", question));
