@@ -29,7 +29,7 @@ test.concurrent("a run with an unknown outcome prints what the page on crashes s
 
 test("every page that shows commands with their output is tested here", () => {
   expect(pages.filter((page) => read(page).includes("```console"))).toEqual([
-    "docs/troubleshooting/unknown-outcomes.md",
     "docs/getting-started/tutorial.md",
+    "docs/troubleshooting/unknown-outcomes.md",
   ]);
 });

@@ -49,6 +49,8 @@ const parts = new RegExp(
     .join("|"),
   "g",
 );
+const anyLines = String.raw`(?:.*\n)*?`;
+const isTimed = (line = ""): boolean => /^\d\d:\d\d:\d\d {2}/.test(line);
 const escaped = (text: string) => text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");
 
 /** Compares what one lab answers, from its first command to its last. */
@@ -78,7 +80,12 @@ export function comparison(): Comparison {
     real: (command) => command.replace(new RegExp(run, "g"), (id) => ids.get(id.slice(0, 12)) ?? id),
     matches(lines, output) {
       const fresh = new Map<string, string>();
-      const wanted = lines.map((line) => (line.trim() === "…" ? "(?:.*\\n)*?" : `${pattern(line, fresh)}\\n`)).join("");
+      const linePattern = (line: string, index: number): string => {
+        if (line.trim() === "…") return anyLines;
+        // On a slow host, a run also shows steps in progress and retries between the lines on the page.
+        return `${isTimed(line) && isTimed(lines[index - 1]) ? anyLines : ""}${pattern(line, fresh)}\\n`;
+      };
+      const wanted = lines.map(linePattern).join("");
       // A journal has a line with the date when the lab passes midnight.
       const found = new RegExp(`^${wanted}$`).exec(output === "" ? "" : `${output}\n`.replace(/^\d{4}-\d\d-\d\d\n/gm, ""));
       for (const [id, group] of found ? fresh : []) ids.set(id, found?.groups?.[group] ?? id);

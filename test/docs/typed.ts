@@ -1,5 +1,4 @@
 import { execFileSync, spawn } from "node:child_process";
-import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,7 +11,7 @@ import { comparison, type Shown, transcript, words } from "./transcript.ts";
 const { scripts } = JSON.parse(read("package.json")) as { scripts: Record<string, string> };
 
 /** A command that only reads is repeated until its output matches the page. */
-const looks = /^lightsout (machines|runs|show|why|questions|shadow)\b/;
+const looks = /^lightsout (machines|runs|show|why|questions|shadow)\b| --plan$/;
 /** This limit only ends a test that would wait for ever. */
 const patienceMs = 150_000;
 
@@ -42,24 +41,16 @@ export async function typePage(
       await new Promise((resolve) => setTimeout(resolve, 200));
     }
   };
-  const parts = transcript(read(page));
-  /** A script that ends by itself has its own lab, so it need not wait for the commands before it. */
-  const early = new Map<Shown, ReturnType<typeof startScript>>();
-  for (const part of parts) {
+  for (const part of transcript(read(page))) {
     if ("scene" in part) {
       expect(options.scenes, page).toHaveProperty([part.scene]);
       options.scenes?.[part.scene]?.();
-    } else if (part.command.startsWith("npm ")) {
-      const stays = part.command === "npm start";
-      const script = early.get(part) ?? startScript(test, part.command, folder);
-      if (!stays) await script.ended;
-      await shows(part, stays, async () => script.said());
-      if (!stays) continue;
+    } else if (part.command === "npm start") {
+      const script = startScript(test, part.command, folder);
+      // The story takes as long as the host needs.
+      while (script.isRunning() && !script.said().includes("Ctrl+C")) await new Promise((resolve) => setTimeout(resolve, 200));
+      await shows(part, true, async () => script.said());
       url = /serves at (http:\S+)/.exec(script.said())?.[1] ?? url;
-      // In folders of their own, where the page's STOP file does not reach them.
-      for (const one of parts)
-        if ("command" in one && one.command.startsWith("npm run "))
-          early.set(one, startScript(test, one.command, mkdtempSync(join(folder, "script-"))));
     } else if (part.command.startsWith("lightsout ")) {
       await shows(part, looks.test(part.command), () => lightsout(url, real(part.command)));
     } else {
@@ -81,7 +72,7 @@ function startScript(test: Ending, command: string, folder: string) {
   test.onTestFinished(() => void child.kill("SIGKILL"));
   const said: string[] = [];
   for (const stream of [child.stdout, child.stderr]) stream.setEncoding("utf8").on("data", (text: string) => said.push(text));
-  return { said: () => said.join("").trimEnd(), ended: once(child, "close") };
+  return { said: () => said.join("").trimEnd(), isRunning: () => child.exitCode === null && child.signalCode === null };
 }
 
 async function lightsout(url: string, command: string): Promise<string> {

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, type TestContext, test } from "vitest";
-import type { DemoOptions } from "#adapters/cli/mod.ts";
+import { type DemoOptions, printable } from "#adapters/cli/mod.ts";
 import { demo } from "#config/demo/demo.ts";
 
 const main = fileURLToPath(new URL("../../config/main.ts", import.meta.url));
@@ -45,8 +45,23 @@ async function play(asked: Pick<DemoOptions, "story" | "fault">): Promise<object
   return { exit, ...JSON.parse(said.join("\n")) };
 }
 
-// The first story, a worker that hangs, runs in test/docs/pages.test.ts as `npm start`, and in test/deploy/package.test.ts with `--json`.
+// The first story, a worker that hangs, also runs in test/docs/pages.test.ts as `npm start`, and in test/deploy/package.test.ts with `--json`.
 describe.concurrent("the demo and the lab", { timeout: 600_000 }, () => {
+  test.for([
+    { all: false, least: 8, most: 12 },
+    { all: true, least: 20, most: 40 },
+  ])("the recovery is $least to $most timed lines with all: $all", async ({ all, least, most }, { expect }) => {
+    const said: string[] = [];
+    expect(await demo({ all, json: false, once: true, out: (line) => said.push(printable(line, { coloured: false })) })).toBe(0);
+    const lines = said.filter((line) => line.includes("gpu-02 node-lost: "));
+    for (const line of lines) expect(line).toMatch(/^\d\d:\d\d:\d\d {2}/);
+    // A slow host adds the start or the retry of a step, and may add its end.
+    const slow = lines.filter((line) => /: […→!] /.test(line)).length;
+    expect(lines.length - slow).toBeGreaterThanOrEqual(least);
+    expect(lines.length - 2 * slow).toBeLessThanOrEqual(most);
+    expect(lines.some((line) => line.endsWith("Record the boot ID"))).toBe(all);
+  });
+
   test("a blank machine is added, gets a BIOS setting and a new BIOS, and is removed", async ({ expect }) => {
     const old = expect.stringContaining("2.4.1");
     expect(await play({ story: "lifecycle" })).toMatchObject({

@@ -87,6 +87,10 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
     await page.getByText("Show the run").tap();
     await sees(page, "gpu was recovered");
     await sees(page, "operator-name: approved");
+    await sees(page, "Wait until Ready");
+    expect(await page.getByText("Record the boot ID").count()).toBe(0);
+    await page.getByText(/^Show \d+ bookkeeping steps$/).tap();
+    await sees(page, "Record the boot ID");
     await expectUsable(page);
     expect(lab.rack.host("gpu").count).toMatchObject({ off: 1, on: 1 });
     for (const [view, text] of Object.entries({
