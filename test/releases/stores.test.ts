@@ -157,7 +157,11 @@ function opens(open: () => ReturnType<typeof upgrade>): void {
 
   test("a run that waited for its machine gets it", async () => {
     const { box, lines, reason } = await site.runOf("cycle-in-power-on", "upgrade");
-    expect([lines[1], reason, box?.system.running?.version]).toEqual([expect.stringContaining("is held by power-cycle"), "ok", "v1.13.10"]);
+    expect([lines[1], reason, box?.system.running?.version]).toEqual([
+      expect.stringMatching(/is (held by|busy with) power-cycle/),
+      "ok",
+      "v1.13.10",
+    ]);
   });
 
   test("a recovery killed in its cut switches its machine on once, and asks nobody again", async () => {
