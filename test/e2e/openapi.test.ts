@@ -26,7 +26,11 @@ test("every answer of a running Lightsout matches its OpenAPI document", { timeo
   // The event feed never ends.
   expect(await send("HEAD", "/v1/events")).toBe(200);
   for (const { method, path } of referee.routes.filter((route) => route.method === "GET" && route.path !== "/v1/events")) {
-    const asked = path.replace("{name}", "gpu").replace("{namespace}/{pod}", "ml/train").replace("{id}", summary.run);
+    const asked = path
+      .replace("{name}", "gpu")
+      .replace("{namespace}/{pod}", "ml/train")
+      .replace("{id}", summary.run)
+      .replace("{kind}", "lost");
     // Parts that are not configured are refused, and the missing Talos does not answer. Both answers are documented.
     expect([200, 409, 502], asked).toContain(await send(method, asked));
   }
