@@ -87,7 +87,7 @@ export function leftAlone(
   if (quarantine) return `quarantined since ${quarantine.since}: ${quarantine.reason}`;
   if (oldEtcd) return oldEtcdText(oldEtcd);
   if (entry?.asleep) return sleeper ? undefined : "it is asleep";
-  return want === "off" ? `${personText(by)} wants it off (${why})` : undefined;
+  return want === "off" ? `${personText(by)} requested power off (${why})` : undefined;
 }
 
 function withoutCorrectable(entry: LedgerEntry): LedgerEntry {

@@ -83,9 +83,7 @@ export function againGuard(options: {
         }
         const when = new Date(at).toISOString();
         return switchesOff(lastSwitch(entries)?.verb ?? "power-on")
-          ? ask(
-              `Run ${other.run} cut its power for this incident at ${when}, and ended before it switched the power on again. Switch it on?`,
-            )
+          ? ask(`Run ${other.run} powered it off for this incident at ${when}, and ended before powering it back on. Power it on?`)
           : ask(`Run ${other.run} already power-cycled it for this incident at ${when}. Power-cycle it again?`);
       }
       return allow("not power-cycled for this incident yet");

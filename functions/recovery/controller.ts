@@ -192,7 +192,7 @@ export function recoveryController(options: {
     } = await runtime.ledger.of(machine);
     if (want === "off") {
       // A machine that wakes counts as asleep until it serves, and nobody wants it off.
-      if (one.checkAt === 0 && !asleep) log.note("info", `${machine} is down on purpose: ${by} wants it off (${why})`);
+      if (one.checkAt === 0 && !asleep) log.note("info", `${machine} is down on purpose: ${by} requested power off (${why})`);
       one.wasExcused = true;
       one.checkAt = clock.mono() + (underWay ? heldMs : wantedOffMs);
       // While a run is still switching the machine off, the request may be withdrawn, so store nothing yet.

@@ -73,15 +73,16 @@ export function judgeLedger(
       "quarantined",
     );
   }
-  if (sleeps(intent) && !entry.asleep && (want === "off" || entry.before)) return refuse(`${personText(by)} wants it ${want} (${why})`);
+  if (sleeps(intent) && !entry.asleep && (want === "off" || entry.before))
+    return refuse(`${personText(by)} requested power ${want} (${why})`);
   if (sleeps(intent) || ((wakes(intent) || wakesFirst(intent)) && entry.asleep)) return allow("no operator has requested a power state");
   if (wakesFirst(intent) && intent.verb !== undefined && switchesOn(intent.verb) && want === "off")
-    return refuse(`${personText(by)} wants it off (${why})`);
+    return refuse(`${personText(by)} requested power off (${why})`);
   if (entry.asleep && want === "off" && intent.function.aim === "on")
     return refuse(`it is asleep. To wake it: lightsout wake ${intent.machine}`, "asleep");
   if (want !== undefined && intent.function.aim !== undefined && want !== intent.function.aim) {
     return refuse(
-      `${personText(by)} wants it ${want} (${why ?? "no reason given"}), so ${intent.function.id} may not power it ${intent.function.aim}`,
+      `${personText(by)} requested power ${want} (${why ?? "no reason given"}), so ${intent.function.id} may not power it ${intent.function.aim}`,
     );
   }
   return allow(want === undefined ? "no desired power state is set" : `its desired power state is ${want}`);

@@ -77,7 +77,7 @@ test.for([
   expect(entriesOfMachines(stopped)).toMatchObject([{ what: expect.stringContaining("nobody requested it"), machines }]);
 });
 
-test("a machine that is on although a restored backup wants it off is listed until a person gives a new order", () => {
+test("a machine that is on although a restored backup requested power off is listed until a person gives a new order", () => {
   const restored = { position: 1, backupAt: "2026-01-01T00:05:00.000Z" };
   const listedWith = (more: object, state: "on" | "off" = "on") => {
     const ledger = new Map([["gpu-01", { machine: "gpu-01", want: "off" as const, since, ...more }]]);

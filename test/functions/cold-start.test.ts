@@ -67,7 +67,7 @@ test("the complete order is shown before anything is done, with the machines tha
       on: ["gpu-01"],
       left: {
         "gpu-02": "held by alice (machine gpu-02): new fans",
-        "gpu-03": "alice wants it off (not needed)",
+        "gpu-03": "alice requested power off (not needed)",
         "ssd-02": "quarantined since today: smells of smoke",
       },
     },

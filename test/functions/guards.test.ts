@@ -229,7 +229,7 @@ describe("judgeLedger", () => {
   test("refuses a run against what somebody wants, and names that person", () => {
     expect(judgeLedger({ ...entry, want: "off", by: "alice", why: "new fans" }, intent)).toEqual({
       says: "refuse",
-      reason: "alice wants it off (new fans), so node-lost may not power it on",
+      reason: "alice requested power off (new fans), so node-lost may not power it on",
     });
     expect(judgeLedger({ ...entry, want: "on" }, intent).says).toBe("allow");
     expect(judgeLedger(entry, intent).says).toBe("allow");

@@ -240,7 +240,7 @@ test("promise 16: only a person can change what a person ordered: an event of a 
   await rig.ended(await rig.say("cold-start-requested", {}));
   const emitted = async () => (await rig.runsOf("gpu-02")).find((run) => run.function === "power-on");
   await rig.until("its run has ended", async () => (await emitted())?.status === "finished");
-  expect((await emitted())?.reason).toContain("alice wants it off (new fans)");
+  expect((await emitted())?.reason).toContain("alice requested power off (new fans)");
   expect(await rig.runtime.ledger.of("gpu-02")).toMatchObject({ want: "off", by: "alice" });
   expect(rig.world.machine("gpu-02").power()).toBe("off");
 });

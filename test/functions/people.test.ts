@@ -21,7 +21,7 @@ test("a recovery does not switch on a machine that a person wants off", async ()
   await seenToGo(rig);
   const run = await rig.say("node-lost", { machine: "gpu-02" }, { origin: "external" });
   expect(await rig.ended(run)).toBe("refused");
-  expect(await lastOf(rig, run)).toContain("alice wants it off (new fans), so node-lost may not power it on");
+  expect(await lastOf(rig, run)).toContain("alice requested power off (new fans), so node-lost may not power it on");
   expect(box.power()).toBe("off");
   expect(box.did.taint).toBe(0);
 });

@@ -42,9 +42,9 @@ test.each<[string, (rig: Rig) => unknown, string[]]>([
   ],
   ["a pet", ({ world }) => Object.assign(world.machine("gpu-02").facts, { pet: true }), ["recovery+off ask pet: gpu-02 is declared a pet"]],
   [
-    "a person who wants it off",
+    "a person who requested power off",
     (rig) => rig.runtime.ledger.change("gpu-02", (now) => ({ ...now, want: "off", by: "alice", why: "new fans" })),
-    ["recovery refuse ledger: alice wants it off (new fans), so node-lost may not power it on"],
+    ["recovery refuse ledger: alice requested power off (new fans), so node-lost may not power it on"],
   ],
   [
     "trust ask",

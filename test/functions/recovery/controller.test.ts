@@ -265,7 +265,9 @@ test("a machine that the ledger wants off is not lost", async () => {
   await clock.sleep(3_600_000);
   expect(await lost()).toEqual([]);
   expect(await runtime.incidents.of("gpu-02")).toBeUndefined();
-  expect(notes.filter((note) => note.includes("wants it off"))).toEqual(["gpu-02 is down on purpose: alice wants it off (maintenance)"]);
+  expect(notes.filter((note) => note.includes("requested power off"))).toEqual([
+    "gpu-02 is down on purpose: alice requested power off (maintenance)",
+  ]);
 });
 
 test("an order to switch it on makes no loss of a machine that was off on request, also where no worker has seen it off", async () => {
@@ -280,13 +282,13 @@ test("an order to switch it on makes no loss of a machine that was off on reques
   expect(await lost()).toEqual([]);
 });
 
-test("a machine that sleeps or wakes is not lost, and the log does not say that somebody wants it off", async () => {
+test("a machine that sleeps or wakes is not lost, and the log does not say that somebody requested power off", async () => {
   const { clock, world, lost, runtime, notes } = await watching();
   await clock.sleep(60_000);
   await runtime.ledger.change("gpu-02", (now) => ({ ...now, want: "off", asleep: true }));
   world.machine("gpu-02").press("off");
   await clock.sleep(600_000);
-  expect([await lost(), notes.filter((note) => note.includes("wants it off"))]).toEqual([[], []]);
+  expect([await lost(), notes.filter((note) => note.includes("requested power off"))]).toEqual([[], []]);
 });
 
 test("a loss that the store did not accept is published again, and logged once", async () => {

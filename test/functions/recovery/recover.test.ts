@@ -132,7 +132,7 @@ test.each<[string, (rig: Rig) => Promise<unknown>, string]>([
   [
     "a person who wants the machine off",
     (rig) => rig.runtime.ledger.change("gpu-01", (now) => ({ ...now, want: "off", by: "bob", why: "new fans" })),
-    "bob wants it off (new fans)",
+    "bob requested power off (new fans)",
   ],
 ])("an order to recover does not override %s", async (_, say, why) => {
   const rig = await storm();

@@ -109,7 +109,7 @@ test("a Kubernetes upgrade includes the kubelets of sleepers", async () => {
   const site = await startAsleep({ machines: [cp, ...alike(2)].map((one) => ({ ...one, talos: version })) });
   await site.say("power-off-requested", { machine: "gpu-2" });
   const run = await site.say("kubernetes-upgrade-requested", { version: "v1.37.0" });
-  expect(await agree(site, run)).toMatchObject({ asleep: [machine], later: { "gpu-2": expect.stringContaining("wants it off") } });
+  expect(await agree(site, run)).toMatchObject({ asleep: [machine], later: { "gpu-2": expect.stringContaining("requested power off") } });
   await expectGivenBack(site, run);
   expect([site.wakes(), (await site.ports.capacity.of(machine)).learned.sleep?.kubelet]).toEqual([1, "v1.37.0"]);
 });

@@ -164,14 +164,14 @@ test("switches on a machine that is off first, and skips and names one that is h
   const rig = await start((machine) => (machine.name === "gpu-01" ? { off: true } : {}));
   expect(await rig.ended(await rig.say("power-off-requested", { machine: "gpu-02", reason: "not needed" }))).toBe("ok");
   const run = await begin(rig);
-  expect((await asked(rig, run))?.plan).toMatchObject({ wake: ["gpu-01"], later: { "gpu-02": "alice wants it off (not needed)" } });
+  expect((await asked(rig, run))?.plan).toMatchObject({ wake: ["gpu-01"], later: { "gpu-02": "alice requested power off (not needed)" } });
   expect(rig.world.machine("gpu-01").power()).toBe("off");
   await rig.answer(run, true);
   expect(await rig.ended(run)).toBe("ok");
   expect(rig.world.machine("gpu-02").power()).toBe("off");
   expect(await kubelets(rig)).toContain("gpu-01 v1.37.0");
   expect(await kubelets(rig)).toContain("gpu-02 v1.36.3");
-  expect(await rig.lines(run)).toContainEqual(`done "who is left for another time" {"gpu-02":"alice wants it off (not needed)"}`);
+  expect(await rig.lines(run)).toContainEqual(`done "who is left for another time" {"gpu-02":"alice requested power off (not needed)"}`);
 });
 
 test("skips and names a machine that cannot be switched on, and continues with the others", async () => {
