@@ -107,7 +107,7 @@ test("a machine that a cancelled recovery switched off is listed as switched off
   await rig.say("hold-released", { scope: "machine", name: "gpu-02" });
   await rig.until("another recovery asks", async () => (await rig.runsOf("gpu-02"))[1]?.status === "asking");
   const next = (await rig.runsOf("gpu-02"))[1] as { run: string; reason: string };
-  expect(next.reason).toMatch(/cut its power for this incident at .*, and ended before it switched the power on again\. Switch it on\?/);
+  expect(next.reason).toMatch(/powered it off for this incident at .*, and ended before powering it back on\. Power it on\?/);
   await rig.answer(next.run, true);
   expect(await rig.ended(next.run)).toBe("ok");
   expect(rig.world.machine("gpu-02").writes.map(({ verb }) => verb)).toEqual(["force-off", "power-on"]);
