@@ -53,7 +53,9 @@ export interface CommandHelp {
 /** The help of a command, or of each of its subcommands. */
 export function helpOf(command: Command, before = ""): CommandHelp[] {
   const name = `${before}${command.name()}`;
-  if (command.commands.length > 0) return command.commands.flatMap((part) => helpOf(part, `${name} `));
+  const parts = command.commands.flatMap((part) => helpOf(part, `${name} `));
+  // A group with options, such as `report`, is also a command of its own.
+  if (parts.length > 0 && command.options.length === 0) return parts;
   const given = command.registeredArguments.map((one) => {
     const text = `${one.name()}${one.variadic ? "..." : ""}`;
     return one.required ? `<${text}>` : `[${text}]`;
@@ -64,6 +66,7 @@ export function helpOf(command: Command, before = ""): CommandHelp[] {
       description: command.description(),
       options: command.options.filter(({ hidden }) => !hidden).map(({ flags, description }) => ({ flags, description })),
     },
+    ...parts,
   ];
 }
 

@@ -52,7 +52,7 @@ const layoutOf = ({ discovery, encryption, filesystem, provisioning }: Document)
 });
 
 /** Before 1.14, Talos itself asks for a reboot for the keys that `CanApplyImmediate` does not list (runtime/v1alpha1/v1alpha1_runtime.go). */
-const bootSettings: readonly BootSetting[] = [
+export const bootSettings: readonly BootSetting[] = [
   // system/services/etcd.go reads its spec when it starts, and no controller restarts it.
   key("cluster.etcd"),
   // The boot sequence and the start of services: runtime/v1alpha1/v1alpha1_sequencer_tasks.go, system/services.

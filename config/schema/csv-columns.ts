@@ -21,7 +21,7 @@ export interface Column extends Key {
 export type ColumnNames = Readonly<Record<string, unknown>>;
 
 /** What exports and people call our keys, the most exact name first. NetBox's "IP Address" is the IPv6 address if there are both. */
-const otherNames: Readonly<Record<string, string>> = {
+export const otherNames: Readonly<Record<string, string>> = {
   name: "hostname, device name, server name, machine name, node name, device, server, machine, host",
   serial: "serial number, serial no, system serial, system serial number, sn, service tag",
   uuid: "system uuid, smbios uuid",

@@ -12,3 +12,9 @@ test("every generated part is on a page", async () => {
   const parts = pages.flatMap(({ text }) => [...text.matchAll(/<!-- generated: ([\w-]+) -->/g)].map(([, name]) => name));
   expect(parts.toSorted()).toEqual(Object.keys(await tables()).toSorted());
 });
+
+test("the commands include one that also has subcommands, and not the one for completion scripts", async () => {
+  const { commands } = await tables();
+  expect(commands).toMatch(/`lightsout report` .*`--since <time>`.*\n\| `lightsout report clear <machine>`/);
+  expect(commands).not.toContain("lightsout complete ");
+});

@@ -3,7 +3,7 @@ import jsonata from "jsonata";
 import { expect, test } from "vitest";
 import { parse } from "yaml";
 
-const { customManagers } = JSON.parse(/### Renovate\s+```json\n(.*?)```/s.exec(readFileSync("docs/how-to/upgrade-from-git.md", "utf8"))[1]);
+const { customManagers } = JSON.parse(readFileSync("deploy/renovate.json", "utf8"));
 
 /** Renovate runs the query on the list of the file's YAML documents. */
 const found = (text: string) =>

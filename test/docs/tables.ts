@@ -10,6 +10,7 @@ import { builtinEvents } from "#events";
 import { createGuards } from "#functions/guards/mod.ts";
 import { createFakeOperator } from "#test/adapters/http/operator.ts";
 import { functionApi } from "./function-api.ts";
+import { lookups } from "./lookups.ts";
 import { code, table } from "./markdown.ts";
 import { metrics } from "./metrics.ts";
 import { files, read } from "./pages.ts";
@@ -20,6 +21,8 @@ export const generatedPages = [
   "reference/commands.md",
   "reference/configuration.md",
   "reference/events.md",
+  "reference/files.md",
+  "reference/hardware.md",
   "reference/http-api.md",
   "reference/functions-and-guards.md",
   "reference/metrics.md",
@@ -44,6 +47,7 @@ export async function tables(): Promise<Readonly<Record<string, string>>> {
     guards: guards(),
     ...keys(),
     kinds: kinds(),
+    ...lookups(),
     ...(await metrics()),
     problems: problems(),
     diagnoses: diagnoses(),
@@ -139,7 +143,9 @@ async function commands(): Promise<string> {
     doctor: none,
     init: none,
   });
-  const rows = (await cli.commands()).map(({ description, options, usage }) => [
+  // The command that completion scripts call has no description.
+  const described = (await cli.commands()).filter(({ description }) => description !== "");
+  const rows = described.map(({ description, options, usage }) => [
     code(`lightsout ${usage}`),
     description,
     options.map(({ flags }) => code(flags)).join(", "),
