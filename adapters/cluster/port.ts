@@ -284,6 +284,8 @@ export interface PodView {
   readonly expendable?: true;
   /** Why the pod cannot be replaced elsewhere: no controller, data on this machine, or labelled/annotated `lightsout.dev/pet=true`. */
   readonly irreplaceable?: "unmanaged" | "local-volume" | "pet";
+  /** It is annotated `cluster-autoscaler.kubernetes.io/safe-to-evict: "false"` and is not being deleted, so a drain keeps it. */
+  readonly notSafeToEvict?: true;
   /** It only serves its own machine, as Longhorn's instance manager does. It keeps no machine awake, but a drain evicts it. */
   readonly ofMachine?: true;
   /** It has a hostPath that is not marked as safe to lose. An eviction deletes nothing there, but a wipe does. */

@@ -9,7 +9,7 @@ const namesOf = (pods: readonly PodView[]): string => listed(pods.map(({ name, n
 
 function drainText(pods: readonly PodView[]): string {
   const affected = pods.filter((pod) => !pod.daemonSet && !pod.mirror && !hasEnded(pod));
-  const { evicted, kept } = Object.groupBy(affected, (pod) => (pod.irreplaceable ? "kept" : "evicted"));
+  const { evicted, kept } = Object.groupBy(affected, (pod) => (pod.irreplaceable || pod.notSafeToEvict ? "kept" : "evicted"));
   return [evicted ? `evict ${namesOf(evicted)}` : "no pods to evict", ...(kept ? [`cannot move ${namesOf(kept)}`] : [])].join("; ");
 }
 

@@ -113,9 +113,9 @@ const keptFor = {
 } as const;
 
 /** Why no drain evicts this pod, if none does. */
-function whyKept({ deleting, irreplaceable, notSafeToEvict }: PodRead): string | undefined {
+function whyKept({ irreplaceable, notSafeToEvict }: PodRead): string | undefined {
   if (irreplaceable) return keptFor[irreplaceable];
-  return notSafeToEvict && !deleting ? "marked cluster-autoscaler.kubernetes.io/safe-to-evict=false" : undefined;
+  return notSafeToEvict ? "marked cluster-autoscaler.kubernetes.io/safe-to-evict=false" : undefined;
 }
 
 /**

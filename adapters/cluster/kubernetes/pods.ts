@@ -13,8 +13,6 @@ export interface PodRead extends PodView {
   readonly finalizers: readonly string[];
   /** Its containers have ended. Its kubelet may still have to unmount its volumes. */
   readonly finished: boolean;
-  /** It is annotated `safe-to-evict: "false"`. */
-  readonly notSafeToEvict: boolean;
 }
 
 /** Pods bound to the machine's Node. Persistent volumes are read only when a pod has claims. */
@@ -78,7 +76,7 @@ export async function countReplicas(
 }
 
 /** Removes the fields that are not part of `PodView`. */
-export function podView({ uid: _, finalizers: _d, graceSeconds: _g, finished: _f, notSafeToEvict: _n, ...view }: PodRead): PodView {
+export function podView({ uid: _, finalizers: _d, graceSeconds: _g, finished: _f, ...view }: PodRead): PodView {
   return view;
 }
 
@@ -99,6 +97,7 @@ export function podRead(pod: unknown, local: ReadonlySet<string>): PodRead | und
   const phase = text(field(pod, "status", "phase")) ?? "Unknown";
   const finished = phase === "Succeeded" || phase === "Failed";
   const irreplaceable = daemonSet || mirror || finished ? undefined : whyIrreplaceable(pod, annotations, owner, local);
+  const deleting = text(field(pod, "metadata", "deletionTimestamp")) !== undefined;
   const notSafeToEvict = safeToEvict(pod) === "false";
   const ofMachine = !daemonSet && !mirror && !irreplaceable && !notSafeToEvict && servesItsMachine(pod, owner);
   const risk = riskOf(field(pod, "spec"));
@@ -121,11 +120,11 @@ export function podRead(pod: unknown, local: ReadonlySet<string>): PodRead | und
     ...(risk === undefined ? {} : { risk }),
     toleratesOutOfService: items(field(pod, "spec", "tolerations")).some(coversOutOfService),
     uid: text(field(pod, "metadata", "uid")) ?? "",
-    ...(text(field(pod, "metadata", "deletionTimestamp")) !== undefined && { deleting: true }),
+    ...(deleting && { deleting }),
     finalizers: items(field(pod, "metadata", "finalizers")).flatMap((one) => text(one) ?? []),
     graceSeconds: typeof grace === "number" && Number.isFinite(grace) ? grace : 30,
     finished,
-    notSafeToEvict,
+    ...(notSafeToEvict && !deleting && { notSafeToEvict }),
   };
 }
 

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { withDrainedPods } from "#functions/operator/planned-drain.ts";
 import { createRack, owner, until } from "./rack.ts";
 
 const web = { app: "web" };
@@ -80,12 +81,16 @@ test("lists the pods that remain at the deadline with their budget, webhook or g
   ]);
 });
 
-test("keeps a pod that is marked as not safe to evict", async () => {
+test("keeps a pod that is marked as not safe to evict, as its plan says", async () => {
   const { cluster, api } = await createRack();
   await cluster.cordon("m1", owner("r1"));
   const annotations = { "cluster-autoscaler.kubernetes.io/safe-to-evict": "false" };
   api.addPod({ name: "training", node: "w1", annotations, volumes: [{ name: "checkpoints", emptyDir: {} }] });
   api.addPod({ name: "web", node: "w1", annotations });
+  const plan = await withDrainedPods({ function: "power-cycle", key: "m1", steps: [{ step: "drain", kind: "read", says: "" }] }, "m1", {
+    cluster,
+  });
+  expect(plan.steps[0]?.says).toBe("no pods to evict; cannot move default/training, default/web");
   expect(await cluster.drain("m1", { deadlineMs: enough })).toMatchObject({
     evicted: [],
     irreplaceable: ["default/training", "default/web"],
