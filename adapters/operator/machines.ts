@@ -221,9 +221,27 @@ export interface Way {
   readonly limits: readonly string[];
 }
 
-/** What a BMC or outlet can do and prove, in one line. */
+/** Display text for the values of `can` and `proves`, which are part of the API. */
+const abilityTexts: Readonly<Record<string, string>> = {
+  "switch on": "power on",
+  "switch on (after a drill)": "power on (after a drill)",
+  "cut power": "force off",
+  "netboot once": "boot from the network",
+  on: "power-on",
+  "on (by signs of life)": "power-on (by signs of life)",
+  off: "power-off",
+  "off (after a drill)": "power-off (after a drill)",
+};
+
+const abilitiesText = (values: readonly string[]): string => values.map((value) => abilityTexts[value] ?? value).join(", ");
+
+/** What a BMC or outlet can do and confirm, in one line. */
 export const wayText = ({ can, limits, proves }: Way): string =>
-  [`can ${can.join(", ") || "do nothing"}`, `proves ${proves.join(", ") || "nothing"}`, ...limits].join("; ");
+  [
+    can.length > 0 ? `can ${abilitiesText(can)}` : "has no known power actions",
+    proves.length > 0 ? `confirms ${abilitiesText(proves)}` : "cannot confirm the power state",
+    ...limits,
+  ].join("; ");
 
 /** The expected time from a failure until the machine's pods are deleted, if no guard or question delays the recovery. */
 export interface Failover {

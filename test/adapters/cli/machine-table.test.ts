@@ -110,9 +110,9 @@ test("says what a limited BMC or outlet can do and prove, once for all machines 
   const [wol, redfish] = [drivers.wol, drivers.redfish].map(({ can, name }) => waysOf({ bmc: { kind: name, address: "", can } }, { can }));
   const machines = [row("mini-01", { ways: wol ?? [] }), row("mini-02", { ways: wol ?? [] }), row("gpu-01", { ways: redfish ?? [] })];
   expect(machineTable(machines).at(-1)).toMatch(
-    /^ {2}mini-01, mini-02: Wake-on-LAN can switch on; .*a lack of response cannot confirm that the machine is off/,
+    /^ {2}mini-01, mini-02: Wake-on-LAN can power on; .*a lack of response cannot confirm that the machine is off/,
   );
-  expect(machineTable(machines, { wide: true }).at(-1)).toMatch(/gpu-01: Redfish can .*; proves on, off, identity$/);
+  expect(machineTable(machines, { wide: true }).at(-1)).toMatch(/gpu-01: Redfish can .*; confirms power-on, power-off, identity$/);
 });
 
 test("a live list adds what the devices answered, once for each answer", () => {

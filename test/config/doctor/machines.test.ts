@@ -223,7 +223,7 @@ test("says what Proxmox, a PiKVM and Wake-on-LAN can do and prove, and what is w
   };
   write({ moreOf: ({ name }) => ({ bmc: bmcs[name] }) });
   const checks = await ask();
-  expect(one(checks, "vm", "abilities").seen).toContain("proves on, off, identity");
+  expect(one(checks, "vm", "abilities").seen).toContain("confirms power-on, power-off, identity");
   expect(one(checks, "vm", "account")).toMatchObject({ result: "failure", todo: expect.stringContaining("VM.PowerMgmt") });
   expect(one(checks, "vm", "certificate renewal")).toMatchObject({ result: "warning", todo: expect.stringContaining("pve-root-ca.pem") });
   expect(one(checks, "kvm", "abilities").seen).toContain("its reading cannot confirm that the machine is off");
