@@ -110,7 +110,7 @@ function createJournalLines(now: number, { all, cause }: JournalOptions): (entry
 function entryText(entry: Entry, cause: string | undefined, isBrief: boolean): string {
   switch (entry.is) {
     case "started":
-      return `started: ${entry.function} for ${entry.key}, ${cause ?? `on the event ${entry.event.type}`}`;
+      return `started: ${entry.function} for ${entry.key}, ${cause ?? `triggered by the event ${entry.event.type}`}`;
     case "interrupted":
       return `${warning("interrupted")}: ${entry.reason}`;
     case "restarted":

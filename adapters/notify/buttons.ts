@@ -69,8 +69,8 @@ async function decide(asked: readonly AskedQuestion[], approve: boolean, caller:
     open.map(async ({ digest, function: name, machine, nonce, run, step }) => {
       // Approving and refusing share the id, so only the first of them is stored.
       const { repeated } = await caller.send(approvalDecided, { run, step, nonce, digest, approve }, stableId("decided", nonce));
-      if (repeated) throw new LightsoutError("LO_QUESTION_CLOSED", `${name} of ${machine}: ${decided}`);
-      return `${approve ? "Approved" : "Declined"}: ${name} of ${machine}.`;
+      if (repeated) throw new LightsoutError("LO_QUESTION_CLOSED", `${name} for ${machine}: ${decided}`);
+      return `${approve ? "Approved" : "Declined"}: ${name} for ${machine}.`;
     }),
   );
   const lines = results.map((result) => (result.status === "fulfilled" ? result.value : explain(result.reason)));

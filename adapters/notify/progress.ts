@@ -69,7 +69,7 @@ async function readDecision(
   const next = after.find(({ is }) => is === "decided" || is === "asked" || is === "finished");
   if (!summary || !next) return [];
   const { function: name, key } = summary;
-  const about = `${name}${placeOf(key) ? ` of ${key}` : ""} (${policy.localTime(next.at)})`;
+  const about = `${name}${placeOf(key) ? ` for ${key}` : ""} (${policy.localTime(next.at)})`;
   const answersAll = items.every(({ machines, severity }) => severity !== "urgent" || machines.includes(key));
   if (next.is === "finished" && next.status === "cancelled")
     return [{ note: `Somebody cancelled ${about}.`, answersAll, knows: [leftAlone(key)] }];
@@ -87,7 +87,7 @@ export function runsOf(matter: Notification, unfinished: Iterable<RunSummary>): 
 
 /** What a message says while Lightsout works. It names no steps, because services limit the number of edits. */
 export const workingText = (runs: readonly RunSummary[]): string =>
-  `In progress: ${listed(runs.map((run) => `${run.function} of ${run.key}`))}.`;
+  `In progress: ${listed(runs.map((run) => `${run.function} for ${run.key}`))}.`;
 
 /** The newest run that a matter has followed, and whether it has succeeded. */
 async function readLastRun({ runs }: Notification, operator: NotifierContext["operator"]) {
@@ -110,6 +110,8 @@ export async function readEnding(matter: Notification, { operator, placeOf }: No
   const isUnconfirmed = isOk && rows.some((row) => !row.asleep && !isInService(row));
   const isBack = isOk && rows.length > 0 && rows.every(isInService);
   if (isBack) return { text: `${subjectOf(names)} back in service.`, lines: [], isUnconfirmed };
-  const text = summary ? `${summary.function} of ${summary.key} has ended: ${summary.reason}` : `No longer needs attention: ${matter.text}`;
+  const text = summary
+    ? `${summary.function} for ${summary.key} has ended: ${summary.reason}`
+    : `No longer needs attention: ${matter.text}`;
   return { text: cut(text, 500), lines: statesOf(rows), isUnconfirmed };
 }

@@ -35,7 +35,7 @@ export function describe(
   if (isOne && first?.why) lines.push(cut(first.why, 250));
   if (isOne && first?.hands) lines.push(`Manual step: ${cut(first.hands, 250)}`);
   const [until] = questions.map((question) => question.until).toSorted();
-  if (until) lines.push(`Expires at ${policy.localTime(Date.parse(until))} unless approved.`);
+  if (until) lines.push(`This request expires ${policy.localTime(Date.parse(until))}.`);
   if (!canApprove) lines.push(...(isOne ? (first?.commands.slice(0, 2) ?? []) : ["lightsout attention"]));
   return { text, lines, canApprove, help: (lead ?? first)?.help };
 }

@@ -116,7 +116,11 @@ export async function longhornHealth(readObjects: ReadObjects, _: Clock, signal?
   if (volumes === undefined) return undefined;
   const engines = (await readObjects("/apis/longhorn.io/v1beta2/engines", signal)) ?? [];
   const problems = [...new Set([...volumes.flatMap((one) => volumeTrouble(one) ?? []), ...engines.flatMap((one) => rebuild(one) ?? [])])];
-  if (problems.length === 0) return { healthy: true, why: `Longhorn's ${volumes.length} volumes are healthy` };
+  if (problems.length === 0)
+    return {
+      healthy: true,
+      why: volumes.length === 1 ? "Longhorn's volume is healthy" : `Longhorn's ${volumes.length} volumes are healthy`,
+    };
   const named = problems.slice(0, 4);
   const troubled = volumes.filter((one) => volumeTrouble(one) !== undefined).map(troubleOf);
   // Time mends the others.

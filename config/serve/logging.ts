@@ -29,6 +29,7 @@ function formatFact(fact: Titled<Fact>, isBrief = false): string | undefined {
       return `${paint("yellow", "→")} ${fact.verb} (guards: ${fact.verdicts.length === 0 ? "none" : fact.verdicts.every((verdict) => verdict.says === "allow") ? `all ${fact.verdicts.length} allow` : "not all allow"})`;
     case "outcome":
       if (isBrief && fact.result === "done") return `${paint("green", "✔")} ${stepText(fact)}`;
+      if (isBrief && fact.result === "already") return `${paint("green", "✔")} ${stepText(fact)}: not needed (${fact.seen})`;
       if (fact.result === "not-done" && fact.sent === false) return `… ${stepText(fact)}: ${fact.seen}`;
       return `${fact.result === "done" || fact.result === "already" ? paint("green", "✔") : paint("red", "✘")} ${stepText(fact)}: ${fact.result}, ${fact.seen}`;
     case "failed":

@@ -33,7 +33,9 @@ async function ofBmc({ bmc, name }: Machine, { ports, silent }: FleetView): Prom
     return [{ against: ["recovery", "off", "on"], guard: "bmc", says: "refuse", code: "no-bmc", reason }];
   }
   if (wakesOnly({ bmc }))
-    return [{ against: ["recovery"], guard: "bmc", says: "ask", code: "wake-only", reason: "Lightsout can only wake it" }];
+    return [
+      { against: ["recovery"], guard: "bmc", says: "ask", code: "wake-only", reason: "Lightsout can only wake it, not force it off" },
+    ];
   const power = ports.power.of(name);
   const can = await power.capabilities().catch(() => undefined);
   if (!can || can.has("prove-off") || silent.get(name)) return [];

@@ -82,7 +82,7 @@ async function readPaused({ picture, specs }: FleetView["runtime"]): Promise<Rea
 
 /** Why no new recovery would start for this machine now. */
 function occupiedBy({ incident, now, run }: MachineFacts, trial: Trial | undefined): Obstacle | undefined {
-  if (incident) return { says: "wait", code: "lost", reason: "it already stopped responding, and is not yet verified to be back" };
+  if (incident) return { says: "wait", code: "lost", reason: "it has already failed, and is not back in service yet" };
   if (run?.status === "parked")
     return { says: "wait", code: "parked", reason: `its ${run.function} run is paused until you report the outcome` };
   if (!isOnTrial(trial, now)) return undefined;

@@ -106,7 +106,9 @@ export function recoveryController(options: {
 
   const reachability = (next: Picture) => {
     seeingSince = undefined;
-    const detail = next.reachable ? "the cluster's API answers" : "the Kubernetes API is not responding, so failure detection is paused";
+    const detail = next.reachable
+      ? "the Kubernetes API is reachable"
+      : "the Kubernetes API is not responding, so failure detection is paused";
     log.note(next.reachable ? "info" : "warn", detail);
     track(
       "reachability",

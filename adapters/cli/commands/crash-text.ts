@@ -12,7 +12,7 @@ const sourceNames: Readonly<Record<CrashSource, string>> = {
 
 /** The time of an outage, and the line that explains it. */
 export const crashLine = ({ line, source, start }: CrashSummary): string =>
-  `${start}: ${source ? `${line} (${sourceNames[source]})` : "no log line explains it"}`;
+  `${start}: ${source ? `${line} (${sourceNames[source]})` : "no cause found in the logs"}`;
 
 const textLines = ({ error, lines, source }: CrashText): string[] => [
   "",

@@ -51,7 +51,7 @@ const lostNow = async (shell: Shell): Promise<string[]> =>
 function linesOf({ common, lost, now, of, storms }: Outage): Line[] {
   const stormy = storms.map((group) => paint("red", `Automatic recovery is paused: too many machines of ${group} failed at the same time`));
   const [first] = lost;
-  if (!first) return [...stormy, `None of the ${of} machines that should be on is down`];
+  if (!first) return [...stormy, `No machine is down (${of} should be on)`];
   const silent = lost.find(({ sick }) => sick === undefined);
   const answering = lost.find(({ sick }) => sick !== undefined);
   return [

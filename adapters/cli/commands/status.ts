@@ -47,10 +47,11 @@ function statusLines({
   unprotected,
 }: SiteStatus): Line[] {
   const { notServing, off, serving, total, unknown } = machines;
-  const { recover, ...others } = readiness;
+  const { ask, observe, recover, ...others } = readiness;
   const { controllers, store, version } = lightsout;
   const open = problems.filter(({ severity }) => severity !== "news");
   const isShown = (reason?: string): boolean => open.slice(0, maxItems).some(({ what, why }) => what === reason || why === reason);
+  const unlessShown = (reason?: string): string => (isShown(reason) ? "" : `: ${reason}`);
   const failing = controllers.filter(({ state }) => state !== "ok" && state !== "standby").map(({ name, state }) => `${name} ${state}`);
   const field = (label: string, ...parts: readonly string[]): string => `${label.padEnd(9)}  ${parts.join(", ")}`;
   const section = <Item>(title: string, items: readonly Item[], command: string, linesOf: (item: Item) => Line | Line[]): Line[] =>
@@ -66,7 +67,7 @@ function statusLines({
     paint(ok ? "bold" : "red", `${site}: ${summary}`),
     "",
     field("Serving", `${serving} of ${total}`, ...counts({ "not serving": notServing, "off or asleep": off, unknown })),
-    field("Protected", `${recover} of ${total}`, ...counts(others)),
+    field("Protected", `${recover} of ${total}`, ...counts({ "more with approval": ask, "only observed": observe, ...others })),
     field("Problems", store.ok ? `${open.length}` : `at least ${Math.max(open.length, 1)}`),
     field("Approvals", `${questions ?? "unknown"}`),
     field("Running", `${runs?.length ?? "unknown"}`),
@@ -81,8 +82,13 @@ function statusLines({
       "If a machine hung now",
       unprotected,
       "lightsout machines",
-      (group) => `${group.state.padEnd(8)}${listed(group.machines)} (${group.code})${isShown(group.reason) ? "" : `: ${group.reason}`}`,
+      (group) => `${group.state.padEnd(8)}${listed(group.machines)} (${group.code})${unlessShown(group.reason)}`,
     ),
-    ...section("Runs", runs ?? [], "lightsout runs", (run) => `${run.status.padEnd(7)} ${run.function} for ${run.key}: ${run.reason}`),
+    ...section(
+      "Runs",
+      runs ?? [],
+      "lightsout runs",
+      (run) => `${run.status.padEnd(7)} ${run.function} for ${run.key}${unlessShown(run.reason)}`,
+    ),
   ];
 }

@@ -79,7 +79,7 @@ function lines(why: Why, all: boolean): Line[] {
     ...field("timed wake", why.timedWakes ?? []),
     ...field("incident", [incident && `${incident.state}, recovery attempt ${incident.round}${unlessAbove(incident.reason)}`]),
     ...field("last outage", [why.lastCrash && crashLine(why.lastCrash)]),
-    ...field("full text", [why.lastCrash && `lightsout log ${why.machine} --crashes`]),
+    ...field("crash logs", [why.lastCrash && `lightsout log ${why.machine} --crashes`]),
     ...field("to clean up", left),
     ...field(
       "boot refused",
@@ -93,7 +93,7 @@ function lines(why: Why, all: boolean): Line[] {
     ...field("failover", [
       why.failover && `${why.failover.text}${readiness && readiness.state !== "recover" ? ", if the recovery may start at once" : ""}`,
     ]),
-    ...field("to shorten", why.failover?.shorten ?? []),
+    ...field("to speed up", why.failover?.shorten ?? []),
     ...field("trust", [trustLine(why)]),
     ...field("drill", [drillLine(drill)]),
   ];

@@ -68,8 +68,9 @@ const statuses: Readonly<Record<RunLine["status"], string>> = {
   superseded: "Replaced",
 };
 
-/** A run's status with its reason. */
-export const progress = ({ reason, status }: RunLine): string => joined([statuses[status], reason], ": ");
+/** A run's status with its reason. A title such as "Wait until Ready" needs no "Waiting:" before it. */
+export const progress = ({ reason, status }: RunLine): string =>
+  status === "waiting" && reason.startsWith("Wait ") ? reason.replace("Wait", "Waiting") : joined([statuses[status], reason], ": ");
 
 /** What a run's sentence leaves out: its result, or what it is busy with. */
 export const detailOf = (run: RunLine): string => (run.open || (run.status === "cancelled" && run.reason) ? progress(run) : run.reason);

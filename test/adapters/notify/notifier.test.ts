@@ -10,12 +10,12 @@ describe("one message for one matter", () => {
     expect(asked).toMatchObject({ severity: "urgent", url: expect.stringMatching(/^https:\/\/lightsout.example\/#\/runs\/\w+$/) });
     expect(asked?.text).toMatch(/^worker-1 stopped responding. May Lightsout power-cycle it\?/);
     expect(labels(asked)).toEqual(["Approve", "Decline", "Hold", "Freeze everything"]);
-    expect(await phones.press("sam", asked, "Approve")).toBe("Approved: node-lost of worker-1.");
+    expect(await phones.press("sam", asked, "Approve")).toBe("Approved: node-lost for worker-1.");
     await pass(0.5);
-    expect(phones.of("sam")).toMatchObject([{ text: "In progress: node-lost of worker-1.", buttons: [], over: false }]);
+    expect(phones.of("sam")).toMatchObject([{ text: "In progress: node-lost for worker-1.", buttons: [], over: false }]);
     await pass(30);
     expect(phones.all).toHaveLength(1);
-    expect(textOf(phones.of("sam")[0])).toBe("worker-1 is back in service.\nsam approved node-lost of worker-1 (Thu 00:14).");
+    expect(textOf(phones.of("sam")[0])).toBe("worker-1 is back in service.\nsam approved node-lost for worker-1 (Thu 00:14).");
     expect(world.machine("worker-1").did).toMatchObject({ off: 1, on: 1 });
     expect(await store.kv.list("messages")).toEqual([]);
   });
@@ -290,7 +290,7 @@ describe("commands", () => {
     );
     expect(await phones.write("vic", "machines control")).toBe("cp-1, cp-2, cp-3 are Ready.");
     expect(await phones.write("vic", "lightsout why worker-1")).toContain("May Lightsout power-cycle it?");
-    expect(await phones.write("vic", "runs worker-1")).toContain("node-lost of worker-1, asking");
+    expect(await phones.write("vic", "runs worker-1")).toContain("node-lost for worker-1, asking");
     expect(await phones.write("vic", "constructor")).toContain("wake <machine> [2h]");
     for (const order of ["freeze", "hold cp-1", "release cp-1", "wake cp-1", "sleep cp-1"])
       expect(await phones.write("vic", order)).toMatch(/^This needs the role operator/);

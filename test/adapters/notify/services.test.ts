@@ -24,7 +24,7 @@ test.for(Object.entries({ ntfy: ntfyRig, telegram: telegramRig, discord: discord
     await lose();
     expect(await rig.seen()).toMatchObject([{ ...saying("May Lightsout power-cycle it?"), silent: false }]);
     expect(JSON.stringify(await store.kv.list("messages"))).not.toContain("s3cret");
-    const replied = eventually(() => expect(rig.replies()).toEqual(["Approved: node-lost of worker-1."]));
+    const replied = eventually(() => expect(rig.replies()).toEqual(["Approved: node-lost for worker-1."]));
     await inRealTime(Promise.all([rig.press("Approve"), replied]));
     await pass(15);
     expect((await rig.seen())[0]).toMatchObject({ ...saying("worker-1 is back in service.\nsam approved"), buttons: [] });

@@ -184,7 +184,7 @@ export const holdLine = ({ by, name, reason, scope, since, until }: Hold): Line 
 
 /** The mark and the words for each state of recovery readiness. */
 export const readinessLooks: Readonly<Record<ReadinessState, Pick<Line, "is" | "what">>> = {
-  blocked: { is: "held", what: "would not be recovered" },
+  blocked: { is: "held", what: "would have to wait, or be recovered manually" },
   unknown: { is: "unknown", what: "cannot be checked" },
   ask: { is: "look", what: "would be recovered after approval" },
   observe: { is: "look", what: "would only be observed" },

@@ -74,7 +74,7 @@ function figures({ total }: OutageReport): View {
   const { asleepMs, endedWithoutPerson, savedKWh, unplannedOutages, waitingMs } = total;
   return html`<dl class="report-figures">
     ${durations("Time to recover", total.timeToRecover)}${durations("Time to free pods", total.timeToFreePods)}
-    ${item("Waiting for an operator", span(waitingMs), unplannedOutages > 0 && `${endedWithoutPerson} of ${unplannedOutages} needed no operator`)}
+    ${item("Waiting for an operator", span(waitingMs), unplannedOutages > 0 && `${endedWithoutPerson} of ${unplannedOutages} ended without an operator`)}
     ${item("Saved by sleep", savedKWh === undefined ? "–" : energy(savedKWh), asleepMs > 0 && `${span(asleepMs)} asleep`)}
   </dl>`;
 }
