@@ -47,7 +47,7 @@ function newestButton(chat: Chat): Partial<Chat> {
 test("a night with phones breaks no promise", { timeout }, async () => {
   const { story, violations } = await simulate(night);
   expect(violations, story.join("\n")).toEqual([]);
-  expect(story.join("\n")).toMatch(/Approved: node-lost of cp-1.*cp-1 is back in service.*out of date/s);
+  expect(story.join("\n")).toMatch(/Approved: node-lost for cp-1.*cp-1 is back in service.*out of date/s);
 });
 
 test.for<[string, string, (chat: Chat) => Partial<Chat>]>([

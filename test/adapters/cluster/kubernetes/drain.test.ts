@@ -87,7 +87,7 @@ test("keeps a pod that is marked as not safe to evict, as its plan says", async 
   const annotations = { "cluster-autoscaler.kubernetes.io/safe-to-evict": "false" };
   api.addPod({ name: "training", node: "w1", annotations, volumes: [{ name: "checkpoints", emptyDir: {} }] });
   api.addPod({ name: "web", node: "w1", annotations });
-  const plan = await withDrainedPods({ function: "power-cycle", key: "m1", steps: [{ step: "drain", kind: "read", says: "" }] }, "m1", {
+  const plan = await withDrainedPods({ function: "power-cycle", steps: [{ step: "drain", what: "" }] }, "m1", {
     cluster,
   });
   expect(plan.steps[0]?.says).toBe("no pods to evict; cannot move default/training, default/web");
