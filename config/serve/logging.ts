@@ -19,7 +19,7 @@ const most = 2000;
 function formatFact(fact: Titled<Fact>, isBrief = false): string | undefined {
   switch (fact.is) {
     case "started":
-      return `${fact.event.type} received: run started`;
+      return fact.event.type === fact.function ? "run started" : `run started by the event ${fact.event.type}`;
     case "done":
       return fact.timedOut ? `${paint("red", "✘")} ${stepText(fact)}: timed out` : `${paint("green", "✔")} ${stepText(fact)}`;
     case "waiting":
