@@ -8,7 +8,7 @@ import { stayOffSince } from "./fragments/power.ts";
 import { proveReturned, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
 import { switchOn } from "./fragments/switch-on.ts";
 
-/** Switch on a machine that was shut down because of a battery, and check that it serves. Until then it does not count as lost. */
+/** Power on and verify a machine that was shut down to save battery. Until then it is not treated as failed. */
 export default defineFunction(
   {
     id: "battery-back",

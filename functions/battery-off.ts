@@ -13,8 +13,8 @@ import { needsAgent, wakesOnly } from "./rules/ways.ts";
 import { noteWakeUndone } from "./scaling/steps/falling-asleep.ts";
 
 /**
- * Shut a machine down before its battery is empty: through Talos, else with the power button, else by cutting its power. Nothing is drained
- * and nobody is asked.
+ * Shut a machine down before the UPS battery is empty. Tries Talos, then the power button, then a forced power-off. Does not drain or ask
+ * for approval.
  */
 export default defineFunction(
   {

@@ -8,8 +8,8 @@ import { agentsInWords, agentsOn } from "./fragments/takes-pods.ts";
 import { requireTalosRunning } from "./fragments/talos-health.ts";
 
 /**
- * Run a machine's checks on a person's order, whatever their `when` says. For a Job the machine is drained, and it stays cordoned if that
- * fails. A machine that is out of service because of a failed check serves again when it passes them all.
+ * Run a machine's checks on request, regardless of their `when`. The machine is drained for a Job, and stays cordoned if the Job fails. A
+ * machine that a failed check took out of service returns when all checks pass.
  */
 export default defineFunction(
   {

@@ -18,8 +18,8 @@ import { keepPrevious, type RestartPorts, restartInto } from "./upgrade/steps/re
 import { renewSnapshot, snapshotIfIndispensable } from "./upgrade/steps/small-cluster.ts";
 
 /**
- * Give one machine the configuration that a rollout's plan has shown: on trial first wherever Talos accepts that, and with a drain only
- * before a reboot.
+ * Apply the configuration from a rollout's plan to one machine. Uses Talos's try mode first where possible, and drains only before a
+ * reboot.
  */
 export default defineFunction(
   {

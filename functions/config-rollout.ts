@@ -11,7 +11,7 @@ import { rolloutUses } from "./upgrade/steps/rollout-room.ts";
 
 const subject = subjects["config-rollout"];
 
-/** Give machines their declared configuration, canaries first, once a person has approved the differences. It stops at the first failure. */
+/** Apply the declared machine configurations, canaries first, after approval of the diff. Stops at the first failure. */
 export default defineFunction(
   {
     id: "config-rollout",

@@ -4,7 +4,7 @@ import { beginningAnew } from "./fragments/bring-back.ts";
 import { approveServing } from "./fragments/kubelet-certificates.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
 
-/** Approve the serving certificate that a kubelet requests, if its machine confirms the request. Everything else is left to a person. */
+/** Approve a kubelet's serving certificate request if its machine confirms the request. Other requests stay pending. */
 export default defineFunction(
   {
     id: "csr-approver",

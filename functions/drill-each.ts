@@ -4,7 +4,7 @@ import { drillsQuestion, planDrills } from "./drill/steps/drill-plan.ts";
 import { drillAgreement } from "./fleet/drills.ts";
 import { dispatch, quietPause, untilQuietHoursEnd } from "./fragments/dispatch.ts";
 
-/** After one question, drill several machines, one after another. It stops at the first failure. */
+/** Drill several machines one at a time, with a single approval. Stops at the first failure. */
 export default defineFunction(
   {
     id: "drill-each",

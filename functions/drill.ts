@@ -16,8 +16,8 @@ import { wakeFirst } from "./fragments/wake-first.ts";
 import { requireWayToSwitchOff } from "./fragments/wake-only.ts";
 
 /**
- * After a person has agreed, drain a machine, switch it off and on, and measure how long that takes. This shows that the machine can be
- * fenced and comes back. Its outlets are switched off and on too, which shows that they feed it. A reboot calibrates its boot signal.
+ * After approval, drain and power-cycle a machine and measure how long that takes, to verify that it can be fenced and comes back. Its
+ * outlets are also turned off and on, to verify that they feed it. A reboot calibrates its boot signal.
  */
 export default defineFunction(
   {

@@ -6,7 +6,7 @@ import { apiAnswers } from "./install/steps/new-cluster.ts";
 import { planRestore, questionOf, type RestorePlan, requireDeadCluster } from "./install/steps/restore.ts";
 import { controlPlanesOf } from "./probes/etcd-picture.ts";
 
-/** Start etcd from a snapshot when it no longer runs anywhere. A person always has to agree. */
+/** Restore etcd from a snapshot when no member is running. Always asks for approval. */
 export default defineFunction(
   {
     id: "etcd-restore",

@@ -1,7 +1,7 @@
 import { gpuFaultsDismissed, openFaults } from "#events";
 import { defineFunction } from "./define.ts";
 
-/** Close the open faults of a machine's GPUs at a person's request. A new sign opens a new fault. */
+/** Close a machine's open GPU faults on request. A new error opens a new fault. */
 export default defineFunction(
   { id: "gpu-dismiss", on: gpuFaultsDismissed, uses: ["gpus"], timeout: "5m" },
   async ({ event, step, ports }) => {

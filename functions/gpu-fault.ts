@@ -2,8 +2,8 @@ import { gpuFault, RefusedError } from "#events";
 import { defineFunction } from "./define.ts";
 
 /**
- * Look at the GPUs of a machine because another program reports a fault. The report is recorded beside what Lightsout sees itself, and
- * starts no repair on its own.
+ * Check a machine's GPUs because another program reported a fault. The report is recorded with Lightsout's own findings, and does not start
+ * a repair by itself.
  */
 export default defineFunction(
   { id: "gpu-fault", on: gpuFault, uses: ["inventory", "gpus"], timeout: "10m" },

@@ -5,7 +5,7 @@ import gpuRepair from "./gpu-repair.ts";
 import { setAside } from "./gpus/rules/gpu-repair.ts";
 import { repairPorts } from "./gpus/steps/gpu-repair.ts";
 
-/** Repair a faulty GPU on an operator's order, even if a storm or a budget holds the repair back. It does what `gpu-repair` does. */
+/** Run `gpu-repair` on request, even if a mass failure or a budget blocks the automatic repair. */
 export default defineFunction(
   {
     id: "gpu-repair-now",

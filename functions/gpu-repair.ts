@@ -23,8 +23,8 @@ import { restartLevels } from "./rules/ladder.ts";
 const needsRestart = ({ next }: State) => restartLevels.some((level) => level === next);
 
 /**
- * Repair a faulty GPU as far as `gpuFaults` allows: keep new GPU pods off, wait for jobs, drain, then try increasingly thorough restarts
- * and check the GPUs after each. A GPU that stays faulty or fails too often is set aside, with a report for its vendor.
+ * Repair a faulty GPU, up to the level set in `gpuFaults`: block new GPU pods, wait for jobs, drain, then try increasingly thorough
+ * restarts and check the GPUs after each. A GPU that stays faulty or fails too often is taken out of service, with a report for its vendor.
  */
 export default defineFunction(
   {

@@ -22,8 +22,8 @@ const results = {
 } as const;
 
 /**
- * Recover a lost node: give it time to return, make sure that it is lost, fence it over its BMC or its outlets, bring it back and check it.
- * If that is not safe, ask a person.
+ * Recover an unresponsive machine: wait for the grace period, confirm that it is down, fence it through its BMC or outlets, power it on and
+ * verify it. Asks for approval if that is not safe.
  */
 export default defineFunction(
   {

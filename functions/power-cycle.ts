@@ -17,8 +17,8 @@ import { type BootSeen, lookAtBoot } from "./probes/start.ts";
 import { isFulfilled } from "./rules/journals.ts";
 
 /**
- * Switch a machine off, check that it is off, switch it on, and check that it returns. If the machine was restarted after the order was
- * given, its power is left alone.
+ * Power a machine off, confirm that it is off, power it on and verify it. Skips the restart if the machine has already restarted since the
+ * request.
  */
 export default defineFunction(
   {

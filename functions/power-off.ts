@@ -8,9 +8,7 @@ import { doubtThatOff } from "./fragments/off.ts";
 import { switchOff } from "./fragments/switch-off.ts";
 import { requireWayToSwitchOff } from "./fragments/wake-only.ts";
 
-/**
- * Take a machine out of service and switch it off. The operating system is asked to shut down; the power is cut only if the order says so.
- */
+/** Drain a machine and shut it down. The power is forced off only if the request allows it. */
 export default defineFunction(
   {
     id: "power-off",

@@ -9,7 +9,7 @@ import { noteBefore, proveReturned, uncordon, untilTheClusterAnswers } from "./f
 import { restoreIfAsleep } from "./fragments/sleeper.ts";
 import { switchOn } from "./fragments/switch-on.ts";
 
-/** Switch a machine on and bring it back into service, and check that it serves. */
+/** Power a machine on, verify it and return it to service. */
 export default defineFunction(
   {
     id: "power-on",

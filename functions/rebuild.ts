@@ -9,7 +9,7 @@ import { decommission, requireDispensable, requireRebuildable } from "./install/
 import { installMachine, prepareBoot } from "./install/steps/install.ts";
 import { agreeToWipe } from "./install/steps/wipe-question.ts";
 
-/** Wipe a machine and reinstall it as declared. Everything is checked first, and a person agrees to what is wiped. */
+/** Wipe a machine and reinstall it as declared. Runs all checks first, and asks for approval of the disks to wipe. */
 export default defineFunction(
   {
     id: "rebuild",

@@ -2,7 +2,7 @@ import { explain, listed, recoveriesRequested, recoveryRequested, TerminalError 
 import { defineFunction } from "./define.ts";
 import { dispatch } from "./fragments/dispatch.ts";
 
-/** Recover the lost machines that a person has named, one after another. It stops at the first failure. */
+/** Recover the selected machines one at a time. Stops at the first failure. */
 export default defineFunction(
   { id: "recover-each", revision: 2, on: recoveriesRequested, uses: ["cluster", "childRuns"], timeout: "7d" },
   async ({ event, step, ports }) => {

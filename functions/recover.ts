@@ -4,8 +4,8 @@ import { finishingRecovery } from "./fragments/bring-back.ts";
 import nodeLost from "./node-lost.ts";
 
 /**
- * Recover a lost machine on an operator's order, even if a storm or a budget holds back the automatic recovery. It does what `node-lost`
- * does, but starts at once.
+ * Recover an unresponsive machine on request, even if a mass failure or a budget blocks the automatic recovery. Works like `node-lost`,
+ * without the grace period.
  */
 export default defineFunction(
   {

@@ -4,8 +4,8 @@ import { restartRunAfterBoot } from "./fragments/bring-back.ts";
 import repair from "./repair.ts";
 
 /**
- * Repair a sick machine on an operator's order, as far as its diagnosis needs, even if a storm or a budget holds the repair back. It does
- * what `repair` does, and asks before a cut that the key `repair` does not allow.
+ * Repair an unhealthy machine on request, up to the level that its diagnosis needs, even if a mass failure or a budget blocks the automatic
+ * repair. Asks for approval before a power cycle that the `repair` key does not allow.
  */
 export default defineFunction(
   {

@@ -8,8 +8,8 @@ import { examineWhenSure, failRepair, finishHealthy, finishRepaired, untilRestar
 import { tryLevel } from "./repair/steps/repair-levels.ts";
 
 /**
- * Repair a sick machine as far as `repair` allows: restart its failed service, drain and reboot it, cycle its power, and check after each
- * level that it serves. A machine whose pods cannot end is fenced. Each level is tried once for one cause.
+ * Repair an unhealthy machine, up to the level set in `repair`: restart its failed service, drain and reboot it, then power-cycle it. Each
+ * level is tried once per cause, and verified. A machine whose pods cannot terminate is fenced.
  */
 export default defineFunction(
   {

@@ -14,8 +14,8 @@ import { restartBeforeCut, stillSilent } from "./recovery/steps/restart-first.ts
 import { conditionOf, requireRevivable, restoreMainsAndLeaveOff, whileBmcIsSilent, whileItHangs } from "./recovery/steps/revival.ts";
 
 /**
- * Revive a hung BMC: try one restart, then ask to switch the machine's outlets off and on again, once. A machine that runs is drained and
- * shut down before the cut. Afterwards the machine returns to its desired state: in service, off or asleep.
+ * Recover a hung BMC: try one restart, then ask for approval to power-cycle the machine's outlets once. A running machine is drained and
+ * shut down first. Afterwards it returns to its desired state: in service, off or asleep.
  */
 export default defineFunction(
   {

@@ -11,7 +11,7 @@ import { examineForRollout } from "./upgrade/steps/upgrade-plan.ts";
 
 const subject = subjects.rollout;
 
-/** Bring a pool, or every machine, to a version of Talos: canaries first. It stops at the first failure. */
+/** Upgrade Talos on a pool or on all machines, canaries first. Stops at the first failure. */
 export default defineFunction(
   {
     id: "rollout",

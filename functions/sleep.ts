@@ -23,8 +23,8 @@ const isAsleep = async (machine: string, { capacity }: Pick<Ports, "capacity">):
   (await capacity.of(machine)).entry.asleep === true;
 
 /**
- * Put an unneeded machine to sleep: cordon it, wait until its storage is detached, shut it down, and delete its Node. If a pod or a request
- * needs the machine before the shutdown, the sleep is called off and the machine serves again. Its power is never cut while it runs.
+ * Put an unneeded machine to sleep: cordon it, wait until its volumes are detached, shut it down and delete its Node. If a pod or a request
+ * needs the machine before the shutdown, it returns to service. A running machine is never forced off.
  */
 export default defineFunction(
   {

@@ -16,9 +16,7 @@ import { renewSnapshot, snapshotIfIndispensable } from "./upgrade/steps/small-cl
 import { requireServing, requireUpgraded, waitForOutcome } from "./upgrade/steps/upgrade.ts";
 import { wakeAndPlan } from "./upgrade/steps/upgrade-plan.ts";
 
-/**
- * Bring one machine to a version of Talos: drain it, install the new system beside the running one, restart it, and check what runs then.
- */
+/** Upgrade Talos on one machine: drain it, install the new version beside the running one, reboot and verify it. */
 export default defineFunction(
   {
     id: "upgrade",

@@ -8,8 +8,8 @@ import { unneeded } from "./rules/journals.ts";
 import { certifyKubelet, sleepOf, untilPodsArrive, wakeSleeper } from "./scaling/steps/waking.ts";
 
 /**
- * Wake a sleeping machine: restore its Node, switch it on, check that its system and GPUs are unchanged, and uncordon it. A machine that
- * fails is quarantined. If it lost mains, or somebody switched or opened it, a person is asked first.
+ * Wake a sleeping machine: restore its Node, power it on, check that its system and GPUs are unchanged, and uncordon it. A machine that
+ * fails is quarantined. Asks for approval if it lost AC power, or someone opened it or pressed its power button.
  */
 export default defineFunction(
   {

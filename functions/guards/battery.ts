@@ -15,9 +15,9 @@ const isReturn = ({ function: { on } }: ActIntent): boolean => on === batteryBac
 const endsShutdown = (intent: ActIntent): boolean => isShedding(intent) && intent.observed.isDown === true;
 
 /**
- * Only with `ups`. While a machine's UPS is on battery, nothing switches the machine on or begins a power cycle, unless a person repeats
- * its name. A shutdown for the battery is called off when mains is back. Switching machines back on stops when mains fails again.
- * No firmware change begins on battery.
+ * Only with `ups`. While a machine's UPS is on battery, blocks firmware changes, and also power-ons and power cycles unless an operator
+ * confirms the machine's name. A battery shutdown is cancelled when utility power returns. Powering machines back on stops if utility power
+ * fails again.
  */
 export function batteryGuard(
   supplies: readonly Supply[],

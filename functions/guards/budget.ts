@@ -17,9 +17,9 @@ const onlyChecks = ({ function: { limit, own }, restarts = 0, verb }: ActIntent)
 const holdBack = (intent: ActIntent, reason: string): Answer => (intent.function.limit ? wait(reason) : held(intent, reason));
 
 /**
- * Limits the restarts that no person ordered: recoveries, repairs, and those of programs and your own functions. When a budget is used
- * up, a recovery or repair waits before its first act until the budget is free again, and a request is refused. Both name the command
- * that does it anyway. A run reserves its place in the budget before it cuts the power, and keeps it.
+ * Limits restarts that no operator requested: recoveries, repairs, and restarts by programs and your own functions. When a budget is used
+ * up, a recovery or repair waits before its first action, and a request is refused. Both show the command that overrides the limit. A run
+ * reserves its share of the budget before it powers the machine off, and keeps it.
  */
 export function budgetGuard(options: { reservations: Reservations; now: () => number; specs?: readonly FunctionSpec[] }): Guard {
   const { reservations, now, specs = [] } = options;

@@ -31,9 +31,8 @@ type RecoveryOutcome = { readonly lostTogether: boolean } & (
 );
 
 /**
- * When several machines are lost within minutes, one is recovered first. The others wait until it is back, because the same cause may keep
- * them all from coming back. If the first does not come back, a person decides about the others. A recovery that a person requested does
- * not wait.
+ * When several machines fail within minutes, one is recovered first and the others wait, because the same cause may keep them all down. If
+ * the first does not come back, the others need approval. A requested recovery does not wait.
  */
 export function burstGuard(options: {
   incident: (machine: string) => Promise<Incident | undefined>;

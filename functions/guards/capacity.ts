@@ -5,9 +5,8 @@ import { type Answer, allow, refuse } from "../rules/verdict.ts";
 import { createOutcomeRecorder } from "../scaling/outcomes.ts";
 
 /**
- * A machine falls asleep only while its pool keeps its minimum without it. Each sleep first joins a queue by compare-and-set. Then it
- * counts the serving Nodes of the pool, leaving out the machines ahead of it in the queue. So two sleeps cannot each rely on the other's
- * machine.
+ * Lets a machine sleep only if its pool keeps its minimum. Each sleep joins a queue and does not count the machines ahead of it, so two
+ * sleeps cannot rely on each other's machine.
  */
 export function capacityGuard({
   runtime,

@@ -47,8 +47,8 @@ const concerns = (intent: ActIntent): boolean =>
   intent.observed.is !== "done" && (interrupts(intent.verb) || (intent.first && preparesStop(intent)));
 
 /**
- * Nothing shuts down, resets or cuts a machine, or restarts its BMC, during a firmware flash or the boot that applies a staged update. A
- * person's request is refused unless `--interrupt-flash` names the flash. Other runs wait. A BMC that cannot report updates blocks only
+ * Blocks shutdowns, resets, power-offs and BMC restarts during a firmware flash, or during the boot that applies a staged update. An
+ * operator's request is refused unless `--interrupt-flash` names the flash. Other runs wait. A BMC that cannot report updates blocks only
  * while a flash that Lightsout started or saw is unfinished.
  */
 export function firmwareGuard(

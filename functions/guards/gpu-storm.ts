@@ -4,10 +4,9 @@ import { gpuStormText, inGpuSeries, inGpuStorms, type Trouble, troublesNow } fro
 import { allow, wait } from "../rules/verdict.ts";
 
 /**
- * When many machines have GPU faults at once, a driver, a workload or the room is the likely cause. Then no repair begins, and no GPU is
- * set aside. The guard counts faults and NVSentinel's requests in the fleet, on each switch and PDU, with each driver and under each
- * workload. Faults with the same driver and cause also count after their repair. A repair that has drained its machine goes on, and one
- * that a person ordered does not wait.
+ * When many machines have GPU faults at once, the likely cause is a driver, a workload or the room, so no repair starts and no GPU is taken
+ * out of service. Faults and NVSentinel requests are counted per fleet, switch, PDU, driver and workload. Faults with the same driver and
+ * cause still count after their repair. Requested repairs, and those that have already drained their machine, continue.
  */
 export function gpuStormGuard(ports: Pick<Ports, "inventory" | "gpus" | "gpuRepairs" | "cluster" | "policy">, clock: Clock): Guard {
   const { cluster, gpuRepairs, gpus, inventory, policy } = ports;

@@ -7,8 +7,8 @@ import { annotationText, heldAsLastSeen, heldByNode, holdText, judgeLedger } fro
 import { allow, held, wait } from "../rules/verdict.ts";
 
 /**
- * During a freeze, set in the store or by the local STOP file, every act waits. The file is read first, so it works even while the store is
- * down.
+ * All actions wait during a freeze, whether it is set in the store or by the local STOP file. The file is read first, so it works even
+ * while the store is down.
  */
 export function freezeGuard(options: { stopFile: () => string | undefined; settings: Pick<Settings, "freeze"> }): Guard {
   const check: Guard["check"] = async () => {
@@ -21,10 +21,10 @@ export function freezeGuard(options: { stopFile: () => string | undefined; setti
 }
 
 /**
- * Blocks acts on a machine that is held: by a hold on the machine, its pool, its rack or everything, or by an annotation on its Node. A run
- * that has not acted yet is refused; a run that has acted waits. If the cluster does not answer, the hold last seen on the Node counts. It
- * also blocks powering on, because somebody may be working on a machine that is off. If no hold was seen, the machine can still be powered
- * on, and a person can still cut its power.
+ * Blocks actions on a machine with a hold on itself, its pool, its rack or the site, or with a hold annotation on its Node. A run that has
+ * changed nothing is refused; other runs wait. A hold also blocks powering on, because someone may be working on the machine. While the
+ * cluster is unreachable, the last seen annotation applies. If there was none, the machine can still be powered on, or forced off by an
+ * operator.
  */
 export function holdGuard(options: {
   settings: Settings;
@@ -60,7 +60,7 @@ export function holdGuard(options: {
   };
 }
 
-/** Refuses acts on a quarantined machine, and runs that would leave a machine on that is meant to be off, or off that is meant to be on. */
+/** Refuses actions on a quarantined machine, and runs that contradict the machine's desired power state. */
 export function ledgerGuard(of: (machine: string) => Promise<LedgerEntry>): Guard {
   const check: Guard["check"] = async (intent) => judgeLedger(await of(intent.machine), intent);
   return { name: "ledger", check, atGate: check };

@@ -76,10 +76,7 @@ async function askBmc(power: Powers, machine: string): Promise<BmcIdentity | Lig
   }
 }
 
-/**
- * The uuid that the BMC reports, the Node's systemUUID and the uuid in the inventory must agree. If the Node cannot be matched to the
- * machine, a person decides.
- */
+/** The UUIDs of the BMC, the Node and the inventory must match. Asks for approval if the Node cannot be matched to the machine. */
 export function identityGuard(options: {
   inventory: Inventory;
   power: Powers;

@@ -45,9 +45,9 @@ export const createJustFound =
 const gateMs = 700;
 
 /**
- * Only a machine that is still lost is fenced, because it may have come back while its run waited. Lightsout itself must have seen the
- * machine healthy and then lost: an event from another program is only a hint. If the machine is Ready again, the recovery is refused. If
- * it shows a sign of life or has no open incident, the recovery waits. If nobody was watching when it was lost, a person is asked.
+ * Fences only a machine that is still unresponsive, and that Lightsout itself saw healthy and then failing. The recovery is refused if the
+ * Node is Ready again, and waits if the machine shows a sign of life or has no open incident. Asks for approval if the machine failed while
+ * Lightsout was not watching.
  */
 export function lostGuard(
   ports: Pick<Ports, "inventory" | "power" | "cluster" | "os" | "history" | "restrictions">,

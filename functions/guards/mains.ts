@@ -8,9 +8,8 @@ import { concernsOf, hasOnlyOutlets, isCutByOutlets, type OutletIds, replacedDev
 import { type Answer, allow, ask, refuse } from "../rules/verdict.ts";
 
 /**
- * Only with `mains`. An outlet does not know which machine it feeds, so a person is asked before it is switched off, unless the machine's
- * drill has proven it. The outlets of a machine with a BMC are switched off only if a person agrees, whatever the trust, and not a second
- * time until that BMC has answered.
+ * Only with `mains`. Asks for approval before turning off an outlet, unless a drill verified that it feeds the machine. For a machine with
+ * a BMC it always asks, and does not turn the outlets off again until that BMC has responded.
  */
 export function mainsGuard(ports: Pick<Ports, "childRuns" | "drills" | "inventory" | "mains" | "power" | "restrictions">): Guard {
   const askAbout = async ({ event, function: { on }, machine }: ActIntent, about: readonly string[]): Promise<Answer> => {

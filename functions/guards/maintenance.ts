@@ -22,9 +22,9 @@ function concerns(intent: ActIntent): boolean {
 }
 
 /**
- * A Node that a person or another controller has cordoned or marked for maintenance gets no automatic restart or repair. The run waits for
- * 15 minutes, and then asks. A person's request, a UPS shutdown, a requested scale-down and a cordon that Talos set during a run of
- * Lightsout are exempt.
+ * Blocks automatic restarts and repairs of a Node that someone else cordoned or marked for maintenance. The run waits for 15 minutes, then
+ * asks for approval. Operators' requests, UPS shutdowns, requested scale-downs and cordons that Talos set during a Lightsout run are
+ * exempt.
  */
 export function maintenanceGuard(
   { cluster, inventory, power }: Pick<Ports, "cluster" | "inventory" | "power">,

@@ -21,9 +21,9 @@ import { type Answer, allow, refuse, wait } from "../rules/verdict.ts";
 const cutCommand = (machine: string) => `lightsout power off ${machine} --hard --confirm ${machine}`;
 
 /**
- * A control plane that was off during a restore of etcd is kept off: two such machines could start a second cluster with their old data. A
- * rebuild or an installation may start one while the others are off. A person who repeats its name may switch one on, because after a
- * failed restore it may have the only good data.
+ * Keeps a control plane off if it was off during an etcd restore, because two such machines could form a second cluster from their old
+ * data. A rebuild or an installation may start one while the others are off. An operator can power one on by confirming its name, because
+ * after a failed restore it may have the only good data.
  */
 export function oldEtcdGuard(
   options: Pick<Ports, "inventory" | "power"> & { ledger: Pick<Ledger, "of">; reservations: Reservations; runs: Runs; now: () => number },

@@ -27,10 +27,9 @@ import { bootIdIn } from "../rules/journals.ts";
 import { allow, ask, wait } from "../rules/verdict.ts";
 
 /**
- * A lost machine is power-cycled only once per loss. If any earlier run has switched its power since the loss and it did not come back, a
- * person decides whether it is cycled again. A recovery that a person requests after that counts as this decision, but the machine first
- * gets its time to boot. The cut of a repair counts too, until the machine has served for a while, and so does
- * that of an upgrade or a change of configuration whose reboot hung.
+ * Allows one power cycle per failure; a second one needs approval. Requesting a recovery is such an approval, but the machine first gets
+ * time to boot. Power cycles by a repair count too, until the machine has been healthy for a while, as do those after a hung reboot in an
+ * upgrade or configuration change.
  */
 export function againGuard(options: {
   incident: (machine: string) => Promise<Incident | undefined>;

@@ -4,8 +4,8 @@ import type { Policy } from "../rules/policy.ts";
 import { allow, wait } from "../rules/verdict.ts";
 
 /**
- * With `quiet:`, drills and upgrades do not begin during quiet hours, unless they were ordered with `--now`. A run that has begun goes on.
- * Recoveries, power orders and wakes never wait.
+ * With `quiet:`, drills and upgrades do not start during quiet hours, unless requested with `--now`. Runs in progress continue. Recoveries,
+ * power commands and wakes never wait.
  */
 export function quietGuard(policy: Pick<Policy, "quietUntil">, now: () => number): Guard {
   return {

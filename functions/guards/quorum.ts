@@ -37,11 +37,10 @@ interface QuorumOptions extends ControlPlaneSources, Pick<Ports, "talos" | "etcd
 }
 
 /**
- * Only one control plane may go down at a time, across all functions, and only while etcd keeps a healthy majority without it. A run
- * reserves the only slot before it checks etcd, so that two runs cannot each rely on the other's machine. It keeps the slot until it ends
- * or has to wait. If etcd does not answer, the act is not allowed. A person who confirms the machine's name may take down the only control
- * plane of a cluster, may restart one of two for an upgrade or a configuration, and with `--hard` may cut the power of any control plane,
- * whatever the state of etcd. If neither Talos nor `etcd` is configured, a person is asked whether etcd keeps its majority.
+ * Allows one control plane to go down at a time, across all functions, and only if etcd responds and keeps a healthy quorum without it. A
+ * run reserves the only slot before it checks etcd, and keeps it until it ends or has to wait. By confirming the machine's name, an
+ * operator can take down the only control plane, restart one of two for an upgrade or a configuration change, or force any off with
+ * `--hard`. Asks for approval if neither Talos nor `etcd` is configured.
  */
 export function quorumGuard(options: QuorumOptions): Guard {
   const { runs } = options;

@@ -5,9 +5,8 @@ import { fleet, nextStorms } from "../rules/storms.ts";
 import { allow, wait } from "../rules/verdict.ts";
 
 /**
- * When many machines are sick for one cause, something that they share is at fault, and restarts would only take more of them away. Until
- * that is over, and for a while after, no repair begins. One that has cordoned its machine goes on, and one that a person ordered does
- * not wait.
+ * Blocks new repairs while many machines are unhealthy for the same cause, and for a while afterwards, because restarts would only take
+ * more machines down. Requested repairs, and those that have already cordoned their machine, continue.
  */
 export function sickStormGuard(ports: Pick<Ports, "inventory" | "cluster" | "diagnoses" | "policy">, runtime: StormRuntime): Guard {
   const { clock } = runtime;

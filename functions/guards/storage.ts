@@ -5,10 +5,10 @@ import { isConfirmedCorrection, isHardOrder, mayStopWork, recovers, removes } fr
 import { type Answer, allow, ask, wait } from "../rules/verdict.ts";
 
 /**
- * If the cluster has replicated storage, runs take down one serving machine at a time, and only while the storage is healthy: the data of a
- * second one could be the last copy. A run reserves the only slot before it asks the storage, and keeps it until it ends. A recovery does
- * not wait, because its machine is away already. Nor does a person who switches a machine off, or cuts its power with `--hard`. If another
- * machine goes away in the middle of a run and the storage is not healthy, a person decides whether the run goes on.
+ * With replicated storage, allows one machine to be taken down at a time, and only while the storage is healthy, because a second machine
+ * could have the last replica. A run reserves the only slot before it checks the storage, and keeps it until it ends. Recoveries, an
+ * operator's power-off and `--hard` do not wait. If another machine goes down during a run and the storage is unhealthy, continuing needs
+ * approval.
  */
 export function storageGuard(options: {
   storage: Storage;

@@ -8,9 +8,8 @@ import { allow, wait } from "../rules/verdict.ts";
 import { cannotBeCut } from "../rules/ways.ts";
 
 /**
- * When many machines are lost at once, the network is the likely cause. Until that is over, and for a while after, no recovery begins. A
- * recovery that has already cut the power of its machine goes on, and so does that of a machine that can only be woken. The guard checks
- * the whole fleet and each switch and PDU, by the current state of the cluster.
+ * Blocks new recoveries during a mass failure and for a while afterwards, because the network is the likely cause. It checks the current
+ * state of the whole fleet, each switch and each PDU. A recovery continues if it has already powered its machine off, or can only wake it.
  */
 export function stormGuard(options: {
   nodes: () => Promise<readonly NodeView[]>;

@@ -30,9 +30,9 @@ function hasJustArrived(workload: string, one: Loss, other: Loss): boolean {
 }
 
 /**
- * Asks a person if the same workload ran on two machines that were lost within a day, because it may be the cause. Only a workload that
- * could take a machine down counts: it uses GPUs, has access to the host, is pinned to both machines by name, or is a single pod whose new
- * machine was lost soon after it arrived. A workload with many replicas runs everywhere and proves nothing.
+ * Asks for approval if the same workload ran on two machines that failed within a day, because it may be the cause. A workload counts only
+ * if it uses GPUs, has host access, is pinned to both machines by name, or is a single pod whose new machine failed soon after it arrived.
+ * Workloads with many replicas run everywhere, and are ignored.
  */
 export function repeatGuard(options: {
   incidents: () => Promise<readonly Loss[]>;

@@ -4,10 +4,7 @@ import { type Lapsed, trustNow } from "../fleet/restrictions.ts";
 import { byOperator, disrupts, returnsLate, sleeps, wakes } from "../rules/acts.ts";
 import { allow, ask } from "../rules/verdict.ts";
 
-/**
- * How much Lightsout may do to a machine: with `observe` it only shows what it would do, with `ask` a person must approve, with `auto` it
- * acts.
- */
+/** Applies the machine's trust: `observe` only reports, `ask` requires approval, and `auto` proceeds. */
 export function trustGuard(options: { settings: Settings; inventory: Inventory; lapsed?: Lapsed | undefined }): Guard {
   return {
     name: "trust",

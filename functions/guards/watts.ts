@@ -38,8 +38,8 @@ const answer = (veto: string | undefined): Answer =>
   veto === undefined ? allow("within the power cap") : wait(`${veto}. Power off another machine, or raise the limit`);
 
 /**
- * With a limit in `watts:`, a machine is switched on only if all machines that are on, each at the most that it has drawn, stay within the
- * limit. Otherwise the run waits. A machine that is power-cycled or recovered keeps its share, and always comes on again.
+ * With a limit in `watts:`, a power-on waits unless the peak draw of all running machines stays within the limit. A machine that is
+ * power-cycled or recovered keeps its share, and is always powered on again.
  */
 export function wattsGuard(
   limits: WattsLimits,

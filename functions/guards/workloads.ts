@@ -4,7 +4,7 @@ import type { ActIntent, Guard } from "#events";
 import { byOperator, disrupts, isConfirmedCorrection, recovers, takesDown } from "../rules/acts.ts";
 import { allow, ask, refuse } from "../rules/verdict.ts";
 
-/** Never interrupts a machine that runs Lightsout or its event store, unless a person confirms the machine's name in the request. */
+/** Never interrupts a machine that runs Lightsout or its event store, unless an operator confirms the machine's name in the request. */
 export function selfProtectionGuard(inventory: Inventory): Guard {
   const concerns = (intent: ActIntent) => inventory.machine(intent.machine).carriesLightsout && disrupts(intent);
   return {
@@ -20,7 +20,7 @@ export function selfProtectionGuard(inventory: Inventory): Guard {
   };
 }
 
-/** A person decides about pets: machines that are declared to be pets, and machines that run pet pods. */
+/** Asks for approval for machines that are declared as pets or run pet pods. */
 export function petGuard(options: { inventory: Inventory; pods: (machine: string) => Promise<readonly PodView[]> }): Guard {
   return {
     name: "pet",

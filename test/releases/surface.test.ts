@@ -54,7 +54,7 @@ test("every name that the manual on functions teaches has an example", () => {
   const imported = [...page.matchAll(/^import \{(.*)\} from "lightsout[/\w]*";/gm)].flatMap(
     ([, names = ""]) => names.match(/\w+(?=,| $)/g) ?? [],
   );
-  const steps = page.match(/(?<=^\| `step\.)\w+/gm) ?? [];
+  const steps = read("docs/reference/function-api.md").match(/(?<=^\| `step\.)\w+(?=\()/gm) ?? [];
   const files = ["events", "functions"].flatMap((folder) => globSync(`${folder}/**/*.ts`, { cwd: root }));
   const declared = /@example\n(?: *\*(?: .*)?\n)+? *\*\/\n(?: *\/\/.*\n)? *(?:export (?:async )?(?:\w+|\{) )?(\w+)/g;
   const shown = files.flatMap((file) => [...read(file).matchAll(declared)].map(([, name]) => name));
