@@ -25,7 +25,7 @@ export function trustGuard(options: { settings: Settings; inventory: Inventory; 
       if (returnsLate(intent)) return allow(`${why}, and it finishes a recovery that was allowed`);
       // A run that was allowed to power the machine off may power it on again.
       if (!intent.first && !disrupts(intent)) return allow(`${why}, and the run is already in progress`);
-      return ask(`For ${machine}, ${why}`);
+      return ask(`Automatic actions on ${machine} need approval: its ${why}`);
     },
   };
 }

@@ -189,7 +189,7 @@ test("trust observe: everything is decided and shown, and nothing is done", asyn
 test("trust ask: a recovery asks, and a person's own request does not", async () => {
   const rig = await startRig({ machines: rack.map((name) => ({ name, trust: "ask" as const })) });
   const run = await lost(rig);
-  await shows(rig, run, "For gpu-02, trust is ask");
+  await shows(rig, run, "Automatic actions on gpu-02 need approval: its trust is ask");
   await rig.answer(run, true, "carol");
   expect(await rig.ended(run)).toBe("ok");
   expect((await rig.lines(run)).filter((line) => line.startsWith("asked"))).toHaveLength(1);
@@ -228,7 +228,7 @@ test("trust ask: a recovery asks even if a person sent the event", async () => {
   await rig.clock.sleep(60_000);
   await seenToGo(rig);
   const run = await rig.say("node-lost", { machine: "gpu-02" }, { actor: "alice" });
-  await shows(rig, run, "For gpu-02, trust is ask");
+  await shows(rig, run, "Automatic actions on gpu-02 need approval: its trust is ask");
   expect(rig.world.machine("gpu-02").did).toEqual(untouched);
 });
 

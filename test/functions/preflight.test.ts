@@ -49,7 +49,7 @@ test.each<[string, (rig: Rig) => unknown, string[]]>([
   [
     "trust ask",
     (rig) => rig.say("trust-changed", { scope: "machine", name: "gpu-02", trust: "ask" }),
-    ["recovery ask trust: For gpu-02, trust is ask"],
+    ["recovery ask trust: Automatic actions on gpu-02 need approval: its trust is ask"],
   ],
   [
     "a machine that runs Lightsout",

@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import type { Question, RunDetails } from "#adapters/operator/port.ts";
+import { isObject } from "#plain";
 import type { Accepted } from "../accepted.ts";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
@@ -30,8 +31,9 @@ export function approveCommand(program: Command, shell: Shell): void {
         if (refuse && yes) throw new Failure("usage", "--yes and --refuse cannot be used together", { hint: "Use only one of them" });
         const question = await findQuestion(shell, given);
         const rollout = (await findRollout(shell, question))?.rollout;
-        const plan = rollout ? ["", ...rolloutLines(rollout)] : valueLines(question.plan, 4);
-        shell.say(...questionLines(question), ...plan, ...(refuse || shell.json ? [] : await stepLines(shell, question.run)));
+        const steps = refuse || shell.json ? [] : await stepLines(shell, question.run);
+        const plan = rollout ? ["", ...rolloutLines(rollout)] : valueLines(steps.length > 0 ? planDetails(question) : question.plan, 4);
+        shell.say(...questionLines(question), ...plan, ...steps);
         if (!refuse && !yes && !(await agrees(shell))) {
           shell.say("No decision was made. The request is still pending.");
           return "failed";
@@ -54,6 +56,12 @@ const questionLines = ({ ask, digest, from, function: name, machine, run, step, 
   `  asked    ${from}, until ${until}`,
   `  plan     ${digest}`,
 ];
+
+/** A guard's plan without the fields that the request and the list of steps already state. Other plans are shown whole. */
+function planDetails({ plan, step }: Question): Question["plan"] {
+  if (!step.startsWith("ask: ") || !isObject(plan)) return plan;
+  return Object.fromEntries(Object.entries(plan).filter(([field]) => !["function", "machine", "acts", "because"].includes(field)));
+}
 
 /** What follows an approval, as the dashboard lists it. A server without a dashboard does not say. */
 async function stepLines(shell: Shell, run: string): Promise<string[]> {
