@@ -125,12 +125,15 @@ export interface Step {
     readonly position: number;
     /** Whether this is only a plan (`--plan`), which skips every step that changes something. */
     readonly isPlan: boolean;
-    /** How often the run has begun anew after an interruption; absent if never. */
+    /** How often the run has restarted after an interruption; absent if never. */
     readonly restarts?: number;
   };
   /**
    * The run's pending mark (such as a cordon) of this kind, set or inherited. It changes during the run, so use it only inside
    * a step.
+   *
+   * @example
+   * const isCordoned = await step.read("check for our cordon", () => step.left("cordon") !== undefined);
    */
   left(kind: Obligation["kind"]): Obligation | undefined;
   /** The plans approved in this run so far. Like `left`, use it only inside a step. */

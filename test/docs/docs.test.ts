@@ -222,7 +222,13 @@ describe("every lightsout command in the pages is understood by a running Lights
         init: ({ scan: _, system: __, ...asked }) =>
           init({ ...asked, ...bmc, out: join(folder, "lightsout.yaml") }, env, { osAddress: lab.rack.osAddress }),
       });
-      const code = await cli.run(words(args).map((word) => (word.startsWith("https://") ? lab.lightsout.url : word)));
+      const typed = words(args).map((word) => (word.startsWith("https://") ? lab.lightsout.url : word));
+      // All pages share the lab, so a run may wait for another page's freeze or approval request. Only check that the flag exists.
+      if (typed.includes("--wait")) {
+        await cli.run([...typed, "--help"]);
+        expect(lines.join("\n")).toMatch(/^ +--wait\b/m);
+      }
+      const code = await cli.run(typed.filter((word) => word !== "--wait"));
       // 2 is a usage error, 3 no answer, 4 not authorised. No documented command may end with one of these.
       expect([0, 1, 5], lines.join("\n")).toContain(code);
     });

@@ -32,7 +32,7 @@ export function approveCommand(program: Command, shell: Shell): void {
         const question = await findQuestion(shell, given);
         const rollout = (await findRollout(shell, question))?.rollout;
         const steps = refuse || shell.json ? [] : await stepLines(shell, question.run);
-        const plan = rollout ? ["", ...rolloutLines(rollout)] : valueLines(steps.length > 0 ? planDetails(question) : question.plan, 4);
+        const plan = rollout ? ["", ...rolloutLines(rollout)] : valueLines(planDetails(question, steps.length > 0), 4);
         shell.say(...questionLines(question), ...plan, ...steps);
         if (!refuse && !yes && !(await agrees(shell))) {
           shell.say("No decision was made. The request is still pending.");
@@ -58,9 +58,10 @@ const questionLines = ({ ask, digest, from, function: name, machine, run, step, 
 ];
 
 /** A guard's plan without the fields that the request and the list of steps already state. Other plans are shown whole. */
-function planDetails({ plan, step }: Question): Question["plan"] {
+function planDetails({ plan, step }: Question, hasSteps: boolean): Question["plan"] {
   if (!step.startsWith("ask: ") || !isObject(plan)) return plan;
-  return Object.fromEntries(Object.entries(plan).filter(([field]) => !["function", "machine", "acts", "because"].includes(field)));
+  const stated = ["function", "machine", "because", ...(hasSteps ? ["acts"] : [])];
+  return Object.fromEntries(Object.entries(plan).filter(([field]) => !stated.includes(field)));
 }
 
 /** What follows an approval, as the dashboard lists it. A server without a dashboard does not say. */

@@ -77,12 +77,11 @@ test("a site's steps keep their names and results, even with the name of a built
   expect(await out("show w-1")).toMatch(steps);
 });
 
-test("approve gives a guard's reason once, and lists steps instead of every declared action", async () => {
+test("approve gives a guard's reason once, and lists the possible actions if the server has no list of steps", async () => {
   const { box, out, pass } = await start({ worker: { trust: "ask" } });
   box.hang();
   await pass(10);
   const shown = await out("approve w-1 --yes");
-  expect(shown.match(/trust\s+is\s+ask/g)).toHaveLength(1);
-  expect(shown).toMatch(/If you approve:\s+1\. Cordon/);
-  expect(shown).not.toContain("mains-off");
+  expect(shown.match(/trust\s+is\s+ask/g), shown).toHaveLength(1);
+  expect(shown).toMatch(/acts +cordon, power-off/);
 });
