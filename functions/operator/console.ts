@@ -83,7 +83,7 @@ export function createConsoles(
           ownReason ??= why;
           void serial.close();
         };
-        onCut(machine, () => close("Lightsout must force the power off, which the BMC refuses while a console is open"))
+        onCut(machine, () => close("Lightsout is forcing the machine off, which the BMC refuses while a console is open"))
           .then((stop) => over.promise.then(stop))
           .catch((error: unknown) => close(`it could keep the machine from being fenced: ${explain(error)}`));
       }

@@ -177,7 +177,7 @@ test("trust observe: everything is decided and shown, and nothing is done", asyn
   const box = rig.world.machine("gpu-02");
   const run = await lost(rig);
   expect(await rig.ended(run)).toBe("observed");
-  expect(await lastOf(rig, run)).toMatch(/would .* gpu-02 now.*trust is observe/);
+  expect(await lastOf(rig, run)).toMatch(/would cordon gpu-02.* power-cycle it.*trust is observe/);
   for (const type of ["power-off-requested", "power-cycle"]) {
     expect(await rig.ended(await rig.say(type, { machine: "gpu-03" }))).toBe("observed");
   }

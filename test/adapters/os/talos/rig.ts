@@ -33,9 +33,9 @@ export async function createRig(options: RigOptions = {}) {
     addressOf: (machine) => (machine === name ? { host: "127.0.0.1", port: box.port } : undefined),
     identityOf: () => ({ uuid: host.identity.uuid, serial: host.identity.serial }),
     clock,
-    // This is 2 s of real time, which a test host with two cores needs.
-    timeouts: { connect: 2000 * speed, call: 2000 * speed, etcd: 2000 * speed, long: 5000 * speed },
     ...over,
+    // This is 2 s of real time, which a test host with two cores needs. A test of another timeout must still get to connect.
+    timeouts: { connect: 2000 * speed, ...(over.timeouts ?? { call: 2000 * speed, etcd: 2000 * speed, long: 5000 * speed }) },
   });
   onTestFinished(async () => {
     await talos.close();
