@@ -17,7 +17,7 @@ test("the boot server knows the machine by its service tag, but by no other seri
   const { identity, macs } = scene.host("gpu");
   const script = async (uuid, serial) =>
     (await fetch(`${scene.lightsout.bootUrl}/ipxe?uuid=${uuid}&serial=${serial}&mac=${macs[0]}`)).text();
-  expect(await script(identity.uuid, "SN-GPU")).toContain("gpu boots from disk: network boot is disabled");
+  expect(await script(identity.uuid, "SN-GPU")).toContain("network boot is not enabled for gpu");
   expect(await script(identity.uuid, "SN-ELSE")).toContain("not a machine of the inventory");
   expect(await script("11111111-2222-4333-8444-555555555555", "SN-GPU")).toContain("not a machine of the inventory");
   scene.host("gpu").faults.hang = true;

@@ -116,7 +116,9 @@ const tolerance = 4;
  */
 export async function growth(read: Read, recipe: Recipe): Promise<Growth | undefined> {
   let size = 16;
-  while ((await cost(read, recipe.make(size), 1)) < harmlessMs) {
+  const isFast = async () => (await cost(read, recipe.make(size), 1)) < harmlessMs;
+  // One slow reading may be a garbage collection, which would end the search at a size that shows nothing.
+  while ((await isFast()) || (await isFast())) {
     if (size >= largest) return undefined;
     size = Math.ceil(size * 1.25);
   }

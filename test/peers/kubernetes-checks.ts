@@ -148,7 +148,7 @@ export function testChecks(site: () => { kube: Kubernetes; cluster: KubernetesCl
     await soon(async () => (await checks.jobState(machine, good)).is).toBe("passed");
     await checks.removeJob(good);
     await checks.removeJob(good);
-    expect(await checks.jobState(machine, good)).toMatchObject({ is: "failed", seen: expect.stringContaining("removed") });
+    expect(await checks.jobState(machine, good)).toMatchObject({ is: "failed", seen: expect.stringContaining("was deleted") });
     await soon(pods).toEqual([]);
     await cluster.uncordon(machine, by);
   });

@@ -218,8 +218,8 @@ describe("restarts, from the weakest to the strongest", () => {
     await rig.until("it asks", async () => (await rig.summary(run))?.status === "asking");
     const member = (await ports.capacity.fleet()).members.get(machine);
     const toCome = stepsToCome("gpu-repair", await rig.journal(run), member, { runtime: rig.runtime, ports, isBuiltin: () => true });
-    expect(toCome.map(({ what }) => what.split(" ", 2).join(" ")).join(", ")).toBe(
-      "Keep new, Wait up, Take it, Evict its, Reboot it, Shut it, See its, Put it",
+    expect(toCome.map(({ what }) => what.split(" ", 2).join(" ")).join(" | ")).toBe(
+      "Block new | Wait up | Cordon | Drain, if | Reboot through | Shut down, | Watch the | Uncordon",
     );
     await rig.answer(run, false);
     await clock.sleep(20 * minute);
