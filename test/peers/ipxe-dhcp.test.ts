@@ -163,7 +163,7 @@ describe.skipIf(!runs)("a real iPXE with DHCP and TFTP from the generated config
       ...["-serial", `file:${serial}`, "-device", "isa-debug-exit", "-netdev", "tap,id=n0,ifname=tap0,script=no,downscript=no"],
       ...hardware,
     ];
-    const child = spawn(iproute, inSpace(space, qemu ?? "", ...args), { stdio: "ignore", timeout: 280_000 });
+    const child = spawn(iproute, inSpace(space, qemu ?? "", ...args), { stdio: "ignore", timeout: 100_000 });
     children.add(child);
     await once(child, "exit");
     children.delete(child);
@@ -190,7 +190,7 @@ describe.skipIf(!runs)("a real iPXE with DHCP and TFTP from the generated config
     expect(armed).toContain(`talos.config=${url}/config/Z3B1LTAy.`);
   }, 60_000);
 
-  describe.skipIf(!existsSync(ovmf) && process.env.PEERS_REQUIRED !== "1")("OVMF", { timeout: 300_000 }, () => {
+  describe.skipIf(!existsSync(ovmf) && process.env.PEERS_REQUIRED !== "1")("OVMF", { timeout: 120_000 }, () => {
     beforeAll(async () => {
       await copyFile("/usr/lib/ipxe/snponly.efi", join(folder, "tftp", "snponly.efi"));
       await mkdir(join(folder, "esp/EFI/BOOT"), { recursive: true });
@@ -211,7 +211,7 @@ describe.skipIf(!runs)("a real iPXE with DHCP and TFTP from the generated config
       if (state === "armed") await arms.arm("gpu-02", { run: method, profile: uefiProfile, within: "10m" });
       const printed = await startOvmf(method);
       // The firmware falls back to other methods, so the first one must have reached iPXE.
-      expect(printed.split(">>Start ")[1], printed).toMatch(new RegExp(`^${method}.*Lightsout: gpu-02`, "s"));
+      expect(printed.split(">>Start ")[1], printed).toMatch(new RegExp(`^${method}.*Lightsout: [^\\n]*gpu-02`, "s"));
       expect(printed).toContain(state === "armed" ? `talos.platform=metal talos.config=${url}/config/` : "LOCAL-DISK-BOOT");
     });
   });

@@ -32,13 +32,15 @@ describe("the boot server", () => {
   });
 
   it("sets the wipe argument in one boot only", async () => {
-    const { arm, get, script } = await createRig();
+    const { arm, arms, get, script } = await createRig();
     await arm("gpu-02", "r1", { wipe: true });
     expect(await script(who)).toContain(" talos.experimental.wipe=system ");
     const again = await script(who);
     expect(again).toContain(" talos.experimental.wipe=system ");
     await (await get(/\/boot\/\S+\/initramfs-amd64\.xz/.exec(again)?.[0] ?? "")).arrayBuffer();
-    await expect.poll(() => script(who)).not.toContain("wipe");
+    // A new script replaces the token, so the download must be recorded first. A real machine boots in between.
+    await expect.poll(async () => (await arms.of("gpu-02"))?.wiping, { timeout: 30_000 }).toBe(false);
+    expect(await script(who)).not.toContain("wipe");
   });
 
   it("serves the first script to iPXE that was loaded over HTTP, and the script configures the network itself", async () => {
