@@ -17,10 +17,7 @@ import { cycledText } from "./upgrade/steps/hung-reboot.ts";
 import { keepPrevious, type RestartPorts, restartInto } from "./upgrade/steps/restart-into.ts";
 import { renewSnapshot, snapshotIfIndispensable } from "./upgrade/steps/small-cluster.ts";
 
-/**
- * Apply the configuration from a rollout's plan to one machine. Uses Talos's try mode first where possible, and drains only before a
- * reboot.
- */
+/** Apply a rollout's configuration to one machine. Uses Talos's try mode first where possible, and drains only before a reboot. */
 export default defineFunction(
   {
     id: "config-apply",

@@ -38,9 +38,9 @@ interface QuorumOptions extends ControlPlaneSources, Pick<Ports, "talos" | "etcd
 
 /**
  * Allows one control plane to go down at a time, across all functions, and only if etcd responds and keeps a healthy quorum without it. A
- * run reserves the only slot before it checks etcd, and keeps it until it ends or has to wait. By confirming the machine's name, an
- * operator can take down the only control plane, restart one of two for an upgrade or a configuration change, or force any off with
- * `--hard`. Asks for approval if neither Talos nor `etcd` is configured.
+ * run reserves the only slot before it checks etcd, so that two runs cannot rely on each other's machine, and keeps it until it ends or
+ * has to wait. By confirming the machine's name, an operator can take down the only control plane, restart one of two for an upgrade or a
+ * configuration change, or force any off with `--hard`. Asks for approval if neither Talos nor `etcd` is configured.
  */
 export function quorumGuard(options: QuorumOptions): Guard {
   const { runs } = options;

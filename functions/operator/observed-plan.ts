@@ -1,7 +1,7 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import { type Entry, encodeToken, type LedgerEntry, listed, type PowerSeen, powerKey, type RuntimeContext } from "#events";
 import type { Ports } from "../define.ts";
-import { fieldsOf } from "./screen/question.ts";
+import { collected, fieldsOf } from "./screen/question.ts";
 import { actsToCome, type PlanSources } from "./screen/steps-to-come.ts";
 
 type Sources = PlanSources & { readonly runtime: Pick<RuntimeContext, "picture">; readonly ports: Pick<Ports, "policy"> };
@@ -22,8 +22,7 @@ function powerText(verbs: readonly string[], { bmc }: Machine, subject: string):
 
 /** The pods that a recovery has found on its machine. */
 function podsText(journal: readonly Entry[]): string {
-  const evidence = journal.filter((entry) => entry.is === "done").findLast(({ step }) => step === "collect evidence");
-  const { pods } = fieldsOf(evidence?.result);
+  const { pods } = fieldsOf(collected(journal)?.result);
   return Array.isArray(pods) && pods.length > 0 ? listed(pods) : "its pods and volumes";
 }
 

@@ -53,7 +53,7 @@ function wipeFirst(plan: Readonly<Record<string, unknown>>, isBuiltin: boolean):
   return { wiped, kept, unread, declared, identity: machine, installs, ...more, ...others };
 }
 
-const collected = (journal: readonly Entry[]) => resultOf(journal, "collect evidence");
+export const collected = (journal: readonly Entry[]): ReturnType<typeof resultOf> => resultOf(journal, "collect evidence");
 
 /** The step in which a recovery has probed its machine. */
 export const probeIn = (journal: readonly Entry[]): ReturnType<typeof resultOf> => lastFinding(journal);
