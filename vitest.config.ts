@@ -39,6 +39,7 @@ export default defineConfig({
     // No test passes or fails by these: they end one that hangs, and a busy machine never reaches them.
     testTimeout: 180_000,
     hookTimeout: 60_000,
+    expect: { poll: { timeout: 60_000 } },
     pool: "forks",
     // The command line prints local times.
     env: { TZ: "UTC" },

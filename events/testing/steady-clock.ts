@@ -1,8 +1,15 @@
+import { performance as eventLoop } from "node:perf_hooks";
 import { type Clock, systemClock } from "../clock.ts";
 
 /** How often a timer checks that the event loop runs, and how much wall time each check may add at most, in milliseconds. */
 const everyMs = 10;
 const maxMs = 20;
+/**
+ * A check adds `busyMs`, and `idleWeight` times the event loop's idle time. Otherwise each turn of an overloaded loop would add `maxMs`, and
+ * on a fast clock, a request that takes a few turns would time out. Up to a load of 80 %, the clock keeps its full speed.
+ */
+const busyMs = 2;
+const idleWeight = 4;
 /** The timer stops after so many checks without a sleep or a reading. It costs over 1 % of a core, and tests never stop their clocks. */
 const maxIdleChecks = 100;
 
@@ -10,29 +17,39 @@ const maxIdleChecks = 100;
 let timer: NodeJS.Timeout | undefined;
 let passedMs = 0;
 let checkedAt = 0;
+let idleAtCheck = 0;
 let idleChecks = 0;
 let sleeps = 0;
 
+function sinceCheck(at: number): number {
+  const idleMs = eventLoop.nodeTiming.idleTime - idleAtCheck;
+  return Math.min(at - checkedAt, busyMs + idleWeight * idleMs, maxMs);
+}
+
+function advance(ms: number, at: number): void {
+  passedMs += ms;
+  checkedAt = at;
+  idleAtCheck = eventLoop.nodeTiming.idleTime;
+}
+
 function check(): void {
   const at = performance.now();
-  passedMs += Math.min(at - checkedAt, maxMs);
-  checkedAt = at;
+  advance(sinceCheck(at), at);
   idleChecks = sleeps > 0 ? 0 : idleChecks + 1;
   if (idleChecks < maxIdleChecks) return;
   clearInterval(timer);
   timer = undefined;
 }
 
-/** The milliseconds of wall time in which this process was able to run. Time in which no clock was used counts in full. */
+/** The milliseconds of wall time in which this process kept up. Time in which no clock was used counts in full. */
 function steadyMs(): number {
   const at = performance.now();
   idleChecks = 0;
   if (!timer) {
-    passedMs += at - checkedAt;
-    checkedAt = at;
+    advance(at - checkedAt, at);
     timer = setInterval(check, everyMs).unref();
   }
-  return passedMs + Math.min(at - checkedAt, maxMs);
+  return passedMs + sinceCheck(at);
 }
 
 /**

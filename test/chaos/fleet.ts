@@ -6,6 +6,7 @@ import { createIpmiTransport } from "#adapters/power/ipmi/transport.ts";
 import type { Power, Powers } from "#adapters/power/port.ts";
 import { createRedfishPower } from "#adapters/power/redfish/power.ts";
 import {
+  type Clock,
   createWorker,
   type EventStore,
   powerCycle,
@@ -13,9 +14,9 @@ import {
   powerOnRequested,
   readJournal,
   runResumeRequested,
-  scaledClock,
   type Worker,
 } from "#events";
+import { steadyClock } from "#events/testing/mod.ts";
 import { defineFunction } from "#functions/define.ts";
 import { forceOff, powerOn } from "#functions/fragments/power.ts";
 import { createDice, type Dice } from "#test/fuzz/mutate.ts";
@@ -84,7 +85,7 @@ interface Fleet {
 export async function fleetStorm(options: { rounds: number; seed: number; say: (line: string) => void }): Promise<Figures> {
   const { rounds, seed, say } = options;
   const dice = createDice(seed);
-  const clock = scaledClock(scale);
+  const clock = steadyClock(scale);
   const folder = memoryFolder("lightsout-fleet-");
   const store = await createEmbeddedStore({ path: join(folder, "fleet.db"), site: "fleet", clock });
   const fleet = await startFleet(dice, clock);
@@ -160,7 +161,7 @@ async function answerPeople(worker: Worker, store: EventStore, hosts: Fleet["hos
   }
 }
 
-async function startFleet(dice: Dice, clock: ReturnType<typeof scaledClock>): Promise<Fleet> {
+async function startFleet(dice: Dice, clock: Clock): Promise<Fleet> {
   const transport = createIpmiTransport({ clock });
   const hosts = new Map<string, Host>();
   const powers = new Map<string, Power>();

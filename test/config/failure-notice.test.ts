@@ -7,7 +7,8 @@ import { json } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { loadConfig } from "#config/load.ts";
 import { createFailureNotice } from "#config/serve/failure-notice.ts";
-import { LightsoutError, scaledClock } from "#events";
+import { LightsoutError } from "#events";
+import { steadyClock } from "#events/testing/mod.ts";
 import { newPlace } from "#test/adapters/embedded/place.ts";
 
 const webhook = (url: string) => `{ webhook: { url: "\${env:${url}}", secret: "\${env:SECRET}" } }`;
@@ -30,7 +31,7 @@ async function createSite(yaml: string) {
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => void server.close());
   const env = { HOOK: `http://127.0.0.1:${server.address().port}/`, SECRET: "0123456789abcdef".repeat(2), TMPDIR: folder };
-  const notice = () => createFailureNotice(file, { env, log: { note: () => undefined }, clock: scaledClock(1000) });
+  const notice = () => createFailureNotice(file, { env, log: { note: () => undefined }, clock: steadyClock(1000) });
   const start = (work = async () => loadConfig(file, { env })) => notice().starting(work, new AbortController().signal);
   return { env, file, folder, hook, notice, start };
 }

@@ -4,8 +4,9 @@ import { parseAllDocuments } from "yaml";
 import { createKubernetesCluster, manifestOf, permissions } from "#adapters/cluster/kubernetes/mod.ts";
 import { jobPermissions, usualJobNamespace } from "#adapters/cluster/kubernetes/permissions.ts";
 import { createStorage } from "#adapters/storage/mod.ts";
-import { scaledClock, systemClock } from "#events";
+import { systemClock } from "#events";
 import { mintPermit } from "#events/runtime/permit.ts";
+import { steadyClock } from "#events/testing/mod.ts";
 import { createHost } from "#test/lab/host.ts";
 import { createKubeApi } from "#test/lab/kube-api.ts";
 import { createCsr, servingRequest } from "#test/lab/kube-csr.ts";
@@ -74,14 +75,14 @@ test("rbac-remove.yaml grants only the deletion of Nodes, and a removal names ea
 
 /** A simulated cluster that judges by the roles in it, and the adapter with the account that they are for. */
 async function account(granted: readonly string[]) {
-  const clock = scaledClock(50);
+  const clock = steadyClock(50);
   const api = await createKubeApi({ hosts: [{ host: createHost({ name: "w1", clock }), node: "w1" }], clock, granted });
   const cluster = createKubernetesCluster({
     kubeconfig: { text: api.accountKubeconfig },
     site: "lab",
     nodeOf: String,
     machineOf: String,
-    clock: scaledClock(1),
+    clock: steadyClock(1),
     onProblem(error) {
       throw error;
     },

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { expect, it, onTestFinished } from "vitest";
 import { createCli } from "#adapters/cli/mod.ts";
 import { type ComposeOptions, compose } from "#config/wire/compose.ts";
-import { scaledClock } from "#events";
+import { steadyClock } from "#events/testing/mod.ts";
 import { declaredSite, secrets } from "#test/config/declared.ts";
 import { createHost } from "#test/lab/host.ts";
 import { createTalosApi } from "#test/lab/talos-api.ts";
@@ -84,7 +84,7 @@ it("a rollout of an unknown pool is refused, and the error suggests the nearest 
 });
 
 it("the difference between a running machine and its declaration is shown without secrets", async () => {
-  const clock = scaledClock(20);
+  const clock = steadyClock(20);
   const authority = createTalosAuthority();
   const box = await createTalosApi({ host: createHost({ name: "gpu-01", clock, gpus: 0, bootMs: 3000 }), clock, authority });
   onTestFinished(() => box.close());

@@ -52,7 +52,8 @@ describe.concurrent("the demo and the lab", { timeout: 600_000 }, () => {
     { all: true, least: 20, most: 40 },
   ])("the recovery is $least to $most timed lines with all: $all", async ({ all, least, most }, { expect }) => {
     const said: string[] = [];
-    expect(await demo({ all, json: false, once: true, out: (line) => said.push(printable(line, { coloured: false })) })).toBe(0);
+    const exit = await demo({ all, json: false, once: true, out: (line) => said.push(printable(line, { coloured: false })) });
+    expect(exit, said.join("\n")).toBe(0);
     const lines = said.filter((line) => line.includes("gpu-02 node-lost: "));
     for (const line of lines) expect(line).toMatch(/^\d\d:\d\d:\d\d {2}/);
     // A slow host adds the start or the retry of a step, and may add its end.

@@ -1,5 +1,6 @@
-import { setTimeout } from "node:timers/promises";
+import { setImmediate, setTimeout } from "node:timers/promises";
 import { expect, test } from "vitest";
+import { labSpeed } from "#config/demo/lab.ts";
 import { steadyClock } from "#events/testing/mod.ts";
 
 /** Blocks the event loop for this long. */
@@ -54,4 +55,20 @@ test("a wait ends when its signal is aborted", async () => {
   const waiting = clock.sleep(60_000, stop.signal);
   stop.abort(enough);
   await expect(waiting).rejects.toBe(enough);
+});
+
+test("ten turns of an overloaded event loop fit into the second for which the lab's gate trusts a reading", async () => {
+  const clock = steadyClock(labSpeed);
+  for (let turn = 0; turn < 10; turn += 1) {
+    stall(25);
+    await setImmediate();
+  }
+  expect(clock.mono()).toBeLessThan(1000);
+});
+
+test("a wait ends although the event loop is never idle", async () => {
+  const clock = steadyClock(1);
+  const waiting = clock.sleep(20).then(() => true);
+  while (!(await Promise.race([waiting, setImmediate(false)]))) stall(5);
+  expect(clock.mono()).toBeGreaterThanOrEqual(20);
 });

@@ -10,14 +10,14 @@ import {
   Watch,
 } from "@kubernetes/client-node";
 import { afterEach, describe, expect, test } from "vitest";
-import { scaledClock } from "#events";
+import { steadyClock } from "#events/testing/mod.ts";
 import { eventually } from "#test/eventually.ts";
 import { createHost, type Host } from "./host.ts";
 import { createKubeApi, type KubeApi, type Member } from "./kube-api.ts";
 
 /** The simulator is judged by Kubernetes' own JavaScript client, which this project did not write. */
 
-const clock = scaledClock(100);
+const clock = steadyClock(100);
 const opened: KubeApi[] = [];
 
 async function lab(names: string[], member: (host: Host) => Partial<Member> = () => ({})) {

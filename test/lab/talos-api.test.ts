@@ -5,7 +5,7 @@ import { ContainerDriver, ContainerdNamespace } from "#adapters/os/talos/gen/com
 import { State } from "#adapters/os/talos/gen/cosi_pb.ts";
 import { ImageService } from "#adapters/os/talos/gen/image_pb.ts";
 import { MachineService } from "#adapters/os/talos/gen/machine_pb.ts";
-import { scaledClock } from "#events";
+import { steadyClock } from "#events/testing/mod.ts";
 import { createHost } from "./host.ts";
 import { createTalosApi } from "./talos-api.ts";
 import { createTalosAuthority } from "./talos-cert.ts";
@@ -13,7 +13,7 @@ import { createTalosAuthority } from "./talos-cert.ts";
 const authority = createTalosAuthority();
 
 async function machine(version: string, more: Partial<Parameters<typeof createTalosApi>[0]> = {}) {
-  const clock = scaledClock(20);
+  const clock = steadyClock(20);
   const host = createHost({ name: "m1", clock, bootMs: 1000 });
   const api = await createTalosApi({ host, clock, authority, slot: { version }, ...more });
   const transport = createGrpcTransport({

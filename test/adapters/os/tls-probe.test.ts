@@ -2,7 +2,7 @@ import { type AddressInfo, createServer, type Server } from "node:net";
 import { createServer as createTlsServer } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import { createTlsProbe } from "#adapters/os/tls-probe.ts";
-import { scaledClock } from "#events";
+import { steadyClock } from "#events/testing/mod.ts";
 import { createLabCertificate } from "#test/lab/kube-cert.ts";
 
 const certificate = createLabCertificate("w1.lab");
@@ -33,7 +33,7 @@ async function closedPort(): Promise<number> {
 function ask(ports: { kubeletPort: number; talosPort: number }, timeoutMs = 2000, signal?: AbortSignal) {
   const probe = createTlsProbe({
     addressOf: (machine) => (machine === "m1" ? { host: "127.0.0.1", ...ports } : undefined),
-    clock: scaledClock(1),
+    clock: steadyClock(1),
     timeoutMs,
   });
   return probe.signsOfLife("m1", signal);
@@ -81,7 +81,7 @@ test("an alert, an unfinished handshake and data that is not TLS are answers", a
 test("an unknown machine and an unknown name do not answer", async () => {
   const probe = createTlsProbe({
     addressOf: (machine) => (machine === "m1" ? { host: "nowhere.invalid" } : undefined),
-    clock: scaledClock(1),
+    clock: steadyClock(1),
   });
   expect(await probe.signsOfLife("m2")).toEqual([]);
   for (const sign of await probe.signsOfLife("m1"))

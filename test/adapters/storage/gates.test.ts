@@ -14,7 +14,8 @@ import { parseConfig } from "#config/load.ts";
 import { machinesOf, patienceOf } from "#config/wire/machines.ts";
 import { createPins } from "#config/wire/pins.ts";
 import { knownAs, openGates } from "#config/wire/storage.ts";
-import { createMemoryStore, explain, scaledClock, systemClock } from "#events";
+import { createMemoryStore, explain, systemClock } from "#events";
+import { steadyClock } from "#events/testing/mod.ts";
 import { createLabCertificate } from "#test/lab/kube-cert.ts";
 import { createTrueNas, nvmeSession, session } from "#test/lab/truenas.ts";
 
@@ -32,7 +33,7 @@ function site(storage: object, { clock = systemClock, pins = createPins(createMe
   const { held } = createGates({
     gates: openGates(config.storage, pins, clock),
     knownAs: async (name) => knownAs(config.storage, inventory.machine(name), name === "b" ? node : undefined),
-    clock: scaledClock(1000),
+    clock: steadyClock(1000),
   });
   return { held, doctor: (pinned?: Map<string, string>) => checkStorage(config, { inventory, nodes: [node], pinned }) };
 }
@@ -119,7 +120,7 @@ test.each([
 test("gives up on a silent TrueNAS", async () => {
   const { nas, truenas } = await startNas();
   nas.fault = "is silent";
-  await expect(site({ truenas }, { clock: scaledClock(50) }).held("a")).rejects.toThrow("no answer within 10 s");
+  await expect(site({ truenas }, { clock: steadyClock(50) }).held("a")).rejects.toThrow("no answer within 10 s");
 });
 
 test.each(["first use", "pin", "ca"] as const)("sends the key only to the certificate that is trusted by %s", async (way) => {

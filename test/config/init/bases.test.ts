@@ -7,7 +7,8 @@ import { createTalos } from "#adapters/os/talos/mod.ts";
 import { saveBases } from "#config/init/cluster/bases.ts";
 import { parseConfig } from "#config/load.ts";
 import { compose } from "#config/wire/compose.ts";
-import { scaledClock, systemClock } from "#events";
+import { systemClock } from "#events";
+import { steadyClock } from "#events/testing/mod.ts";
 import { readChange } from "#functions/upgrade/steps/config-change.ts";
 import { createRig } from "#test/adapters/cli/rig.ts";
 import { generated } from "#test/lab/generated-config.ts";
@@ -49,7 +50,7 @@ const machines: Record<string, { config: string; slot?: object; talos?: object; 
 };
 
 async function start(names: readonly string[]) {
-  const clock = scaledClock(20);
+  const clock = steadyClock(20);
   const folder = mkdtempSync(join(tmpdir(), "bases-"));
   const boxes = new Map<string, TalosApi>();
   for (const name of names) {

@@ -7,7 +7,8 @@ import { readSubnet, scan } from "#config/init/scan.ts";
 import { loadConfig } from "#config/load.ts";
 import { createPins } from "#config/wire/pins.ts";
 import { openStore } from "#config/wire/stores.ts";
-import { scaledClock, systemClock } from "#events";
+import { systemClock } from "#events";
+import { steadyClock } from "#events/testing/mod.ts";
 import { forTest } from "#test/contracts/chat/rig.ts";
 import { createAmtBmc } from "#test/lab/amt-bmc.ts";
 import { createHost } from "#test/lab/host.ts";
@@ -20,7 +21,7 @@ import { env, login, newFile, run as runInit } from "./run.ts";
 
 const clock = systemClock;
 // AMT gets one request a second, and a scan pauses.
-const run: typeof runInit = (file, port, more) => runInit(file, port, { around: { clock: scaledClock(100) }, ...more });
+const run: typeof runInit = (file, port, more) => runInit(file, port, { around: { clock: steadyClock(100) }, ...more });
 const hostOf = (name: string) => createHost({ name, clock });
 const machinesOf = (file: string) => loadConfig(file, { env, unset: true }).config.machines;
 

@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { createKubernetesCluster } from "#adapters/cluster/kubernetes/mod.ts";
-import { explain, scaledClock, systemClock } from "#events";
+import { explain, systemClock } from "#events";
+import { steadyClock } from "#events/testing/mod.ts";
 import { createHost } from "#test/lab/host.ts";
 import { createKubeApi } from "#test/lab/kube-api.ts";
 import type { SimNode } from "#test/lab/kube-objects.ts";
@@ -10,7 +11,7 @@ const by = { run: "r1", inherited: [] };
 
 /** A cluster of the machine w1 with one GPU. */
 async function start(granted = ["rbac.yaml", "rbac-scale.yaml"]) {
-  const clock = scaledClock(100);
+  const clock = steadyClock(100);
   const host = createHost({ name: "w1", clock, gpus: 1, bootMs: 1000 });
   const api = await createKubeApi({ hosts: [{ host, node: "w1" }], clock, granted });
   const problems: string[] = [];

@@ -1,7 +1,8 @@
 import { onTestFinished, vi } from "vitest";
 import { createTalos, type TalosOptions } from "#adapters/os/talos/mod.ts";
-import { type ActVerb, DeviceError, type Permit, scaledClock, UnsupportedError } from "#events";
+import { type ActVerb, DeviceError, type Permit, UnsupportedError } from "#events";
 import { mintPermit } from "#events/runtime/permit.ts";
+import { steadyClock } from "#events/testing/mod.ts";
 import { createHost } from "#test/lab/host.ts";
 import { createTalosApi } from "#test/lab/talos-api.ts";
 import { createTalosAuthority, type TalosAuthority } from "#test/lab/talos-cert.ts";
@@ -24,7 +25,7 @@ export interface RigOptions extends Omit<Parameters<typeof createTalosApi>[0], "
 /** A machine with Talos, and our client of it, over real mutual TLS. Waits pass twenty times as fast. */
 export async function createRig(options: RigOptions = {}) {
   const { version = "v1.13.9", roles = ["os:admin"], name = "m1", signedBy = authority, talos: over = {}, ...api } = options;
-  const clock = scaledClock(speed);
+  const clock = steadyClock(speed);
   const host = createHost({ name, clock, gpus: 2, bootMs: 3000, offMs: 500, shutdownMs: 1000 });
   const slot = { version, ...("schematic" in options ? { schematic: options.schematic } : {}) };
   const box = await createTalosApi({ host, clock, authority: signedBy, slot, ...api });

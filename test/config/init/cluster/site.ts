@@ -3,7 +3,7 @@ import { dirname, join } from "node:path";
 import { createCli } from "#adapters/cli/mod.ts";
 import { type Around, initCluster } from "#config/init/cluster/cluster.ts";
 import { loadConfig } from "#config/load.ts";
-import { scaledClock } from "#events";
+import { steadyClock } from "#events/testing/mod.ts";
 import { forTest } from "#test/contracts/chat/rig.ts";
 import { createRack, type RackMachine } from "#test/lab/rack.ts";
 import { login, newFile } from "../run.ts";
@@ -41,7 +41,7 @@ export async function site(machines: readonly RackMachine[], around: Around = {}
       demo: async () => 0,
       doctor: async () => [],
       schema: async () => ({}),
-      init: (asked) => initCluster(asked, env, { clock: scaledClock(100), osAddress: rack.osAddress, ...around }),
+      init: (asked) => initCluster(asked, env, { clock: steadyClock(100), osAddress: rack.osAddress, ...around }),
     });
     return { exit: await cli.run(line.split(" ")), out: lines.join("\n") };
   };

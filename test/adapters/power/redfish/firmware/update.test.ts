@@ -4,7 +4,8 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { describe, expect, test, vi } from "vitest";
 import { checkImage } from "#adapters/power/firmware/image.ts";
-import { GateClosedError, scaledClock } from "#events";
+import { GateClosedError } from "#events";
+import { steadyClock } from "#events/testing/mod.ts";
 import { verdict } from "../rig.ts";
 import { firmwareRig, image, permit } from "./rig.ts";
 
@@ -214,7 +215,7 @@ test.each(["dell", "hpe"] as const)("sending 24 MiB to %s holds less than 4 MiB"
     collect();
     return process.memoryUsage().arrayBuffers;
   };
-  const { firmware } = await firmwareRig(vendor, { clock: scaledClock(50) });
+  const { firmware } = await firmwareRig(vendor, { clock: steadyClock(50) });
   const large = await image("bios", { bytes: 24 * 2 ** 20 });
   const before = held();
   const byQuarter = new Map<number, number>();
