@@ -5,17 +5,17 @@ import { expect, it, onTestFinished } from "vitest";
 import { createCli } from "#adapters/cli/mod.ts";
 import { startLab } from "#config/demo/lab.ts";
 
-it("config apply shows a difference without secrets, tries it on Talos, and keeps it", { timeout: 120_000 }, async () => {
+async function startSite(workers) {
   const folder = mkdtempSync(join(tmpdir(), "lightsout-patch-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const file = join(folder, "patch.yaml");
   const patch = (text: string) => writeFileSync(file, `machine: ${text}\n`, { mode: 0o600 });
-  patch("{ sysctls: { vm.swappiness: '7' }, registries: { config: { r.example: { auth: { username: u, password: hunter2 } } } } }");
+  patch("{}");
   const lab = await startLab({
     log: { fact: () => undefined, note: () => undefined },
     machines: [
       { name: "cp-01", bmc: "dell", model: "Box", role: "control-plane" },
-      { name: "worker-01", bmc: "dell", model: "Box" },
+      ...workers.map((name) => ({ name, bmc: "dell", model: "Box" })),
     ],
     more: { pools: { worker: { talos: { patches: [file] }, upgrade: { maxUnavailable: "50%" } } } },
   });
@@ -26,7 +26,12 @@ it("config apply shows a difference without secrets, tries it on Talos, and keep
     const exit = await createCli({ out: say, err: say, env: { LIGHTSOUT_URL: lab.lightsout.url } }).run(line.split(" "));
     return { exit, out: lines.join("\n") };
   };
+  return { patch, run };
+}
 
+it("config apply shows a difference without secrets, tries it on Talos, and keeps it", async () => {
+  const { patch, run } = await startSite(["worker-01"]);
+  patch("{ sysctls: { vm.swappiness: '7' }, registries: { config: { r.example: { auth: { username: u, password: hunter2 } } } } }");
   const asked = await run("config apply --pool worker --skip-boot-test --wait");
   expect(asked.out).toContain("Takes effect only at boot: machine.registries.config.*.auth");
   expect(asked.out).toMatch(/worker-01 +\w{12} +\w{12} +planned +canary\n/);
@@ -49,4 +54,16 @@ it("config apply shows a difference without secrets, tries it on Talos, and keep
     exit: 1,
     out: expect.stringContaining("secrets of the cluster (machine.token)"),
   });
+});
+
+it("config apply refuses a static address that two machines share, but not an anycast address", async () => {
+  const { patch, run } = await startSite(["worker-01", "worker-02"]);
+  patch("{ network: { interfaces: [{ interface: eno1, addresses: [10.0.20.11/24] }] } }");
+  const refused = { exit: 1, out: expect.stringContaining("10.0.20.11 is also an address of worker-02") };
+  expect(await run("config apply worker-01 --plan")).toEqual(refused);
+  expect(await run("config apply --pool worker --wait")).toEqual(refused);
+  expect(await run("config apply cp-01 --plan")).toMatchObject({ exit: 0 });
+
+  patch("{ network: { interfaces: [{ interface: lo, addresses: [10.0.20.11/32] }] } }");
+  expect(await run("config apply --pool worker --plan")).toEqual({ exit: 0, out: expect.stringContaining("10.0.20.11") });
 });

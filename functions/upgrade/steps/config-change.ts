@@ -1,4 +1,4 @@
-import type { KubernetesComponent, VolumeChange } from "#adapters/machineconfig/port.ts";
+import type { ConfigProblem, KubernetesComponent, VolumeChange } from "#adapters/machineconfig/port.ts";
 import type { Talos } from "#adapters/os/port.ts";
 import { isOlder, listed, RefusedError, UnsupportedError } from "#events";
 import type { Ports } from "../../define.ts";
@@ -57,14 +57,22 @@ export function withKubernetesOf(other: string, text: string, { configs }: Pick<
   }, text);
 }
 
+const cannotApply = (machine: string, why: string, hint: string): RefusedError =>
+  new RefusedError(`Cannot apply the declared configuration to ${machine}: ${why}`, { code: "LO_MACHINE_CONFIG", hint });
+
+/** Refuses with the first error. Warnings pass. */
+export function requireNoErrors(machine: string, problems: readonly ConfigProblem[]): void {
+  const error = problems.find(({ level }) => level === "error");
+  if (error) throw cannotApply(machine, [error.path, error.message].filter(Boolean).join(": "), `lightsout config check ${machine}`);
+}
+
 /**
  * Compares what a machine runs with its declared configuration, and has the machine check that in a dry run. Returns `null` if they are the
  * same. Refuses a configuration that has an error, has other secrets of the cluster, or would make a volume unusable.
  */
 export async function readChange(machine: string, ports: Comparing, signal: AbortSignal): Promise<ConfigChange | null> {
   const { configs } = ports;
-  const refuse = (why: string, hint: string) =>
-    new RefusedError(`Cannot apply the declared configuration to ${machine}: ${why}`, { code: "LO_MACHINE_CONFIG", hint });
+  const refuse = (why: string, hint: string): RefusedError => cannotApply(machine, why, hint);
   const talos = ports.talos.of(machine);
   const [running, stored, { tag }] = await Promise.all([
     talos.configuration(signal),
@@ -83,8 +91,7 @@ export async function readChange(machine: string, ports: Comparing, signal: Abor
       "Generate its base configuration from this cluster's secrets. To replace a CA, use talosctl rotate-ca, and then update the base";
     throw refuse(`it would change secrets of the cluster (${listed(secrets)})`, hint);
   }
-  const problem = (await configs.problems(machine)).find(({ level }) => level === "error");
-  if (problem) throw refuse([problem.path, problem.message].filter(Boolean).join(": "), `lightsout config check ${machine}`);
+  requireNoErrors(machine, await configs.problems(machine));
   const effects = configs.effects?.(wanted, running, tag);
   const fatal = await fatalChange(effects?.volumes ?? [], talos, signal);
   if (fatal)

@@ -1,13 +1,22 @@
 import { compareIdentity, explain, listed, RefusedError } from "#events";
 import type { Ports } from "../../define.ts";
-import { canariesText, cycleText, type MachinePlan, namedOnly, paceText, planRollout, type Scope } from "../../fragments/rollout-plan.ts";
+import {
+  canariesText,
+  cycleText,
+  type MachinePlan,
+  machinesIn,
+  namedOnly,
+  paceText,
+  planRollout,
+  type Scope,
+} from "../../fragments/rollout-plan.ts";
 import { sleepNow } from "../../fragments/sleeper.ts";
 import { controlPlanesOf, etcdOf, pictureOf } from "../../probes/etcd-picture.ts";
 import { hasEtcdFailedToStart } from "../../probes/etcd-service.ts";
 import { judgeQuorum, memberNameOf } from "../../rules/etcd.ts";
 import { type Planned, type RolloutPlan, subjects } from "../rules/rollout-plan.ts";
 import { kindOf } from "../rules/waves.ts";
-import { type ConfigChange, readChange } from "./config-change.ts";
+import { type ConfigChange, readChange, requireNoErrors } from "./config-change.ts";
 import { ownFlaw, unlessUnreadable } from "./config-health.ts";
 import { hasOpenTrial } from "./config-trial.ts";
 import { createLookAtNodes, type RolloutPorts, roomFor } from "./rollout-room.ts";
@@ -24,7 +33,14 @@ export interface ConfigRequest extends Scope {
 
 /** Plans the rollout of the declared configuration. */
 export async function planConfigRollout(request: ConfigRequest, ports: PlanPorts, signal: AbortSignal): Promise<RolloutPlan> {
-  const found = await planRollout(request, (machine) => examine(machine, request, ports, signal), ports, signal);
+  // A search reads the files of every machine, so the rollout searches once, and the runs for its machines do not.
+  const duplicates = await ports.configs.duplicates?.(machinesIn(request, ports), ports.inventory.machines());
+  const planMachine = async (machine: string): Promise<MachinePlan> => {
+    const examined = await examine(machine, request, ports, signal);
+    if (examined.is === "due") requireNoErrors(machine, duplicates?.get(machine) ?? []);
+    return examined;
+  };
+  const found = await planRollout(request, planMachine, ports, signal);
   const withCanary = new Set(found.order.filter(({ canary }) => canary).map(kindOf));
   const isTested = (one: Planned): boolean => one.canary || (!one.corrects && !withCanary.has(kindOf(one)));
   const order = found.order.map((one) => (isTested(one) && needsBootTest(one, request) ? { ...one, reboots: true } : one));
