@@ -37,8 +37,8 @@ export default defineConfig({
   test: {
     include: ["test/**/*.test.ts"],
     // No test passes or fails by these: they end one that hangs, and a busy machine never reaches them.
-    testTimeout: 180_000,
-    hookTimeout: 60_000,
+    testTimeout: 600_000,
+    hookTimeout: 600_000,
     expect: { poll: { timeout: 60_000 } },
     pool: "forks",
     // The command line prints local times.

@@ -9,7 +9,6 @@ const nats = programs.newNats === "" ? "nats" : "cluster";
 /** A short round of what `npm run chaos` does a thousand times. */
 for (const store of ["embedded", nats] as const) {
   test.concurrent(`workers are killed, stopped and given other clocks at random, and nothing is lost, doubled or stuck; store: ${store}`, {
-    timeout: 600_000,
     tags: store === "embedded" ? [] : ["peer"],
   }, async ({ expect, skip }) => {
     skip(store === "nats" && programs.nats === "");

@@ -5,9 +5,7 @@ import { expect, test } from "vitest";
 const program = (name: string) => fileURLToPath(new URL(`../${name}/run.ts`, import.meta.url));
 const command = (name: string, ...args: string[]) => spawnSync(process.execPath, [program(name), ...args], { encoding: "utf8" });
 
-test("BMCs on a bad network: nothing is lost, doubled or stuck, and the chaos command ends with one line of figures", {
-  timeout: 240_000,
-}, () => {
+test("BMCs on a bad network: nothing is lost, doubled or stuck, and the chaos command ends with one line of figures", () => {
   const { status, stdout } = command("chaos", "--seed", "3", "--rounds", "25", "--store", "fleet");
   const figures = JSON.parse(stdout.trimEnd().split("\n").at(-1) ?? "");
   expect(figures, stdout).toEqual({

@@ -73,29 +73,25 @@ test("a second start beside a running Lightsout notifies nobody", async () => {
   expect(hook.messages).toEqual([]);
 });
 
-test.runIf(existsSync("/usr/bin/prlimit"))(
-  "after an I/O error, serve notifies and exits, and its store opens again",
-  { timeout: 240_000 },
-  async () => {
-    const { env, file, hook } = await createSite(valid);
-    const serve = async () => {
-      const child = spawn(process.execPath, ["config/main.ts", "serve", "--config", file], {
-        env: { ...env, LIGHTSOUT_LISTEN: "127.0.0.1:0" },
+test.runIf(existsSync("/usr/bin/prlimit"))("after an I/O error, serve notifies and exits, and its store opens again", async () => {
+  const { env, file, hook } = await createSite(valid);
+  const serve = async () => {
+    const child = spawn(process.execPath, ["config/main.ts", "serve", "--config", file], {
+      env: { ...env, LIGHTSOUT_LISTEN: "127.0.0.1:0" },
+    });
+    onTestFinished(() => void child.kill("SIGKILL"));
+    let output = "";
+    for (const stream of [child.stdout, child.stderr])
+      stream.on("data", (chunk) => {
+        output += chunk;
       });
-      onTestFinished(() => void child.kill("SIGKILL"));
-      let output = "";
-      for (const stream of [child.stdout, child.stderr])
-        stream.on("data", (chunk) => {
-          output += chunk;
-        });
-      await expect.poll(() => output, { timeout: 90_000 }).toContain("serves at");
-      return child;
-    };
-    const first = await serve();
-    // SQLite reports a write beyond the limit for file sizes as an I/O error.
-    execFileSync("/usr/bin/prlimit", [`--pid=${first.pid}`, "--fsize=1024"]);
-    expect(await once(first, "exit")).toEqual([1, null]);
-    expect(hook.messages).toEqual([expect.stringMatching(/cannot write to its store.*disk I\/O error/)]);
-    await serve();
-  },
-);
+    await expect.poll(() => output, { timeout: 90_000 }).toContain("serves at");
+    return child;
+  };
+  const first = await serve();
+  // SQLite reports a write beyond the limit for file sizes as an I/O error.
+  execFileSync("/usr/bin/prlimit", [`--pid=${first.pid}`, "--fsize=1024"]);
+  expect(await once(first, "exit")).toEqual([1, null]);
+  expect(hook.messages).toEqual([expect.stringMatching(/cannot write to its store.*disk I\/O error/)]);
+  await serve();
+});

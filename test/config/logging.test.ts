@@ -44,7 +44,7 @@ test("the JSON log cannot control a terminal that shows it, and can be parsed wi
   expect(said.map((line) => JSON.parse(line))).toMatchObject([{ key: run.key, step: evil }, {}, {}, { reason: evil, msg: "refused" }]);
 });
 
-test("texts from a hostile BMC in the output of serve do not control the terminal", { timeout: 120_000 }, async () => {
+test("texts from a hostile BMC in the output of serve do not control the terminal", async () => {
   const rack = await createRack({ machines: [{ name: "gpu-01", bmc: "dell", model: "R740" }], scale: 20 });
   onTestFinished(() => rack.close());
   rack.host("gpu-01").faults.reports = { serial: evil };

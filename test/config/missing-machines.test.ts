@@ -65,7 +65,7 @@ async function createSite(csv: string) {
 
 const idIn = (text = "") => /lightsout config accept ([0-9a-f]{12})/.exec(text)?.[1] ?? "";
 
-test("a file that lacks more than 5 % of the machines is used when a person accepts exactly this file", { timeout: 120_000 }, async () => {
+test("a file that lacks more than 5 % of the machines is used when a person accepts exactly this file", async () => {
   const site = await createSite(machines(100));
   const { call, count } = await site.start();
   site.write(machines(95));
@@ -95,7 +95,7 @@ test("a file that lacks more than 5 % of the machines is used when a person acce
   expect(count()).toBe(50);
 });
 
-test("small steps add up, also across a restart, and an acceptance does not outlast the next file", { timeout: 120_000 }, async () => {
+test("small steps add up, also across a restart, and an acceptance does not outlast the next file", async () => {
   const site = await createSite(machines(100));
   await site.start();
   const restartWith = (count: number) => {
@@ -134,7 +134,7 @@ test("a change of the pools does not make Lightsout forget the machines that wer
   expect(await judgeMissing(store, hall(96), hall(92), file)).toMatchObject({ code: "LO_MACHINES_MISSING" });
 });
 
-test("in a small rack a few machines may be removed at once, but not all", { timeout: 120_000 }, async () => {
+test("in a small rack a few machines may be removed at once, but not all", async () => {
   const site = await createSite(machines(7));
   const { count } = await site.start();
   site.write(machines(3));
@@ -145,7 +145,7 @@ test("in a small rack a few machines may be removed at once, but not all", { tim
   expect(count()).toBe(3);
 });
 
-test("machines in lightsout.yaml are protected in the same way", { timeout: 120_000 }, async () => {
+test("machines in lightsout.yaml are protected in the same way", async () => {
   const site = await createSite("");
   const inYaml = (count: number) => {
     const names = Array.from({ length: count }, (_, index) => `  gpu-${index}: { pool: gpu }\n`);
@@ -162,7 +162,7 @@ test("machines in lightsout.yaml are protected in the same way", { timeout: 120_
   await eventually(() => expect(count()).toBe(11));
 });
 
-test("a file that is still being written removes no machine, and an incomplete one is not used", { timeout: 120_000 }, async () => {
+test("a file that is still being written removes no machine, and an incomplete one is not used", async () => {
   const site = await createSite(machines(100));
   const { count } = await site.start();
   const text = machines(100, 1);
@@ -177,7 +177,7 @@ test("a file that is still being written removes no machine, and an incomplete o
   await site.says("it adds gpu-100; removes gpu-000");
 });
 
-test("after a restart the previous machines are used until the file is complete again or accepted", { timeout: 120_000 }, async () => {
+test("after a restart the previous machines are used until the file is complete again or accepted", async () => {
   const site = await createSite(machines(100));
   await site.start();
   for (const [csv, why] of [
@@ -202,7 +202,7 @@ test("after a restart the previous machines are used until the file is complete 
   expect((await site.restart()).count()).toBe(20);
 });
 
-test("if the previous machines cannot be used either, the file must be accepted at the start", { timeout: 120_000 }, async () => {
+test("if the previous machines cannot be used either, the file must be accepted at the start", async () => {
   const header = "name,bmc.kind,bmc.address,bmc.user,bmc.password";
   const rows = (count: number, secret: string, from = 0) =>
     Array.from({ length: count }, (_, index) => `m-${from + index},ipmi,m-${from + index}.bmc.invalid,op,\${file:./${secret}}\n`).join("");

@@ -32,7 +32,7 @@ async function served(more: string, until: RegExp, flags: string[] = []): Promis
   return { code: await ended, said };
 }
 
-test("while trust is observe, the rack is shown at the start, with the next steps", { timeout: 120_000 }, async () => {
+test("while trust is observe, the rack is shown at the start, with the next steps", async () => {
   const { code, said } = await served("", /lightsout drill <machine>/);
   expect(said).toMatch(/desk-01 +no Node +none +no BMC +\? 0\/3 +✘ +never +observe/);
   expect(said).toContain("desk-01, desk-02: everything refused (bmc): it has no BMC");
@@ -41,13 +41,13 @@ test("while trust is observe, the rack is shown at the start, with the next step
   expect(code).toBe(0);
 });
 
-test("with more trust, the next steps are not shown", { timeout: 120_000 }, async () => {
+test("with more trust, the next steps are not shown", async () => {
   const { code, said } = await served("trust: ask", /ask: desk-01, desk-02/);
   expect(said).not.toContain("Next steps");
   expect(code).toBe(0);
 });
 
-test("the start shows the trust in force, and the process ends although a socket opens during the stop", { timeout: 120_000 }, async () => {
+test("the start shows the trust in force, and the process ends although a socket opens during the stop", async () => {
   const opens = 'process.once("SIGTERM", () => process.getBuiltinModule("net").createServer().listen(0, "127.0.0.1"))';
   const { code, said } = await served("trust: auto", /^auto\b/m, ["--import", `data:text/javascript,${opens}`]);
   expect(said).toMatch(/^ask: desk-01, desk-02 .*^auto is set for desk-01, desk-02, but is treated as ask/ms);

@@ -37,9 +37,7 @@ function serve(text: string) {
 const config = (machines: string, more = "") =>
   `store: { embedded: { path: ./lab.db } }\nhttp: { listen: "127.0.0.1:0" }\n${more}machines:\n${machines}`;
 
-test("serve reads its file when it changes and on SIGHUP; a file with errors changes nothing, and the log names the line", {
-  timeout: 120_000,
-}, async () => {
+test("serve reads its file when it changes and on SIGHUP; a file with errors changes nothing, and the log names the line", async () => {
   const { child, ended, file, said, says, write } = serve(config("  - name: one\n"));
   await says("serves at");
   const url = /serves at (http:\/\/[\d.:]+)/.exec(said())?.[1] ?? "";
@@ -75,9 +73,7 @@ test("serve reads its file when it changes and on SIGHUP; a file with errors cha
   expect(await ended).toBe(0);
 });
 
-test("a file that everybody may write to is not used until its mode is corrected; the previous configuration stays in use", {
-  timeout: 120_000,
-}, async () => {
+test("a file that everybody may write to is not used until its mode is corrected; the previous configuration stays in use", async () => {
   const { file, said, says } = serve(config("  - name: one\n"));
   await says("serves at");
   // Editors and umasks may leave wide permissions. Lightsout's own files must not have them.

@@ -30,9 +30,9 @@ beforeAll(async () => {
 
   mkdirSync(join(home, "own"));
   for (const { name, text } of files) writeFileSync(join(home, name), text);
-}, 600_000);
+});
 
-test("an installed package runs the demo, which ends with its proof and prints nothing else", { timeout: 300_000 }, async () => {
+test("an installed package runs the demo, which ends with its proof and prints nothing else", async () => {
   const { stderr, stdout } = await run(node, ["node_modules/.bin/lightsout", "demo", "--json"]);
   expect(stderr).toBe("");
   const result = JSON.parse(stdout);
@@ -65,19 +65,19 @@ test("it takes less than 160 MB with all packages that it needs", async () => {
   expect(Number.parseInt(stdout, 10)).toBeLessThan(160);
 });
 
-test("the function and the tests on the page about functions compile with the types of the package", { timeout: 300_000 }, async () => {
+test("the function and the tests on the page about functions compile with the types of the package", async () => {
   expect(files.map(({ name }) => name)).toEqual(["own/nic-stuck.ts", "own/nic-stuck.test.ts", "own/cold-boot.ts"]);
   const options = /^node_modules\/\.bin\/tsc (.+)$/m.exec(page)?.[1];
   await run("sh", ["-c", `"${root}node_modules/.bin/tsc" --typeRoots "${root}node_modules/@types" ${options}`]);
 });
 
-test("it ships the recipes, and functions new writes one with a passing test", { timeout: 300_000 }, async () => {
+test("it ships the recipes, and functions new writes one with a passing test", async () => {
   expect(readdirSync(join(home, "node_modules/lightsout/deploy/functions"))).toEqual(readdirSync(join(root, "deploy/functions")));
   await run(node, ["node_modules/.bin/lightsout", "functions", "new", "link-down", "--folder", "new"]);
   expect((await run(node, ["--test", "new/link-down.test.ts"])).stdout).toMatch(/pass 1\b[\s\S]*fail 0\b/);
 });
 
-test("doctor loads it, reports a function that would stop serve, and says where the docs are", { timeout: 300_000 }, async () => {
+test("doctor loads it, reports a function that would stop serve, and says where the docs are", async () => {
   const machines = "machines: { desk-01: { serial: CZC8257XNL, bmc: { kind: none } } }";
   writeFileSync(join(home, "lightsout.yaml"), `functions: ./own\nhttp: { listen: "127.0.0.1:0" }\n${machines}\n`);
   const doctor = () => run(node, ["node_modules/.bin/lightsout", "doctor"]);

@@ -38,7 +38,7 @@ async function start() {
   return { bmc: rack.bmcs.get("m1") as RedfishBmc, folder, run };
 }
 
-test("the how-to restarts a hung BMC once", { timeout: 120_000 }, async () => {
+test("the how-to restarts a hung BMC once", async () => {
   const { bmc, run } = await start();
   await eventually(async () => expect(await run("lightsout machines")).toMatch(/\bon\b/));
   const restarts = (): number => bmc.requests.filter(({ path }) => path.includes("Manager.Reset")).length;
@@ -48,7 +48,7 @@ test("the how-to restarts a hung BMC once", { timeout: 120_000 }, async () => {
   expect([await run(restart), restarts()]).toEqual([expect.stringContaining("responds again"), 1]);
 });
 
-test("the how-to ends a rejected login without a reload", { timeout: 120_000 }, async () => {
+test("the how-to ends a rejected login without a reload", async () => {
   const { bmc, folder, run } = await start();
   const [write = "", check] = shellBlocks("docs/how-to/rotate-a-bmc-password.md", "Rotate it");
   bmc.changePassword("n3w $ecret");

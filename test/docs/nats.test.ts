@@ -13,7 +13,7 @@ const root = fileURLToPath(new URL("../../", import.meta.url));
 const page = readFileSync(join(root, "docs/how-to/nats.md"), "utf8");
 const first = (language: string) => new RegExp(`^\`\`\`${language}\\n([\\s\\S]*?)^\`\`\`$`, "m").exec(page)?.[1] ?? "";
 
-test("the commands on the page on NATS start three workers on one server", { timeout: 60_000 }, async (context) => {
+test("the commands on the page on NATS start three workers on one server", async (context) => {
   const program = peer("nats-server");
   if (program === undefined) return context.skip("there is no nats-server");
   const folder = mkdtempSync(join(tmpdir(), "lightsout-nats-page-"));

@@ -4,11 +4,11 @@ import { pages, read } from "./pages.ts";
 import { typePage } from "./typed.ts";
 
 // Both spend most of their time waiting for a lab.
-test.concurrent("the tutorial's commands print what it shows", { timeout: 600_000 }, async (context) => {
+test.concurrent("the tutorial's commands print what it shows", async (context) => {
   await typePage("docs/getting-started/tutorial.md", context);
 });
 
-test.concurrent("a run with an unknown outcome prints what the page on crashes shows", { timeout: 600_000 }, async (context) => {
+test.concurrent("a run with an unknown outcome prints what the page on crashes shows", async (context) => {
   const { lightsout, rack, close } = await startLab({ log: { fact: () => undefined, note: () => undefined } });
   context.onTestFinished(close);
   const { count, faults, onChange, power } = rack.host("gpu-01");

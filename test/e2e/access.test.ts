@@ -56,9 +56,7 @@ function start(config: object) {
   return { folder, person, server, write, said: () => said };
 }
 
-test("two people log in over TLS with Lightsout's own certificate, and neither can wipe a machine or start a fleet alone", {
-  timeout: 180_000,
-}, async () => {
+test("two people log in over TLS with Lightsout's own certificate, and neither can wipe a machine or start a fleet alone", async () => {
   const [alice, bob] = [createToken(), createToken()];
   const tokens = [
     { name: "alice", role: "admin", sha256: alice.sha256 },

@@ -62,7 +62,7 @@ async function site(bmc: RackMachine["bmc"]) {
   return { lab, rack, type, edit };
 }
 
-test("the how-to takes an unknown blank server into the cluster", { timeout: 120_000 }, async () => {
+test("the how-to takes an unknown blank server into the cluster", async () => {
   const { lab, rack, type } = await site("dell");
   const [arms = ""] = commands("Find unknown machines");
   const script = await (await fetch(`${lab.lightsout.bootUrl}/ipxe?serial=SN-WORKER-04`)).text();
@@ -85,7 +85,7 @@ test("the how-to takes an unknown blank server into the cluster", { timeout: 120
   expect(running.match(/10\.0\.20\.\d+|worker-0\d/g)?.toSorted()).toEqual(["10.0.20.14", "worker-04"]);
 });
 
-test("over IPMI, install lists the disks, and init then offers them", { timeout: 120_000 }, async () => {
+test("over IPMI, install lists the disks, and init then offers them", async () => {
   const { rack, type } = await site("ipmi");
   expect((await type(add)).out).toContain("lightsout install worker-04 lists its disks");
   expect((await type("lightsout install worker-04 --plan")).out).toContain("Start Talos in its memory");
@@ -97,7 +97,7 @@ test("over IPMI, install lists the disks, and init then offers them", { timeout:
   expect((await type("lightsout install worker-04 --plan")).exit).toBe(0);
 });
 
-test("install reports every missing setting and a duplicate address at once", { timeout: 120_000 }, async () => {
+test("install reports every missing setting and a duplicate address at once", async () => {
   const { edit, type } = await site("dell");
   await type("lightsout init --add 10.0.10.14 --name worker-04 --user lightsout --password-env LAB_BMC_PASSWORD");
   await edit((document) => document.setIn(["machines", 1, "talos"], { patches: ["./worker-01.yaml"] }));

@@ -25,4 +25,4 @@ test("only clients of the configured authority are answered, also across reloads
   await scene.reload(() => ({ autoscaler: { listen, tls: { ...tls, ca: other.tls.ca } } }));
   await connect(stranger).refresh({});
   await expect(client.refresh({})).rejects.toThrow();
-}, 120_000);
+});

@@ -5,7 +5,7 @@ import { restore } from "#config/backup/restore.ts";
 import { freePort } from "#test/peers/free-port.ts";
 import { backInService, recovered, startScene } from "./lab.ts";
 
-test("an approved recovery that went on after its backup does not cut the machine again", { timeout: 300_000 }, async (context) => {
+test("an approved recovery that went on after its backup does not cut the machine again", async (context) => {
   const scene = await startScene(context, { change: (config) => Object.assign(config, { trust: "ask" }) });
   const {
     folder,

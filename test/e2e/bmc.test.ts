@@ -24,7 +24,7 @@ const stuck = (scene: Scene, why: RegExp) =>
     return reason !== undefined && why.test(reason) && reason;
   });
 
-describe.concurrent("real-world BMCs", { timeout: 300_000 }, () => {
+describe.concurrent("real-world BMCs", () => {
   test("one that cuts the power slowly gets one request, and Lightsout waits", async (context) => {
     const scene = await startScene(context, { machines: smallRack("supermicro", { faults: { slowOffMs: 45_000 } }) });
     scene.host("gpu").faults.hang = true;

@@ -4,7 +4,7 @@ import { followAndApprove, person } from "#config/demo/ordered.ts";
 import { until } from "#config/demo/scale.ts";
 
 // https://github.com/rook/rook/issues/2147: Rook's daemons mount hostPaths, and Rook steers their eviction with budgets.
-test("hosts of Ceph and Longhorn are upgraded in turn through the eviction API, and nobody is asked", { timeout: 400_000 }, async () => {
+test("hosts of Ceph and Longhorn are upgraded in turn through the eviction API, and nobody is asked", async () => {
   const lab = await startLab({
     log: { fact: () => undefined, note: () => undefined },
     machines: ["w-01", "w-02", "w-03"].map((name) => ({ name, bmc: "dell", model: "Box", bootMs: 10_000 })),

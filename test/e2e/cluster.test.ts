@@ -4,7 +4,7 @@ import { backInService, recovered, smallRack, startScene, untouched } from "./la
 
 const looking = "nothing on it answers";
 
-describe.concurrent("a machine that only looks lost, or returns slowly", { timeout: 300_000 }, () => {
+describe.concurrent("a machine that only looks lost, or returns slowly", () => {
   test("is waited for while its POST takes minutes", async (context) => {
     const scene = await startScene(context, { machines: smallRack("dell", { faults: { longPostMs: 90_000 } }) });
     scene.host("gpu").faults.hang = true;

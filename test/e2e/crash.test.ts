@@ -61,43 +61,41 @@ const stores = [
 ];
 
 for (const { name, open, missing } of stores) {
-  describe
-    .skipIf(missing)
-    .concurrent(`a worker that is killed, on ${name}`, { timeout: 300_000, tags: name === "nats-server" ? ["peer"] : [] }, () => {
-      for (let round = 1; round <= rounds; round += 1) {
-        test(`round ${round}: a worker is killed and restarted, and the machine goes off once and on once`, async (context) => {
-          const roll = dice(round);
-          const site = await open(context);
-          let worker = await site.start();
-          await hangs(site, worker);
-          for (let kill = 0; kill <= round % 2; kill += 1) {
-            await sleep(roll() * recoveryMs);
-            await worker.signal("SIGKILL");
-            worker = await site.start();
-          }
-          await settled(site, worker, context.expect);
-        });
-      }
-
-      test("a worker is killed while its request to cut the power is being sent", async (context) => {
+  describe.skipIf(missing).concurrent(`a worker that is killed, on ${name}`, { tags: name === "nats-server" ? ["peer"] : [] }, () => {
+    for (let round = 1; round <= rounds; round += 1) {
+      test(`round ${round}: a worker is killed and restarted, and the machine goes off once and on once`, async (context) => {
+        const roll = dice(round);
         const site = await open(context);
         let worker = await site.start();
         await hangs(site, worker);
-        const { promise: requested, resolve: request } = Promise.withResolvers<void>();
-        (site.rack.bmcs.get("gpu") as RedfishBmc).intercept = ({ method, path }) => {
-          if (method !== "POST" || !path.includes("ComputerSystem.Reset")) return undefined;
-          void worker.signal("SIGKILL").then(request);
-          (site.rack.bmcs.get("gpu") as RedfishBmc).intercept = undefined;
-          return undefined;
-        };
-        await requested;
-        worker = await site.start();
+        for (let kill = 0; kill <= round % 2; kill += 1) {
+          await sleep(roll() * recoveryMs);
+          await worker.signal("SIGKILL");
+          worker = await site.start();
+        }
         await settled(site, worker, context.expect);
       });
+    }
+
+    test("a worker is killed while its request to cut the power is being sent", async (context) => {
+      const site = await open(context);
+      let worker = await site.start();
+      await hangs(site, worker);
+      const { promise: requested, resolve: request } = Promise.withResolvers<void>();
+      (site.rack.bmcs.get("gpu") as RedfishBmc).intercept = ({ method, path }) => {
+        if (method !== "POST" || !path.includes("ComputerSystem.Reset")) return undefined;
+        void worker.signal("SIGKILL").then(request);
+        (site.rack.bmcs.get("gpu") as RedfishBmc).intercept = undefined;
+        return undefined;
+      };
+      await requested;
+      worker = await site.start();
+      await settled(site, worker, context.expect);
     });
+  });
 }
 
-describe.skipIf(!peer("nats-server")).concurrent("several workers on nats-server", { timeout: 300_000, tags: "peer" }, () => {
+describe.skipIf(!peer("nats-server")).concurrent("several workers on nats-server", { tags: "peer" }, () => {
   for (let round = 1; round <= rounds; round += 1) {
     test(`round ${round}: a worker is suspended, another takes over, and the first one resumes`, async (context) => {
       const roll = dice(100 + round);

@@ -46,7 +46,7 @@ async function play(asked: Pick<DemoOptions, "story" | "fault">): Promise<object
 }
 
 // The first story, a worker that hangs, also runs in test/docs/pages.test.ts as `npm start`, and in test/deploy/package.test.ts with `--json`.
-describe.concurrent("the demo and the lab", { timeout: 600_000 }, () => {
+describe.concurrent("the demo and the lab", () => {
   test.for([
     { all: false, least: 8, most: 12 },
     { all: true, least: 20, most: 40 },

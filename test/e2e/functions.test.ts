@@ -68,7 +68,7 @@ const broken: readonly (readonly [Record<string, string>, RegExp])[] = [
   [{ "broken.ts": inventoryWalk.replace('["inventory", "power"]', '"power"') }, /uses is "power", not a list/],
 ];
 
-describe.concurrent("a user's functions in their own folder", { timeout: 300_000 }, () => {
+describe.concurrent("a user's functions in their own folder", () => {
   test("are loaded, run on their own events, and can replace a built-in function", async (context) => {
     const functions = folderOf(context, {
       "walk.ts": inventoryWalk,

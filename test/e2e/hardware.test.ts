@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { machineTable } from "#adapters/cli/mod.ts";
 import { startScene } from "./lab.ts";
 
-test("faulty parts and versions reach the API, the table and the metrics", { timeout: 120_000 }, async (context) => {
+test("faulty parts and versions reach the API, the table and the metrics", async (context) => {
   const box = { model: "Box1", bootMs: 15_000 };
   const machines = [
     { ...box, name: "rich", bmc: "dell" },

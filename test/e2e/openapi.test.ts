@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { createReferee } from "#test/adapters/http/referee.ts";
 import { startScene } from "./lab.ts";
 
-test("every answer of a running Lightsout matches its OpenAPI document", { timeout: 300_000 }, async (context) => {
+test("every answer of a running Lightsout matches its OpenAPI document", async (context) => {
   const scene = await startScene(context);
   const { url } = scene.lightsout;
   const referee = createReferee(await scene.call("GET", "/openapi.json"));

@@ -6,7 +6,7 @@ const power = (scene: Scene, action: "on" | "off" | "cycle", more: object = {}) 
   scene.call("POST", "/v1/machines/gpu/power", { action, reason: "a test", ...more });
 const why = (scene: Scene) => scene.call<Why>("GET", "/v1/machines/gpu/why");
 
-describe.concurrent("requests of people", { timeout: 300_000 }, () => {
+describe.concurrent("requests of people", () => {
   test("off drains the Node first, the machine stays off without being lost, and it returns on request", async (context) => {
     const scene = await startScene(context);
     scene.rack.kube.addPod({ name: "web", node: "gpu" });

@@ -8,7 +8,7 @@ import { createRack } from "#test/lab/rack.ts";
 import { memoryFolder } from "#test/memory-folder.ts";
 import { written } from "./lab.ts";
 
-test("a ConfigMap whose link is swapped proposes its version, and then a changed patch", { timeout: 120_000 }, async () => {
+test("a ConfigMap whose link is swapped proposes its version, and then a changed patch", async () => {
   const folder = memoryFolder("lightsout-proposals-");
   const rack = await createRack({ machines: [{ name: "w-1", bmc: "none", model: "Box", bootMs: 15_000 }], scale: 20, lostAfterMs: 25_000 });
   let revision = 0;

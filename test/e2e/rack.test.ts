@@ -26,7 +26,7 @@ async function annotate({ rack }: Scene, node: string, annotations: Readonly<Rec
   await client.close();
 }
 
-describe.concurrent("the rack that a person approves", { timeout: 300_000 }, () => {
+describe.concurrent("the rack that a person approves", () => {
   test("shows the identity of each machine, what it can prove, and what prevents acts on it", async (context) => {
     const scene = await startScene(context, { watch: false, change: (config) => Object.assign(config, { trust: "observe" }) });
     context.expect(await rowOf(scene, "gpu")).toMatchObject({

@@ -7,7 +7,7 @@ import { backInService, recovered, smallRack, startScene } from "./lab.ts";
 
 const off = { action: "off", reason: "a test" };
 
-describe.concurrent("reloading the configuration", { timeout: 300_000 }, () => {
+describe.concurrent("reloading the configuration", () => {
   test("keeps a run that waits for a person, and the address for streams and requests", async (context) => {
     const scene = await startScene(context);
     scene.rack.kube.addPod({ name: "handmade", node: "gpu", owner: "none" });

@@ -5,7 +5,7 @@ import { shellBlocks } from "#test/docs/pages.ts";
 import { words } from "#test/docs/transcript.ts";
 import { readManifests } from "#test/lab/kube-api.ts";
 
-test("the how-to removes a running control plane and a dead storage worker", { timeout: 180_000 }, async () => {
+test("the how-to removes a running control plane and a dead storage worker", async () => {
   const lab = await startLab({
     log: { fact: () => undefined, note: () => undefined },
     withStorage: true,

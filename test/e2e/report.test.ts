@@ -6,26 +6,22 @@ import { startScene } from "./lab.ts";
 
 const natsServer = peer("nats-server");
 
-test.concurrent.for(["embedded", "NATS"])(
-  "on the %s store, an outage survives a restart, and is in a backup",
-  { timeout: 300_000 },
-  async (kind, context) => {
-    if (kind === "NATS" && !natsServer) context.skip();
-    const nats = kind === "NATS" ? await startNatsServer(natsServer ?? "") : undefined;
-    context.onTestFinished(() => nats?.close());
-    const scene = await startScene(context, {
-      change: (config) => Object.assign(config, { trust: "ask" }),
-      ...(nats && { store: `nats://${nats.url}` }),
-    });
-    const outages = async () => (await scene.call<OutageReport>("GET", "/v1/report?machine=gpu")).outages;
-    scene.host("gpu").faults.hang = true;
-    const { start } = await scene.until("the outage is recorded", async () => (await outages())[0]);
-    await scene.restart();
-    await scene.decide(await scene.question("gpu"), true);
-    await scene.until("the outage has ended", async () => (await outages())[0]?.end);
+test.concurrent.for(["embedded", "NATS"])("on the %s store, an outage survives a restart, and is in a backup", async (kind, context) => {
+  if (kind === "NATS" && !natsServer) context.skip();
+  const nats = kind === "NATS" ? await startNatsServer(natsServer ?? "") : undefined;
+  context.onTestFinished(() => nats?.close());
+  const scene = await startScene(context, {
+    change: (config) => Object.assign(config, { trust: "ask" }),
+    ...(nats && { store: `nats://${nats.url}` }),
+  });
+  const outages = async () => (await scene.call<OutageReport>("GET", "/v1/report?machine=gpu")).outages;
+  scene.host("gpu").faults.hang = true;
+  const { start } = await scene.until("the outage is recorded", async () => (await outages())[0]);
+  await scene.restart();
+  await scene.decide(await scene.question("gpu"), true);
+  await scene.until("the outage has ended", async () => (await outages())[0]?.end);
 
-    expect(await outages()).toMatchObject([{ start, planned: false, podsFreedAt: expect.any(String), endedBy: { kind: "person" } }]);
-    const backup = await (await fetch(`${scene.lightsout.url}/v1/store/backup`)).text();
-    expect(backup).toContain('"outage.gpu.1"');
-  },
-);
+  expect(await outages()).toMatchObject([{ start, planned: false, podsFreedAt: expect.any(String), endedBy: { kind: "person" } }]);
+  const backup = await (await fetch(`${scene.lightsout.url}/v1/store/backup`)).text();
+  expect(backup).toContain('"outage.gpu.1"');
+});

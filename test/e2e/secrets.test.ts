@@ -119,7 +119,7 @@ const debugLines = [
   /^\{"level":20.*guard trust says allow/,
 ];
 
-describe.concurrent("no secret is ever written down", { timeout: 300_000 }, () => {
+describe.concurrent("no secret is ever written down", () => {
   for (const kind of ["embedded", "nats"] as const) {
     test.skipIf(kind === "nats" && !peer("nats-server"))(`on the ${kind} store: logs, store, HTTP`, async (context) => {
       const apiToken = distinct("api-token");

@@ -7,7 +7,7 @@ import { backInService, recovered, smallRack, startScene } from "./lab.ts";
 
 const board = boardSerialOf("SN-GPU");
 
-test("the boot server knows the machine by its service tag, but by no other serial or uuid", { timeout: 300_000 }, async (context) => {
+test("the boot server knows the machine by its service tag, but by no other serial or uuid", async (context) => {
   const scene = await startScene(context, {
     change(config) {
       config.netboot = { listen: "127.0.0.1:0" };

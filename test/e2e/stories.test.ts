@@ -16,18 +16,16 @@ async function told(story: Story, options: { rollback?: boolean } = {}) {
   return { lab, result };
 }
 
-const timeout = 240_000;
-
-test("a new lab runs the declared versions", { timeout }, async () => {
+test("a new lab runs the declared versions", async () => {
   const lab = await startLab({ log: { fact: () => undefined, note: () => undefined } });
   onTestFinished(() => lab.close());
   const { inventory, ports, worker } = lab.lightsout;
   const { runs } = await worker.accept({ type: "drift-check-requested", data: {}, origin: "operator", source: "test", actor: "alice" });
-  await expect.poll(async () => (await worker.runs.get(runs[0] ?? ""))?.status, { timeout }).toBe("finished");
+  await expect.poll(async () => (await worker.runs.get(runs[0] ?? ""))?.status, { timeout: 240_000 }).toBe("finished");
   for (const { name } of inventory.machines()) expect(await ports.history.drift(name), name).toEqual([]);
 });
 
-test("an upgrade ends with the new version in a new boot", { timeout }, async () => {
+test("an upgrade ends with the new version in a new boot", async () => {
   const { lab, result } = await told("upgrade");
   expect(result).toMatchObject({ ok: true, outcome: "done", reason: "ok" });
   expect(result.evidence).toEqual([
@@ -39,7 +37,7 @@ test("an upgrade ends with the new version in a new boot", { timeout }, async ()
   expect(lab.rack.host("gpu-02").count).toMatchObject({ off: 0, on: 0 });
 });
 
-test("an upgrade that does not boot is reported as rolled back, and the machine works with the old version", { timeout }, async () => {
+test("an upgrade that does not boot is reported as rolled back, and the machine works with the old version", async () => {
   const { result } = await told("upgrade", { rollback: true });
   expect(result).toMatchObject({ ok: false, outcome: "rolled-back" });
   expect(result.evidence).toEqual([
@@ -47,9 +45,7 @@ test("an upgrade that does not boot is reported as rolled back, and the machine 
   ]);
 });
 
-test("a rebuild wipes a machine and boots it from the network once; afterwards it is in service and cannot boot from the network again", {
-  timeout,
-}, async () => {
+test("a rebuild wipes a machine and boots it from the network once; afterwards it is in service and cannot boot from the network again", async () => {
   const { lab, result } = await told("rebuild");
   expect(result).toMatchObject({ ok: true, outcome: "done" });
   expect(result.evidence).toEqual([
@@ -61,7 +57,7 @@ test("a rebuild wipes a machine and boots it from the network once; afterwards i
   expect(await lab.lightsout.ports.netboot.arms.of("gpu-01")).toMatchObject({ state: "consumed" });
 });
 
-test("a bootstrap creates a cluster from machines that are off, and starts etcd once", { timeout }, async () => {
+test("a bootstrap creates a cluster from machines that are off, and starts etcd once", async () => {
   const { lab, result } = await told("bootstrap");
   expect(result).toMatchObject({ ok: true, outcome: "done" });
   expect(result.evidence.map(({ machine }) => machine)).toEqual(blank.map(({ name }) => name));
@@ -70,7 +66,7 @@ test("a bootstrap creates a cluster from machines that are off, and starts etcd 
   expect(begun).toHaveLength(1);
 });
 
-test("a lost machine of each kind is proven back, or a person is asked before anything is switched", { timeout: 600_000 }, async () => {
+test("a lost machine of each kind is proven back, or a person is asked before anything is switched", async () => {
   const lab = await startLab({ log: { fact: () => undefined, note: () => undefined }, withStorage: true, ...closetRack });
   onTestFinished(() => lab.close());
   await healthy(lab);

@@ -12,7 +12,7 @@ import { writeLabImage } from "#test/lab/firmware-image.ts";
 const page = "docs/how-to/update-firmware.md";
 const machine = "worker-01";
 
-test("the how-to updates the BMC, the BIOS and a setting of a simulated Dell", { timeout: 180_000 }, async () => {
+test("the how-to updates the BMC, the BIOS and a setting of a simulated Dell", async () => {
   const folder = mkdtempSync(join(tmpdir(), "lightsout-firmware-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const more = parse(/```yaml\n([^`]+)/.exec(readFileSync(page, "utf8"))[1]);

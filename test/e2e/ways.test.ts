@@ -8,7 +8,7 @@ import { systemClock } from "#events";
 import { createConsoles } from "#functions/operator/console.ts";
 import { backInService, recovered, scale, smallRack, startScene } from "./lab.ts";
 
-describe.concurrent("machines without a server's BMC", { timeout: 300_000 }, () => {
+describe.concurrent("machines without a server's BMC", () => {
   test("AMT, Proxmox and PiKVM are cycled and rebuilt, and keep no boot override", async ({ expect, onTestFinished }) => {
     const box = { model: "Box", bootMs: 10_000 };
     const kinds = ["amt", "proxmox", "pikvm"] as const;

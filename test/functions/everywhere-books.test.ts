@@ -72,9 +72,7 @@ const stories: readonly Story[] = [
 
 for (const [index, story] of stories.entries()) {
   for (const how of ["crash", "stop"] as const) {
-    test(`${story.spec.id} (${index}), worker ${how === "crash" ? "killed" : "stopped"} at every point: done once, and everything left behind is reported`, {
-      timeout: 60_000,
-    }, async () => {
+    test(`${story.spec.id} (${index}), worker ${how === "crash" ? "killed" : "stopped"} at every point: done once, and everything left behind is reported`, async () => {
       const histories = await everywhere(story, how);
       expect(histories[0]?.status).toBe("ok");
       expect(histories.length).toBeGreaterThan(5);

@@ -125,9 +125,7 @@ const drills: Story = {
 
 for (const story of [blackout, kubernetes, lost, drills]) {
   for (const how of ["crash", "stop"] as const) {
-    test(`${story.spec.id}, worker ${how === "crash" ? "killed" : "stopped"} at every point: everything is done once, in order, and only after a person has agreed`, {
-      timeout: 60_000,
-    }, async () => {
+    test(`${story.spec.id}, worker ${how === "crash" ? "killed" : "stopped"} at every point: everything is done once, in order, and only after a person has agreed`, async () => {
       const histories = await everywhere(story, how);
       expect(histories.length).toBeGreaterThan(20);
       for (const history of histories) await check(story, history);

@@ -55,15 +55,14 @@ async function everywhere(
   expect(histories.filter(({ hit }) => hit?.label.includes("mains")).length).toBeGreaterThan(1);
 }
 
-test("a machine that has only a plug is recovered once, wherever the worker is killed", { timeout: 120_000 }, () =>
-  everywhere(nodeLost, "crash", pi, (box) => box.hang()),
-);
+test("a machine that has only a plug is recovered once, wherever the worker is killed", () =>
+  everywhere(nodeLost, "crash", pi, (box) => box.hang()));
 
-test("a GPU is repaired by one cut of the mains, wherever the worker is killed", { timeout: 120_000 }, () => {
+test("a GPU is repaired by one cut of the mains, wherever the worker is killed", () => {
   const gpuFaults = { upTo: "mains", wait: "1m", soak: "10s", lemon: "3/30d" } as const;
   return everywhere(gpuRepair, "crash", { ...pi, gpus: 2, gpuFaults }, ({ gpus }) => gpus.fail({ curedBy: "mains" }), { reason: "Xid 79" });
 });
 
-test.each(["crash", "stop"] as const)("a BMC is revived once by two outlets, wherever a %s hits the worker", { timeout: 120_000 }, (how) =>
+test.each(["crash", "stop"] as const)("a BMC is revived once by two outlets, wherever a %s hits the worker", (how) =>
   everywhere(revive, how, server, ({ bmc }) => Object.assign(bmc, { silent: true })),
 );

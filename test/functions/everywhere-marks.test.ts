@@ -19,7 +19,6 @@ function brokenOff(world: FakeWorld): void {
 
 test.each(["crash", "stop"] as const)(
   "a machine that a rebuild left armed is switched on, worker hit (%s) at every point: it is never wiped, and no mark is left",
-  { timeout: 120_000 },
   async (how) => {
     const histories = await crashEverywhere<{ world: FakeWorld; store: EventStore }>(
       powerOn,

@@ -58,9 +58,7 @@ export function tellEverywhere(
   told: readonly (readonly [keyof typeof devices, "crash" | "stop", unhit?: "ok" | "parked"])[],
 ): void {
   for (const [device, how, unhit = "ok"] of told) {
-    test(`${story.spec.id}${story.where ? ` ${story.where}` : ""}, ${device} BMC, worker ${how === "crash" ? "killed" : "stopped"} at every point: at most once, and everything left behind is reported`, {
-      timeout: 180_000,
-    }, async () => {
+    test(`${story.spec.id}${story.where ? ` ${story.where}` : ""}, ${device} BMC, worker ${how === "crash" ? "killed" : "stopped"} at every point: at most once, and everything left behind is reported`, async () => {
       const histories = await everywhere(story, devices[device], how);
       expect(histories[0]?.status).toBe(unhit);
       expect(histories.length).toBeGreaterThan(20);

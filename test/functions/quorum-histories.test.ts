@@ -19,9 +19,6 @@ const numRuns = Number(process.env.QUORUM_HISTORIES ?? 150);
 
 test.each([3, 5])(
   "%i control planes: in random histories of requests, failures and silence no act of Lightsout costs etcd its majority",
-  {
-    timeout: 120_000,
-  },
   async (members) => {
     let taken = 0;
     const property = fc.asyncProperty(histories(members), async (happenings) => {

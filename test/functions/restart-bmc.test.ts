@@ -41,33 +41,29 @@ describe.each([
     expect(box.did.off).toBe(1);
   });
 
-  test.each([false, true])(
-    "sends at most one request, wherever it crashes (lost answer: %s)",
-    { timeout: 120_000 },
-    async (losesAnswers) => {
-      const counts = new Set<number>();
-      await crashEverywhere(
-        spec,
-        {
-          world(clock) {
-            const world = createFakeWorld(clock, { machines: [machine] });
-            Object.assign(world.machine(machine).bmc, { hung: true, losesAnswers });
-            return world;
-          },
-          ports: ({ ports }) => ({ ...ports }),
-          guards: (runtime, world) => guardsOf(runtime, world),
-          data: { machine },
+  test.each([false, true])("sends at most one request, wherever it crashes (lost answer: %s)", async (losesAnswers) => {
+    const counts = new Set<number>();
+    await crashEverywhere(
+      spec,
+      {
+        world(clock) {
+          const world = createFakeWorld(clock, { machines: [machine] });
+          Object.assign(world.machine(machine).bmc, { hung: true, losesAnswers });
+          return world;
         },
-        ({ reason, status, world }) => {
-          const { length } = world.machine(machine).writes;
-          counts.add(length);
-          expect(length === 1 ? status : reason).toMatch(length === 1 ? /^ok$/ : /still not responding 10 minutes after/);
-        },
-        { at: ({ label }) => /resetController|append/.test(label) },
-      );
-      expect([...counts].toSorted()).toEqual([0, 1]);
-    },
-  );
+        ports: ({ ports }) => ({ ...ports }),
+        guards: (runtime, world) => guardsOf(runtime, world),
+        data: { machine },
+      },
+      ({ reason, status, world }) => {
+        const { length } = world.machine(machine).writes;
+        counts.add(length);
+        expect(length === 1 ? status : reason).toMatch(length === 1 ? /^ok$/ : /still not responding 10 minutes after/);
+      },
+      { at: ({ label }) => /resetController|append/.test(label) },
+    );
+    expect([...counts].toSorted()).toEqual([0, 1]);
+  });
 });
 
 test("two requests cause one restart, and another needs the machine's name or an hour", async () => {

@@ -145,7 +145,7 @@ test("three workers that reserve at once among 1,200 machines fill the limit exa
   expect((await Promise.all(asked)).filter(({ says }) => says === "allow")).toHaveLength(40);
 });
 
-test("wherever the worker crashes, the machine comes on once and has one share", { timeout: 120_000 }, async () => {
+test("wherever the worker crashes, the machine comes on once and has one share", async () => {
   const histories = await crashEverywhere<{ world: FakeWorld; store: EventStore }>(
     powerOn,
     {

@@ -57,7 +57,7 @@ function worker(url: string, away: readonly string[], { site = confusing, over =
   };
 }
 
-describe.skipIf(!program)("a real Alertmanager", { timeout: 300_000 }, () => {
+describe.skipIf(!program)("a real Alertmanager", () => {
   test("silences the alerts about a machine, but not those of other machines, other sites or Lightsout", async () => {
     const { get, post, url } = await start();
     const away = ["gpu-1", "six", "left"];

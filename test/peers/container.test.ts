@@ -79,11 +79,8 @@ const runs =
 
 const [build = "", start = "", use = ""] = shellBlocks("docs/getting-started/install.md", "In a container");
 
-test.skipIf(!runs)(
-  "the commands in the docs on containers start a healthy Lightsout that can write only to its volume",
-  { timeout: 600_000 },
-  async () => {
-    const said = await onContainerHost(`
+test.skipIf(!runs)("the commands in the docs on containers start a healthy Lightsout that can write only to its volume", async () => {
+  const said = await onContainerHost(`
 cat > ${folder}/site/lightsout.yaml <<'END'
 site: home
 snapshots: { to: ./snapshots }
@@ -101,11 +98,10 @@ podman exec $container node -p 'process.getuid() + " " + process.env.BMC_PASSWOR
 docker compose down >&2
 podman image inspect lightsout localhost/base --format 'size {{.Size}}'
 `);
-    expect(said).toMatch(/^desk-01 +no Node/m);
-    expect(said).toContain("Lightsout 0.5.0 is running at http://127.0.0.1:7480 and is healthy");
-    expect(said.match(/Read-only file system/g)).toHaveLength(2);
-    expect(said).toMatch(/^1000 se\$cr #et$/m);
-    const [whole = 0, before = 0] = [...said.matchAll(/^size (\d+)$/gm)].map(([, size]) => Number(size));
-    expect(whole - before).toBeLessThan(160e6);
-  },
-);
+  expect(said).toMatch(/^desk-01 +no Node/m);
+  expect(said).toContain("Lightsout 0.5.0 is running at http://127.0.0.1:7480 and is healthy");
+  expect(said.match(/Read-only file system/g)).toHaveLength(2);
+  expect(said).toMatch(/^1000 se\$cr #et$/m);
+  const [whole = 0, before = 0] = [...said.matchAll(/^size (\d+)$/gm)].map(([, size]) => Number(size));
+  expect(whole - before).toBeLessThan(160e6);
+});

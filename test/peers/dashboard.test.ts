@@ -17,7 +17,7 @@ const chromium = findChromium();
 const patiently = { timeout: 100_000, interval: 250 };
 const textsIn = (value: unknown): string[] => (typeof value === "string" ? [value] : Object.values(value ?? {}).flatMap(textsIn));
 
-describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, () => {
+describe.skipIf(!chromium)("the dashboard in Chromium", () => {
   let browser: Browser;
   let lab: Lab;
 
@@ -32,7 +32,7 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
     const more = { trust: "ask", patience: "5s", watts: { price: 0.3 }, http: { listen: "127.0.0.1:0", tokens } };
     lab = await startLab({ log: { fact: () => undefined, note: () => undefined }, scale, machines, more });
     [browser] = await Promise.all([startChromium(chromium), healthy(lab)]);
-  }, 300_000);
+  });
 
   afterAll(async () => {
     await browser.close();

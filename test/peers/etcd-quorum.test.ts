@@ -59,47 +59,43 @@ async function startMembers(folder: string) {
   return { login, kills, otherCa: file("other", createLabCertificate("other").ca) };
 }
 
-test.skipIf(!program)(
-  "without Talos, guard and doctor learn from a real etcd which control plane may go down",
-  { timeout: 240_000 },
-  async () => {
-    const { file, folder, rack, write } = await examine(names.map((name) => ({ name, bmc: "dell", model: "Box1", role: "control-plane" })));
-    const { kills, login, otherCa } = await startMembers(folder);
-    write({ more: { talos: undefined, etcd: login }, moreOf: ({ name }) => ({ address: addressOf(name) }) });
-    const { config } = loadConfig(file, { env: rack.env });
-    const { close, inventory, worker } = await compose(config, { log: { fact: () => undefined, note: () => undefined } });
-    onTestFinished(close);
-    const doctor = async () => (await checkEtcd(config, inventory, { findings: [], now: 0 }, 30_000)).map(({ result }) => result);
-    const quorum = async (machine: string) => {
-      const [plan] = await planEvent(worker.runtime, {
-        type: "power-cycle",
-        data: { machine },
-        origin: "operator",
-        source: "test",
-        actor: "anna",
-      });
-      return plan?.steps.flatMap(({ verdicts = [] }) => verdicts).find(({ guard }) => guard === "quorum");
-    };
+test.skipIf(!program)("without Talos, guard and doctor learn from a real etcd which control plane may go down", async () => {
+  const { file, folder, rack, write } = await examine(names.map((name) => ({ name, bmc: "dell", model: "Box1", role: "control-plane" })));
+  const { kills, login, otherCa } = await startMembers(folder);
+  write({ more: { talos: undefined, etcd: login }, moreOf: ({ name }) => ({ address: addressOf(name) }) });
+  const { config } = loadConfig(file, { env: rack.env });
+  const { close, inventory, worker } = await compose(config, { log: { fact: () => undefined, note: () => undefined } });
+  onTestFinished(close);
+  const doctor = async () => (await checkEtcd(config, inventory, { findings: [], now: 0 }, 30_000)).map(({ result }) => result);
+  const quorum = async (machine: string) => {
+    const [plan] = await planEvent(worker.runtime, {
+      type: "power-cycle",
+      data: { machine },
+      origin: "operator",
+      source: "test",
+      actor: "anna",
+    });
+    return plan?.steps.flatMap(({ verdicts = [] }) => verdicts).find(({ guard }) => guard === "quorum");
+  };
 
-    await soon(doctor).toEqual(["ok", "ok", "ok"]);
-    await soon(() => quorum("cp-1")).toMatchObject({ says: "allow", reason: expect.stringContaining("2 of 3 etcd voters") });
-    await expect(
-      createEtcdGateway({ ...login, ca: otherCa }, addressOf)
-        .of("cp-1")
-        .members(),
-    ).rejects.toThrow("certificate");
+  await soon(doctor).toEqual(["ok", "ok", "ok"]);
+  await soon(() => quorum("cp-1")).toMatchObject({ says: "allow", reason: expect.stringContaining("2 of 3 etcd voters") });
+  await expect(
+    createEtcdGateway({ ...login, ca: otherCa }, addressOf)
+      .of("cp-1")
+      .members(),
+  ).rejects.toThrow("certificate");
 
-    // Its Node stays Ready.
-    await kills[1]?.();
-    await soon(doctor).toEqual(["ok", "failure", "ok"]);
-    await soon(() => quorum("cp-2")).toMatchObject({ says: "allow" });
-    await soon(() => quorum("cp-1")).toMatchObject({ says: "refuse", reason: expect.stringContaining("member-cp-2 does not answer") });
+  // Its Node stays Ready.
+  await kills[1]?.();
+  await soon(doctor).toEqual(["ok", "failure", "ok"]);
+  await soon(() => quorum("cp-2")).toMatchObject({ says: "allow" });
+  await soon(() => quorum("cp-1")).toMatchObject({ says: "refuse", reason: expect.stringContaining("member-cp-2 does not answer") });
 
-    const { member } = await createEtcdGateway(login, addressOf).of("cp-1").status();
-    const dispatcher = new Agent({ connect: { ca: readFileSync(login.ca), cert: readFileSync(login.cert), key: readFileSync(login.key) } });
-    onTestFinished(() => dispatcher.destroy());
-    const body = JSON.stringify({ action: "ACTIVATE", alarm: "NOSPACE", memberID: `${BigInt(`0x${member}`)}` });
-    await (await request(`https://127.0.0.1:${login.port}/v3/maintenance/alarm`, { method: "POST", body, dispatcher })).body.dump();
-    await soon(() => quorum("cp-2")).toMatchObject({ says: "refuse", reason: expect.stringContaining("no-space of member member-cp-1") });
-  },
-);
+  const { member } = await createEtcdGateway(login, addressOf).of("cp-1").status();
+  const dispatcher = new Agent({ connect: { ca: readFileSync(login.ca), cert: readFileSync(login.cert), key: readFileSync(login.key) } });
+  onTestFinished(() => dispatcher.destroy());
+  const body = JSON.stringify({ action: "ACTIVATE", alarm: "NOSPACE", memberID: `${BigInt(`0x${member}`)}` });
+  await (await request(`https://127.0.0.1:${login.port}/v3/maintenance/alarm`, { method: "POST", body, dispatcher })).body.dump();
+  await soon(() => quorum("cp-2")).toMatchObject({ says: "refuse", reason: expect.stringContaining("no-space of member member-cp-1") });
+});

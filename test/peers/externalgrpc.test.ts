@@ -56,7 +56,7 @@ test.skipIf(!python)("the recorded bytes are what grpcio sends and reads with th
   await expect(toLines(seen)).toMatchFileSnapshot(recording);
 });
 
-test.skipIf(!python)("grpcio scales a pool to zero and back with the messages of cluster-autoscaler", { timeout: 180_000 }, async () => {
+test.skipIf(!python)("grpcio scales a pool to zero and back with the messages of cluster-autoscaler", async () => {
   const { listen, login, providerId: providerID, scene } = await startScaled();
   const exchange = startClient(listen, login);
   const call = async (...args: Parameters<typeof exchange>) => (await exchange(...args)).answer;

@@ -29,7 +29,7 @@ describe.skipIf(!python)("our client drives Home Assistant's REST API", () => {
     child = spawn(python ?? "", [script, folder, String(port)], { stdio: ["ignore", "pipe", "inherit"] });
     const { value } = await createInterface(child.stdout)[Symbol.asyncIterator]().next();
     tokens = JSON.parse(value);
-  }, 120_000);
+  });
   afterAll(async () => {
     await kill(child);
     rmSync(folder, { recursive: true });

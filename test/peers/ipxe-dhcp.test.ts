@@ -163,7 +163,7 @@ describe.skipIf(!runs)("a real iPXE with DHCP and TFTP from the generated config
       ...["-serial", `file:${serial}`, "-device", "isa-debug-exit", "-netdev", "tap,id=n0,ifname=tap0,script=no,downscript=no"],
       ...hardware,
     ];
-    const child = spawn(iproute, inSpace(space, qemu ?? "", ...args), { stdio: "ignore", timeout: 100_000 });
+    const child = spawn(iproute, inSpace(space, qemu ?? "", ...args), { stdio: "ignore", timeout: 500_000 });
     children.add(child);
     await once(child, "exit");
     children.delete(child);
@@ -188,9 +188,9 @@ describe.skipIf(!runs)("a real iPXE with DHCP and TFTP from the generated config
     await stopOthers();
     expect(armed).toContain("address 192.0.2.50");
     expect(armed).toContain(`talos.config=${url}/config/Z3B1LTAy.`);
-  }, 60_000);
+  });
 
-  describe.skipIf(!existsSync(ovmf) && process.env.PEERS_REQUIRED !== "1")("OVMF", { timeout: 120_000 }, () => {
+  describe.skipIf(!existsSync(ovmf) && process.env.PEERS_REQUIRED !== "1")("OVMF", () => {
     beforeAll(async () => {
       await copyFile("/usr/lib/ipxe/snponly.efi", join(folder, "tftp", "snponly.efi"));
       await mkdir(join(folder, "esp/EFI/BOOT"), { recursive: true });

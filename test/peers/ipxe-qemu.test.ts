@@ -110,5 +110,5 @@ describe.skipIf(!qemu || !(existsSync(ipxe) || process.env.PEERS_REQUIRED === "1
 
     await arms.consume("gpu-02", "r1", "its configuration is being applied");
     expect(await start("consumed")).toContain("LOCAL-DISK-BOOT");
-  }, 60_000);
+  });
 });

@@ -49,7 +49,7 @@ const workload = (kind: string, name: string, volume: object) =>
 const budget = (minAvailable: number) =>
   object("policy/v1", "PodDisruptionBudget", "web", { minAvailable, selector: { matchLabels: { name: "web" } } });
 
-describe.skipIf(!hasKubernetes || !kubectl)("Lightsout on a real control plane, with rbac.yaml", { timeout: 400_000, retry: 0 }, () => {
+describe.skipIf(!hasKubernetes || !kubectl)("Lightsout on a real control plane, with rbac.yaml", { retry: 0 }, () => {
   const told: string[] = [];
   let kube: Kubernetes;
   let lab: Lab;
@@ -121,7 +121,7 @@ describe.skipIf(!hasKubernetes || !kubectl)("Lightsout on a real control plane, 
       scale: 5,
       more: { patience: "5s", grace: "15s", storage: "auto" },
     });
-  }, 400_000);
+  });
   beforeEach(({ onTestFailed }) => {
     told.length = 0;
     onTestFailed(() => console.warn(told.join("\n")));

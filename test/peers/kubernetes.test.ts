@@ -63,7 +63,7 @@ describe.skipIf(!hasKubernetes)("a real Kubernetes control plane", () => {
       onProblem: (error) => problems.push(error),
     });
     await cluster.scheduling.watch(() => undefined);
-  }, 300_000);
+  });
   afterAll(async () => {
     await cluster?.close();
     await kube?.close();

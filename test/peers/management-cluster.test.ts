@@ -35,7 +35,7 @@ test("the manifest names the image of this version", () => {
   for (const { image } of [...pod.initContainers, ...pod.containers]) expect(image).toBe(`registry.example/lightsout:${version}`);
 });
 
-test.skipIf(!hasKubernetes || !kubectl)("the real API server accepts the manifest, and admits its pod", { timeout: 300_000 }, async () => {
+test.skipIf(!hasKubernetes || !kubectl)("the real API server accepts the manifest, and admits its pod", async () => {
   const cluster = await startKubernetes([], { roles: ["rbac.yaml"] });
   onTestFinished(cluster.close);
   const env = { ...process.env, HOME: makeFolder(), KUBECONFIG: cluster.adminKubeconfig };
@@ -110,7 +110,7 @@ lightsout serve 2>&1 &
 test.skipIf(!mayMount).each([
   ["a disk that fsGroup has changed", 0o2775, fsGroup],
   ["a folder of the Node that everybody may write to", 0o777, 0],
-])("Lightsout serves from the manifest's mounts on %s, and follows its ConfigMap", { timeout: 300_000 }, async (_, mode, group) => {
+])("Lightsout serves from the manifest's mounts on %s, and follows its ConfigMap", async (_, mode, group) => {
   const folder = makeFolder();
   for (const volume of pod.volumes) mkdirSync(join(folder, volume.name));
   own(join(folder, "state"), mode, group);

@@ -34,7 +34,7 @@ async function prepare() {
   return { answers, broker, keys, seen, site, start };
 }
 
-describe.skipIf(!program)("Home Assistant's broker", { timeout: 120_000 }, () => {
+describe.skipIf(!program)("Home Assistant's broker", () => {
   test("the buttons that discovery names put a machine to sleep and wake it, and its sensors follow", async () => {
     const broker = await startMosquitto(program ?? "");
     const seen = await broker.watch();

@@ -30,7 +30,7 @@ for (const [name, program] of Object.entries(natsServers())) {
     return { client, jsm: await jetstreamManager(client) };
   };
 
-  describe.skipIf(!program)(`against ${name}`, { timeout: 120_000 }, () => {
+  describe.skipIf(!program)(`against ${name}`, () => {
     movesContract("embedded to NATS", embedded, nats);
     movesContract("NATS to embedded", nats, embedded);
 
@@ -101,11 +101,11 @@ for (const [name, program] of Object.entries(natsServers())) {
   });
 }
 
-describe.skipIf(!natsServers().NATS_SERVER_NEW)("on three servers", { timeout: 300_000 }, () => {
+describe.skipIf(!natsServers().NATS_SERVER_NEW)("on three servers", () => {
   let servers: NatsServer[] = [];
   beforeAll(async () => {
     servers = await startNatsCluster(natsServers().NATS_SERVER_NEW ?? "");
-  }, 60_000);
+  });
   afterAll(() => Promise.all(servers.map((server) => server.close())));
 
   test("a site moves into three replicas and back", async () => {

@@ -38,6 +38,6 @@ describe.skipIf(!program)("a worker that fails during an act, on a real nats-ser
         { how, at: critical },
       );
       expect(histories.length).toBeGreaterThan(5);
-    }, 600_000);
+    });
   }
 });

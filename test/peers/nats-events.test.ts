@@ -80,7 +80,7 @@ describe.skipIf(!program).for(["embedded", "nats"])("programs on NATS, with the 
   let site: Awaited<ReturnType<typeof startSite>>;
   beforeAll(async () => {
     site = await startSite(store);
-  }, 60_000);
+  });
   afterAll(() => site.close(), 60_000);
 
   test("malformed, oversized and unauthorised messages are refused, change nothing and leak no token", async () => {
@@ -121,7 +121,7 @@ describe.skipIf(!program).for(["embedded", "nats"])("programs on NATS, with the 
     await expectNoToken();
   });
 
-  test("node-lost, power-cycle and upgrade-requested have their results on the feed", { timeout: 300_000 }, async () => {
+  test("node-lost, power-cycle and upgrade-requested have their results on the feed", async () => {
     const cloudEvent = { "ce-specversion": "1.0", "ce-type": "power-cycle", "ce-subject": "w2", "ce-source": "ci", "ce-id": "1" };
     const cycle = await site.send("power-cycle.w2", {}, "ci", cloudEvent);
     expect(cycle).toEqual({ accepted: true, runs: [expect.any(String)] });

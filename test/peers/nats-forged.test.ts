@@ -10,7 +10,7 @@ import { peer } from "./peer.ts";
 
 const program = peer("nats-server");
 
-describe.skipIf(!program)("another program with all permissions on the NATS account", { timeout: 300_000 }, () => {
+describe.skipIf(!program)("another program with all permissions on the NATS account", () => {
   test("cannot approve for a person: the run keeps waiting, the machine is not touched, and a person is informed", async (context) => {
     const { expect } = context;
     const server = await startNatsServer(

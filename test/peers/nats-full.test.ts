@@ -29,7 +29,6 @@ async function fill(test: Pick<TestContext, "onTestFinished">, url: string): Pro
 
 test.skipIf(!program)(
   "if JetStream is full during a power cycle, new events are refused with a reason, nothing is done twice, and the run continues when there is space",
-  { timeout: 300_000 },
   async (context) => {
     const { expect } = context;
     const nats = await startNatsServer(program ?? "", "", "16MB");

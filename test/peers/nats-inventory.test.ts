@@ -11,7 +11,7 @@ import { peer } from "./peer.ts";
 
 const program = peer("nats-server");
 
-describe.skipIf(!program)("the last inventory, stored on NATS", { timeout: 120_000 }, () => {
+describe.skipIf(!program)("the last inventory, stored on NATS", () => {
   test("is complete at the next start, whatever its size, and only workers can change it", async () => {
     const server = await startNatsServer(program ?? "", "authorization { users: [{ user: worker, password: w0rker }] }");
     onTestFinished(() => server.close());

@@ -34,7 +34,7 @@ async function subscribe({ url }) {
 }
 
 describe.skipIf(!program)("a NATS server beside the embedded store", () => {
-  test("while it is down, Lightsout starts, recovers a machine and lists one problem", { timeout: 300_000 }, async (context) => {
+  test("while it is down, Lightsout starts, recovers a machine and lists one problem", async (context) => {
     const server = await startServer();
     await server.kill();
     const nats = { servers: `nats://${server.url}`, feed: true };

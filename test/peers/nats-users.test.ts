@@ -60,7 +60,7 @@ for (const [name, program] of Object.entries(natsServers())) {
           storesOn(() => ({ servers: server.url, auth: made.worker })),
         );
 
-        test("a worker can recover a machine and accept the events that a door sends", { timeout: 300_000 }, async (context) => {
+        test("a worker can recover a machine and accept the events that a door sends", async (context) => {
           const auth = "creds" in made.worker ? "credentials" : "nkey";
           const scene = await startScene(context, {
             store: `{ nats: { servers: ["nats://${server.url}"], auth: { ${auth}: "\${env:WORKER}" } } }`,

@@ -101,7 +101,6 @@ async function startPrometheus(folder: string, target: string, alerts: string) {
 
 test.skipIf(!prometheus || !alertmanager)(
   "Prometheus scrapes the lab over TLS, fills every panel of the board, and tells Alertmanager of a lost control plane",
-  { timeout: 600_000 },
   async () => {
     const folder = mkdtempSync(join(tmpdir(), "lightsout-prometheus-"));
     onTestFinished(() => rmSync(folder, { recursive: true, force: true }));

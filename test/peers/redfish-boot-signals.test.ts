@@ -9,7 +9,7 @@ import { readRecording } from "#test/lab/redfish-replay.ts";
 const folder = process.env.REDFISH_RECORDINGS ?? "";
 const files = folder === "" ? [] : readdirSync(folder).filter((name) => /\.json(\.gz)?$/.test(name));
 
-describe.skipIf(files.length === 0)("recordings of real BMCs", { timeout: 60_000 }, () => {
+describe.skipIf(files.length === 0)("recordings of real BMCs", () => {
   test.each(files)("%s: reports the boot signals that it has", async (file) => {
     const recording = readRecording(join(folder, file));
     const [path = "", system] = Object.entries(recording.resources).find(([, body]) => body.Actions?.["#ComputerSystem.Reset"]) ?? [];

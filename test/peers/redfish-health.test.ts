@@ -33,7 +33,7 @@ function partsIn({ requests, resources }) {
   });
 }
 
-describe.skipIf(files.length === 0)("recordings of real BMCs", { timeout: 300_000 }, () => {
+describe.skipIf(files.length === 0)("recordings of real BMCs", () => {
   test.each(files)("%s: has a version, keeps its health from hour to hour, and shows a part that fails", async (file) => {
     const { bmc, power } = await open(readRecording(join(folder, file)));
     const first = await power.hardware();

@@ -67,7 +67,7 @@ async function enrol(recording: Recording, { onTestFinished }: TestContext) {
   return { bmc, env, file, written: { ...written, serial: written.serial?.toString() } };
 }
 
-describe.concurrent.each(all)("%s", { timeout: 300_000 }, (name, read) => {
+describe.concurrent.each(all)("%s", (name, read) => {
   const right = rightFor(name);
 
   test("init writes it, doctor accepts it, and its log, watts and boot override work", async (context) => {

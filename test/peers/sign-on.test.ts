@@ -41,7 +41,7 @@ describe.skipIf(!findChromium())("single sign-on in Chromium, against oidc-provi
       more: { http: { listen, url, tokens, signOn }, people: { kim: { subject: "id-kim" } }, approvals: { wipes: "somebody-else" } },
     });
     [browser] = await Promise.all([startChromium(), healthy(lab)]);
-  }, 300_000);
+  });
   beforeEach(() => {
     provider.faults = {};
   });

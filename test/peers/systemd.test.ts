@@ -62,9 +62,6 @@ const until = (condition: string) => `end=$((SECONDS + 60)); until ${condition} 
 
 test.skipIf(!boots)(
   "the commands in the docs on the service start a Lightsout that serves, reloads and writes only to its own folder",
-  {
-    timeout: 300_000,
-  },
   async () => {
     const doctor = transcript.at(-1);
     const out = await inBootedHost(
@@ -122,7 +119,7 @@ journalctl --unit=lightsout --output=cat > /out/journal`,
   },
 );
 
-test.skipIf(!boots)("what init writes in a user's home runs as a service by the same commands", { timeout: 300_000 }, async () => {
+test.skipIf(!boots)("what init writes in a user's home runs as a service by the same commands", async () => {
   const lab = await labSite([box("cp-1", { role: "control-plane" }), box("w-1", { bmc: "dell" })]);
   const { LAB_BMC_PASSWORD: password } = lab.rack.env;
   lab.env.BMC_PASSWORD = password;
@@ -161,17 +158,14 @@ journalctl --unit=lightsout --output=cat > /out/journal`,
   expect(out.get("journal"), story).toContain("ECONNREFUSED");
 });
 
-test.skipIf(!boots || !peer("dnsmasq", "dnsmasq-base"))(
-  "the how-to on network boot ends with DHCP, TFTP and the boot server",
-  { timeout: 300_000 },
-  async () => {
-    const page = "docs/how-to/network-boot.md";
-    const commands = ["2. Start dnsmasq", "3. Check it"]
-      .flatMap((heading) => shellBlocks(page, heading).join("").trim().split("\n"))
-      .filter((command) => !command.startsWith("apt-get "));
-    const out = await inBootedHost(
-      nspawn ?? "",
-      `ip link add eth1 up type bridge && ip address add 10.0.20.2/24 dev eth1
+test.skipIf(!boots || !peer("dnsmasq", "dnsmasq-base"))("the how-to on network boot ends with DHCP, TFTP and the boot server", async () => {
+  const page = "docs/how-to/network-boot.md";
+  const commands = ["2. Start dnsmasq", "3. Check it"]
+    .flatMap((heading) => shellBlocks(page, heading).join("").trim().split("\n"))
+    .filter((command) => !command.startsWith("apt-get "));
+  const out = await inBootedHost(
+    nspawn ?? "",
+    `ip link add eth1 up type bridge && ip address add 10.0.20.2/24 dev eth1
 mkdir /root/site && cd /root/site
 echo 'machines: { desk-01: { macs: ["3c:ec:ef:00:00:02"], bmc: { kind: none } } }' > lightsout.yaml
 export NODE_COMPILE_CACHE=/tmp/compiled
@@ -183,10 +177,9 @@ ${until("journalctl --unit=lightsout | grep -q 'was reloaded'")}
 ${commands.map(recorded).join("\n")}
 ss --udp --listening --numeric > /out/ports
 journalctl --unit='lightsout*' --output=cat > /out/journal`,
-    );
-    const story = `${out.get("typed")}\n${out.get("journal")}`;
-    expect(out.get("exits"), story).toMatch(/^(exit 0: .*\n)+$/);
-    expect(out.get("typed")).toContain("chain --replace http://10.0.20.2:7481/ipxe");
-    for (const port of [67, 69, 4011]) expect(out.get("ports")).toContain(`:${port} `);
-  },
-);
+  );
+  const story = `${out.get("typed")}\n${out.get("journal")}`;
+  expect(out.get("exits"), story).toMatch(/^(exit 0: .*\n)+$/);
+  expect(out.get("typed")).toContain("chain --replace http://10.0.20.2:7481/ipxe");
+  for (const port of [67, 69, 4011]) expect(out.get("ports")).toContain(`:${port} `);
+});

@@ -53,7 +53,7 @@ async function runOn(program: string, command: string, option: string, texts: re
   return (await promisify(execFile)(program, args, { cwd, env: { HOME: cwd, PATH: process.env.PATH } })).stdout;
 }
 
-test.skipIf(!kubectl)("kubectl reads the same values from manifests", { timeout: 60_000 }, async () => {
+test.skipIf(!kubectl)("kubectl reads the same values from manifests", async () => {
   const others = ["{ on: 1, 010: 2, a: 3, a: 4 }", "[~, Null, 2027-01-02, !!int '010', !!binary aGk=]", "|\r\n  a\r\n  b"];
   const texts = [...endings, ...others].map((ending) => `apiVersion: example.com/v1\nkind: Sample\nmetadata: { name: a }\nspec: ${ending}`);
   const output = await runOn(kubectl ?? "", "annotate --local --output=json seen=yes", "--filename=", texts);
@@ -75,7 +75,7 @@ async function compareItems(key: string, items: readonly string[]): Promise<void
   }
 }
 
-test.skipIf(!talosctl)("talosctl reads the same values from patches", { timeout: 60_000 }, async () => {
+test.skipIf(!talosctl)("talosctl reads the same values from patches", async () => {
   const sample = (item: fc.Arbitrary<string>) => fc.sample(item, { seed: 1, numRuns: 40 });
   const mode = joined(oneOf(",0,0o,0x"), fc.stringMatching(/^[1-7][0-7]{2}$/));
   await compareItems(

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { fingerprints } from "./fingerprint.ts";
 import { conflicts, presentRevisions, readRevisions, releasedRevisions } from "./revisions.ts";
 
-test("no built-in function has changed under a revision that is released", { timeout: 60_000 }, async () => {
+test("no built-in function has changed under a revision that is released", async () => {
   expect(conflicts(await presentRevisions(), releasedRevisions())).toEqual([]);
 });
 
@@ -22,7 +22,7 @@ test("a function may keep a released revision only with the same fingerprint, in
   expect([conflicts(of(1, "c"), released), conflicts(of(2, "d"), released)]).toEqual([[], []]);
 });
 
-describe("a fingerprint", { timeout: 60_000 }, () => {
+describe("a fingerprint", () => {
   const root = join(import.meta.dirname, "../..");
   let before: Map<string, string> | undefined;
   /** The functions whose fingerprints change if a file is edited. */

@@ -99,7 +99,7 @@ function opens(open: () => ReturnType<typeof upgrade>): void {
     started?.is === "started" && revisionOf([started]) !== (site.functions.find(({ id }) => id === started.function)?.revision ?? 0);
   beforeAll(async () => {
     site = await open();
-  }, 180_000);
+  });
   afterAll(() => site.close());
 
   test("has all its records, and the API can show every entry of its journals", async () => {
@@ -242,11 +242,9 @@ test("the stores of the first releases are there", () => {
   expect(versions).toEqual(expect.arrayContaining(["0.1.0", "0.2.0"]));
 });
 
-describe.each(versions)("the store that %s has left", { timeout: 180_000 }, (version) =>
-  opens(() => upgrade(join(import.meta.dirname, version))),
-);
+describe.each(versions)("the store that %s has left", (version) => opens(() => upgrade(join(import.meta.dirname, version))));
 
-describe("the store that this tree leaves, under a new revision of every built-in function", { timeout: 180_000 }, () =>
+describe("the store that this tree leaves, under a new revision of every built-in function", () =>
   opens(async () => {
     const folder = memoryFolder("lightsout-release-");
     try {
@@ -255,5 +253,4 @@ describe("the store that this tree leaves, under a new revision of every built-i
     } finally {
       rmSync(folder, { recursive: true });
     }
-  }),
-);
+  }));

@@ -12,11 +12,11 @@ import { type PartName, parts } from "./surface.ts";
 
 const read = (file: string) => readFileSync(join(root, file), "utf8");
 
-test.each(Object.keys(parts) as PartName[])("the %s of every release are still there", { timeout: 300_000 }, async (part) => {
+test.each(Object.keys(parts) as PartName[])("the %s of every release are still there", async (part) => {
   expect(brokenPromises(storedVersions(), part, await parts[part](root)), advice).toEqual([]);
 });
 
-test.each(storedVersions())("the function in the manual of %s passes its own tests", { timeout: 300_000 }, async (version) => {
+test.each(storedVersions())("the function in the manual of %s passes its own tests", async (version) => {
   const folder = mkdtempSync(join(tmpdir(), "lightsout-own-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   const files = readOwnFunction(version);

@@ -14,7 +14,7 @@ const history = {
   ],
 };
 
-test("a budget stops a drain until somebody agrees to break it, and a 429 only delays one", { timeout: 60_000 }, async () => {
+test("a budget stops a drain until somebody agrees to break it, and a 429 only delays one", async () => {
   const { story, violations } = await simulate(history);
   const told = story.join("\n");
   expect(violations, told).toEqual([]);
@@ -22,7 +22,7 @@ test("a budget stops a drain until somebody agrees to break it, and a 429 only d
   expect(ends, told).toEqual(["worker-1 denied", "worker-2 ok", "worker-3 ok"]);
 });
 
-test("the judge notices a budget that passes for a harmless pod", { timeout: 60_000 }, async () => {
+test("the judge notices a budget that passes for a harmless pod", async () => {
   const blind = (spec) => ({
     ...spec,
     handler({ step, ...context }) {

@@ -5,7 +5,7 @@ import { nothingAnswers } from "#functions/rules/journals.ts";
 import { happening } from "./kept.ts";
 import { simulate } from "./simulation.ts";
 
-test("two instances take each fast path, and leave a restart alone that has not opted in", { timeout: 60_000 }, async () => {
+test("two instances take each fast path, and leave a restart alone that has not opted in", async () => {
   const verdicts: unknown[] = [];
   const recording = (spec: FunctionSpec): FunctionSpec => ({
     ...spec,

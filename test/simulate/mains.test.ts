@@ -106,12 +106,12 @@ const sabotages = [
   },
 ];
 
-test.each(sabotages)("the judge finds a program that $does", { timeout: 120_000 }, async ({ happenings, invariant, sabotage }) => {
+test.each(sabotages)("the judge finds a program that $does", async ({ happenings, invariant, sabotage }) => {
   const history = { seed: 1, days: 0.05, machines: 10, processes: 1, outlets: true, happenings };
   expect((await simulate(history, { only: invariant, sabotage })).violations).toMatchObject([{ invariant }]);
 });
 
-test("the same histories break no promise without the sabotage", { timeout: 120_000 }, async () => {
+test("the same histories break no promise without the sabotage", async () => {
   const doubts = [
     happening(600, "hangs, and readings of its outlet are lost", "worker-1"),
     happening(1800, "hangs beside idle outlets, with a slow BMC", "worker-5", 900),
@@ -122,7 +122,7 @@ test("the same histories break no promise without the sabotage", { timeout: 120_
   await expectNoViolation(happenings, 0.35);
 });
 
-test("mended: a revival shuts a machine down without a drain whose deleted Node has registered again", { timeout: 120_000 }, async () => {
+test("mended: a revival shuts a machine down without a drain whose deleted Node has registered again", async () => {
   const happenings = [
     happening(300, "off --hard", "worker-5"),
     happening(600, "deletes its Node", "worker-5"),
@@ -133,9 +133,7 @@ test("mended: a revival shuts a machine down without a drain whose deleted Node 
   expect(story).toContainEqual(expect.stringContaining('intent "again: power off, try 2: power off"'));
 });
 
-test("mended: a simulated person starts a machine while its recovery relies on their word that it is off", {
-  timeout: 120_000,
-}, async () => {
+test("mended: a simulated person starts a machine while its recovery relies on their word that it is off", async () => {
   const happenings = [
     happening(300, "attest", "cp-2", 3600),
     happening(900, "hangs with its BMC, agreed", "cp-2"),
@@ -144,7 +142,7 @@ test("mended: a simulated person starts a machine while its recovery relies on t
   await expectNoViolation(happenings, 0.02);
 });
 
-test("mended: the judge gives no time to switch on the outlet of a machine that was meant to be off", { timeout: 120_000 }, async () => {
+test("mended: the judge gives no time to switch on the outlet of a machine that was meant to be off", async () => {
   const happenings = [
     happening(600, "off --hard", "worker-2"),
     happening(660, "approve", "worker-2"),
@@ -154,7 +152,7 @@ test("mended: the judge gives no time to switch on the outlet of a machine that 
   await expectNoViolation(happenings, 0.05);
 });
 
-test("an old off and a shared meter break no promise", { timeout: 120_000 }, async () => {
+test("an old off and a shared meter break no promise", async () => {
   const happenings = [
     happening(300, "its outlets go off", "worker-1", 3600),
     happening(310, "its off grows old", "worker-1", 3600),
@@ -165,7 +163,7 @@ test("an old off and a shared meter break no promise", { timeout: 120_000 }, asy
   expect(await expectNoViolation(happenings, 0.08)).toContainEqual(expect.stringContaining("make sure that"));
 });
 
-test("a revival restarts a hung BMC, and the judge finds one that does so twice", { timeout: 120_000 }, async () => {
+test("a revival restarts a hung BMC, and the judge finds one that does so twice", async () => {
   const happenings = [happening(600, "revive, and a restart helps", "worker-3")];
   expect(await expectNoViolation(happenings, 0.02)).toContainEqual(expect.stringContaining('intent "restart its BMC"'));
   const sabotage = misled("revive", ({ step }) => ({
@@ -189,7 +187,6 @@ test("only high seeds have outlets, so that the histories of the others stay as 
 
 test.for(["revive, agreed", "revive, and the API is away"])(
   "mended: a machine that is meant to be off and runs at another address loses its mains (%s)",
-  { timeout: 120_000 },
   async (revive) => {
     const happenings = [
       happening(300, "gets another address", "worker-3", 3600, 1),

@@ -6,8 +6,6 @@ import { promised } from "./messages.ts";
 import { onPhones } from "./on-call.ts";
 import { type History, simulate } from "./simulation.ts";
 
-const timeout = 240_000;
-
 /** A control plane is lost twice. Its first question waits for an hour; during the second, somebody presses a button of the first loss. */
 const night: History = {
   ...{ seed: 1, days: 0.13, machines: 4, processes: 1, phones: true },
@@ -44,7 +42,7 @@ function newestButton(chat: Chat): Partial<Chat> {
   };
 }
 
-test("a night with phones breaks no promise", { timeout }, async () => {
+test("a night with phones breaks no promise", async () => {
   const { story, violations } = await simulate(night);
   expect(violations, story.join("\n")).toEqual([]);
   expect(story.join("\n")).toMatch(/Approved: node-lost for cp-1.*cp-1 is back in service.*out of date/s);
@@ -57,7 +55,7 @@ test.for<[string, string, (chat: Chat) => Partial<Chat>]>([
   ["announces success at once", promised.back, editing((message) => ({ ...message, text: "cp-1 is back in service." }))],
   ["leaves messages open", promised.ends, editing((message) => ({ ...message, over: false }))],
   ["forgets what it has sent", promised.bounded, (chat) => ({ send: (...given) => chat.send(...given).then(() => expect.unreachable()) })],
-])("the judge finds a program that %s", { timeout }, async ([, invariant, broken]) => {
+])("the judge finds a program that %s", async ([, invariant, broken]) => {
   const { violations } = await simulate(night, { only: invariant, sabotage: { chat: (chat) => ({ ...chat, ...broken(chat) }) } });
   expect(violations).toMatchObject([{ invariant }]);
 });

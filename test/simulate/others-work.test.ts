@@ -16,7 +16,7 @@ const history: History = {
   ],
 };
 
-test("flashes and maintenance are not interrupted, and hung machines are recovered afterwards", { timeout: 60_000 }, async () => {
+test("flashes and maintenance are not interrupted, and hung machines are recovered afterwards", async () => {
   const { story, violations } = await simulate(history);
   const told = story.join("\n");
   expect(violations, told).toEqual([]);
@@ -26,6 +26,6 @@ test("flashes and maintenance are not interrupted, and hung machines are recover
 test.for([
   ["firmware", noFlashIsCut],
   ["maintenance", noMaintenanceIsCut],
-] as const)("the judge notices a missing guard %s", { timeout: 60_000 }, async ([guard, only]) => {
+] as const)("the judge notices a missing guard %s", async ([guard, only]) => {
   expect((await simulate(history, { only, sabotage: without(guard) })).violations).toHaveLength(1);
 });

@@ -3,7 +3,6 @@ import { happening } from "./kept.ts";
 import { withSick } from "./sick-kept.ts";
 import { simulate } from "./simulation.ts";
 
-const timeout = 60_000;
 const site = (...happenings) => ({ ...withSick(happenings, { days: 0.04, operator: false }), checks: true });
 const hangs = site(happening(600, "the reboot of its upgrade hangs", "worker-1", 20, 1));
 const fails = site(happening(600, "a check fails", "worker-1", 1200, 0), happening(660, "a check fails", "worker-2", 480, 1));
@@ -24,11 +23,11 @@ const upgradeWith = (change) => ({
     }),
 });
 
-test("an upgrade that hangs in kexec succeeds after a yes to one cycle", { timeout }, async () => {
+test("an upgrade that hangs in kexec succeeds after a yes to one cycle", async () => {
   expect(await endsOf(hangs)).toEqual(["worker-1 upgrade ok"]);
 });
 
-test("a false condition refuses an upgrade, and a machine whose Job has failed comes back through `check`", { timeout }, async () => {
+test("a false condition refuses an upgrade, and a machine whose Job has failed comes back through `check`", async () => {
   expect(await endsOf(fails)).toEqual(["worker-1 upgrade refused", "worker-2 check ok", "worker-2 upgrade failed"]);
 });
 
@@ -39,6 +38,6 @@ test.for([
     fails,
     (step) => ({ until: async (name, ...rest) => (name.startsWith("check ") ? { is: "passed" } : step.until(name, ...rest)) }),
   ],
-])("the judge notices a breach of: %s", { timeout }, async ([only, history, change]) => {
+])("the judge notices a breach of: %s", async ([only, history, change]) => {
   expect((await simulate(history, { only, sabotage: upgradeWith(change) })).violations).toMatchObject([{ invariant: only }]);
 });

@@ -15,13 +15,13 @@ const history: History = {
   ),
 };
 
-test("machines that restart by themselves, cold or by kexec, are left alone", { timeout: 60_000 }, async () => {
+test("machines that restart by themselves, cold or by kexec, are left alone", async () => {
   const { acts, story, violations } = await simulate(history);
   expect({ acts, violations }, story.join("\n")).toEqual({ acts: 0, violations: [] });
   expect(story.join("\n")).toContain("started node-lost for worker-3");
 });
 
-test("the judge notices a patience that ignores how long a machine boots", { timeout: 60_000 }, async () => {
+test("the judge notices a patience that ignores how long a machine boots", async () => {
   const impatient = (spec: FunctionSpec): FunctionSpec => ({
     ...spec,
     handler(context) {

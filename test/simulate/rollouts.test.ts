@@ -16,13 +16,13 @@ const history = {
   ],
 };
 
-test("rollouts side by side end well although a process dies", { timeout: 60_000 }, async () => {
+test("rollouts side by side end well although a process dies", async () => {
   const { story, violations } = await simulate(history);
   expect(violations, story.join("\n")).toEqual([]);
   expect(story.join("\n").match(/ (upgrade|config-apply) \w+: finished ok/g), story.join("\n")).toHaveLength(14);
 });
 
-test("the judge notices a rollout that takes one machine more", { timeout: 60_000 }, async () => {
+test("the judge notices a rollout that takes one machine more", async () => {
   const config = (given) => ({ ...given, upgrade: { ...given.upgrade, maxUnavailable: 4 } });
   expect((await simulate(history, { only: withinMaxUnavailable, sabotage: { config } })).violations).toHaveLength(1);
 });

@@ -5,7 +5,6 @@ import { adviceWorks } from "./operator.ts";
 import { mendedInSickness, withSick } from "./sick-kept.ts";
 import { simulate } from "./simulation.ts";
 
-const timeout = 240_000;
 const sick = (what, nth = 0) => happening(600, what, "worker-1", 3600, nth);
 
 /** The story until the simulation repairs what is left. */
@@ -18,14 +17,14 @@ async function storyOf(history) {
 describe("whoever follows the advice after an upgrade", () => {
   const upgrade = (what, nth) => withSick([sick(what, nth), happening(660, "upgrade", "worker-1")], { days: 0.07 });
 
-  test.for(["will hang at shutdown", "will hang in kexec"])("gets a machine back that %s, with one cut", { timeout }, async (what) => {
+  test.for(["will hang at shutdown", "will hang in kexec"])("gets a machine back that %s, with one cut", async (what) => {
     const story = await storyOf(upgrade(what));
     expect(story.match(/intent "[^"]*power on"/g)).toHaveLength(1);
     expect(story).toMatch(/worker-1 upgrade \w+: finished ok/);
     expect(story).not.toMatch(/lightsout rebuild|talosctl .*reboot/);
   });
 
-  test("is told both addresses of a machine that has got another, and restarts nothing", { timeout }, async () => {
+  test("is told both addresses of a machine that has got another, and restarts nothing", async () => {
     const story = await storyOf(upgrade("gets another address", 1));
     expect(story).toMatch(/worker-1 upgrade \w+: finished ok/);
     expect(story).toMatch(/mends worker-1: Set address: 10\.0\.21\.2 .* reserve 10\.0\.20\.4/);
@@ -33,7 +32,7 @@ describe("whoever follows the advice after an upgrade", () => {
   });
 });
 
-test.each(mendedInSickness)("mended: $defect", { timeout }, async (kept) => {
+test.each(mendedInSickness)("mended: $defect", async (kept) => {
   await storyOf(kept);
 });
 
@@ -81,7 +80,7 @@ test.for([
     forgetful,
     withSick([sick("its kubelet dies", 3)], { general: "restart", operator: false }),
   ],
-])("the judge finds a program that %s", { timeout }, async ([, invariant, sabotage, history]) => {
+])("the judge finds a program that %s", async ([, invariant, sabotage, history]) => {
   expect((await simulate(history, { only: invariant, sabotage })).violations).toMatchObject([{ invariant }]);
   await storyOf(history);
 });

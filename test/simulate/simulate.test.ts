@@ -14,20 +14,18 @@ import { simulate } from "./simulation.ts";
 import type { Answered } from "./unit.ts";
 import { withUpgrades } from "./upgrades.ts";
 
-const timeout = 600_000;
-
-test.each([2012, 30_058])("seed %i: a bad day breaks no promise", { timeout }, async (seed) => {
+test.each([2012, 30_058])("seed %i: a bad day breaks no promise", async (seed) => {
   const { story, violations } = await simulate(withAlerts(historyOf(seed, 1)));
   expect(violations, story.join("\n")).toEqual([]);
 });
 
-test("a bad day on which Lightsout is upgraded again and again breaks no promise", { timeout }, async () => {
+test("a bad day on which Lightsout is upgraded again and again breaks no promise", async () => {
   const { story, violations } = await simulate(withUpgrades(historyOf(900_000, 1)));
   expect(violations, story.join("\n")).toEqual([]);
   expect(story.join("\n")).toContain("interrupted: the steps of");
 });
 
-test("the same seed is the same story, to the second", { timeout }, async () => {
+test("the same seed is the same story, to the second", async () => {
   // In a process of its own, as `npm run simulate` does it. Here a timer of an earlier test file could draw from the seeded `Math.random`.
   const child = fork(new URL("unit.ts", import.meta.url), { execArgv: [] });
   onTestFinished(() => void child.kill());
@@ -42,37 +40,37 @@ test("the same seed is the same story, to the second", { timeout }, async () => 
   expect(again).toEqual(first);
 });
 
-test.each([0, 1, 2, 3, 4])("a GPU that fails without an Xid is repaired or set aside, variant %i", { timeout }, async (nth) => {
+test.each([0, 1, 2, 3, 4])("a GPU that fails without an Xid is repaired or set aside, variant %i", async (nth) => {
   const happenings = [happening(600, "a GPU fails without an Xid", "worker-1", 60, nth)];
   const { acts, story, violations } = await simulate({ seed: 1, days: 0.1, machines: 10, processes: 1, gpus: true, happenings });
   expect(violations, story.join("\n")).toEqual([]);
   expect(acts).toBeGreaterThan(0);
 });
 
-test("a UPS that says OL OB shuts nothing down", { timeout }, async () => {
+test("a UPS that says OL OB shuts nothing down", async () => {
   const { story, violations } = await simulate(
     withPool([happening(600, "the UPS contradicts itself", "worker-1", 1200)], { min: 1, ups: true }),
   );
   expect(violations, story.join("\n")).toEqual([]);
 });
 
-test("a wake that begins anew with its machine on goes on, although its pods are gone", { timeout }, async () => {
+test("a wake that begins anew with its machine on goes on, although its pods are gone", async () => {
   const happenings = [happening(1800, "a workload comes", "gpu-1", 90, 8), happening(1830, "Lightsout is upgraded", "gpu-1", 20, 62)];
   const { story } = await simulate({ ...withPool(happenings, { min: 0 }), days: 0.04 });
   expect(story.join("\n")).toMatch(/wake \w+: restarted.*wake \w+: finished ok(?!: it is no longer needed)/s);
 });
 
-test("nothing is wrong on a quiet day", { timeout }, async () => {
+test("nothing is wrong on a quiet day", async () => {
   const { acts, violations } = await simulate({ ...historyOf(1, 0.5), happenings: [] });
   expect({ acts, violations }).toEqual({ acts: 0, violations: [] });
 });
 
-test("four requests of another program to cycle a machine cycle it once", { timeout }, async () => {
+test("four requests of another program to cycle a machine cycle it once", async () => {
   const { story } = await simulate({ ...historyOf(1, 0.02), happenings: [happening(600, "cycles from outside", "worker-4", 20, 3)] });
   expect(story.filter((line) => line.includes('intent "power on"'))).toHaveLength(1);
 });
 
-test.each([5, 6, 7, 8])("the judge knows a run whose process dies while it starts it (%i)", { timeout }, async (nth) => {
+test.each([5, 6, 7, 8])("the judge knows a run whose process dies while it starts it (%i)", async (nth) => {
   // Not on a full minute, when the calls of the controllers would use up the count.
   const happenings = [
     happening(607, "a worker dies in the middle", "worker-4", 20, nth),
@@ -91,19 +89,19 @@ test.each([5, 6, 7, 8])("the judge knows a run whose process dies while it start
   expect(story.filter((line) => line.endsWith("started install for worker-4"))).toHaveLength(1);
 });
 
-test.each([...mended, ...mendedInPool, ...mendedInQueues])("mended: $defect", { timeout }, async (kept) => {
+test.each([...mended, ...mendedInPool, ...mendedInQueues])("mended: $defect", async (kept) => {
   const { story, violations } = await simulate(kept);
   expect(violations, story.join("\n")).toEqual([]);
 });
 
 /** A test that fails here is good news: move the history from `known` to `mended`, where it must never fail again. */
-test.each(known)("not mended yet: $defect", { timeout }, async (kept) => {
+test.each(known)("not mended yet: $defect", async (kept) => {
   const { violations } = await simulate(kept, { only: kept.invariant });
   expect(violations, "it is mended: move it from known-kept.ts to `mended` in kept.ts").toMatchObject([{ invariant: kept.invariant }]);
 });
 
 describe("the judge finds a program that", () => {
-  test.each(sabotages)("$does, within three seeds", { timeout }, async ({ first, invariant, sabotage }) => {
+  test.each(sabotages)("$does, within three seeds", async ({ first, invariant, sabotage }) => {
     const found = async () => {
       for (let seed = first; seed < first + 3; seed += 1) {
         const history = historyOf(seed, 1, false);
@@ -118,20 +116,20 @@ describe("the judge finds a program that", () => {
     expect((await simulate(beginning, { only: invariant })).violations).toEqual([]);
   });
 
-  test.each(capacitySabotages)("$does, in a pool that scales", { timeout }, async ({ capacity, happenings, invariant, sabotage }) => {
+  test.each(capacitySabotages)("$does, in a pool that scales", async ({ capacity, happenings, invariant, sabotage }) => {
     const history = withPool(happenings, capacity);
     expect((await simulate(history, { only: invariant, sabotage })).violations).toMatchObject([{ invariant }]);
     expect((await simulate(history)).violations).toEqual([]);
   });
 
-  test.each(gpuSabotages)("$does, with sick GPUs", { timeout }, async ({ happenings, invariant, sabotage }) => {
+  test.each(gpuSabotages)("$does, with sick GPUs", async ({ happenings, invariant, sabotage }) => {
     const days = happenings[0]?.what === "a GPU keeps failing" ? 0.32 : 0.04;
     const history = { seed: 1, days, machines: 10, processes: 1, gpus: true, happenings };
     expect((await simulate(history, { only: invariant, sabotage })).violations).toMatchObject([{ invariant }]);
     expect((await simulate(history)).violations).toEqual([]);
   });
 
-  test.each(maintenanceSabotages)("$does, on a day of maintenance", { timeout }, async ({ happenings, invariant, sabotage }) => {
+  test.each(maintenanceSabotages)("$does, on a day of maintenance", async ({ happenings, invariant, sabotage }) => {
     const history = { seed: 1, days: 0.1, machines: 10, processes: 1, maintenance: true, happenings };
     expect((await simulate(history, { only: invariant, sabotage })).violations).toMatchObject([{ invariant }]);
     expect((await simulate(history)).violations).toEqual([]);

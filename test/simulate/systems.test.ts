@@ -15,7 +15,7 @@ const historyOf = (...machines: string[]): History => ({
   happenings: machines.map((machine, index) => happening(700 + index * 500, "upgrade of a system, agreed", machine, 20, 2)),
 });
 
-test("upgrades keep Secure Boot, and take an extension or a build only after a yes", { timeout: 60_000 }, async () => {
+test("upgrades keep Secure Boot, and take an extension or a build only after a yes", async () => {
   const { story, violations } = await simulate(historyOf("cp-2", "worker-1", "worker-2", "worker-3"));
   expect(violations, story.join("\n")).toEqual([]);
   expect(story.join("\n")).toContain("it may lose the extension iscsi-tools");
@@ -33,7 +33,7 @@ const hasty: Sabotage = { functions: (all) => all.map((spec) => (spec.id === "up
 test.each([
   ["does not read Secure Boot", "cp-2", blind, "cp-2 loses Secure Boot"],
   ["asks nobody", "worker-2", hasty, "worker-2 loses the installer"],
-])("the judge notices an upgrade that %s", { timeout: 60_000 }, async (_, machine, sabotage, what) => {
+])("the judge notices an upgrade that %s", async (_, machine, sabotage, what) => {
   const { violations } = await simulate(historyOf(machine), { only: keepsItsSystem, sabotage });
   expect(violations).toMatchObject([{ what: expect.stringContaining(what) }]);
 });

@@ -35,7 +35,7 @@ function callsOf<Device extends object>(port: { of(machine: string): Device }, m
   return machines;
 }
 
-test("a lost machine that is removed from the configuration is not recovered for ever", { timeout: 600_000 }, async () => {
+test("a lost machine that is removed from the configuration is not recovered for ever", async () => {
   const { clock, machine, start, store } = createSite();
   const process = await start("a");
   await clock.sleep(600_000);

@@ -3,7 +3,7 @@ import { besidePool } from "./happenings.ts";
 import { happening } from "./kept.ts";
 import { simulate } from "./simulation.ts";
 
-test("a workload that two kinds of machine do not help gets the third, and no second machine of a kind", { timeout: 240_000 }, async () => {
+test("a workload that two kinds of machine do not help gets the third, and no second machine of a kind", async () => {
   const happenings = [happening(2400, "a workload needs a larger kind of machine", "gpu-1", 1800, 1)];
   const { story, violations } = await simulate({
     seed: 1_000_003,

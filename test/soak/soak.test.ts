@@ -3,7 +3,7 @@ import { openPlace } from "#test/chaos/site.ts";
 import { soak } from "./soak.ts";
 
 /** A short run of `npm run soak`. It can find leftovers, but is too short to find growth. */
-test("nothing is left over after a busy time, when faults are removed and questions are answered", { timeout: 600_000 }, async () => {
+test("nothing is left over after a busy time, when faults are removed and questions are answered", async () => {
   const place = await openPlace("embedded", { nats: "", newNats: "" });
   onTestFinished(() => place.close());
   const said: string[] = [];

@@ -50,12 +50,12 @@ async function startCluster(seed = 1) {
   return { folder, lab, run };
 }
 
-it("passes against the lab", { timeout: 600_000 }, async () => {
+it("passes against the lab", async () => {
   const { run } = await startCluster();
   expect(await run()).toEqual(["ok init", "ok diff", "ok apply", "ok bad-apply", "ok repair", "ok snapshot", "ok upgrade"]);
 });
 
-it("runs selected steps, and passes its environment to no child", { timeout: 300_000 }, async () => {
+it("runs selected steps, and passes its environment to no child", async () => {
   const { lab, run } = await startCluster();
   Object.assign(lab, { hangKubelet: undefined });
   vi.stubEnv("NODE_OPTIONS", "--no-such-option");

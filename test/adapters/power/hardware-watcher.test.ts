@@ -61,7 +61,7 @@ test("spreads 5,000 machines over the hour, and two workers share them", async (
   expect(asked).toHaveLength(5000);
   const perMinute = Map.groupBy(asked, ({ at, worker }) => `${worker} ${Math.floor(at / minute)}`);
   expect(Math.max(...[...perMinute.values()].map(({ length }) => length))).toBeLessThan(120);
-}, 60_000);
+});
 
 test("leaves a BMC alone that is silent, not met yet, or whose machine a run holds", async () => {
   const { asked, clock, met, put, store, watch } = await watching(4);

@@ -96,7 +96,7 @@ test.for([
   expect([error.message, readdirSync(site.folder)]).toEqual([expect.stringMatching(message), ["lightsout.yaml"]]);
 });
 
-test("while Lightsout serves, an admin gets a backup, which is restored only after it has stopped", { timeout: 180_000 }, async () => {
+test("while Lightsout serves, an admin gets a backup, which is restored only after it has stopped", async () => {
   const [admin, operator] = [createToken(), createToken()];
   const tokens = `[{ name: ana, role: admin, sha256: "${admin.sha256}" }, { name: sam, role: operator, sha256: "${operator.sha256}" }]`;
   const site = await newSite(embedded, { more: `http: { tokens: ${tokens} }` });

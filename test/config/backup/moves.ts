@@ -42,7 +42,7 @@ export function movesContract(name: string, from: NewStore, to: NewStore): void 
     return { store: await fresh.open(), before, made, fresh };
   }
 
-  describe(name, { timeout: 120_000 }, () => {
+  describe(name, () => {
     test("records keep their content, order and time, and all but journals their positions, also around removed ones", async () => {
       const { before, made, store } = await moved(async (source) => {
         for (const stream of ["journal", "dead", "runs"]) {

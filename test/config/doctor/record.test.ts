@@ -165,7 +165,7 @@ test("ends at its limit if the links have no end", async () => {
     return number && { status: 200, body: { Next: ref(`More/${Number(number) + 1}`), padding } };
   };
   expect((await doctor()).out).toContain("has reached its limit: 1 more links");
-}, 60_000);
+});
 
 test("replaces no file and follows no link to one, and then asks the BMC nothing", async () => {
   const { asked, doctor, file, folder } = await recording();

@@ -78,7 +78,7 @@ async function site(context: TestContext, { isPinned = true, kind = "dell" } = {
   };
 }
 
-test("the how-to's commands accept a new mainboard, and the machine passes a new drill", { timeout: 120_000 }, async (context) => {
+test("the how-to's commands accept a new mainboard, and the machine passes a new drill", async (context) => {
   const { bmc, drill, row, scene, swapBoard, text, type } = await site(context);
   const follow = async (heading: string) => {
     let last = "";

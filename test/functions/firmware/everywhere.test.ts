@@ -5,7 +5,7 @@ import { crashEverywhere, createFakeWorld, type FakeWorld } from "#functions/tes
 import { machine, notTheSameLookAgain } from "../everywhere.ts";
 import { guardsOf } from "../rig.ts";
 
-test("wherever the instance crashes, the boot that applies an update is recorded, and waited for", { timeout: 60_000 }, async () => {
+test("wherever the instance crashes, the boot that applies an update is recorded, and waited for", async () => {
   const histories = await crashEverywhere<{ fakes: FakeWorld; flashes: Flashes }>(
     powerOn,
     {

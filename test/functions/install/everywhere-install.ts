@@ -56,9 +56,7 @@ export function tellInstalled(
   how: "crash" | "stop",
   faults: (world: FakeWorld) => void = () => undefined,
 ): void {
-  test(`${story.spec.id}, ${what}, worker ${how === "crash" ? "killed" : "stopped"} at every point: done once, and everything left behind is reported`, {
-    timeout: 240_000,
-  }, async () => {
+  test(`${story.spec.id}, ${what}, worker ${how === "crash" ? "killed" : "stopped"} at every point: done once, and everything left behind is reported`, async () => {
     const histories = await everywhere(story, how, faults);
     expect([histories[0]?.status, histories[0]?.reason]).toEqual(story.ends ?? ["ok", undefined]);
     expect(histories.length).toBeGreaterThan(20);

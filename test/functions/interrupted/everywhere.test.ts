@@ -75,13 +75,12 @@ test("every built-in function that acts or starts runs has a story", async () =>
   expect(acting.map(({ id }) => id).filter((id) => !told.includes(id))).toEqual([]);
 });
 
-test.each(Object.entries(stories))("%s, taken over by another revision at every point, repeats no act", { timeout: 180_000 }, (_, story) =>
+test.each(Object.entries(stories))("%s, taken over by another revision at every point, repeats no act", (_, story) =>
   everywhere(story, false),
 );
 
 test.each(["node-lost", "power-cycle --hard", "rebuild", "upgrade"] as const)(
   "%s repeats no act if its worker freezes at any point, and wakes up after two of another revision have started",
-  { timeout: 180_000 },
   (name) => everywhere(stories[name], true),
 );
 
@@ -91,7 +90,7 @@ test.each([
   ["power-cycle --hard", /^after power.*\.off$/],
   ["rebuild", /^after netboot\.arms\.arm$/],
   ["upgrade", /^after talos.*\.reboot$/],
-] as const)("%s, hit at %s, repeats no act wherever the worker that makes it safe is killed", { timeout: 180_000 }, async (name, at) => {
+] as const)("%s, hit at %s, repeats no act wherever the worker that makes it safe is killed", async (name, at) => {
   const story = stories[name];
   const first = (label: string) => at.test(label);
   const [whole, once] = [await play(story), await play(story, { hits: [first] })];

@@ -99,7 +99,7 @@ test("stale readings show as unknown", async () => {
   expect((await site.json("machines")).machines).toMatchObject([stale]);
 });
 
-test("a healthy site raises nothing in a week", { timeout: 300_000 }, async () => {
+test("a healthy site raises nothing in a week", async () => {
   const site = await startSite({ pace: { ...paces.quick, leases: { heartbeatMs: 50_000, ttlMs: 160_000 } } });
   const raised: string[] = [];
   site.running.worker.runtime.picture.onChange((bucket, key) => bucket === "attention" && raised.push(key));

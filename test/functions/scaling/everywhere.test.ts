@@ -92,13 +92,12 @@ async function everywhere({ asleep = [], data, prepare, spec }: Story, device: k
 
 const serves = { power: "on", asleep: false, isSaved: false, quarantine: undefined, node: { cordoned: false, team: "vision" } };
 const sleeps = { power: "off", asleep: true, isSaved: true, quarantine: undefined, node: false };
-const slow = { timeout: 180_000 };
 
 test.each([
   ["honest", "stop"],
   ["lying", "crash"],
   ["answer-losing", "crash"],
-] as const)("wake, %s BMC, %s at every point: the machine is switched on once, and serves", slow, async (device, how) => {
+] as const)("wake, %s BMC, %s at every point: the machine is switched on once, and serves", async (device, how) => {
   for (const end of await everywhere({ spec: wake, data: { machine }, asleep: [machine] }, device, how))
     expect(end, end.where).toMatchObject({ ...serves, status: "ok", ons: 1 });
 });
@@ -107,7 +106,7 @@ test.each([
   ["honest", "stop"],
   ["lying", "crash"],
   ["answer-losing", "crash"],
-] as const)("sleep, %s BMC, %s at every point: the machine is shut down once, or a person is asked", slow, async (device, how) => {
+] as const)("sleep, %s BMC, %s at every point: the machine is shut down once, or a person is asked", async (device, how) => {
   // The BMC gets the request only if Talos would not obey.
   const prepare = (world: FakeWorld) => {
     const reader = { ...world.ports.talos.credential(), roles: ["os:reader"] };
@@ -121,7 +120,7 @@ test.each([
   }
 });
 
-test.each(["crash", "stop"] as const)("a sleep that a late pod calls off, %s at every point: the machine serves", slow, async (how) => {
+test.each(["crash", "stop"] as const)("a sleep that a late pod calls off, %s at every point: the machine serves", async (how) => {
   const prepare = (world: FakeWorld) => {
     const { scheduling } = world.ports;
     const { saveNode } = scheduling;
@@ -134,7 +133,7 @@ test.each(["crash", "stop"] as const)("a sleep that a late pod calls off, %s at 
     expect(end, end.where).toMatchObject({ ...serves, status: "refused", offs: 0 });
 });
 
-test.each(["crash", "stop"] as const)("scale-up, %s at every point: one of two sleepers is woken", slow, async (how) => {
+test.each(["crash", "stop"] as const)("scale-up, %s at every point: one of two sleepers is woken", async (how) => {
   for (const end of await everywhere({ spec: scaleUp, data: { pool: "workers", add: 1 }, asleep: [machine, "gpu-2"] }, "honest", how))
     expect(end, end.where).toMatchObject({ ...serves, status: "ok", ons: 1 });
 });

@@ -18,37 +18,33 @@ test.each([
   // This version does not show its disk, so a write whose answer is lost is sent again.
   { line: "sysctl: 1", talos: "v1.9.6", reboot: false, applies: 3 },
   { line: "files: motd", talos: "v1.13.9", reboot: true, applies: 1 },
-])(
-  "$line on $talos, worker killed at every point: it ends up on the disk, with at most one reboot",
-  { timeout: 120_000 },
-  async (story) => {
-    const { applies, line, reboot, talos } = story;
-    const data = { machine, reboot, digest: "" };
-    const histories = await crashEverywhere(
-      configApply,
-      {
-        world(clock) {
-          const world = worldWith(clock, line, talos);
-          const texts = [world.machine(machine).system.configuration, world.configs.text(machine)];
-          data.digest = texts.map(world.configs.fingerprint).join("..");
-          return world;
-        },
-        ports: (world) => ({ ...world.ports }),
-        guards: guardsOf,
-        data,
+])("$line on $talos, worker killed at every point: it ends up on the disk, with at most one reboot", async (story) => {
+  const { applies, line, reboot, talos } = story;
+  const data = { machine, reboot, digest: "" };
+  const histories = await crashEverywhere(
+    configApply,
+    {
+      world(clock) {
+        const world = worldWith(clock, line, talos);
+        const texts = [world.machine(machine).system.configuration, world.configs.text(machine)];
+        data.digest = texts.map(world.configs.fingerprint).join("..");
+        return world;
       },
-      ({ hit, reason, status, world }) => {
-        const { did, node, system } = world.machine(machine);
-        const where = `${hit?.label}: ${reason}`;
-        expect([status, system.configuration, system.staged], where).toEqual(["ok", world.configs.text(machine), undefined]);
-        expect([did.reboot, node.unschedulable, world.violations()], where).toEqual([Number(reboot), false, []]);
-        expect(did.apply, where).toBeLessThanOrEqual(applies);
-      },
-      { how: "crash", at: notTheSameLookAgain(1) },
-    );
-    expect(histories.length).toBeGreaterThan(20);
-  },
-);
+      ports: (world) => ({ ...world.ports }),
+      guards: guardsOf,
+      data,
+    },
+    ({ hit, reason, status, world }) => {
+      const { did, node, system } = world.machine(machine);
+      const where = `${hit?.label}: ${reason}`;
+      expect([status, system.configuration, system.staged], where).toEqual(["ok", world.configs.text(machine), undefined]);
+      expect([did.reboot, node.unschedulable, world.violations()], where).toEqual([Number(reboot), false, []]);
+      expect(did.apply, where).toBeLessThanOrEqual(applies);
+    },
+    { how: "crash", at: notTheSameLookAgain(1) },
+  );
+  expect(histories.length).toBeGreaterThan(20);
+});
 
 /** Kills the worker at every point of a change from the line `had` to the line `gets`. Each worker has its own memory. */
 function crashChange({ gets, had = "", ...order }, check, faults = {}) {
@@ -79,9 +75,7 @@ function crashChange({ gets, had = "", ...order }, check, faults = {}) {
   return crashEverywhere(configApply, scenario, judge, { how: "crash", at: notTheSameLookAgain(1) });
 }
 
-const slow = { timeout: 120_000 };
-
-test("a failing trial, worker killed at every point: it is sent once, and rolled back", slow, async () => {
+test("a failing trial, worker killed at every point: it is sent once, and rolled back", async () => {
   await crashChange({ gets: "badKubeletFlag: max-pod", reboot: false }, (box, end) =>
     expect([end.code, box.did.apply, box.isReady()]).toEqual(["rolled-back", 1, true]),
   );
@@ -91,13 +85,13 @@ test.each([
   { had: "badFile: /etc/a\n", reboot: true, losesAnswers: false },
   { had: "badFile: /etc/a\n", reboot: true, losesAnswers: true },
   { had: "badKubeletFlag: max-pod\n", reboot: false, losesAnswers: true },
-])("a correction, worker killed at every point: the machine serves, %o", slow, async ({ had, losesAnswers, reboot }) => {
+])("a correction, worker killed at every point: the machine serves, %o", async ({ had, losesAnswers, reboot }) => {
   const check = (box, end) =>
     expect([end.status, box.did.reboot, box.isReady(), box.node.unschedulable]).toEqual(["ok", Number(reboot), true, false]);
   await crashChange({ had, gets: "label: a", reboot, correction: true }, check, { losesAnswers });
 });
 
-test("a failed boot, worker killed at every point: the old configuration is restored, or the run says how", slow, async () => {
+test("a failed boot, worker killed at every point: the old configuration is restored, or the run says how", async () => {
   const histories = await crashChange({ gets: "badFile: /etc/a", reboot: true }, (box, { code, reason }) => {
     if (code === "rolled-back") expect([box.did.reboot, box.isReady(), box.node.unschedulable]).toEqual([2, true, false]);
     else expect([box.did.reboot, reason]).toEqual([1, expect.stringMatching(/no longer has the old.*lightsout config apply w-1/)]);

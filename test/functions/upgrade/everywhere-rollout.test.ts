@@ -32,9 +32,7 @@ const childRunsOf = (world: FakeWorld, store: EventStore): ChildRuns => ({
   },
 });
 
-test("rollout side by side, worker killed at every point: each machine is ordered once, and two at a time at most", {
-  timeout: 120_000,
-}, async () => {
+test("rollout side by side, worker killed at every point: each machine is ordered once, and two at a time at most", async () => {
   const workers = ["w-1", "w-2", "w-3", "w-4"];
   const takesMs = 12_000;
   const histories = await crashEverywhere<Scene>(
@@ -72,9 +70,6 @@ test("rollout side by side, worker killed at every point: each machine is ordere
 
 test.each(["crash", "stop"] as const)(
   "rollout, worker hit at every point by a %s: every machine is upgraded once, in order, after one approval",
-  {
-    timeout: 120_000,
-  },
   async (how) => {
     const histories = await crashEverywhere<Scene>(
       rollout,

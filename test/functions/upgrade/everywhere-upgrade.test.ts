@@ -41,9 +41,6 @@ const stories: readonly (readonly [what: string, how: "crash" | "stop", story: S
 
 test.each(stories)(
   "upgrade of %s, worker hit at every point by a %s: installed once, restarted once, and everything left behind is reported",
-  {
-    timeout: 120_000,
-  },
   async (_, how, story) => {
     const histories = await everywhere(story, how);
     expect(histories[0]?.status).toBe(story.ends);

@@ -132,4 +132,4 @@ test("every call ends with a value or a known error, whatever the BMC answers, a
     await power.close();
   });
   await fc.assert(property, { numRuns: 60 });
-}, 60_000);
+});

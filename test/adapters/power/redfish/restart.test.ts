@@ -46,7 +46,7 @@ test("Redfish is preferred, and a lost answer is not repeated over IPMI", async 
   expect(await restart()).toEqual([expect.stringContaining("unknown"), 1, 0]);
 });
 
-test.each(["drop", "hang"] as const)("IPMI restarts a BMC whose Redfish fails (%s)", { timeout: 40_000 }, async (how) => {
+test.each(["drop", "hang"] as const)("IPMI restarts a BMC whose Redfish fails (%s)", async (how) => {
   const { redfish, restart } = await start();
   redfish.intercept = () => how;
   expect(await restart()).toEqual(["sent", 0, 1]);
