@@ -112,8 +112,8 @@ test("the account has exactly the permissions that Lightsout uses in a cluster",
   await cluster.nodes();
   await cluster.node("w1");
   await cluster.cordon("w1", by);
+  const pods = await cluster.pods("w1");
   await cluster.drain("w1", { deadlineMs: 5000 });
-  await cluster.pods("w1");
   await cluster.attachments("w1");
   await cluster.untaintOutOfService("w1");
   await cluster.uncordon("w1", by);
@@ -125,7 +125,7 @@ test("the account has exactly the permissions that Lightsout uses in a cluster",
     healthy: true,
   });
   await createStorage({ readObjects: cluster.readObjects, kind: "auto", clock: systemClock }).nodes();
-  const ofLonghorn = (await cluster.pods("w1")).map((pod) => ({ ...pod, owner: "InstanceManager/im" }));
+  const ofLonghorn = pods.map((pod) => ({ ...pod, owner: "InstanceManager/im" }));
   await createStorage({ readObjects: cluster.readObjects, kind: "auto", clock: systemClock }).lostWithNode?.("w1", ofLonghorn);
   await cluster.report("w1", { reason: "Tested", message: "it", type: "Normal" });
   const { scheduling } = cluster;
