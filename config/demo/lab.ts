@@ -54,11 +54,14 @@ function declared(rack: Rack, folder: string) {
 }
 
 /** Up to three machines without GPUs hold the data, workers first. Longhorn also runs on every other worker. */
-function addStorage({ kube }: Rack, machines: readonly RackMachine[]): void {
+async function addStorage({ clock, kube }: Rack, machines: readonly RackMachine[]): Promise<void> {
   const { workers = [], planes = [] } = Object.groupBy(machines, ({ role }) => (role === "control-plane" ? "planes" : "workers"));
   const holders = [...workers.filter(({ gpus }) => !gpus), ...planes].slice(0, 3).map(({ name }) => name);
   kube.addLonghorn({ nodes: [...new Set([...holders, ...workers.map(({ name }) => name)])], volumes: { "pvc-photos": holders } });
   kube.addRook(holders);
+  // The operators create their pods within a second. Until those run, Lightsout would see faulted volumes.
+  do await clock.sleep(2000);
+  while (kube.pods().some(({ spec, status }) => status.phase === "Pending" && spec.nodeName && kube.ready(spec.nodeName)));
 }
 
 export interface LabOptions {
@@ -100,7 +103,7 @@ export async function startLab(options: LabOptions): Promise<Lab> {
   const clock = adjustableClock(steadyClock(1), scale);
   const rack = await createRack({ scale, clock, ...(options.machines && { machines: options.machines }) });
   if (options.withStorage)
-    addStorage(
+    await addStorage(
       rack,
       (options.machines ?? servers).filter(({ name }) => !options.unlisted?.includes(name)),
     );

@@ -39,7 +39,7 @@ test("the how-to removes a running control plane and a dead storage worker", asy
         output = await cli(`lightsout show ${run}`);
       } else {
         output = await cli(line.replace("w-04", machine));
-        expect(output).not.toContain("would stop");
+        expect(output, output).not.toContain("would stop");
       }
     }
     expect(kube.object("nodes", machine), output).toBeUndefined();
