@@ -99,7 +99,7 @@ docker compose down >&2
 podman image inspect lightsout localhost/base --format 'size {{.Size}}'
 `);
   expect(said).toMatch(/^desk-01 +no Node/m);
-  expect(said).toContain("Lightsout 0.5.0 is running at http://127.0.0.1:7480 and is healthy");
+  expect(said).toContain("Lightsout 0.6.0 is running at http://127.0.0.1:7480 and is healthy");
   expect(said.match(/Read-only file system/g)).toHaveLength(2);
   expect(said).toMatch(/^1000 se\$cr #et$/m);
   const [whole = 0, before = 0] = [...said.matchAll(/^size (\d+)$/gm)].map(([, size]) => Number(size));
