@@ -8,7 +8,7 @@ import { createControl } from "./runtime/control.ts";
 import type { Stop } from "./store.ts";
 
 /** Ends what `watch` or `lead` has started. */
-type Release = () => unknown;
+export type Release = () => unknown;
 
 /** A watch loop as a record. It neither catches nor logs its own failures: `runController` does. */
 export interface Controller {

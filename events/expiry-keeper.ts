@@ -16,10 +16,12 @@ type StoredArm = Timed<{ readonly state: string; readonly expires: number }>;
 
 /**
  * Saves the countdowns of holds, attestations and arms, so that they continue after a reboot and on other hosts. It also makes each expiry
- * final, so that a clock that is set back revives nothing.
+ * final, so that a clock that is set back revives nothing. Returns whether any countdown may be running.
  */
-export async function saveTimers({ clock, picture, store }: Pick<BaseContext, "clock" | "picture" | "store">): Promise<void> {
+export async function saveTimers({ clock, picture, store }: Pick<BaseContext, "clock" | "picture" | "store">): Promise<boolean> {
+  let isCounting = false;
   const update = async <Value>(bucket: Bucket, key: string, seen: unknown, next: (value: Value, clock: Clock) => Update<Value>) => {
+    isCounting ||= hasCountdown(seen);
     if (next(seen as Value, clock) === undefined) return;
     await createRecords<Value>(store.kv, bucket).change(key, (stored) => (stored === undefined ? undefined : next(stored, clock)));
   };
@@ -29,6 +31,13 @@ export async function saveTimers({ clock, picture, store }: Pick<BaseContext, "c
     else if (key.startsWith("attested.")) await update("settings", key, value, nextAttestation);
   }
   for (const { key, value } of [...(await picture.records("arms")).values()]) await update("arms", key, value, nextArm);
+  return isCounting;
+}
+
+function hasCountdown(record: unknown): boolean {
+  if (Array.isArray(record)) return record.some(hasCountdown);
+  const { state, timer, until } = record as Partial<StoredArm & Hold>;
+  return until !== undefined || (state === "armed" && timer?.leftMs !== 0);
 }
 
 function nextHold(hold: Timed<Hold>, clock: Clock): Update<Timed<Hold>> {

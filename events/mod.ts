@@ -21,7 +21,7 @@ export { functionsIn, orderedBy } from "./chain.ts";
 export { type Claim, createClaims } from "./claims.ts";
 export type { Ages, Clock } from "./clock.ts";
 export { createAges, scaledClock, systemClock, withinOr } from "./clock.ts";
-export { type Controller, type ControllerContext, type Round, type RunningController, runController } from "./controller.ts";
+export { type Controller, type ControllerContext, type Release, type Round, type RunningController, runController } from "./controller.ts";
 export { allowForRealTimeouts, type ControllerHealth, controllerHealth, isBroken, registerController } from "./controller-health.ts";
 export { controllerProblem } from "./controller-problems.ts";
 export { traced } from "./debug.ts";
@@ -80,6 +80,7 @@ export {
 } from "./identity.ts";
 export type { Incident, Incidents } from "./incidents.ts";
 export { createIncidents, incidentEventId, isRecovery } from "./incidents.ts";
+export { type Input, recordChanges, resyncMs, shareSubscription, storeChanges, withRest } from "./inputs.ts";
 export {
   type FactoryInstaller,
   factoryInstaller,

@@ -6,11 +6,15 @@ import {
   type HardwareSeen,
   hardwareKey,
   isDeviceFailure,
+  isPowerKey,
   type PowerSeen,
   powerKey,
   type Round,
   type RuntimeContext,
+  recordChanges,
+  resyncMs,
   shareOf,
+  withRest,
 } from "#events";
 import { withLowPriority } from "./governor.ts";
 import type { Powers } from "./port.ts";
@@ -22,7 +26,7 @@ const fullyEveryMs = 24 * everyMs;
 const retryMs = 15 * 60_000;
 /** How long after its start a machine is read again. */
 const postMs = 10 * 60_000;
-/** The longest pause between two searches for machines that are due. */
+/** The pause between two searches while a machine may become due at any time. */
 const roundMs = 60_000;
 /** So many readings of a round begin without a pause, so that a small site is known right after its start. */
 const withoutPause = 10;
@@ -88,11 +92,25 @@ export function hardwareController({ machines, power, runtime }: Options): Contr
     });
   };
 
-  const readDue = async (round: Round): Promise<void> => {
+  /** The time until a reading of a machine that is not due now may become due. */
+  const untilDueMs = async (able: readonly string[]): Promise<number> => {
+    const seen = await picture.records("seen");
+    let soonest = resyncMs;
+    for (const machine of able) {
+      const { since = "" } = (seen.get(powerKey(machine))?.value ?? {}) as Partial<PowerSeen>;
+      const last = seen.get(hardwareKey(machine))?.value as HardwareSeen | undefined;
+      if (!last || since > last.at || failedAt.has(machine)) return 0;
+      soonest = Math.min(soonest, everyMs - Math.abs(clock.now() - Date.parse(last.at)));
+    }
+    return soonest;
+  };
+
+  /** Returns the time until the next reading may be due. */
+  const readDue = async (round: Round): Promise<number> => {
     const { progress, signal } = round;
     const able = machines.filter((machine) => !unable.has(machine));
     const due = able.length === 0 ? [] : able.filter(await finder());
-    if (due.length === 0) return;
+    if (due.length === 0) return await untilDueMs(able);
     const { isMine } = await shareOf(runtime.worker(), store);
     const pauseMs = Math.min(apartMs, (0.8 * everyMs) / able.length);
     for (const [index, machine] of due.filter(isMine).entries()) {
@@ -107,21 +125,26 @@ export function hardwareController({ machines, power, runtime }: Options): Contr
         read(machine, stillDue, round).then(() => void reading.delete(machine)),
       );
     }
+    return 0;
   };
 
   const started = clock.mono();
-  return {
-    name: "hardware",
-    task: "record the hardware health of machines",
-    runsOn: "share",
-    everyMs: roundMs,
-    watch: () => () => Promise.all(reading.values()),
-    async reconcile(round: Round): Promise<number> {
-      await readDue(round);
-      // At first the rounds follow closely, because the power watcher is still meeting the BMCs.
-      return Math.min(roundMs, Math.max(1000, (clock.mono() - started) / 2));
+  return withRest(
+    { clock, inputs: [recordChanges(picture, { seen: isPowerKey })] },
+    {
+      name: "hardware",
+      task: "record the hardware health of machines",
+      runsOn: "share",
+      everyMs: roundMs,
+      watch: () => () => Promise.all(reading.values()),
+      async reconcile(round: Round): Promise<number> {
+        const dueInMs = await readDue(round);
+        if (dueInMs > roundMs) return dueInMs;
+        // At first the rounds follow closely, because the power watcher is still meeting the BMCs.
+        return Math.min(roundMs, Math.max(1000, (clock.mono() - started) / 2));
+      },
     },
-  };
+  );
 }
 
 interface Due {

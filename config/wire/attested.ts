@@ -11,9 +11,12 @@ import {
   LightsoutError,
   type Round,
   type RuntimeContext,
+  recordChanges,
+  resyncMs,
   type Settings,
   UnsupportedError,
   type Worker,
+  withRest,
 } from "#events";
 
 /**
@@ -46,19 +49,23 @@ export function attestationsController({
   everyMs?: number;
 }): Controller {
   const { clock, picture } = runtime;
-  const reconcile = async ({ each, signal }: Round): Promise<void> => {
+  const reconcile = async ({ each, signal }: Round): Promise<number | undefined> => {
     const { attested } = activeSettings(await picture.records("settings"), clock.now(), clock);
     // A machine that does not answer stays attested.
     await each([...attested], atOnce, (machine) => power.of(machine).state(signal).catch(ignoreDeviceFailure));
+    return attested.size === 0 ? resyncMs : undefined;
   };
-  return {
-    name: "attestations",
-    task: "check machines that an operator confirmed off",
-    runsOn: "all",
-    everyMs,
-    isJittered: true,
-    reconcile,
-  };
+  return withRest(
+    { clock, inputs: [recordChanges(picture, { settings: true })] },
+    {
+      name: "attestations",
+      task: "check machines that an operator confirmed off",
+      runsOn: "all",
+      everyMs,
+      isJittered: true,
+      reconcile,
+    },
+  );
 }
 
 /** How many attested machines are read at the same time. */

@@ -38,6 +38,7 @@ import { driftController } from "#functions/drift/controller.ts";
 import { driftSource } from "#functions/drift/problems.ts";
 import { firmwareController } from "#functions/firmware/controller.ts";
 import { firmwareDriftController } from "#functions/firmware/drift-controller.ts";
+import { nodeChanges } from "#functions/fleet/node-changes.ts";
 import { gpusController } from "#functions/gpus/controller.ts";
 import { findInGpus } from "#functions/gpus/problems.ts";
 import { findSetAside } from "#functions/gpus/repair-needs.ts";
@@ -102,31 +103,39 @@ interface Listed {
   readonly controller: Controller | undefined | false;
   /** The name under which its problems are stored, if not its own. Entries of that name end when the controller is absent. */
   readonly source?: string;
+  /** Its problems depend only on the store and the Nodes: see `derived` in `AttentionOptions`. */
+  readonly isDerived?: true;
   /** A stopping worker may wait minutes for its runs. Meanwhile it keeps its lease, so others rely on it to lead and to watch its share. */
   readonly outlivesWorker?: true;
 }
 
-/** The controllers of a configuration. They start in this order, and stop in the reverse. */
-async function listControllers(config: Config, options: WatcherOptions, power: PowerWatcher): Promise<Listed[]> {
+/**
+ * The controllers of a configuration. They start in this order, and stop in the reverse.
+ *
+ * @param cluster opens the one watch of the Nodes, which `options.ports.cluster` only observes
+ */
+async function listControllers(config: Config, options: WatcherOptions, power: PowerWatcher, cluster: Cluster): Promise<Listed[]> {
   const { arms, intervalsMs, notifier, ports, watchesCluster, watchesTalos, worker } = options;
   const { accept, runs, runtime } = worker;
   const { clock, site } = runtime;
   const { configs, inventory, talos } = ports;
   const every = (key: keyof NonNullable<typeof intervalsMs>): { everyMs?: number } => (intervalsMs ? { everyMs: intervalsMs[key] } : {});
-  const { cluster, observed } = shareWatch(ports.cluster);
+  const observed = ports.cluster;
   const inCluster = findInCluster({ runtime, placeOf: finderOf(inventory) });
   await observed.watch(inCluster.saw);
   const { evidence } = ports.history;
   const probes = watchesCluster && evidence && { cluster: observed, runtime, ports, evidence };
-  const losses = {
-    cluster,
-    evidence,
-    runtime,
-    runs,
-    graceMs: milliseconds(config.grace),
-    ...(intervalsMs && { tickMs: intervalsMs.nodes }),
-  };
-  const diagnosis = { cluster: observed, withLowPriority, ...(intervalsMs && { slowerBy: intervalsMs.nodes / 5000 }) };
+  const recovery =
+    watchesCluster &&
+    recoveryController({
+      cluster,
+      evidence,
+      runtime,
+      runs,
+      graceMs: milliseconds(config.grace),
+      ...(intervalsMs && { tickMs: intervalsMs.nodes }),
+    });
+  const diagnosis = { withLowPriority, ...(intervalsMs && { slowerBy: intervalsMs.nodes / 5000 }) };
   const drift = { hasCluster: watchesCluster, everyMs: intervalsMs && 3 * intervalsMs.nodes };
   const machines = (): string[] => inventory.machines().map(({ name }) => name);
   const withBmc = config.machines.flatMap(({ bmc, name }) => (bmc ? name : []));
@@ -147,16 +156,24 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
     { controller: removedMachinesController(runtime, ports) },
     { controller: roundsController(runtime, runs) },
     { controller: diagnosisController(runtime, ports, diagnosis) },
-    { controller: watchesCluster && baselineController(runtime, ports, observed), source: "baseline" },
+    { controller: watchesCluster && baselineController(runtime, ports), source: "baseline" },
     { controller: watchesCluster && outagesController(runtime, ports, observed) },
     { controller: watchesCluster && outagePatternsController(runtime, ports), source: "outage-patterns" },
     { controller: watchesCluster && outageRetentionController(runtime, ports) },
     { controller: watchesCluster && stormsController({ cluster: observed, runtime, inventory, limits: stormLimits(config) }) },
     {
-      controller: probes && lateLeasesController({ ...probes, limits: stormLimits(config), tickMs: intervalsMs && intervalsMs.nodes / 2 }),
+      controller:
+        probes &&
+        recovery &&
+        lateLeasesController({
+          ...probes,
+          onSuspect: recovery.onSuspect,
+          limits: stormLimits(config),
+          tickMs: intervalsMs && intervalsMs.nodes / 2,
+        }),
     },
-    { controller: probes && signalBaselinesController(probes) },
-    { controller: watchesCluster && { ...recoveryController(losses), problems: inCluster.find }, source: "cluster" },
+    { controller: probes && signalBaselinesController(probes), isDerived: true },
+    { controller: recovery && { ...recovery, problems: inCluster.find }, source: "cluster", isDerived: true },
     { controller: watchesCluster && lateReturnsController(runtime, runs, ports) },
     { controller: watchesCluster && kubeletCertificatesController({ cluster, inventory, runtime, ...every("serving") }) },
     { controller: watchesCluster && etcdController(runtime, ports), source: "etcd" },
@@ -168,18 +185,19 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
     { controller: power, outlivesWorker: true },
     { controller: hardwareController({ power: ports.power, machines: withBmc, runtime }) },
     { controller: firmwareController(runtime, ports) },
-    { controller: firmwareDriftController(runtime, ports) },
+    { controller: firmwareDriftController(runtime, ports), isDerived: true },
     { controller: attestationsController({ power: ports.power, runtime, ...every("power") }) },
     { controller: watchesTalos && talosController({ talos, machines, runtime, configs, ...every("talos") }), outlivesWorker: true },
     { controller: watchesTalos && pendingUpgradesController(talos, runtime) },
     {
       controller: hasGpus && { ...gpusController(runtime, ports, output["kernel-stream"].add), problems: () => findInGpus(runtime, ports) },
       source: "gpus",
+      isDerived: true,
       outlivesWorker: true,
     },
     { controller: watchesCluster && recorded.length > 0 && consolesController(runtime, consoles), source: "consoles" },
     { controller: watchesCluster && crashesController(runtime, { ...ports, bmcTime }, output) },
-    { controller: driftController(worker, ports, drift), source: driftSource },
+    { controller: driftController(worker, ports, drift), source: driftSource, isDerived: true },
     { controller: accessController(runtime, ports, hostname()) },
     { controller: readinessController({ runtime, runs, ports, guardsOver: options.guardsOver }, intervalsMs?.power) },
     { controller: arms && armsController({ arms, runtime, runs }) },
@@ -192,30 +210,36 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
 }
 
 /** Starts all controllers, and last the one that lists their problems. Each stop function is handed over as soon as its controller runs. */
-export async function startWatchers(config: Config, options: WatcherOptions): Promise<Pick<PowerWatcher, "readNow">> {
+export async function startWatchers(config: Config, given: WatcherOptions): Promise<Pick<PowerWatcher, "readNow">> {
+  const { cluster, observed } = shareWatch(given.ports.cluster);
+  const options = { ...given, ports: { ...given.ports, cluster: observed } };
   const { adapt = (controller) => controller, ports, refused, started, stopAfterWorker, watchesCluster } = options;
   const { runtime } = options.worker;
-  const sources = otherSources(config, options);
+  const ofRecords = derivedSources(config, options);
+  const sources = { ...polledSources(config, options), ...ofRecords };
+  const derived = new Set(Object.keys(ofRecords));
   // A cluster that does not answer, or rejects Lightsout, is one problem, not one for each controller that asks it.
   const isOutage = (error: unknown): boolean =>
     (isDeviceFailure(error) && !ports.cluster.seen()?.reachable) || isKnownRefusal(error, runtime);
-  const start = async ({ controller, outlivesWorker, source }: Listed): Promise<void> => {
+  const start = async ({ controller, isDerived, outlivesWorker, source }: Listed): Promise<void> => {
     const adapted = controller && adapt({ isOutage, ...controller });
     if (source !== undefined) sources[source] = async () => [];
     if (!adapted) return;
     const running = runController(runtime, adapted);
     (outlivesWorker ? stopAfterWorker : started)(running);
     if (running.problems) sources[source ?? adapted.name] = running.problems;
+    if (isDerived) derived.add(source ?? adapted.name);
     await running.started;
   };
   const power = powerControllerOf(config, options);
-  for (const listed of await listControllers(config, options, power)) await start(listed);
+  for (const listed of await listControllers(config, options, power, cluster)) await start(listed);
 
   const isCovered = watchesCluster ? createIsCovered(ports, runtime) : undefined;
   const attention = attentionController({
     runtime,
     placeOf: finderOf(ports.inventory),
     problems: sources,
+    derived: { sources: derived, nodes: nodeChanges(observed) },
     diagnoses: findSick({ runtime, ports }),
     isCovered,
     nodes: () => ports.cluster.seen()?.nodes,
@@ -225,23 +249,28 @@ export async function startWatchers(config: Config, options: WatcherOptions): Pr
   return { readNow: power.readNow };
 }
 
-/** The sources of problems that need no loop of their own. */
-function otherSources(config: Config, options: WatcherOptions): Record<string, ProblemSource> {
+/** The sources of problems that need no loop of their own, and depend only on the store and the Nodes. */
+function derivedSources(config: Config, { ports, worker: { runtime } }: WatcherOptions): Record<string, ProblemSource> {
+  return {
+    functions: functionProblems(runtime),
+    "new-nodes": async () =>
+      config.cluster?.newNodes === "ignore" ? [] : findNewNodes(ports.cluster.seen()?.nodes ?? [], ports.inventory, runtime.clock.now()),
+    "bmc-events": findInBmcEvents(runtime, finderOf(ports.inventory)),
+    "failed-taint": () => findFailedTaint(runtime, ports),
+    "rejected-change": rejectedChanges(runtime),
+    "gpus-aside": () => findSetAside(ports),
+  };
+}
+
+/** The other sources of problems that need no loop of their own. */
+function polledSources(config: Config, options: WatcherOptions): Record<string, ProblemSource> {
   const { ports } = options;
   const { runtime } = options.worker;
-  const placeOf = finderOf(ports.inventory);
   return {
     ...options.sources,
     snapshots: missingSnapshots(config, ports.snapshots, runtime.clock),
     logins: expiringLogins(config, ports.talos, runtime.clock),
-    functions: functionProblems(runtime),
     workers: () => differentMachines(runtime.store),
-    "new-nodes": async () =>
-      config.cluster?.newNodes === "ignore" ? [] : findNewNodes(ports.cluster.seen()?.nodes ?? [], ports.inventory, runtime.clock.now()),
-    "bmc-events": findInBmcEvents(runtime, placeOf),
-    "failed-taint": () => findFailedTaint(runtime, ports),
-    "rejected-change": rejectedChanges(runtime),
-    "gpus-aside": () => findSetAside(ports),
     // Ends the entry of a broker that was removed from the configuration.
     ...(!config.mqtt && { mqtt: async () => [] }),
     // Ends the entries of a UPS that was removed from the configuration.
@@ -266,7 +295,7 @@ function powerControllerOf(config: Config, { intervalsMs, ports, worker: { runti
 }
 
 /** Watches the cluster only once: `observed.watch` gets the pictures of `cluster.watch`. */
-function shareWatch(original: Cluster): { readonly cluster: Cluster; readonly observed: Pick<Cluster, "watch"> } {
+function shareWatch(original: Cluster): { readonly cluster: Cluster; readonly observed: Cluster } {
   const observers = new Set<(picture: Picture) => void>();
   const watch: Cluster["watch"] = (onChange) =>
     original.watch((picture) => {
@@ -277,5 +306,5 @@ function shareWatch(original: Cluster): { readonly cluster: Cluster; readonly ob
     observers.add(saw);
     return async () => void observers.delete(saw);
   };
-  return { cluster: { ...original, watch }, observed: { watch: observe } };
+  return { cluster: { ...original, watch }, observed: { ...original, watch: observe } };
 }

@@ -3,17 +3,25 @@ import { blockingControllerProblems, createControllerProblems } from "../control
 import { explain } from "../errors.ts";
 import { isGpusKey } from "../gpus.ts";
 import { isHealthKey } from "../health-key.ts";
+import { type RecordFilter, recordChanges, watchAll } from "../inputs.ts";
 import { isAlertsKey, isPowerKey } from "../power-seen.ts";
-import type { Bucket, Stop } from "../store.ts";
+import type { Stop } from "../store.ts";
 import type { Problem } from "./problem.ts";
+import { createUpdateSkipper } from "./skip.ts";
 
 import { type AttentionOptions, createAttentionUpdate } from "./update.ts";
 
-/** The list is updated at least this often, because some things need a person only after they have lasted for a while. */
+/** The list is checked at least this often, because some things need a person only after they have lasted for a while. */
 const everyMs = 120_000;
-/** The records from which the entries are derived. */
-const causes: readonly Bucket[] = ["runs", "ledger", "incidents", "seen", "settings"];
 const seenCauses = [isPowerKey, isAlertsKey, isGpusKey, isHealthKey];
+/** The records whose changes are listed at once. */
+const causes: RecordFilter = {
+  runs: true,
+  ledger: true,
+  incidents: true,
+  settings: true,
+  seen: (key) => seenCauses.some((isCause) => isCause(key)),
+};
 /** How long to wait after a change before the next update, because many changes come at once. */
 const gatherMs = 3000;
 
@@ -30,7 +38,9 @@ export function attentionController(options: AttentionOptions): Controller {
   let broken: readonly Problem[] = [];
   let current: Round | undefined;
   const ownProblems = (): Problem[] => [...(options.ownProblems?.() ?? []), ...storable(), ...broken];
+  const skipper = createUpdateSkipper({ ...options, ownProblems });
   const update = createAttentionUpdate({ ...options, ownProblems }, (source, error) => {
+    skipper.noteChange();
     current?.progress();
     if (!(error instanceof RecordedError)) current?.fail(new Error(`${source}: ${explain(error)}`, { cause: error }));
   });
@@ -41,14 +51,16 @@ export function attentionController(options: AttentionOptions): Controller {
     isCritical: true,
     everyMs,
     gatherMs,
-    watch: ({ wake }) =>
-      options.runtime.picture.onChange((bucket, key) => {
-        if (causes.includes(bucket) && (bucket !== "seen" || seenCauses.some((isCause) => isCause(key)))) wake();
-      }),
+    watch: ({ wake }) => watchAll([() => recordChanges(options.runtime.picture, causes)(wake), ...skipper.inputs], skipper.noteChange),
     async reconcile(round: Round): Promise<number> {
       current = round;
       broken = await findBroken();
-      return Math.min(everyMs, Math.max(gatherMs, await update()));
+      let dueInMs = await skipper.skipsForMs();
+      if (dueInMs === 0) {
+        dueInMs = await update();
+        skipper.noteUpdate(dueInMs);
+      }
+      return Math.min(everyMs, Math.max(gatherMs, dueInMs));
     },
   };
 }

@@ -1,3 +1,4 @@
+import type { Input } from "../inputs.ts";
 import { leaderOf, workersOf } from "../leases.ts";
 import { filterAsync } from "../loops.ts";
 import type { RuntimeContext } from "../runtime/context.ts";
@@ -58,6 +59,11 @@ export interface AttentionOptions {
   readonly problems?: Readonly<Record<string, ProblemSource>>;
   /** Typed problems that only this process knows. They leave the list when the process ends. */
   readonly ownProblems?: () => readonly Problem[];
+  /**
+   * Those of `problems` that, like `diagnoses`, depend only on the store and the Nodes, and find a problem within 15 minutes of a change.
+   * While nothing changes and the list is empty, only the other sources are asked at every update.
+   */
+  readonly derived?: { readonly sources: ReadonlySet<string>; readonly nodes: Input };
 }
 
 /**

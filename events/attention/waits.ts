@@ -166,12 +166,22 @@ const isListedBy = (entry: AttentionEntry, guard: string, machines: readonly str
 const freezeMs = 4 * 3_600_000;
 const holdMs = 72 * 3_600_000;
 
+const forgottenAt = ({ since, until }: Pick<Hold, "since" | "until">, longMs: number): number =>
+  until === undefined ? Date.parse(since) + longMs : Number.POSITIVE_INFINITY;
+
+/** The time until the first freeze or hold counts as forgotten. */
+export const untilForgottenMs = ({ freeze, holds }: Pick<SiteRecords, "freeze" | "holds">, now: number): number =>
+  holds.reduce(
+    (first, hold) => Math.min(first, forgottenAt(hold, holdMs)),
+    freeze ? forgottenAt(freeze, freezeMs) : Number.POSITIVE_INFINITY,
+  ) - now;
+
 /** Freezes and holds that keep something waiting, or may have been forgotten. */
 function ofFreezeAndHolds(waits: ReadonlyMap<string, Wait>, site: SiteRecords): Problem[] {
   const { freeze, holds, now } = site;
   const problemsFor = (cause: Cause, setting: Pick<Hold, "since" | "until">, longMs: number): Omit<Problem, "what" | "commands">[] => {
     const runs = waits.get(problemId(cause))?.runs ?? [];
-    const forgotten = setting.until === undefined && now - Date.parse(setting.since) >= longMs;
+    const forgotten = now >= forgottenAt(setting, longMs);
     if (runs.length === 0 && !forgotten) return [];
     const machines = machinesOf(runs, site);
     const why = runs.length === 0 ? {} : { why: `This blocks ${listed(runs.map(nameOf))}` };

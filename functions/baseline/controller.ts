@@ -1,7 +1,8 @@
-import type { Cluster, NodeView } from "#adapters/cluster/port.ts";
+import type { NodeView } from "#adapters/cluster/port.ts";
 import type { StorageDevice, StorageKind } from "#adapters/storage/port.ts";
 import { type Clock, type Controller, isSameJson, type Round, type RuntimeContext, type Stop, shareOf } from "#events";
 import type { Ports } from "../define.ts";
+import { watchNodeChanges } from "../fleet/node-changes.ts";
 import { nodesSeen } from "../operator/fleet-view.ts";
 import { findBaselineProblems } from "./problems.ts";
 import { type ReadStorage, readProvided } from "./read.ts";
@@ -17,7 +18,7 @@ const batch = { size: 200, atOnce: 16, pauseMs: 2000 };
 const storageMaxAgeMs = 2 * 60_000;
 
 /** Learns baselines and compares machines with them: after every boot and uncordon, whatever caused it, and every five minutes. */
-export function baselineController(runtime: RuntimeContext, ports: Ports, cluster: Pick<Cluster, "watch">): Controller {
+export function baselineController(runtime: RuntimeContext, ports: Ports): Controller {
   const { clock, picture, store } = runtime;
   const records = createBaselineRecords(store);
   const readStorage = sharedStorage(ports, clock);
@@ -62,7 +63,7 @@ export function baselineController(runtime: RuntimeContext, ports: Ports, cluste
     everyMs: periodMs,
     gatherMs: batch.pauseMs,
     async watch({ wake }): Promise<Stop> {
-      const stopNodes = await cluster.watch((seen) => {
+      const stopNodes = await watchNodeChanges(ports.cluster, (seen) => {
         for (const node of seen.changed) {
           if (node.machine === undefined || isAlike(node, lastSeen.get(node.machine))) continue;
           lastSeen.set(node.machine, node);
@@ -103,7 +104,7 @@ function take(queue: Set<string>): string[] {
   return taken;
 }
 
-/** Most changes only renew a lease. */
+/** Other changes of a Node say nothing about what it provides. */
 const isAlike = (node: NodeView, before: NodeView | undefined): boolean =>
   node.bootID === before?.bootID &&
   node.ready === before.ready &&

@@ -74,10 +74,11 @@ export function checksController(runtime: RuntimeContext, ports: Ports): Control
       nextPassAt = undefined;
       return picture.onChange((bucket, key) => bucket === "seen" && isChecksKey(key) && suspects.add(key));
     },
-    async reconcile({ each, signal }): Promise<void> {
+    async reconcile({ each, signal }): Promise<number | undefined> {
       if (nextPassAt === undefined || clock.mono() >= nextPassAt) await beginPass();
-      const nodes = waiting.size + running.size > 0 && (cluster.index?.()?.byMachine ?? nodesSeen(cluster));
-      if (!nodes) return;
+      if (waiting.size + running.size === 0) return (nextPassAt ?? 0) - clock.mono();
+      const nodes = cluster.index?.()?.byMachine ?? nodesSeen(cluster);
+      if (!nodes) return undefined;
       const factsOf = await readFacts({ runtime, ports }, { nodes });
       const settings = await picture.records<unknown>("settings");
       const { freeze } = activeSettings(settings, clock.now(), clock);
@@ -96,6 +97,7 @@ export function checksController(runtime: RuntimeContext, ports: Ports): Control
         await visit(machine, bootIfAvailable(machine), signal);
         waiting.delete(machine);
       });
+      return undefined;
     },
     async problems(): Promise<Problem[] | undefined> {
       if (nextPassAt === undefined) return undefined;

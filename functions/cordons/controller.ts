@@ -1,6 +1,18 @@
 import { cordonedByUs, type NodeView } from "#adapters/cluster/port.ts";
-import { type Controller, createRecords, encodeToken, groupByPlace, lightsout, type Problem, program, type RuntimeContext } from "#events";
+import {
+  type Controller,
+  createRecords,
+  encodeToken,
+  groupByPlace,
+  lightsout,
+  type Problem,
+  program,
+  type RuntimeContext,
+  resyncMs,
+  withRest,
+} from "#events";
 import type { Ports } from "../define.ts";
+import { nodeChanges } from "../fleet/node-changes.ts";
 import { readFacts } from "../fleet/read-facts.ts";
 import { shouldServe } from "../fleet/status.ts";
 
@@ -32,45 +44,51 @@ export function cordonsController(runtime: RuntimeContext, ports: Ports): Contro
     );
   };
 
-  return {
-    name: "cordons",
-    task: "watch for forgotten cordons",
-    runsOn: "leader",
-    everyMs: 2 * 60_000,
-    async reconcile({ each }): Promise<void> {
-      const nodes = cordonedNodes();
-      if (!nodes) return;
-      const stored = await picture.records<CordonRecord>("seen");
-      const ended = [...stored.values().filter(({ key, value }) => key.startsWith(keyPrefix) && !nodes.has(value.machine))];
-      const begun = [...nodes.keys().filter((machine) => !stored.has(keyOf(machine)))];
-      await each(ended, atOnce, ({ key }) => records.change(key, () => null));
-      await each(begun, atOnce, (machine) =>
-        records.change(keyOf(machine), (known) => (known ? undefined : { machine, since: clock.now() })),
-      );
+  return withRest(
+    { clock, inputs: [nodeChanges(ports.cluster)] },
+    {
+      name: "cordons",
+      task: "watch for forgotten cordons",
+      runsOn: "leader",
+      everyMs: 2 * 60_000,
+      async reconcile({ each }): Promise<number> {
+        const nodes = cordonedNodes();
+        if (!nodes) return resyncMs;
+        const stored = await picture.records<CordonRecord>("seen");
+        const ended = [...stored.values().filter(({ key, value }) => key.startsWith(keyPrefix) && !nodes.has(value.machine))];
+        const begun = [...nodes.keys().filter((machine) => !stored.has(keyOf(machine)))];
+        await each(ended, atOnce, ({ key }) => records.change(key, () => null));
+        await each(begun, atOnce, (machine) =>
+          records.change(keyOf(machine), (known) => (known ? undefined : { machine, since: clock.now() })),
+        );
+        return resyncMs;
+      },
+      async problems(): Promise<Problem[] | undefined> {
+        const nodes = cordonedNodes();
+        if (!nodes) return undefined;
+        const stored = await picture.records<CordonRecord>("seen");
+        const lasting = [...nodes].flatMap(([machine, node]) => {
+          const since = stored.get(keyOf(machine))?.value.since ?? clock.now();
+          const hasLasted = node.ready === "true" && clock.now() - since >= lastingHours * 3_600_000;
+          return hasLasted ? { machine, node: node.name, since: new Date(since).toISOString() } : [];
+        });
+        if (lasting.length === 0) return [];
+        const factsOf = await readFacts({ runtime, ports }, { nodes });
+        const forgotten = lasting.filter(({ machine }) => {
+          const facts = factsOf(ports.inventory.machine(machine));
+          // A sick machine has its own problem, and may be cordoned because of it.
+          return shouldServe(facts) && !facts.hold && !facts.entry.quarantine && facts.health?.trouble?.downSince === undefined;
+        });
+        return groupByPlace("foreign-cordon", "rack", forgotten, (name) => ports.inventory.machine(name)).map(
+          ({ first, who, ...group }) => ({
+            ...group,
+            severity: "normal",
+            what: `${who} Ready, but cordoned by someone else for over ${lastingHours} hours`,
+            why: "A cordoned Node takes no new pods, and Lightsout removes only its own cordons. If the cordon is intended, hold the machine",
+            commands: [program("kubectl", "uncordon", first.node), lightsout("hold", first.machine, "--reason", "cordoned on purpose")],
+          }),
+        );
+      },
     },
-    async problems(): Promise<Problem[] | undefined> {
-      const nodes = cordonedNodes();
-      if (!nodes) return undefined;
-      const stored = await picture.records<CordonRecord>("seen");
-      const lasting = [...nodes].flatMap(([machine, node]) => {
-        const since = stored.get(keyOf(machine))?.value.since ?? clock.now();
-        const hasLasted = node.ready === "true" && clock.now() - since >= lastingHours * 3_600_000;
-        return hasLasted ? { machine, node: node.name, since: new Date(since).toISOString() } : [];
-      });
-      if (lasting.length === 0) return [];
-      const factsOf = await readFacts({ runtime, ports }, { nodes });
-      const forgotten = lasting.filter(({ machine }) => {
-        const facts = factsOf(ports.inventory.machine(machine));
-        // A sick machine has its own problem, and may be cordoned because of it.
-        return shouldServe(facts) && !facts.hold && !facts.entry.quarantine && facts.health?.trouble?.downSince === undefined;
-      });
-      return groupByPlace("foreign-cordon", "rack", forgotten, (name) => ports.inventory.machine(name)).map(({ first, who, ...group }) => ({
-        ...group,
-        severity: "normal",
-        what: `${who} Ready, but cordoned by someone else for over ${lastingHours} hours`,
-        why: "A cordoned Node takes no new pods, and Lightsout removes only its own cordons. If the cordon is intended, hold the machine",
-        commands: [program("kubectl", "uncordon", first.node), lightsout("hold", first.machine, "--reason", "cordoned on purpose")],
-      }));
-    },
-  };
+  );
 }

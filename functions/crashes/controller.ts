@@ -1,4 +1,4 @@
-import { type Controller, type Round, type RuntimeContext, shareOf, withTimeout } from "#events";
+import { type Controller, type Round, type RuntimeContext, resyncMs, shareOf, withTimeout } from "#events";
 import type { Ports } from "../define.ts";
 import { followOutages, outageKey, outageRecords, type RecentOutages } from "../outages/records.ts";
 import { dayMs, type OutageRecord } from "../outages/rules/outage.ts";
@@ -73,7 +73,7 @@ export function crashesController(
     return last?.stage !== stageOf(outage, clock.now()) || last.retryAt <= clock.mono();
   }
 
-  async function reconcile(round: Round): Promise<void> {
+  async function reconcile(round: Round): Promise<number | undefined> {
     const recent = ((await outages?.read()) ?? []).filter(({ machine, planned }) => !planned && ports.inventory.has(machine));
     const keys = new Set(recent.map(outageKey));
     for (const key of collected.keys()) if (!keys.has(key)) collected.delete(key);
@@ -85,9 +85,11 @@ export function crashesController(
       const isDone = await collect(outage, stage, round.signal);
       collected.set(outageKey(outage), { stage, retryAt: isDone ? Number.POSITIVE_INFINITY : clock.mono() + minuteMs });
     });
-    if (clock.mono() < sweepAt) return;
-    await removeExpiredCrashes(runtime);
-    sweepAt = clock.mono() + dayMs;
+    if (clock.mono() >= sweepAt) {
+      await removeExpiredCrashes(runtime);
+      sweepAt = clock.mono() + dayMs;
+    }
+    return recent.length === 0 ? resyncMs : undefined;
   }
 
   return {

@@ -1,7 +1,19 @@
-import type { Cluster, NodeView, Picture } from "#adapters/cluster/port.ts";
-import { type Controller, type ControllerContext, createPause, isHealthKey, type Round, type RuntimeContext, type Stop } from "#events";
+import type { NodeView, Picture } from "#adapters/cluster/port.ts";
+import {
+  type Controller,
+  type ControllerContext,
+  createPause,
+  isHealthKey,
+  type Release,
+  type Round,
+  type RuntimeContext,
+  resyncMs,
+  storeChanges,
+  withRest,
+} from "#events";
 import type { Ports } from "../define.ts";
 import { waitsForPerson } from "../fleet/fleet.ts";
+import { nodeChanges, watchNodeChanges } from "../fleet/node-changes.ts";
 import { readFacts } from "../fleet/read-facts.ts";
 import { type MachineFacts, shouldServe, symptomsOf } from "../fleet/status.ts";
 import { nodesSeen } from "../operator/fleet-view.ts";
@@ -12,16 +24,14 @@ import { whileAsleep, withBoot, withoutTrouble, withService, withSilence } from 
 
 /** How soon the fleet is looked at after a Node has changed, while a machine does not serve, and otherwise. */
 const paceMs = { changed: 5000, troubled: 15_000, quiet: 120_000 };
-/** Between two looks that are further apart, outages may have been missed. */
-const breakMs = 5 * 60_000;
+/** If a look comes this much later than planned, outages may have been missed. */
+const breakMs = 3 * 60_000;
 /** How many records are written at the same time. */
 const atOnce = 16;
 /** A look at so many machines takes long enough to keep timers and sockets waiting. */
 const largeFleet = 1000;
 
 interface Options extends Partial<Pick<ExaminationOptions, "withLowPriority">> {
-  /** Default: a watch of its own. */
-  readonly cluster?: Pick<Cluster, "watch">;
   readonly slowerBy?: number;
 }
 
@@ -32,7 +42,7 @@ interface Options extends Partial<Pick<ExaminationOptions, "withLowPriority">> {
 export function diagnosisController(
   runtime: RuntimeContext,
   ports: Ports,
-  { cluster = ports.cluster, slowerBy = 1, withLowPriority = (work) => work() }: Options = {},
+  { slowerBy = 1, withLowPriority = (work) => work() }: Options = {},
 ): Controller {
   const { clock, picture } = runtime;
   const notes = createNotes(runtime);
@@ -40,7 +50,7 @@ export function diagnosisController(
   /** The machines that served or were Ready at the last look. Only they can have an outage. */
   const served = new Set<string>();
   const looks = new Map<string, NodeView>();
-  const watched = { since: 0, until: Number.NEGATIVE_INFINITY };
+  const watched = { since: 0, until: Number.NEGATIVE_INFINITY, pauseMs: 0 };
 
   const note = async (facts: MachineFacts, twin: string | undefined) => {
     const { machine, node, now, run } = facts;
@@ -62,15 +72,16 @@ export function diagnosisController(
     if (symptoms.seen.node === "ready" || !isDown(symptoms)) served.add(machine.name);
   };
 
-  /** Returns whether a machine does not serve. */
-  const look = async ({ each }: Round): Promise<boolean> => {
+  /** Returns the pause until the next look. */
+  const look = async ({ each }: Round): Promise<number> => {
     const nodes = nodesSeen(ports.cluster);
     if (!nodes && !ports.cluster.absent) {
       served.clear();
-      return false;
+      watched.pauseMs = paceMs.quiet;
+      return paceMs.quiet;
     }
     const [factsOf, pause] = [await readFacts({ runtime, ports }, { nodes }), createPause()];
-    if (clock.now() - watched.until > breakMs) watched.since = clock.now();
+    if (clock.now() - watched.until > watched.pauseMs + breakMs) watched.since = clock.now();
     watched.until = clock.now();
     const twinOf = twinFinder(ports.cluster.seen()?.nodes ?? []);
     const machines = ports.inventory.machines();
@@ -83,7 +94,10 @@ export function diagnosisController(
     for (const { value } of records) if (!ports.inventory.has(value.machine)) await notes.remove(value.machine);
     // The records that were just written.
     if (nodes) examinations?.begin(machines.map(factsOf).filter(shouldServe));
-    return records.some(({ value }) => value.trouble?.downSince !== undefined);
+    const troubles = records.flatMap(({ value }) => value.trouble ?? []);
+    watched.pauseMs = troubles.length > 0 ? paceMs.quiet : resyncMs;
+    const isAnyDown = troubles.some(({ downSince }) => downSince !== undefined);
+    return isAnyDown ? Math.min(paceMs.quiet, slowerBy * paceMs.troubled) : watched.pauseMs;
   };
 
   let count: number | undefined;
@@ -99,24 +113,28 @@ export function diagnosisController(
       looks.set(node.name, node);
     }
   };
-  return {
-    name: "diagnosis",
-    task: "record the health of machines",
-    runsOn: "leader",
-    isCritical: true,
-    everyMs: paceMs.quiet,
-    retryMs: slowerBy * paceMs.troubled,
-    minPauseMs: () => slowerBy * paceMs.changed,
-    watch({ signal, track, wake }: ControllerContext): Promise<Stop> {
-      examinations = createExaminations({ runtime, ports, notes, withLowPriority, onAnswers: wake, track, signal });
-      return cluster.watch((seen) => saw(seen, wake));
+  return withRest(
+    { clock, inputs: [...storeChanges(runtime), nodeChanges(ports.cluster)], settles: true },
+    {
+      name: "diagnosis",
+      task: "record the health of machines",
+      runsOn: "leader",
+      isCritical: true,
+      everyMs: paceMs.quiet,
+      retryMs: slowerBy * paceMs.troubled,
+      gatherMs: 0,
+      minPauseMs: () => slowerBy * paceMs.changed,
+      watch({ signal, track, wake }: ControllerContext): Promise<Release> {
+        examinations = createExaminations({ runtime, ports, notes, withLowPriority, onAnswers: wake, track, signal });
+        return watchNodeChanges(ports.cluster, (seen) => saw(seen, wake));
+      },
+      lead: () => () => served.clear(),
+      reconcile: look,
     },
-    lead: () => () => served.clear(),
-    reconcile: async (round) => ((await look(round)) ? Math.min(paceMs.quiet, slowerBy * paceMs.troubled) : paceMs.quiet),
-  };
+  );
 }
 
-/** Most changes only renew a lease. What this misses is noted at the next regular look. */
+/** Other changes of a Node can wait for the next regular look. */
 const isAlike = (node: NodeView, before: NodeView | undefined): boolean =>
   node.ready === before?.ready &&
   node.bootID === before.bootID &&

@@ -1,4 +1,5 @@
-import type { Controller, Worker } from "#events";
+import { type Controller, resyncMs, storeChanges, type Worker, withRest } from "#events";
+import { nodeChanges } from "../fleet/node-changes.ts";
 import { compareAfterTrials, compareChanged } from "./comparisons.ts";
 import { findDrift } from "./problems.ts";
 import { propose } from "./proposals.ts";
@@ -15,21 +16,27 @@ export function driftController(
 ): Controller {
   const { runtime } = worker;
   const survey = createSurvey(runtime, ports, hasCluster);
-  const reconcile = async (): Promise<void> => {
+  const reconcile = async (): Promise<number | undefined> => {
     const proposes = ports.policy.upgrade.propose === true;
     const found = await survey();
-    if (!found) return;
+    if (!found) return undefined;
     await compareAfterTrials(found, worker);
     const isCompared = !isChanging(found) && (await compareChanged(found, proposes, worker));
     // A comparison may have ended since the survey began.
     await propose((proposes && isCompared && (await survey())) || found, { proposes, isCompared }, worker);
+    // Nothing announces an edit of a declared configuration file, which matters for proposals and for a reported difference.
+    const watchesFiles = proposes || found.machines.some(({ seen }) => seen.reported.length > 0);
+    return watchesFiles ? undefined : resyncMs;
   };
-  return {
-    name: "drift",
-    task: "compare the machines with their declared state",
-    runsOn: "leader",
-    everyMs,
-    reconcile,
-    problems: findDrift(survey, runtime, ports),
-  };
+  return withRest(
+    { clock: runtime.clock, inputs: [...storeChanges(runtime), nodeChanges(ports.cluster)], settles: true },
+    {
+      name: "drift",
+      task: "compare the machines with their declared state",
+      runsOn: "leader",
+      everyMs,
+      reconcile,
+      problems: findDrift(survey, runtime, ports),
+    },
+  );
 }

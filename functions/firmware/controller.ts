@@ -1,8 +1,21 @@
-import { type Controller, groupByPlace, lightsout, type PowerSeen, type Problem, powerKey, type RuntimeContext, shareOf } from "#events";
+import {
+  type Controller,
+  groupByPlace,
+  lightsout,
+  type PowerSeen,
+  type Problem,
+  powerKey,
+  type RuntimeContext,
+  recordChanges,
+  resyncMs,
+  shareOf,
+  withRest,
+} from "#events";
 import { maintenanceMarks } from "../cordons/rules/maintenance.ts";
 import type { Ports } from "../define.ts";
+import { nodeChanges } from "../fleet/node-changes.ts";
 import { answerOrReason } from "../probes/lost.ts";
-import { createFlashes, flashesIn } from "./records.ts";
+import { createFlashes, flashesIn, isFlashKey } from "./records.ts";
 import { afterNode, type FlashRecord, flashOf, flashText } from "./rules/flash.ts";
 
 const lastingMs = 60 * 60_000;
@@ -20,50 +33,54 @@ export function firmwareController(runtime: RuntimeContext, ports: Pick<Ports, "
   const known = async (): Promise<FlashRecord[]> => flashesIn(await picture.records<FlashRecord>("seen"));
   const hasBmc = (machine: string): boolean => inventory.has(machine) && inventory.machine(machine).bmc !== undefined;
 
-  return {
-    name: "firmware",
-    task: "follow firmware updates",
-    runsOn: "share",
-    everyMs: 2 * 60_000,
-    async reconcile({ each, signal }): Promise<void> {
-      const seen = cluster.seen();
-      const nodes = seen?.reachable ? seen.nodes : [];
-      const inMaintenance = nodes.flatMap((node) => (maintenanceMarks(node, site).length > 0 && node.machine) || []);
-      const machines = new Set([...(await known()).map(({ machine }) => machine), ...inMaintenance.filter(hasBmc)]);
-      if (machines.size === 0) return;
-      const share = await shareOf(runtime.worker(), store);
-      const nodeOf = new Map(nodes.map((node) => [node.machine, node]));
-      const seenAt = clock.now();
-      await each([...machines].filter(share.isMine), atOnce, async (machine) => {
-        // Another instance may still have this machine in its inventory.
-        if (!hasBmc(machine)) return share.isAgreed ? flashes.change(machine, () => ({ machine })) : undefined;
-        await flashes.change(machine, (record) =>
-          record.boot && record.boot.since < seenAt ? afterNode(record, nodeOf.get(machine), seenAt) : record,
-        );
-        // The reading updates the record. The power controller reports a BMC that does not answer.
-        await answerOrReason(() => power.of(machine, "to-show").activity(signal));
-      });
+  return withRest(
+    { clock, inputs: [nodeChanges(cluster), recordChanges(picture, { seen: isFlashKey })] },
+    {
+      name: "firmware",
+      task: "follow firmware updates",
+      runsOn: "share",
+      everyMs: 2 * 60_000,
+      async reconcile({ each, signal }): Promise<number | undefined> {
+        const seen = cluster.seen();
+        const nodes = seen?.reachable ? seen.nodes : [];
+        const inMaintenance = nodes.flatMap((node) => (maintenanceMarks(node, site).length > 0 && node.machine) || []);
+        const machines = new Set([...(await known()).map(({ machine }) => machine), ...inMaintenance.filter(hasBmc)]);
+        if (machines.size === 0) return resyncMs;
+        const share = await shareOf(runtime.worker(), store);
+        const nodeOf = new Map(nodes.map((node) => [node.machine, node]));
+        const seenAt = clock.now();
+        await each([...machines].filter(share.isMine), atOnce, async (machine) => {
+          // Another instance may still have this machine in its inventory.
+          if (!hasBmc(machine)) return share.isAgreed ? flashes.change(machine, () => ({ machine })) : undefined;
+          await flashes.change(machine, (record) =>
+            record.boot && record.boot.since < seenAt ? afterNode(record, nodeOf.get(machine), seenAt) : record,
+          );
+          // The reading updates the record. The power controller reports a BMC that does not answer.
+          await answerOrReason(() => power.of(machine, "to-show").activity(signal));
+        });
+        return undefined;
+      },
+      async problems(): Promise<Problem[]> {
+        const powers = await picture.records<PowerSeen>("seen");
+        const lasting = (await known()).flatMap((record) => {
+          const { machine } = record;
+          const flash = flashOf(record);
+          const silence = powers.get(powerKey(machine))?.value.silent;
+          // This replaces the problem of a silent BMC, which would advise cutting its power.
+          const isSilent = silence !== undefined && clock.now() - Date.parse(silence.since) >= silentMs;
+          if (!flash || !hasBmc(machine) || (!isSilent && clock.now() - flash.since < lastingMs)) return [];
+          const why = `${machine}: ${flashText(record)}${silence ? `, and its BMC cannot be read: ${silence.why}` : ""}`;
+          return { machine, why, since: new Date(flash.since).toISOString() };
+        });
+        return groupByPlace("firmware", "rack", lasting, (name) => inventory.machine(name)).map(({ first, who, ...group }) => ({
+          ...group,
+          severity: "normal",
+          what: `${who} in an unfinished firmware update, which blocks shutdowns, restarts and recovery`,
+          why: first.why,
+          hands: "Check the update on the BMC or the console, and leave the power on while it makes progress",
+          commands: [lightsout("why", first.machine)],
+        }));
+      },
     },
-    async problems(): Promise<Problem[]> {
-      const powers = await picture.records<PowerSeen>("seen");
-      const lasting = (await known()).flatMap((record) => {
-        const { machine } = record;
-        const flash = flashOf(record);
-        const silence = powers.get(powerKey(machine))?.value.silent;
-        // This replaces the problem of a silent BMC, which would advise cutting its power.
-        const isSilent = silence !== undefined && clock.now() - Date.parse(silence.since) >= silentMs;
-        if (!flash || !hasBmc(machine) || (!isSilent && clock.now() - flash.since < lastingMs)) return [];
-        const why = `${machine}: ${flashText(record)}${silence ? `, and its BMC cannot be read: ${silence.why}` : ""}`;
-        return { machine, why, since: new Date(flash.since).toISOString() };
-      });
-      return groupByPlace("firmware", "rack", lasting, (name) => inventory.machine(name)).map(({ first, who, ...group }) => ({
-        ...group,
-        severity: "normal",
-        what: `${who} in an unfinished firmware update, which blocks shutdowns, restarts and recovery`,
-        why: first.why,
-        hands: "Check the update on the BMC or the console, and leave the power on while it makes progress",
-        commands: [lightsout("why", first.machine)],
-      }));
-    },
-  };
+  );
 }

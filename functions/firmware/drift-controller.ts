@@ -10,13 +10,17 @@ import {
   powerKey,
   type RunSummary,
   type RuntimeContext,
+  recordChanges,
+  resyncMs,
   shareOf,
+  withRest,
 } from "#events";
 import type { Ports } from "../define.ts";
 import { declarationOf, driftKey, type FirmwareDrift, storeDrift } from "./drift-records.ts";
 import { driftProblems, unmatchedProblems } from "./problems.ts";
 import { compareFirmware } from "./read.ts";
 
+const everyMs = 60_000;
 const readEveryMs = 60 * 60_000;
 const retryMs = 15 * 60_000;
 const atOnce = 16;
@@ -28,6 +32,7 @@ export function firmwareDriftController(runtime: RuntimeContext, ports: Pick<Por
     .machines()
     .filter(({ bmc, firmware }) => bmc && firmware)
     .map((machine) => ({ machine, key: driftKey(machine.name), token: encodeToken(machine.name), declaration: declarationOf(machine) }));
+  const keys = new Set(watched.map(({ key }) => key));
 
   /** The machines that are not removed, each with its comparison if that was of the present declaration. */
   const lastCompared = async (): Promise<{ machine: Machine; last: FirmwareDrift | undefined }[]> => {
@@ -38,40 +43,48 @@ export function firmwareDriftController(runtime: RuntimeContext, ports: Pick<Por
       return { machine, last: last?.declaration === declaration ? last : undefined };
     });
   };
-  const isFresh = ({ at, failure }: FirmwareDrift): boolean => Math.abs(clock.now() - at) < (failure === undefined ? readEveryMs : retryMs);
+  const untilDueMs = (last: FirmwareDrift | undefined): number =>
+    last ? (last.failure === undefined ? readEveryMs : retryMs) - Math.abs(clock.now() - last.at) : 0;
 
-  return {
-    name: "firmware-drift",
-    task: "compare firmware with its declaration",
-    runsOn: "share",
-    everyMs: 60_000,
-    async reconcile({ each, signal }): Promise<void> {
-      const due = (await lastCompared()).flatMap(({ last, machine }) => (last && isFresh(last) ? [] : machine));
-      if (due.length === 0) return;
-      const { isMine } = await shareOf(runtime.worker(), store);
-      await each(
-        due.filter(({ name }) => isMine(name)),
-        atOnce,
-        async (machine) => {
-          const [powers, claims] = await Promise.all([picture.records<PowerSeen>("seen"), picture.records("claims")]);
-          // The power controller reports a silent BMC.
-          if (powers.get(powerKey(machine.name))?.value.silent || claims.has(encodeToken(machine.name))) return;
-          const found = await compareFirmware(machine.name, ports, signal).catch(
-            (error: unknown) => ignoreDeviceFailure(error) ?? explain(error),
-          );
-          if (!signal.aborted) await storeDrift(store, machine, found, clock.now());
-        },
-      );
+  return withRest(
+    { clock, inputs: [recordChanges(picture, { ledger: true, seen: (key) => keys.has(key) })] },
+    {
+      name: "firmware-drift",
+      task: "compare firmware with its declaration",
+      runsOn: "share",
+      everyMs,
+      async reconcile({ each, signal }): Promise<number | undefined> {
+        const all = await lastCompared();
+        const due = all.flatMap(({ last, machine }) => (untilDueMs(last) > 0 ? [] : machine));
+        if (due.length === 0) return all.reduce((soonest, { last }) => Math.min(soonest, Math.max(everyMs, untilDueMs(last))), resyncMs);
+        const { isMine } = await shareOf(runtime.worker(), store);
+        await each(
+          due.filter(({ name }) => isMine(name)),
+          atOnce,
+          async (machine) => {
+            const [powers, claims] = await Promise.all([picture.records<PowerSeen>("seen"), picture.records("claims")]);
+            // The power controller reports a silent BMC.
+            if (powers.get(powerKey(machine.name))?.value.silent || claims.has(encodeToken(machine.name))) return;
+            const found = await compareFirmware(machine.name, ports, signal).catch(
+              (error: unknown) => ignoreDeviceFailure(error) ?? explain(error),
+            );
+            if (!signal.aborted) await storeDrift(store, machine, found, clock.now());
+          },
+        );
+        return undefined;
+      },
+      async problems(): Promise<Problem[]> {
+        const all = await lastCompared();
+        const unmatched = unmatchedProblems(all);
+        const found = all.flatMap(({ last, machine }) => (last?.failure || last?.differences.length ? { ...last, machine } : []));
+        if (found.length === 0) return unmatched;
+        const runs = (await picture.records<RunSummary>("runs")).values().map(({ value }) => value);
+        const rolling = new Set(
+          runs.filter((run) => run.function === "firmware-rollout" && run.status !== "finished").map(({ key }) => key),
+        );
+        const idle = rolling.has("cluster") ? [] : found.filter(({ machine }) => !rolling.has(machine.pool));
+        return [...unmatched, ...driftProblems(idle)];
+      },
     },
-    async problems(): Promise<Problem[]> {
-      const all = await lastCompared();
-      const unmatched = unmatchedProblems(all);
-      const found = all.flatMap(({ last, machine }) => (last?.failure || last?.differences.length ? { ...last, machine } : []));
-      if (found.length === 0) return unmatched;
-      const runs = (await picture.records<RunSummary>("runs")).values().map(({ value }) => value);
-      const rolling = new Set(runs.filter((run) => run.function === "firmware-rollout" && run.status !== "finished").map(({ key }) => key));
-      const idle = rolling.has("cluster") ? [] : found.filter(({ machine }) => !rolling.has(machine.pool));
-      return [...unmatched, ...driftProblems(idle)];
-    },
-  };
+  );
 }

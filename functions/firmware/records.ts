@@ -7,11 +7,13 @@ const prefix = "flash.";
 const sameFlashMs = 60_000;
 const keyOf = (machine: string): string => `${prefix}${encodeToken(machine)}`;
 
+export const isFlashKey = (key: string): boolean => key.startsWith(prefix);
+
 /** The flash records among the entries of the bucket `seen`. */
 export const flashesIn = (seen: ReadonlyMap<string, { readonly key: string; readonly value: FlashRecord }>): FlashRecord[] =>
   seen
     .values()
-    .filter(({ key }) => key.startsWith(prefix))
+    .filter(({ key }) => isFlashKey(key))
     .map(({ value }) => value)
     .toArray();
 

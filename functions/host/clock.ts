@@ -1,5 +1,16 @@
 import type { Cluster } from "#adapters/cluster/port.ts";
-import { type Controller, encodeToken, humanDuration, lightsout, type Problem, problemId, type RuntimeContext, saveTimers } from "#events";
+import {
+  type Controller,
+  encodeToken,
+  humanDuration,
+  lightsout,
+  type Problem,
+  problemId,
+  type RuntimeContext,
+  recordChanges,
+  resyncMs,
+  saveTimers,
+} from "#events";
 
 /** The same limit as in `lightsout doctor`. */
 const maxOffsetMs = 120_000;
@@ -63,7 +74,7 @@ export function expiryController(runtime: Pick<RuntimeContext, "clock" | "pictur
     runsOn: "all",
     everyMs: 60_000,
     gatherMs: 1000,
-    watch: ({ wake }) => runtime.picture.onChange((bucket) => (bucket === "settings" || bucket === "arms") && wake()),
-    reconcile: () => saveTimers(runtime),
+    watch: ({ wake }) => recordChanges(runtime.picture, { settings: true, arms: true })(wake),
+    reconcile: async () => ((await saveTimers(runtime)) ? undefined : resyncMs),
   };
 }

@@ -24,9 +24,10 @@ import { createTrials, isOnTrial } from "../fleet/trials.ts";
 import { awaitsManualReboot } from "../rules/journals.ts";
 import { createBootWatcher } from "./boot-watcher.ts";
 import type { Evidence } from "./evidence.ts";
+import { createGapWatch } from "./gaps.ts";
 import { leastGraceMs, noteGrace, shortGrace } from "./grace.ts";
 import { createHeldNodes } from "./held-nodes.ts";
-import { createLastHealthy } from "./last-healthy.ts";
+import { confirmMs, createLastHealthy } from "./last-healthy.ts";
 import { type LastSeen, openIncident } from "./open-incident.ts";
 import { createReadyEvents } from "./ready-events.ts";
 
@@ -51,8 +52,12 @@ const heldMs = 3000;
 const wantedOffMs = 60_000;
 /** A machine may renew its lease for this long after a request to shut down. */
 const shutdownMs = 60_000;
-/** On a busy host a check may come this late although the process was not stopped, however short the grace period is. */
-const lateMs = 5000;
+
+/** The controller that detects losses. */
+export interface LossWatcher extends Controller {
+  /** Call this when a machine has become a suspect. */
+  onSuspect(): void;
+}
 
 /**
  * Turns the state of the cluster into events: `node-lost` for a machine that was seen healthy and then disappeared (Ready is unknown and
@@ -70,9 +75,9 @@ export function recoveryController(options: {
   graceMs: number;
   /** With it, a machine that is proven off is lost before its Node is Unknown. */
   evidence?: Evidence | undefined;
-  /** How often machines are checked for losses. Default 1 second. */
+  /** The shortest pause between two checks for losses. Default 1 second. */
   tickMs?: number;
-}): Controller {
+}): LossWatcher {
   const { cluster, runtime, tickMs = 1000 } = options;
   const { clock, bus, log } = runtime;
   const graceMs = Math.max(options.graceMs, leastGraceMs);
@@ -95,13 +100,23 @@ export function recoveryController(options: {
   let context: ControllerContext | undefined;
   const track = (key: string, work: Promise<unknown> | undefined): void => void (work && context?.track(key, () => work));
 
+  const gaps = createGapWatch(clock, graceMs, tickMs);
+  let isResting = false;
+  const endRest = (): void => {
+    if (isResting) context?.wake();
+    isResting = false;
+  };
+
   const onPicture = (next: Picture) => {
+    if (gaps.find()) endRest();
+    else gaps.reset();
     if (next.reachable !== picture.reachable) reachability(next);
     picture = next;
     track("holds", keepHolds(next));
     if (!next.reachable) return;
     for (const node of next.changed) if (node.machine !== undefined) see(node.machine, node);
     if (readyEvents.hasReturns()) track("returns", readyEvents.reportReturns());
+    if (lastHealthy.hasUnsaved()) endRest();
   };
 
   const reachability = (next: Picture) => {
@@ -119,6 +134,7 @@ export function recoveryController(options: {
 
   /** Any machine may have been alive until now. */
   const beginGrace = () => {
+    endRest();
     seeingSince = clock.mono();
     for (const one of watched.values()) one.renewedAt = seeingSince;
     track("grace", noteGrace(runtime.store, { since: clock.now(), until: clock.now() + graceMs }));
@@ -145,17 +161,26 @@ export function recoveryController(options: {
     if (!before) watched.set(machine, one);
     if (node.ready === one.ready) return;
     one.ready = node.ready;
+    endRest();
     track("readiness", readyEvents.changed(machine, node, before === undefined));
   };
 
   const isProvenOff = (machine: string): boolean => options.evidence?.suspects.get(machine)?.verdict() === "off";
 
-  /** Whether a machine is gone and is due for a check. */
-  const gone = (one: Watched) =>
-    !one.settled &&
-    (one.node.ready === "unknown" || isProvenOff(one.machine)) &&
-    clock.mono() - one.renewedAt >= leastGraceMs &&
-    clock.mono() >= one.checkAt;
+  /** When a machine that is gone is due for a check. Never, if it is not gone or its loss is settled. */
+  const dueAt = (one: Watched): number =>
+    !one.settled && (one.node.ready === "unknown" || isProvenOff(one.machine))
+      ? Math.max(one.renewedAt + leastGraceMs, one.checkAt)
+      : Number.POSITIVE_INFINITY;
+
+  /** The pause until a round has something to do. Nothing announces the verdict about a suspect, or that a return can be published. */
+  const untilDueMs = (): number => {
+    if (options.evidence?.suspects.size || readyEvents.hasReturns() || lastHealthy.hasUnsaved()) return tickMs;
+    let next = baselined ? Number.POSITIVE_INFINITY : 0;
+    for (const one of watched.values()) next = Math.min(next, dueAt(one));
+    const graceEnd = (seeingSince ?? Number.POSITIVE_INFINITY) + graceMs;
+    return Math.max(tickMs, Math.min(Math.max(next, graceEnd) - clock.mono(), gaps.restMs, confirmMs));
+  };
 
   const findLosses = async ({ each }: Round) => {
     if (readyEvents.hasReturns()) await readyEvents.reportReturns();
@@ -166,7 +191,8 @@ export function recoveryController(options: {
       const incident = await lossOf(one.machine, one);
       if (incident) losses.push({ incident, returned: hasReturned(one, incident) });
     };
-    await each([...watched.values()].filter(gone), atOnce, check);
+    const due = watched.values().filter((one) => dueAt(one) <= clock.mono());
+    await each([...due], atOnce, check);
     // Settle a machine only after its loss is stored. If the store refuses the loss, the next check reports it again.
     if (losses.length > 0) {
       const reported = await reportLosses(runtime, options.runs, losses);
@@ -265,9 +291,6 @@ export function recoveryController(options: {
     log.note("warn", `${machine}: ${reason}`);
   };
 
-  const gapMs = Math.max(graceMs / 2, tickMs + lateMs);
-  const readClocks = (): { mono: number; wall: number } => ({ mono: clock.mono(), wall: clock.now() });
-  let before = readClocks();
   return {
     name: "recovery",
     task: "detect lost machines",
@@ -281,23 +304,27 @@ export function recoveryController(options: {
       context = given;
       given.signal.onabort = () => stop.abort();
       const unwatch = await cluster.watch(onPicture);
-      before = readClocks();
+      gaps.reset();
       return unwatch;
     },
-    async reconcile(round: Round): Promise<void> {
-      const now = readClocks();
-      const paused = now.mono - before.mono > gapMs;
-      const jumped = Math.abs(now.wall - before.wall - (now.mono - before.mono)) > gapMs;
-      if ((paused || jumped) && seeingSince !== undefined) {
+    onSuspect: endRest,
+    async reconcile(round: Round): Promise<number> {
+      isResting = false;
+      const gap = gaps.find();
+      if (gap && seeingSince !== undefined) {
         beginGrace();
-        log.note("warn", `${paused ? "this process was stopped" : "the clock was changed"}: every Node gets a new grace period`);
+        log.note("warn", `${gap === "stopped" ? "this process was stopped" : "the clock was changed"}: every Node gets a new grace period`);
       }
+      gaps.reset();
       try {
         await findLosses(round);
       } finally {
         // A slow response must not count as a stop of this process.
-        before = readClocks();
+        gaps.reset();
       }
+      const pauseMs = untilDueMs();
+      isResting = pauseMs > tickMs;
+      return pauseMs;
     },
   };
 }

@@ -2,6 +2,8 @@ import { createSeenHealthy, forEachConcurrently, type RuntimeContext, type Watch
 
 /** Stored instead of the watch's number for a machine that was switched off on request and has not been healthy since. */
 const offOnRequest = 0;
+/** How often this process confirms in the store that it watches. */
+export const confirmMs = 55_000;
 /** How many machines are stored at the same time. */
 const atOnce = 16;
 
@@ -25,7 +27,7 @@ export function createLastHealthy(
 
   /** Stores that this process watches, and which machines were seen healthy for the first time in this watch. */
   const remember = async () => {
-    if (clock.mono() - watchRecordedAt >= 60_000) {
+    if (clock.mono() - watchRecordedAt >= confirmMs) {
       const now = await seen.watch();
       if (now.number !== watch?.number) healthyIn = await seen.all();
       watch = now;
@@ -61,6 +63,7 @@ export function createLastHealthy(
     saw(machine: string) {
       if (!watch || healthyIn.get(machine) !== watch.number) fresh.add(machine);
     },
+    hasUnsaved: () => fresh.size > 0,
     /** Whether any process has seen the machine healthy. */
     has: (machine: string) => healthyIn.has(machine),
     noteOffOnRequest: (machine: string) => note(machine, offOnRequest),

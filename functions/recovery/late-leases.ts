@@ -1,5 +1,5 @@
 import type { Cluster, NodeView, Picture } from "#adapters/cluster/port.ts";
-import { type Controller, type ControllerContext, ignoreDeviceFailure, type Round, type RuntimeContext } from "#events";
+import { type Controller, type ControllerContext, ignoreDeviceFailure, type Round, type RuntimeContext, resyncMs } from "#events";
 import type { Ports } from "../define.ts";
 import { fleet, type StormLimits, stormsIn } from "../rules/storms.ts";
 import type { Evidence } from "./evidence.ts";
@@ -33,6 +33,8 @@ export function lateLeasesController(options: {
   ports: Ports;
   evidence: Evidence;
   limits: StormLimits;
+  /** Called when a machine is added to the suspects. */
+  onSuspect: () => void;
   /** The shortest pause while no machine is probed. Default 1 second. */
   tickMs?: number | undefined;
 }): Controller {
@@ -46,6 +48,7 @@ export function lateLeasesController(options: {
   const ended = new Map<string, { readonly bootId: string; readonly ms: number; readonly at: number }>();
   let nodes: readonly NodeView[] = [];
   let newestAt = 0;
+  let isResting = false;
 
   const drop = (machine: string): void => {
     probing.delete(machine);
@@ -70,13 +73,22 @@ export function lateLeasesController(options: {
     newestAt = lease.renewedAt;
   };
 
-  const onPicture = (picture: Picture): void => {
+  /** Until the oldest lease is late; `undefined` if that needs the renewal of another lease first. */
+  const untilLateMs = (): number | undefined => {
+    const [oldest] = timely;
+    return oldest && newestAt - oldest.renewedAt >= witnessMs ? oldest.renewedAt + lateMs - clock.mono() : undefined;
+  };
+
+  const onPicture = (picture: Picture, wake: () => void): void => {
     nodes = picture.nodes;
     if (!picture.reachable) {
       for (const known of [leases, timely, probing, evidence.late, evidence.suspects]) known.clear();
       return;
     }
     for (const node of picture.changed) if (node.machine !== undefined && ports.inventory.has(node.machine)) see(node.machine, node);
+    if (!isResting || untilLateMs() === undefined) return;
+    isResting = false;
+    wake();
   };
 
   const takeLate = (): Lease[] => {
@@ -108,6 +120,7 @@ export function lateLeasesController(options: {
       const created = createSuspect(suspicion, ports, clock);
       probing.set(lease.machine, { lease, suspect: created, dueAt: 0 });
       evidence.suspects.set(lease.machine, created);
+      options.onSuspect();
     });
   };
 
@@ -142,15 +155,17 @@ export function lateLeasesController(options: {
     task: "probe machines whose lease is late",
     runsOn: "all",
     everyMs: tickMs,
-    watch: () => options.cluster.watch(onPicture),
+    watch: ({ wake }) => options.cluster.watch((picture) => onPicture(picture, wake)),
     async reconcile(round: Round): Promise<number> {
+      isResting = false;
       const late = takeLate();
       if (late.length > 0) await suspect(late, round);
       startProbes(round);
       if (ended.size > 0) await noteKexecs();
       if (probing.size > 0) return Math.min(tickMs, probeEveryMs);
-      const [oldest] = timely;
-      return Math.max(tickMs, oldest ? oldest.renewedAt + lateMs - clock.mono() : lateMs);
+      const nextMs = untilLateMs() ?? (ended.size > 0 ? lateMs : undefined);
+      isResting = nextMs === undefined;
+      return Math.max(tickMs, nextMs ?? resyncMs);
     },
   };
 }

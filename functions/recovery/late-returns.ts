@@ -13,7 +13,10 @@ import {
   type Runs,
   type RuntimeContext,
   readJournal,
+  recordChanges,
+  resyncMs,
   stableId,
+  withRest,
 } from "#events";
 import type { Ports } from "../define.ts";
 import { trustNow } from "../fleet/restrictions.ts";
@@ -47,13 +50,14 @@ function leftBy({ left, quarantine, want }: LedgerEntry): string | undefined {
   return mark && (mark.run ?? left.run);
 }
 
-/** `undefined` unless the run is a recovery that gave up waiting for its machine. */
-async function readAwaited(machine: string, id: string, runs: Runs, { store }: RuntimeContext): Promise<Awaited | undefined> {
+/** `undefined` unless the run is a recovery that gave up waiting for its machine, or that has not ended yet. */
+async function readAwaited(machine: string, id: string, runs: Runs, { store }: RuntimeContext): Promise<Awaited | "open" | undefined> {
   const run = await runs.get(id, machine);
   if (!run || !isRecovery(builtinTypeOf(run.event))) return undefined;
   const { entries } = await readJournal(store, run.subject);
   const end = entries.at(-1);
-  if (end?.is !== "finished" || !(end.code === "not-booted" || entries.some(isReadyTimeout))) return undefined;
+  if (end?.is !== "finished") return "open";
+  if (!(end.code === "not-booted" || entries.some(isReadyTimeout))) return undefined;
   return {
     timedOut: { machine, recovery: run.run, bootBefore: bootIdIn(entries), systemBefore: systemIn(entries) },
     reason: `${run.function} ended with status ${end.status}: ${end.reason}`,
@@ -83,7 +87,7 @@ export function lateReturnsController(runtime: RuntimeContext, runs: Runs, ports
   const { bus, claims, clock, ledger, picture, settings, site } = runtime;
   const { cluster, inventory } = ports;
   /** By run. The journal of a finished run is read once. */
-  const known = new Map<string, Awaited | undefined>();
+  const known = new Map<string, Awaited | "open" | undefined>();
 
   const obstacle = async (
     timedOut: TimedOutRecovery,
@@ -121,9 +125,9 @@ export function lateReturnsController(runtime: RuntimeContext, runs: Runs, ports
 
   const check = async (entry: LedgerEntry, run: string, node: NodeView | undefined): Promise<void> => {
     const { machine, quarantine } = entry;
-    if (!known.has(run)) known.set(run, await readAwaited(machine, run, runs, runtime));
+    if (!known.has(run) || known.get(run) === "open") known.set(run, await readAwaited(machine, run, runs, runtime));
     const awaited = known.get(run);
-    if (!awaited) return;
+    if (!awaited || awaited === "open") return;
     let { reason } = awaited;
     if (isReporting(node)) {
       const why = (await obstacle(awaited.timedOut, node, entry)) ?? (await attempt(awaited));
@@ -134,23 +138,27 @@ export function lateReturnsController(runtime: RuntimeContext, runs: Runs, ports
     await ledger.change(machine, (now) => (now.quarantine?.run === run ? { ...now, quarantine: { ...now.quarantine, reason } } : now));
   };
 
-  return {
-    name: "late-returns",
-    task: "return late machines to service",
-    runsOn: "leader",
-    everyMs: 30_000,
-    async reconcile({ each }): Promise<void> {
-      const seen = cluster.seen();
-      if (!seen?.reachable) return;
-      const byRun = new Map<string, LedgerEntry>();
-      for (const { value } of (await picture.records<LedgerEntry>("ledger")).values()) {
-        const run = leftBy(value);
-        if (run !== undefined && inventory.has(value.machine)) byRun.set(run, value);
-      }
-      for (const run of known.keys()) if (!byRun.has(run)) known.delete(run);
-      if (byRun.size === 0) return;
-      const nodes = cluster.index?.()?.byMachine ?? new Map(seen.nodes.map((node) => [node.machine, node]));
-      await each([...byRun], atOnce, ([run, entry]) => check(entry, run, nodes.get(entry.machine)));
+  return withRest(
+    { clock, inputs: [recordChanges(picture, { ledger: true })] },
+    {
+      name: "late-returns",
+      task: "return late machines to service",
+      runsOn: "leader",
+      everyMs: 30_000,
+      async reconcile({ each }): Promise<number | undefined> {
+        const seen = cluster.seen();
+        if (!seen?.reachable) return undefined;
+        const byRun = new Map<string, LedgerEntry>();
+        for (const { value } of (await picture.records<LedgerEntry>("ledger")).values()) {
+          const run = leftBy(value);
+          if (run !== undefined && inventory.has(value.machine)) byRun.set(run, value);
+        }
+        for (const run of known.keys()) if (!byRun.has(run)) known.delete(run);
+        if (byRun.size === 0) return resyncMs;
+        const nodes = cluster.index?.()?.byMachine ?? new Map(seen.nodes.map((node) => [node.machine, node]));
+        await each([...byRun], atOnce, ([run, entry]) => check(entry, run, nodes.get(entry.machine)));
+        return byRun.keys().every((run) => known.has(run) && !known.get(run)) ? resyncMs : undefined;
+      },
     },
-  };
+  );
 }

@@ -1,5 +1,13 @@
 import type { Cluster, Picture } from "#adapters/cluster/port.ts";
-import { type Controller, type ControllerContext, ignoreDeviceFailure, isSameJson, type Round, type RuntimeContext } from "#events";
+import {
+  type Controller,
+  type ControllerContext,
+  ignoreDeviceFailure,
+  isSameJson,
+  type Round,
+  type RuntimeContext,
+  resyncMs,
+} from "#events";
 import type { ProbePorts } from "../probes/lost.ts";
 import { type Evidence, signalKey } from "./evidence.ts";
 import { findFalseProofs } from "./false-proofs.ts";
@@ -52,8 +60,8 @@ export function signalBaselinesController(options: {
     gatherMs: 1000,
     problems: findFalseProofs(options.runtime, ports.inventory),
     watch: ({ wake }: ControllerContext) => options.cluster.watch((seen) => onPicture(seen, wake)),
-    async reconcile({ each, signal }: Round): Promise<number | undefined> {
-      if (due.size === 0) return undefined;
+    async reconcile({ each, signal }: Round): Promise<number> {
+      if (due.size === 0) return resyncMs;
       const records = await picture.records<SignalRecord>("seen");
       await each([...due], 8, async ([machine, bootId]) => {
         const kind = records.get(signalKey(machine))?.value.calibration?.signal;
@@ -65,7 +73,7 @@ export function signalBaselinesController(options: {
           next.set(machine, { bootId, at: clock.mono() + againMs.first });
         if (due.get(machine) === bootId) due.delete(machine);
       });
-      return due.size > 0 ? 1000 : undefined;
+      return due.size > 0 ? 1000 : resyncMs;
     },
   };
 }

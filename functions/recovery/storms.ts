@@ -1,6 +1,6 @@
 import type { Cluster, Picture } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
-import { type Controller, createStorms, problemId, type RuntimeContext, renderProblem, type Storm } from "#events";
+import { type Controller, createStorms, problemId, type RuntimeContext, renderProblem, resyncMs, type Storm } from "#events";
 import { fleet, nextStorms, type StormLimits, stormsIn } from "../rules/storms.ts";
 import { areSeveralUnknown, fromPicture, readCutOff, readStorms } from "./outage.ts";
 import { stormProblem } from "./storm-problem.ts";
@@ -44,6 +44,7 @@ export function stormsController(options: {
   };
 
   let latest: Picture | undefined;
+  let isResting = false;
   return {
     name: "storms",
     task: "check whether too many machines are lost",
@@ -52,12 +53,18 @@ export function stormsController(options: {
     watch: ({ wake }) =>
       options.cluster.watch((picture) => {
         latest = picture;
+        // The last Nodes to become Unknown are followed by no renewal that would start a check.
+        if (isResting && picture.changed.some(({ ready }) => ready === "unknown")) lookedAt = Number.NEGATIVE_INFINITY;
         if (!picture.reachable || clock.mono() - lookedAt < apartMs) return;
         lookedAt = clock.mono();
         if (mayHoldStorms || areSeveralUnknown(picture.nodes)) wake();
       }),
-    async reconcile(): Promise<void> {
-      if (latest?.reachable) await look(latest);
+    async reconcile(): Promise<number | undefined> {
+      isResting = false;
+      if (!latest?.reachable) return undefined;
+      await look(latest);
+      isResting = !mayHoldStorms && !areSeveralUnknown(latest.nodes);
+      return isResting ? resyncMs : undefined;
     },
   };
 }

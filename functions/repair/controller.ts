@@ -13,8 +13,12 @@ import {
   type RuntimeContext,
   repairDue,
   repairRequested,
+  resyncMs,
+  storeChanges,
+  withRest,
 } from "#events";
 import type { Ports } from "../define.ts";
+import { nodeChanges } from "../fleet/node-changes.ts";
 import { isOnTrial, type Trial, trialKey } from "../fleet/trials.ts";
 import { gpuNeedOf, trackRequest } from "../gpus/repair-needs.ts";
 import { type RebootRequest, requestKey } from "../gpus/repairs.ts";
@@ -38,7 +42,10 @@ const yielding = ["node-lost", "gpu-repair", "reboot-request"];
  */
 export function repairController(runtime: RuntimeContext, ports: Watching, everyMs = 5000): Controller | undefined {
   if (!repairsGpus(ports) && !repairsSick(ports)) return undefined;
-  return { name: "repair", task: "start repairs", runsOn: "leader", isCritical: true, everyMs, reconcile: createRound(runtime, ports) };
+  return withRest(
+    { clock: runtime.clock, inputs: [...storeChanges(runtime), nodeChanges(ports.cluster)], settles: true },
+    { name: "repair", task: "start repairs", runsOn: "leader", isCritical: true, everyMs, reconcile: createRound(runtime, ports) },
+  );
 }
 
 function createRound(runtime: RuntimeContext, ports: Watching) {
@@ -48,9 +55,9 @@ function createRound(runtime: RuntimeContext, ports: Watching) {
   /** A need that lasts is judged once a minute, because that asks the store and the cluster. */
   const judged = new Map<string, { readonly about: string; readonly at: number }>();
   let mayHoldStorms = watchesSick;
-  return async ({ each, signal }: Round): Promise<void> => {
+  return async ({ each, signal }: Round): Promise<number | undefined> => {
     const { nodes = [], reachable } = ports.cluster.seen() ?? {};
-    if (!reachable) return;
+    if (!reachable) return undefined;
     const [seen, ledger, claims, runs, diagnoses] = await Promise.all([
       picture.records("seen"),
       picture.records<LedgerEntry>("ledger"),
@@ -93,6 +100,7 @@ function createRound(runtime: RuntimeContext, ports: Watching) {
     const machines = new Map<string, NodeView | undefined>([...diagnoses.keys()].map((machine) => [machine, undefined]));
     for (const node of watchesGpus ? nodes : []) if (node.machine !== undefined && node.bootID !== "") machines.set(node.machine, node);
     await each([...machines], 16, look);
+    return judged.size > 0 || diagnoses.size > 0 || mayHoldStorms ? undefined : resyncMs;
   };
 }
 

@@ -1,4 +1,5 @@
 import type { Clock } from "../../clock.ts";
+import type { Input } from "../../inputs.ts";
 
 /** Decides when to search the index for runs without a worker. Reads the index only if there may be one. */
 export interface OrphanScan {
@@ -12,6 +13,10 @@ export interface OrphanScan {
   saw(worker: string): void;
   /** Whether to search now: a search was requested, a known worker has died, or the last search was long ago. */
   isDue(living: ReadonlySet<string>): boolean;
+  /** The time until a search is due if nothing happens. */
+  untilDueMs(): number;
+  /** Notifies its one subscriber of `request` and `signalled`. */
+  readonly changes: Input;
 }
 
 /** How often the index is searched at least. */
@@ -22,11 +27,23 @@ export function createOrphanScan(clock: Clock): OrphanScan {
   const signalled = new Set<string>();
   let asked = true;
   let last = clock.mono();
+  let notify: (() => void) | undefined;
   return {
     request() {
       asked = true;
+      notify?.();
     },
-    signalled: (run) => void signalled.add(run),
+    signalled(run) {
+      signalled.add(run);
+      notify?.();
+    },
+    untilDueMs: () => Math.ceil(last + searchEveryMs - clock.mono()),
+    changes(onChange) {
+      notify = onChange;
+      return () => {
+        notify = undefined;
+      };
+    },
     takeSignalled() {
       if (signalled.size === 0) return [];
       const all = [...signalled];

@@ -2,6 +2,7 @@ import type { StoredEvent } from "../../bus.ts";
 import { runReleased } from "../../catalogue/run.ts";
 import type { Controller } from "../../controller.ts";
 import { explain } from "../../errors.ts";
+import { type Input, withRest } from "../../inputs.ts";
 import { isFinished, journalFormat, journalSubject, RunLostError, readJournal } from "../../journal.ts";
 import { isReleased, ownerOf } from "../../journal-queries.ts";
 import { createLeaseWatch, type LeaseTimes } from "../../leases.ts";
@@ -32,29 +33,40 @@ export interface WorkerParts {
 }
 
 /**
- * Takes over the runs of dead workers, and runs that this worker has given up. Checks the leases as often as they are
- * renewed, and the runs only when the scan says that some may have no worker.
+ * Takes over the runs of dead workers, and runs that this worker has given up. While there are other workers, it checks their leases as
+ * often as they are renewed. It checks the runs only when the scan says that some may have no worker.
  */
 export function takeoverController(parts: WorkerParts, times: LeaseTimes): Controller {
   const { orphans, runtime } = parts;
   const { expired } = createLeaseWatch(runtime.store, runtime.clock, times);
-  return {
-    name: "takeover",
-    task: "take over the runs of stopped instances",
-    runsOn: "all",
-    isCritical: true,
-    everyMs: times.heartbeatMs,
-    // A lease expires only if it is checked without a gap.
-    retryMs: times.heartbeatMs,
-    reconcile: ({ progress }) =>
-      scanOnce(parts, expired, progress).catch((error: unknown) => {
-        orphans.request();
-        throw error;
-      }),
-  };
+  const otherLeases: Input = (onChange) => runtime.store.kv.watch("leases", (worker) => worker !== runtime.worker() && onChange());
+  return withRest(
+    { clock: runtime.clock, inputs: [otherLeases, orphans.changes] },
+    {
+      name: "takeover",
+      task: "take over the runs of stopped instances",
+      runsOn: "all",
+      isCritical: true,
+      everyMs: times.heartbeatMs,
+      gatherMs: 0,
+      // A lease expires only if it is checked without a gap.
+      retryMs: times.heartbeatMs,
+      async reconcile({ progress }): Promise<number> {
+        try {
+          const living = await scanOnce(parts, expired, progress);
+          const isAlone = living.size === 1 && living.has(runtime.worker());
+          return Math.max(times.heartbeatMs, isAlone ? orphans.untilDueMs() : 0);
+        } catch (error) {
+          orphans.request();
+          throw error;
+        }
+      },
+    },
+  );
 }
 
-async function scanOnce(parts: WorkerParts, expired: Expired, progress: () => void): Promise<void> {
+/** Returns the living workers. */
+async function scanOnce(parts: WorkerParts, expired: Expired, progress: () => void): Promise<ReadonlySet<string>> {
   const { active, halted, leased, orphans, runs, runtime } = parts;
   await leased();
   const living = new Set<string>();
@@ -67,11 +79,12 @@ async function scanOnce(parts: WorkerParts, expired: Expired, progress: () => vo
     const found = await runs.unfinished(run);
     if (found && found.status !== "finished") await takeOver(parts, run, found.subject, orphaned);
   }
-  if (!orphans.isDue(living)) return;
+  if (!orphans.isDue(living)) return living;
   for (const { run, subject } of await runs.open()) {
     if (!active.has(run) && !halted.aborted) await takeOver(parts, run, subject, orphaned);
     progress();
   }
+  return living;
 }
 
 /** Takes a run that a stopping worker has just released. All workers try, and the first one to write to the run's journal owns it. */

@@ -1,0 +1,33 @@
+import type { Clock } from "#events";
+
+/** On a busy host a timer may fire this late although the process was not stopped, however short the grace period is. */
+const lateMs = 5000;
+/** From this length on, a gap spans several lease renewals. They show that the process runs, so a late timer is no gap. */
+const longGapMs = 60_000;
+
+/** Notices that this process was stopped, or that its clock was changed, for half of the grace period. */
+export interface GapWatch {
+  /** The longest pause between two calls of `reset` that does not look like a gap. */
+  readonly restMs: number;
+  /** What has happened since the last `reset`. */
+  find(): "stopped" | "clock-changed" | undefined;
+  reset(): void;
+}
+
+export function createGapWatch(clock: Clock, graceMs: number, tickMs: number): GapWatch {
+  const gapMs = Math.max(graceMs / 2, tickMs + lateMs);
+  let mono = clock.mono();
+  let wall = clock.now();
+  return {
+    restMs: gapMs >= longGapMs ? gapMs - lateMs : tickMs,
+    find(): ReturnType<GapWatch["find"]> {
+      const passedMs = clock.mono() - mono;
+      if (passedMs > gapMs) return "stopped";
+      return Math.abs(clock.now() - wall - passedMs) > gapMs ? "clock-changed" : undefined;
+    },
+    reset(): void {
+      mono = clock.mono();
+      wall = clock.now();
+    },
+  };
+}
