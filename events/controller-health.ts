@@ -213,7 +213,8 @@ export function createMonitor(
     abort: () => abort.abort(),
     idle: () => new Promise((resolve) => (active.size === 0 ? resolve() : onIdle.push(resolve))),
     health(isStandby: boolean): ControllerHealth {
-      const worst = streaks.values().find(({ state }) => state !== "retrying") ?? streaks.values().next().value;
+      const all = streaks.size > 0 ? [...streaks.values()] : undefined;
+      const worst = all?.find(({ state }) => state !== "retrying") ?? all?.[0];
       const failure = worst && { why: worst.why, since: worst.since, agoMs: clock.mono() - worst.lastMono };
       return { name, task, isCritical, listedAs, state: worst?.state ?? (isStandby ? "standby" : "ok"), lastSuccessAt, failure };
     },

@@ -1,8 +1,9 @@
 import type { ProblemSource } from "./attention/problem.ts";
+import type { Clock } from "./clock.ts";
 import { type Attempt, type ControllerHealth, createMonitor, registerController } from "./controller-health.ts";
 import { explain } from "./errors.ts";
 import { isLeader } from "./leader.ts";
-import { forEachConcurrently, jittered } from "./loops.ts";
+import { createPause, forEachConcurrently, jittered } from "./loops.ts";
 import type { RuntimeContext } from "./runtime/context.ts";
 import { createControl } from "./runtime/control.ts";
 import type { Stop } from "./store.ts";
@@ -87,6 +88,7 @@ export type ControllerRuntime = Pick<RuntimeContext, "clock"> &
   Partial<Pick<RuntimeContext, "store" | "worker">> & { readonly log: Pick<RuntimeContext["log"], "note"> };
 
 const roundKey = "round";
+const fewItems = 25;
 const maxRetryMs = 60_000;
 /** Shorter than a round's limit, because the attention list waits for the answer. */
 const problemsLimitMinutes = 1;
@@ -120,7 +122,7 @@ export function runController(runtime: ControllerRuntime, controller: Controller
     const mayRun = controller.runsOn !== "leader" || (await hooks.checkLeadership());
     if (!mayRun || attempt.signal.aborted) return controller.everyMs;
     const began = clock.mono();
-    const nextMs = await controller.reconcile(roundOf(context, attempt));
+    const nextMs = await controller.reconcile(roundOf(context, attempt, clock));
     return nextMs ?? (controller.isJittered ? jittered(controller.everyMs)(clock.mono() - began) : controller.everyMs);
   };
 
@@ -186,8 +188,10 @@ function throwRecorded(cause: unknown): never {
   throw new RecordedError(explain(cause), { cause });
 }
 
-function roundOf({ track, wake }: ControllerContext, { fail, progress, signal }: Attempt): Round {
+function roundOf({ track, wake }: ControllerContext, { fail, progress, signal }: Attempt, clock: Clock): Round {
   const each: Round["each"] = async (items, atOnce, work) => {
+    // Work that needs no I/O would otherwise block timers and sockets until all items are done.
+    const pause = items.length > fewItems ? createPause(clock) : undefined;
     const attempt = async (item: (typeof items)[number]): Promise<void> => {
       try {
         await work(item);
@@ -195,6 +199,7 @@ function roundOf({ track, wake }: ControllerContext, { fail, progress, signal }:
         fail(error);
       }
       progress();
+      if (pause) await pause();
     };
     await forEachConcurrently(items, atOnce, attempt, signal);
   };

@@ -15,6 +15,7 @@ import {
   attentionController,
   type Controller,
   isDeviceFailure,
+  memoize,
   milliseconds,
   type ProblemSource,
   roundsController,
@@ -288,7 +289,7 @@ function powerControllerOf(config: Config, { intervalsMs, ports, worker: { runti
     machines,
     isMetered,
     // Secrets are hidden in JSON, so a new password changes nothing.
-    bmcOf: (machine) => hash("sha256", JSON.stringify(bmcs.get(machine))).slice(0, 8),
+    bmcOf: memoize((machine) => hash("sha256", JSON.stringify(bmcs.get(machine))).slice(0, 8)),
     runtime,
     ...(intervalsMs && { everyMs: intervalsMs.power }),
   });

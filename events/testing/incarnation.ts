@@ -1,5 +1,6 @@
 import type { EventStore, Stop } from "../store.ts";
 import type { FakeClock } from "./fake-time.ts";
+import { createPortWrapper, type Listener } from "./port-wrapper.ts";
 
 /**
  * A point at which a process can be killed or stopped: just before a call is sent, or after the call was carried out and before its
@@ -80,7 +81,7 @@ export function createIncarnation(options: {
     (listener: Listener): Listener =>
     (...args) =>
       state === "live" ? listener(...args) : live().then(() => listener(...args));
-  const wrap = wrapper(call, whileLive);
+  const wrap = createPortWrapper(call, whileLive);
   const self: Incarnation = {
     clock,
     store: {
@@ -148,50 +149,3 @@ const factOf = (data: unknown): string => {
   const fact = data as { is?: string; type?: string } | null;
   return fact?.is ? ` ${fact.is}` : fact?.type ? ` ${fact.type}` : "";
 };
-
-type Call = <Result>(label: string, work: () => Promise<Result>) => Promise<Result>;
-type Listener = (...args: unknown[]) => unknown;
-
-/**
- * Wraps ports so that their asynchronous calls pass through points. Parts of a port, and what it returns synchronously, are wrapped too.
- * Each port has only one wrapper, so that comparisons by identity still work.
- */
-function wrapper(call: Call, whileLive: (listener: Listener) => Listener): (name: string, port: unknown) => unknown {
-  const known = new WeakMap<object, unknown>();
-  const wrap = (name: string, port: unknown): unknown => {
-    if (typeof port !== "object" || port === null) return port;
-    const before = known.get(port);
-    if (before !== undefined) return before;
-    /** The functions of the port as last read, each with its wrapper. */
-    const functions = new Map<PropertyKey, { readonly real: unknown; readonly ours: unknown }>();
-    const ours = new Proxy(port, {
-      get(target, property, receiver) {
-        const value = Reflect.get(target, property, receiver);
-        if (typeof value !== "function") return isPart(value) ? wrap(`${name}.${String(property)}`, value) : value;
-        const last = functions.get(property);
-        if (last && last.real === value) return last.ours;
-        const label = `${name}.${String(property)}`;
-        const waits = isAsync(value);
-        const through = (...given: unknown[]) => {
-          const args = given.map((one) => (typeof one === "function" ? whileLive(one as Listener) : one));
-          if (waits) return call(label, () => value.apply(target, args));
-          const answer = value.apply(target, args);
-          if (!(answer instanceof Promise)) return wrap(label, answer);
-          // The promise may reject before anything awaits it.
-          answer.catch(() => undefined);
-          return call(label, () => answer);
-        };
-        functions.set(property, { real: value, ours: through });
-        return through;
-      },
-    });
-    known.set(port, ours);
-    return ours;
-  };
-  return wrap;
-}
-
-/** Whether the value is part of a port, such as `talos.of(…).etcd`, and not data. */
-const isPart = (value: unknown): boolean =>
-  typeof value === "object" && value !== null && Object.values(value).some((one) => typeof one === "function");
-const isAsync = (work: unknown): boolean => typeof work === "function" && work.constructor.name === "AsyncFunction";

@@ -2,8 +2,8 @@ import type { NodeView, Picture } from "#adapters/cluster/port.ts";
 import {
   type Controller,
   type ControllerContext,
-  createPause,
   isHealthKey,
+  mapInSlices,
   type Release,
   type Round,
   type RuntimeContext,
@@ -28,8 +28,6 @@ const paceMs = { changed: 5000, troubled: 15_000, quiet: 120_000 };
 const breakMs = 3 * 60_000;
 /** How many records are written at the same time. */
 const atOnce = 16;
-/** A look at so many machines takes long enough to keep timers and sockets waiting. */
-const largeFleet = 1000;
 
 interface Options extends Partial<Pick<ExaminationOptions, "withLowPriority">> {
   readonly slowerBy?: number;
@@ -80,7 +78,7 @@ export function diagnosisController(
       watched.pauseMs = paceMs.quiet;
       return paceMs.quiet;
     }
-    const [factsOf, pause] = [await readFacts({ runtime, ports }, { nodes }), createPause()];
+    const factsOf = await readFacts({ runtime, ports }, { nodes });
     if (clock.now() - watched.until > watched.pauseMs + breakMs) watched.since = clock.now();
     watched.until = clock.now();
     const twinOf = twinFinder(ports.cluster.seen()?.nodes ?? []);
@@ -88,12 +86,11 @@ export function diagnosisController(
     await each(machines, atOnce, async (machine) => {
       const facts = factsOf(machine);
       await note(facts, twinOf(facts));
-      if (machines.length >= largeFleet) await pause();
     });
     const records = [...(await picture.records<HealthRecord>("seen")).values()].filter(({ key }) => isHealthKey(key));
     for (const { value } of records) if (!ports.inventory.has(value.machine)) await notes.remove(value.machine);
     // The records that were just written.
-    if (nodes) examinations?.begin(machines.map(factsOf).filter(shouldServe));
+    if (nodes) examinations?.begin((await mapInSlices(clock, machines, factsOf)).filter(shouldServe));
     const troubles = records.flatMap(({ value }) => value.trouble ?? []);
     watched.pauseMs = troubles.length > 0 ? paceMs.quiet : resyncMs;
     const isAnyDown = troubles.some(({ downSince }) => downSince !== undefined);

@@ -1,6 +1,6 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { causeText, type Diagnosis, nextText } from "#adapters/operator/port.ts";
-import { healthKey, isHealthKey, type RuntimeContext } from "#events";
+import { createPause, healthKey, isHealthKey, type RuntimeContext } from "#events";
 import type { Ports } from "../define.ts";
 import { readFacts } from "../fleet/read-facts.ts";
 import { type MachineFacts, statusOf, symptomsOf } from "../fleet/status.ts";
@@ -31,7 +31,9 @@ export async function readDiagnosed(sources: DiagnosisSources, only?: string, no
   const found = new Map<string, Diagnosed>();
   if (troubled.length === 0) return found;
   const factsOf = await readFacts(sources, { nodes: node && only !== undefined ? new Map([[only, node]]) : nodesSeen(cluster) });
+  const pause = createPause(sources.runtime.clock);
   for (const machine of troubled) {
+    await pause();
     const facts = factsOf(inventory.machine(machine));
     const { diagnosis } = statusOf(facts);
     if (diagnosis) found.set(machine, { facts, diagnosis });

@@ -1,7 +1,7 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { Declared } from "#adapters/machineconfig/port.ts";
 import type { Build } from "#adapters/os/port.ts";
-import { completeKey, encodeToken, type RunSummary, type RuntimeContext } from "#events";
+import { completeKey, encodeToken, mapInSlices, type RunSummary, type RuntimeContext } from "#events";
 import type { Ports } from "../define.ts";
 import { readVersions } from "../operator/machine-versions.ts";
 import { followReports } from "./reports.ts";
@@ -50,7 +50,7 @@ export function createSurvey(runtime: RuntimeContext, ports: Surveying, hasClust
     const names = declaring.map(({ name }) => name);
     const digests = await configs.digests?.(names.filter((name) => policy.upgrade.propose || reports.drift.has(name)));
     const nodeOf = new Map(nodes.map((node) => [node.machine, node]));
-    const machines = declaring.map((machine): Surveyed => {
+    const machines = await mapInSlices(runtime.clock, declaring, (machine): Surveyed => {
       const { name } = machine;
       const [declared, node] = [configs.declared(name), nodeOf.get(name)];
       const { boot, build = boot && { schematic: boot.schematic ?? null }, configuration } = noted.get(encodeToken(name))?.value ?? {};

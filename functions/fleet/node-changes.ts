@@ -7,7 +7,7 @@ function isOnlyRenewed(node: NodeView, before: NodeView): boolean {
   let fields = 0;
   for (const name in node) {
     const field = name as keyof NodeView;
-    if (field !== "leaseRenewed" && !isSameJson(node[field], before[field])) return false;
+    if (node[field] !== before[field] && field !== "leaseRenewed" && !isSameJson(node[field], before[field])) return false;
     fields += 1;
   }
   return fields === Object.keys(before).length;

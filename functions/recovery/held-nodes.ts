@@ -2,21 +2,32 @@ import type { NodeView, Picture } from "#adapters/cluster/port.ts";
 import { canonical, type Settings } from "#events";
 
 /** Saves the holds that people set on Nodes, so that they are known while the cluster does not answer. */
-export function createHeldNodes(settings: Settings): (picture: Picture) => Promise<void> {
+export function createHeldNodes(settings: Settings): (picture: Picture) => Promise<void> | undefined {
   let kept: string | undefined;
   let turn: Promise<void> = Promise.resolve();
+  let waiting = 0;
 
   const keep = async ({ nodes, reachable }: Picture) => {
     const holds: [string, NonNullable<NodeView["hold"]>][] = [];
     for (const { hold, machine } of nodes) if (machine !== undefined && hold !== undefined) holds.push([machine, hold]);
     // Releasing a machine while the cluster is unreachable deletes its saved hold. So save all holds again once the cluster answers.
     const now = reachable ? canonical(holds) : undefined;
-    if (now !== undefined && now !== kept) await settings.keepNodeHolds(new Map(holds));
+    if (now === kept) return;
+    // If the write fails, the next picture tries again.
+    kept = undefined;
+    if (now !== undefined) await settings.keepNodeHolds(new Map(holds));
     kept = now;
   };
 
   return (picture) => {
-    const next = () => keep(picture);
+    // Almost every picture is of a cluster without holds.
+    const hasNoNews = waiting === 0 && kept === canonical([]) && picture.reachable && picture.changed.every(({ hold }) => !hold);
+    if (hasNoNews) return undefined;
+    waiting += 1;
+    const next = () =>
+      keep(picture).finally(() => {
+        waiting -= 1;
+      });
     turn = turn.then(next, next);
     return turn;
   };
