@@ -102,21 +102,31 @@ export async function watchAll(inputs: readonly Input[], onChange: () => void): 
 
 /** Remembers whether something has changed so recently that time alone can still change what follows from it. */
 export interface Settling {
-  note(): void;
+  noteChange(): void;
   isSettled(): boolean;
+  /** Call this when the result has been derived from the inputs again. */
+  noteResult(): void;
+  /** For how long the last result stays current if nothing changes. 0 if it must be derived again. */
+  currentForMs(): number;
 }
 
 /** The start counts as a change. */
 export function createSettling(clock: Clock): Settling {
   let changedAt: number | undefined;
+  let resultAt = Number.NEGATIVE_INFINITY;
+  const isSettled = (): boolean => {
+    changedAt ??= clock.mono();
+    return clock.mono() - changedAt >= settleMs;
+  };
   return {
-    note(): void {
+    isSettled,
+    noteChange(): void {
       changedAt = clock.mono();
     },
-    isSettled(): boolean {
-      changedAt ??= clock.mono();
-      return clock.mono() - changedAt >= settleMs;
+    noteResult(): void {
+      resultAt = clock.mono();
     },
+    currentForMs: () => (isSettled() ? Math.max(0, resultAt + resyncMs - clock.mono()) : 0),
   };
 }
 
@@ -144,7 +154,7 @@ export function withRest<Given extends Controller>({ clock, inputs, settles }: R
     watch: (context: ControllerContext): Promise<Release> =>
       watchAll(watch ? [...inputs, () => watch(context)] : inputs, () => {
         hasChanged = true;
-        settling?.note();
+        settling?.noteChange();
         if (!isResting) return;
         isResting = false;
         clock.sleep(beganAt + everyMs - clock.mono(), context.signal).then(context.wake, () => undefined);

@@ -40,7 +40,8 @@ export function createPause(clock: Pick<Clock, "mono"> = systemClock): () => Pro
   let since = clock.mono();
   return async () => {
     if (clock.mono() - since < sliceMs) return;
-    await setImmediate();
+    // Fake time does not wait for `setImmediate`.
+    await (clock === systemClock ? setImmediate() : clock.sleep(0));
     since = clock.mono();
   };
 }

@@ -80,7 +80,7 @@ export {
 } from "./identity.ts";
 export type { Incident, Incidents } from "./incidents.ts";
 export { createIncidents, incidentEventId, isRecovery } from "./incidents.ts";
-export { type Input, recordChanges, resyncMs, shareSubscription, storeChanges, withRest } from "./inputs.ts";
+export { createSettling, type Input, recordChanges, resyncMs, shareSubscription, storeChanges, watchAll, withRest } from "./inputs.ts";
 export {
   type FactoryInstaller,
   factoryInstaller,

@@ -1,4 +1,4 @@
-import { createSettling, type Input, resyncMs, storeChanges } from "../inputs.ts";
+import { createSettling, type Input, storeChanges } from "../inputs.ts";
 import { isSameJson } from "../json.ts";
 import { workersOf } from "../leases.ts";
 import { activeSettings } from "../settings.ts";
@@ -26,7 +26,6 @@ export function createUpdateSkipper(options: AttentionOptions): UpdateSkipper {
     ...Object.values(options.sources ?? {}),
     async () => [...(options.ownProblems?.() ?? []), ...(options.own?.() ?? [])],
   ];
-  let updatedAt = Number.NEGATIVE_INFINITY;
   let workers: readonly string[] = [];
 
   /** The update asks a source that fails again, and reports it. */
@@ -41,10 +40,10 @@ export function createUpdateSkipper(options: AttentionOptions): UpdateSkipper {
 
   return {
     inputs: derived ? [...storeChanges(runtime), derived.nodes] : [],
-    noteChange: settling.note,
+    noteChange: settling.noteChange,
     async skipsForMs(): Promise<number> {
-      const resyncInMs = updatedAt + resyncMs - clock.mono();
-      if (!derived || !settling.isSettled() || resyncInMs <= 0) return 0;
+      const resyncInMs = settling.currentForMs();
+      if (!derived || resyncInMs === 0) return 0;
       // How urgent an entry is depends on time and on pods.
       if ((await picture.records("attention")).size > 0) return 0;
       const before = workers;
@@ -54,8 +53,8 @@ export function createUpdateSkipper(options: AttentionOptions): UpdateSkipper {
       return Math.max(0, Math.min(resyncInMs, untilForgottenMs(settings, clock.now())));
     },
     noteUpdate(dueInMs: number): void {
-      updatedAt = clock.mono();
-      if (Number.isFinite(dueInMs)) settling.note();
+      settling.noteResult();
+      if (Number.isFinite(dueInMs)) settling.noteChange();
     },
   };
 }

@@ -2,14 +2,15 @@ import type { NodeView, Picture } from "#adapters/cluster/port.ts";
 import {
   type Controller,
   type ControllerContext,
+  createSettling,
+  type Input,
   isHealthKey,
   mapInSlices,
   type Release,
   type Round,
   type RuntimeContext,
-  resyncMs,
   storeChanges,
-  withRest,
+  watchAll,
 } from "#events";
 import type { Ports } from "../define.ts";
 import { waitsForPerson } from "../fleet/fleet.ts";
@@ -24,8 +25,8 @@ import { whileAsleep, withBoot, withoutTrouble, withService, withSilence } from 
 
 /** How soon the fleet is looked at after a Node has changed, while a machine does not serve, and otherwise. */
 const paceMs = { changed: 5000, troubled: 15_000, quiet: 120_000 };
-/** If a look comes this much later than planned, outages may have been missed. */
-const breakMs = 3 * 60_000;
+/** Between two looks that are further apart, outages may have been missed. */
+const breakMs = 5 * 60_000;
 /** How many records are written at the same time. */
 const atOnce = 16;
 
@@ -48,7 +49,8 @@ export function diagnosisController(
   /** The machines that served or were Ready at the last look. Only they can have an outage. */
   const served = new Set<string>();
   const looks = new Map<string, NodeView>();
-  const watched = { since: 0, until: Number.NEGATIVE_INFINITY, pauseMs: 0 };
+  const watched = { since: 0, until: Number.NEGATIVE_INFINITY };
+  const settling = createSettling(clock);
 
   const note = async (facts: MachineFacts, twin: string | undefined) => {
     const { machine, node, now, run } = facts;
@@ -70,31 +72,37 @@ export function diagnosisController(
     if (symptoms.seen.node === "ready" || !isDown(symptoms)) served.add(machine.name);
   };
 
-  /** Returns the pause until the next look. */
-  const look = async ({ each }: Round): Promise<number> => {
+  /** Returns whether a machine does not serve. */
+  const look = async ({ each, fail }: Round): Promise<boolean> => {
     const nodes = nodesSeen(ports.cluster);
     if (!nodes && !ports.cluster.absent) {
       served.clear();
-      watched.pauseMs = paceMs.quiet;
-      return paceMs.quiet;
+      return false;
+    }
+    if (clock.now() - watched.until > breakMs) watched.since = clock.now();
+    watched.until = clock.now();
+    if (settling.currentForMs() > 0) {
+      examinations?.repeat();
+      return false;
     }
     const factsOf = await readFacts({ runtime, ports }, { nodes });
-    if (clock.now() - watched.until > watched.pauseMs + breakMs) watched.since = clock.now();
-    watched.until = clock.now();
     const twinOf = twinFinder(ports.cluster.seen()?.nodes ?? []);
     const machines = ports.inventory.machines();
     await each(machines, atOnce, async (machine) => {
       const facts = factsOf(machine);
-      await note(facts, twinOf(facts));
+      await note(facts, twinOf(facts)).catch((error: unknown) => {
+        settling.noteChange();
+        fail(error);
+      });
     });
     const records = [...(await picture.records<HealthRecord>("seen")).values()].filter(({ key }) => isHealthKey(key));
     for (const { value } of records) if (!ports.inventory.has(value.machine)) await notes.remove(value.machine);
     // The records that were just written.
     if (nodes) examinations?.begin((await mapInSlices(clock, machines, factsOf)).filter(shouldServe));
-    const troubles = records.flatMap(({ value }) => value.trouble ?? []);
-    watched.pauseMs = troubles.length > 0 ? paceMs.quiet : resyncMs;
-    const isAnyDown = troubles.some(({ downSince }) => downSince !== undefined);
-    return isAnyDown ? Math.min(paceMs.quiet, slowerBy * paceMs.troubled) : watched.pauseMs;
+    // A trouble changes with time for hours.
+    if (records.some(({ value }) => value.trouble)) settling.noteChange();
+    settling.noteResult();
+    return records.some(({ value }) => value.trouble?.downSince !== undefined);
   };
 
   let count: number | undefined;
@@ -110,25 +118,29 @@ export function diagnosisController(
       looks.set(node.name, node);
     }
   };
-  return withRest(
-    { clock, inputs: [...storeChanges(runtime), nodeChanges(ports.cluster)], settles: true },
-    {
-      name: "diagnosis",
-      task: "record the health of machines",
-      runsOn: "leader",
-      isCritical: true,
-      everyMs: paceMs.quiet,
-      retryMs: slowerBy * paceMs.troubled,
-      gatherMs: 0,
-      minPauseMs: () => slowerBy * paceMs.changed,
-      watch({ signal, track, wake }: ControllerContext): Promise<Release> {
-        examinations = createExaminations({ runtime, ports, notes, withLowPriority, onAnswers: wake, track, signal });
-        return watchNodeChanges(ports.cluster, (seen) => saw(seen, wake));
-      },
-      lead: () => () => served.clear(),
-      reconcile: look,
+  return {
+    name: "diagnosis",
+    task: "record the health of machines",
+    runsOn: "leader",
+    isCritical: true,
+    everyMs: paceMs.quiet,
+    retryMs: slowerBy * paceMs.troubled,
+    minPauseMs: () => slowerBy * paceMs.changed,
+    watch({ signal, track, wake }: ControllerContext): Promise<Release> {
+      const onAnswers = (): void => {
+        settling.noteChange();
+        wake();
+      };
+      examinations = createExaminations({ runtime, ports, notes, withLowPriority, onAnswers, track, signal });
+      const urgent: Input = () => watchNodeChanges(ports.cluster, (seen) => saw(seen, wake));
+      return watchAll([urgent, nodeChanges(ports.cluster), ...storeChanges(runtime)], settling.noteChange);
     },
-  );
+    lead() {
+      settling.noteChange();
+      return () => served.clear();
+    },
+    reconcile: async (round) => ((await look(round)) ? Math.min(paceMs.quiet, slowerBy * paceMs.troubled) : paceMs.quiet),
+  };
 }
 
 /** Other changes of a Node can wait for the next regular look. */

@@ -66,9 +66,12 @@ export function createExaminations(options: ExaminationOptions) {
       if (!isDone) asked.set(name, { occasion: reasonOf(facts)?.occasion ?? "", at: clock.mono(), hasFailed: true });
     };
     const askedAt = ({ machine }: MachineFacts) => asked.get(machine.name)?.at ?? Number.MIN_SAFE_INTEGER;
+    let concerned: readonly MachineFacts[] = [];
     return {
-      begin(all: readonly MachineFacts[]) {
-        const due = batch ? [] : all.filter(isDue).toSorted((one, other) => askedAt(one) - askedAt(other));
+      /** Without `all`, nothing has changed since the last call but the time. */
+      begin(all?: readonly MachineFacts[]) {
+        concerned = all?.filter(reasonOf) ?? concerned.map((facts) => ({ ...facts, now: clock.now() }));
+        const due = batch ? [] : concerned.filter(isDue).toSorted((one, other) => askedAt(one) - askedAt(other));
         if (due.length === 0) return;
         // A short batch keeps its facts fresh, and lets a new trouble in soon.
         batch = forEachConcurrently(due.slice(0, pace.batch), pace.atOnce, ask, signal).finally(() => {
@@ -147,6 +150,10 @@ export function createExaminations(options: ExaminationOptions) {
     /** Begins to ask those that are due, unless the last ones are still being asked. */
     begin(all: readonly MachineFacts[]): void {
       for (const one of queues) one.begin(all);
+    },
+    /** Like `begin`, for a fleet that has not changed since then. */
+    repeat(): void {
+      for (const one of queues) one.begin();
     },
   };
 }
