@@ -1,6 +1,7 @@
 import { BusyError, DeviceError, explain, LightsoutError } from "../../errors.ts";
 import { replayable } from "../../interruptions.ts";
 import { type Entry, RunLostError } from "../../journal.ts";
+import { sharedTimeout } from "../../timeouts.ts";
 import { elapsedBetween, elapsedSince, jumpSince } from "../../uptime.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
@@ -283,7 +284,7 @@ type StepSignal = AbortSignal & { [sleepOnClock]?: (ms: number) => Promise<void>
  */
 export function withTimeout(signal: AbortSignal | undefined, ms: number): AbortSignal {
   const sleep = (signal as StepSignal | undefined)?.[sleepOnClock];
-  if (!signal || !sleep) return AbortSignal.any([...(signal ? [signal] : []), AbortSignal.timeout(ms)]);
+  if (!signal || !sleep) return sharedTimeout(signal, ms);
   const late = new AbortController();
   sleep(ms).then(
     () => late.abort(new DOMException(`no answer in ${ms / 1000} s`, "TimeoutError")),
