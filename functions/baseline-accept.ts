@@ -1,9 +1,9 @@
 import type { BaselineRow } from "#adapters/operator/port.ts";
 import { baselineAccepted, checkRequested, listed, RefusedError } from "#events";
-import { defineFunction } from "./define.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /** Make what a machine provides now its baseline. A machine that a rollout has left cordoned for the difference is checked again. */
-export default defineFunction(
+export default defineRunbook(
   { id: "baseline-accept", revision: 1, on: baselineAccepted, uses: ["baselines"], timeout: "10m" },
   async ({ event, step, ports: { baselines } }) => {
     const { ignore, machine } = event.data;

@@ -1,5 +1,4 @@
 import { batteryBackRequested, nodeReady, TerminalError } from "#events";
-import { defineFunction } from "./define.ts";
 import { hasNoProofOfBoot, probeWhileOff, proveAlive } from "./fragments/alive.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { beginningAnew } from "./fragments/bring-back.ts";
@@ -7,9 +6,11 @@ import { restoreMains } from "./fragments/outlets.ts";
 import { stayOffSince } from "./fragments/power.ts";
 import { proveReturned, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
 import { switchOn } from "./fragments/switch-on.ts";
+import { passive } from "./rules/traits.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /** Power on and verify a machine that was shut down to save battery. Until then it is not treated as failed. */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "battery-back",
     revision: 3,
@@ -19,6 +20,14 @@ export default defineFunction(
     acts: ["power-on", "mains-on", "boot-once"],
     overtakenBy: nodeReady,
     timeout: "3h",
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: [],
+      quietHours: "ignores",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "continue",
+      phrases: passive("started after a power failure"),
+    },
   },
   async ({ event, step, ports }) => {
     const { machine } = event.data;

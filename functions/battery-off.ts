@@ -1,5 +1,5 @@
 import { type Act, type ActOutcome, batteryOffRequested, type Observation, RefusedError, withTimeout } from "#events";
-import { defineFunction, type Ports } from "./define.ts";
+import type { Ports } from "./define.ts";
 import { beginningAnew } from "./fragments/bring-back.ts";
 import { doubtThatOff } from "./fragments/off.ts";
 import { switchOutletsOff } from "./fragments/outlets.ts";
@@ -9,14 +9,16 @@ import { haltOs, lacksAgent, shutdownTime, whoShutsDown } from "./fragments/swit
 import { shutdownOs } from "./fragments/talos.ts";
 import { unprovenNow } from "./probes/mains.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "./rules/mains.ts";
+import { passive } from "./rules/traits.ts";
 import { needsAgent, wakesOnly } from "./rules/ways.ts";
+import { defineRunbook } from "./runbook.ts";
 import { noteWakeUndone } from "./scaling/steps/falling-asleep.ts";
 
 /**
  * Shut a machine down before the UPS battery is empty. Tries Talos, then the power button, then a forced power-off. Does not drain or ask
  * for approval.
  */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "battery-off",
     revision: 3,
@@ -27,6 +29,14 @@ export default defineFunction(
     aim: "off",
     keeps: ["no-mains"],
     timeout: "1h",
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: [],
+      quietHours: "ignores",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "continue",
+      phrases: passive("shut down to save battery"),
+    },
   },
   async ({ event, step, ports }) => {
     const { machine } = event.data;

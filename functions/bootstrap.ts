@@ -1,13 +1,13 @@
 import { bootstrapRequested, etcdBootstrapRequested, TerminalError } from "#events";
-import { defineFunction } from "./define.ts";
 import { mustDispatch } from "./fragments/dispatch.ts";
 import { memberHealthy } from "./fragments/joined.ts";
 import { agreement, planCluster } from "./install/steps/cluster-plan.ts";
 import { allReady, certifyKubelets, installation, installWorkers, keepKubeconfig, questionOf } from "./install/steps/new-cluster.ts";
 import { controlPlanesOf } from "./probes/etcd-picture.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /** Create a cluster from machines that are off: install them in order, start etcd once, and wait until everything is Ready. */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "bootstrap",
     revision: 3,

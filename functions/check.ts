@@ -1,17 +1,18 @@
 import { isJobCheck } from "#adapters/checks/port.ts";
 import { checkRequested, listed, RefusedError } from "#events";
-import { defineFunction, type Ports } from "./define.ts";
+import type { Ports } from "./define.ts";
 import { byNames, requireChecks, requireJobsAllowed, returnChecked, uncordonChecked } from "./fragments/checks.ts";
 import { drain } from "./fragments/drain.ts";
 import { cordon } from "./fragments/service.ts";
 import { agentsInWords, agentsOn } from "./fragments/takes-pods.ts";
 import { requireTalosRunning } from "./fragments/talos-health.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /**
  * Run a machine's checks on request, regardless of their `when`. The machine is drained for a Job, and stays cordoned if the Job fails. A
  * machine that a failed check took out of service returns when all checks pass.
  */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "check",
     revision: 2,
@@ -20,6 +21,15 @@ export default defineFunction(
     acts: ["cordon"],
     aim: "on",
     timeout: "24h",
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: [],
+      quietHours: "ignores",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "continue",
+      label: "Checking",
+      phrases: ["is being checked", "passed its checks", "did not pass its checks"],
+    },
   },
   async ({ event, step, ports }) => {
     const { machine, only } = event.data;

@@ -1,10 +1,10 @@
 import { coldStartRequested } from "#events";
-import { defineFunction } from "./define.ts";
 import { beginningAnew } from "./fragments/bring-back.ts";
 import { agreement, allBack, etcdServes, planColdStart, startStage, waitForStage, wakeSleepers } from "./fragments/cold-start.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /** After a blackout, bring everything back in order, one machine after another, without needing the cluster's API. */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "cold-start",
     revision: 2,

@@ -1,15 +1,15 @@
 import { componentUpgradeRequested } from "#events";
-import { defineFunction } from "./define.ts";
 import { noteBaseline, requireBaseline } from "./fragments/baseline.ts";
 import { beginningAnew } from "./fragments/bring-back.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
 import { changingPorts, wakeFirst } from "./fragments/wake-first.ts";
+import { defineRunbook } from "./runbook.ts";
 import { proveComponent, requireNotNewer, requireNotOlder, withVersion } from "./upgrade/steps/component.ts";
 
 /**
  * Bring one Kubernetes component on one machine to a version: change the machine's configuration without a reboot, then check what runs.
  */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "component-upgrade",
     revision: 3,
@@ -18,6 +18,14 @@ export default defineFunction(
     uses: changingPorts,
     acts: ["apply-config", "boot-once", "power-on", "mains-on"],
     timeout: "1h",
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: [],
+      quietHours: "waits",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "cancel",
+      wakesFirst: true,
+    },
   },
   async ({ event, step: first, ports }) => {
     const { component, machine, version } = event.data;

@@ -1,5 +1,5 @@
 import { configApplyRequested, driftCheckRequested, listed, RefusedError, type Step } from "#events";
-import { defineFunction, type Ports } from "./define.ts";
+import type { Ports } from "./define.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { checkBeforeChange, checkInService, checkWhenDrained, returnChecked } from "./fragments/checks.ts";
 import { cordonAndDrain } from "./fragments/drain.ts";
@@ -7,6 +7,8 @@ import { orBackInService } from "./fragments/service.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
 import { changingPorts, wakeFirst } from "./fragments/wake-first.ts";
 import { alreadyConfigured, storeStep } from "./rules/journals.ts";
+import { passive } from "./rules/traits.ts";
+import { defineRunbook } from "./runbook.ts";
 import { stage } from "./upgrade/steps/apply-config.ts";
 import { digestOf, readChange } from "./upgrade/steps/config-change.ts";
 import { correct } from "./upgrade/steps/config-correction.ts";
@@ -18,7 +20,7 @@ import { keepPrevious, type RestartPorts, restartInto } from "./upgrade/steps/re
 import { renewSnapshot, snapshotIfIndispensable } from "./upgrade/steps/small-cluster.ts";
 
 /** Apply a rollout's configuration to one machine. Uses Talos's try mode first where possible, and drains only before a reboot. */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "config-apply",
     revision: 3,
@@ -29,6 +31,18 @@ export default defineFunction(
     certain: ["apply-config"],
     aim: "on",
     timeout: "4h",
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: [],
+      quietHours: "waits",
+      mayRestartOneOfTwo: true,
+      ifParentTimesOut: "cancel",
+      wakesFirst: true,
+      cyclesIfRebootHangs: true,
+      checks: "after",
+      label: "Configuring",
+      phrases: passive("configured"),
+    },
   },
   async ({ event, step: first, ports }) => {
     const { correction: isCorrection = false, cycleIfHung = false, digest, machine, reboot: reboots } = event.data;

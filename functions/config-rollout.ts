@@ -1,7 +1,8 @@
 import { configRolloutRequested, orderedBy } from "#events";
-import { defineFunction } from "./define.ts";
 import { machinesIn } from "./fragments/rollout-plan.ts";
 import { alreadyConfigured } from "./rules/journals.ts";
+import { passive } from "./rules/traits.ts";
+import { defineRunbook } from "./runbook.ts";
 import { subjects } from "./upgrade/rules/rollout-plan.ts";
 import { digestOf, runningFingerprint } from "./upgrade/steps/config-change.ts";
 import { needsBootTest, planConfigRollout, questionOf } from "./upgrade/steps/config-plan.ts";
@@ -12,13 +13,14 @@ import { rolloutUses } from "./upgrade/steps/rollout-room.ts";
 const subject = subjects["config-rollout"];
 
 /** Apply the declared machine configurations, canaries first, after approval of the diff. Stops at the first failure. */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "config-rollout",
     revision: 2,
     on: configRolloutRequested,
     uses: [...rolloutUses, "snapshots"],
     timeout: "30d",
+    traits: { phrases: passive("configured") },
   },
   async ({ event, step, ports }) => {
     const { confirm, now = false, pool } = event.data;

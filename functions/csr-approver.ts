@@ -1,11 +1,11 @@
 import { servingRequested } from "#events";
-import { defineFunction } from "./define.ts";
 import { beginningAnew } from "./fragments/bring-back.ts";
 import { approveServing } from "./fragments/kubelet-certificates.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /** Approve a kubelet's serving certificate request if its machine confirms the request. Other requests stay pending. */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "csr-approver",
     revision: 2,
@@ -14,6 +14,13 @@ export default defineFunction(
     uses: ["inventory", "cluster", "talos", "policy", "capacity"],
     acts: ["approve-serving"],
     timeout: "30m",
+    traits: {
+      worksOn: "cluster-records",
+      takesOverFrom: ["drift-repair"],
+      quietHours: "ignores",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "continue",
+    },
   },
   async ({ event, step, ports }) => {
     const { machine } = event.data;

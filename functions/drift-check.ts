@@ -1,10 +1,11 @@
 import { isIn, machinesNamed } from "#adapters/inventory/port.ts";
 import { canonical, driftCheckRequested, driftFound, driftGone, RefusedError, TerminalError } from "#events";
-import { defineFunction } from "./define.ts";
 import { type Compared, compare, driftResult } from "./drift/steps/drift.ts";
 import type { Drift } from "./fleet/history.ts";
 import { sleepNow } from "./fragments/sleeper.ts";
 import { readAhead } from "./fragments/steps.ts";
+import { passive } from "./rules/traits.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /** How many machines are asked at the same time. */
 const atOnce = 16;
@@ -13,13 +14,14 @@ const atOnce = 16;
  * Compare what is declared with what runs, and report new differences. Known differences are reported again only if the policy allows
  * repairing them.
  */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "drift-check",
     revision: 3,
     on: driftCheckRequested,
     uses: ["inventory", "cluster", "talos", "configs", "power", "netboot", "history", "policy", "capacity", "restrictions"],
     timeout: "12h",
+    traits: { phrases: passive("checked for drift") },
   },
   async ({ event, step, ports }) => {
     const { machine: only, machines: named, pool, rack } = event.data;

@@ -1,14 +1,15 @@
 import { driftFound, type Step } from "#events";
-import { defineFunction, type Ports } from "./define.ts";
+import type { Ports } from "./define.ts";
 import { driftText } from "./drift/steps/drift.ts";
 import { agreeToEvict, unlessItEvictsMore } from "./drift/steps/evicting.ts";
 import { settleNode } from "./drift/steps/settle.ts";
 import { beginningAnew } from "./fragments/bring-back.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
 import { evictsMore } from "./rules/journals.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /** Repair what the policy allows: the Node's labels and taints. Everything else is only reported. */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "drift-repair",
     revision: 3,
@@ -17,6 +18,14 @@ export default defineFunction(
     uses: ["inventory", "cluster", "configs", "history", "policy", "capacity"],
     acts: ["settle-node"],
     timeout: "30m",
+    traits: {
+      worksOn: "cluster-records",
+      takesOverFrom: [],
+      quietHours: "ignores",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "continue",
+      phrases: ["is having its drift corrected", "had its drift corrected", "was not changed"],
+    },
   },
   async ({ event, step, ports }) => {
     const { drift, machine } = event.data;

@@ -1,17 +1,21 @@
 import { drillRequested, drillsRequested, explain, listed, TerminalError } from "#events";
-import { defineFunction } from "./define.ts";
 import { drillsQuestion, planDrills } from "./drill/steps/drill-plan.ts";
 import { drillAgreement } from "./fleet/drills.ts";
 import { dispatch, quietPause, untilQuietHoursEnd } from "./fragments/dispatch.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /** Drill several machines one at a time, with a single approval. Stops at the first failure. */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "drill-each",
     revision: 2,
     on: drillsRequested,
     uses: ["inventory", "mains", "drills", "restrictions", "childRuns", "history", "policy"],
     timeout: "30d",
+    traits: {
+      subject: "The selected machines",
+      phrases: ["are being drilled, one at a time", "were drilled, one at a time", "were not drilled"],
+    },
   },
   async ({ event, step, ports }) => {
     const { confirm, manualReboot, now, reason } = event.data;

@@ -1,5 +1,4 @@
 import { drillPassed, drillRequested, RefusedError, TerminalError } from "#events";
-import { defineFunction } from "./define.ts";
 import { calibrate, withoutUnsentReboot } from "./drill/steps/calibrate.ts";
 import { agreeToDrill, proveOutlets, switchOffForDrill } from "./drill/steps/drilled-outlets.ts";
 import { hardwareOf } from "./fleet/drills.ts";
@@ -14,12 +13,13 @@ import { noteSleep } from "./fragments/sleeper.ts";
 import { switchOn } from "./fragments/switch-on.ts";
 import { wakeFirst } from "./fragments/wake-first.ts";
 import { requireWayToSwitchOff } from "./fragments/wake-only.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /**
  * After approval, drain and power-cycle a machine and measure how long that takes, to verify that it can be fenced and comes back. Its
  * outlets are also turned off and on, to verify that they feed it. A reboot calibrates its boot signal.
  */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "drill",
     revision: 3,
@@ -41,6 +41,15 @@ export default defineFunction(
     aim: "on",
     question: (machine) => `May Lightsout power-cycle ${machine} as a drill?`,
     timeout: "3h",
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: [],
+      quietHours: "waits",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "cancel",
+      label: "In a drill",
+      phrases: ["is being drilled", "passed its drill", "did not pass its drill"],
+    },
   },
   async ({ event, step: first, ports }) => {
     const { machine } = event.data;

@@ -1,13 +1,13 @@
 import { etcdBootstrapRequested, RefusedError, TerminalError } from "#events";
-import { defineFunction } from "./define.ts";
 import { memberHealthy } from "./fragments/joined.ts";
 import { onlyIf } from "./fragments/steps.ts";
 import { requireRestorable, uploadSnapshot } from "./install/steps/restore.ts";
 import { startEtcd } from "./install/steps/start-etcd.ts";
 import { failedToStart, notOurs } from "./rules/journals.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /** Start etcd on its first member: never if etcd already runs somewhere, and never twice. */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "etcd-bootstrap",
     revision: 3,
@@ -25,6 +25,13 @@ export default defineFunction(
     uses: ["inventory", "power", "talos", "snapshots", "cluster", "restrictions"],
     acts: ["bootstrap"],
     timeout: "2h",
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: ["power-on"],
+      quietHours: "ignores",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "cancel",
+    },
   },
   async ({ event, step, ports }) => {
     const { agreed, machine, snapshot } = event.data;

@@ -1,13 +1,13 @@
 import { etcdBootstrapRequested, etcdRestoreRequested } from "#events";
-import { defineFunction } from "./define.ts";
 import { agreedTo, type Question } from "./fragments/agreed.ts";
 import { mustDispatch, untilItsTurn } from "./fragments/dispatch.ts";
 import { apiAnswers } from "./install/steps/new-cluster.ts";
 import { planRestore, questionOf, type RestorePlan, requireDeadCluster } from "./install/steps/restore.ts";
 import { controlPlanesOf } from "./probes/etcd-picture.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /** Restore etcd from a snapshot when no member is running. Always asks for approval. */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "etcd-restore",
     revision: 3,

@@ -1,9 +1,9 @@
 import { etcdSnapshotRequested, etcdSnapshotTaken } from "#events";
-import { defineFunction } from "./define.ts";
 import { takeSnapshot } from "./fragments/snapshot.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /** Store a verified copy of etcd, and delete old copies that the retention does not keep. */
-export default defineFunction(
+export default defineRunbook(
   { id: "etcd-snapshot", revision: 2, on: etcdSnapshotRequested, uses: ["inventory", "talos", "snapshots", "history"], timeout: "2h" },
   async ({ step, ports }) => {
     const { name, from, bytes, sha256, where } = await takeSnapshot(step, ports);

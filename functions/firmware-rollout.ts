@@ -1,8 +1,9 @@
 import { firmwareRolloutRequested } from "#events";
-import { defineFunction } from "./define.ts";
 import { compareFirmware } from "./firmware/read.ts";
 import { alreadyUpdated } from "./firmware/rules/journal.ts";
 import { approvalStep, planFirmwareRollout, questionOf } from "./firmware/steps/plan.ts";
+import { passive } from "./rules/traits.ts";
+import { defineRunbook } from "./runbook.ts";
 import { subjects } from "./upgrade/rules/rollout-plan.ts";
 import { rollOut } from "./upgrade/steps/rollout.ts";
 import { rolloutUses } from "./upgrade/steps/rollout-room.ts";
@@ -10,13 +11,14 @@ import { rolloutUses } from "./upgrade/steps/rollout-room.ts";
 const subject = subjects["firmware-rollout"];
 
 /** Give machines their declared firmware and BIOS settings, with a canary for each model. It always asks, and stops at the first failure. */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "firmware-rollout",
     revision: 1,
     on: firmwareRolloutRequested,
     uses: [...rolloutUses, "power", "snapshots"],
     timeout: "30d",
+    traits: { phrases: passive("updated") },
   },
   async ({ event, step, ports }) => {
     const { confirm, now = false } = event.data;

@@ -1,5 +1,4 @@
 import { driftCheckRequested, firmwareUpdateRequested } from "#events";
-import { defineFunction } from "./define.ts";
 import { changeText } from "./firmware/rules/change.ts";
 import { alreadyUpdated } from "./firmware/rules/journal.ts";
 import { applyImage, applySettings } from "./firmware/steps/apply.ts";
@@ -11,11 +10,13 @@ import { checkBeforeChange, checkWhenDrained, returnChecked } from "./fragments/
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { cordonAndDrain } from "./fragments/drain.ts";
 import { orBackInService } from "./fragments/service.ts";
+import { passive } from "./rules/traits.ts";
+import { defineRunbook } from "./runbook.ts";
 import { rolloutUses } from "./upgrade/steps/rollout-room.ts";
 import { renewSnapshot, snapshotIfIndispensable } from "./upgrade/steps/small-cluster.ts";
 
 /** Give one machine the firmware and BIOS settings that were approved in a rollout: drain, flash, restart, verify, and drill it again. */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "firmware-update",
     revision: 1,
@@ -25,6 +26,16 @@ export default defineFunction(
     acts: ["cordon", "boot-once", "flash", "set-bios", "reset-controller", "os-shutdown", "power-off", "mains-on", "power-on", "os-reboot"],
     aim: "on",
     timeout: "12h",
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: [],
+      quietHours: "waits",
+      mayRestartOneOfTwo: true,
+      ifParentTimesOut: "cancel",
+      checks: "after",
+      label: "Updating firmware",
+      phrases: passive("given the declared firmware"),
+    },
   },
   async ({ event, step, ports }) => {
     const { machine } = event.data;

@@ -1,8 +1,8 @@
 import { gpuFaultsDismissed, openFaults } from "#events";
-import { defineFunction } from "./define.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /** Close a machine's open GPU faults on request. A new error opens a new fault. */
-export default defineFunction(
+export default defineRunbook(
   { id: "gpu-dismiss", on: gpuFaultsDismissed, uses: ["gpus"], timeout: "5m" },
   async ({ event, step, ports }) => {
     const { machine, reason } = event.data;

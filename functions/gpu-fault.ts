@@ -1,11 +1,11 @@
 import { gpuFault, RefusedError } from "#events";
-import { defineFunction } from "./define.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /**
  * Check a machine's GPUs because another program reported a fault. The report is recorded with Lightsout's own findings, and does not start
  * a repair by itself.
  */
-export default defineFunction(
+export default defineRunbook(
   { id: "gpu-fault", on: gpuFault, uses: ["inventory", "gpus"], timeout: "10m" },
   async ({ event, step, ports }) => {
     const { machine } = event.data;

@@ -1,15 +1,16 @@
 import { gpuReleaseRequested, openFaults } from "#events";
-import { defineFunction } from "./define.ts";
 import { beginningAnew } from "./fragments/bring-back.ts";
 import { uncordon } from "./fragments/service.ts";
 import { setAside } from "./gpus/rules/gpu-repair.ts";
 import { allowGpuPods } from "./gpus/steps/gpu-pods.ts";
+import { passive } from "./rules/traits.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /**
  * Give the GPUs of a machine back to the cluster at an operator's request: close their faults, and allow GPU pods. It claims the machine,
  * so it ends a repair that is only waiting, and removes any marks that a repair has left. Nothing is restarted.
  */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "gpu-release",
     revision: 1,
@@ -18,6 +19,14 @@ export default defineFunction(
     uses: ["inventory", "gpus", "cluster", "capacity"],
     acts: ["settle-node"],
     timeout: "2h",
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: [],
+      quietHours: "ignores",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "continue",
+      phrases: passive("opened to GPU pods"),
+    },
   },
   async ({ event, step, ports }) => {
     const { machine, reason } = event.data;

@@ -1,12 +1,12 @@
 import { gpuRepairRequested, nodeRetired, RefusedError } from "#events";
-import { defineFunction } from "./define.ts";
 import { restartRunAfterBoot } from "./fragments/bring-back.ts";
 import gpuRepair from "./gpu-repair.ts";
 import { setAside } from "./gpus/rules/gpu-repair.ts";
 import { repairPorts } from "./gpus/steps/gpu-repair.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /** Run `gpu-repair` on request, even if a mass failure or a budget blocks the automatic repair. */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "gpu-repair-now",
     revision: 3,
@@ -18,6 +18,15 @@ export default defineFunction(
     cancelOn: nodeRetired,
     question: gpuRepair.question,
     timeout: gpuRepair.timeout,
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: [],
+      quietHours: "ignores",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "continue",
+      label: "Repairing a GPU",
+      phrases: ["is having its GPUs repaired", "had its GPU faults handled", "was not repaired"],
+    },
   },
   async ({ event, step, ports }) => {
     const { machine } = event.data;

@@ -1,5 +1,4 @@
 import { gpuRepairDue, nodeRetired, orderedBy, RefusedError } from "#events";
-import { defineFunction } from "./define.ts";
 import { restartRunAfterBoot } from "./fragments/bring-back.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { drain } from "./fragments/drain.ts";
@@ -17,8 +16,8 @@ import {
   type State,
   whyOutdated,
 } from "./gpus/steps/gpu-repair.ts";
-import nodeLost from "./node-lost.ts";
 import { restartLevels } from "./rules/ladder.ts";
+import { defineRunbook } from "./runbook.ts";
 
 const needsRestart = ({ next }: State) => restartLevels.some((level) => level === next);
 
@@ -26,7 +25,7 @@ const needsRestart = ({ next }: State) => restartLevels.some((level) => level ==
  * Repair a faulty GPU, up to the level set in `gpuFaults`: block new GPU pods, wait for jobs, drain, then try increasingly thorough
  * restarts and check the GPUs after each. A GPU that stays faulty or fails too often is taken out of service, with a report for its vendor.
  */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "gpu-repair",
     revision: 3,
@@ -39,7 +38,16 @@ export default defineFunction(
     cancelOn: nodeRetired,
     question: (machine) => `${machine} has a faulty GPU. May Lightsout keep new GPU pods off it, and drain and restart it if needed?`,
     timeout: "8d",
-    limit: nodeLost.limit ?? {},
+    usesSiteBudget: true,
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: [],
+      quietHours: "ignores",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "continue",
+      label: "Repairing a GPU",
+      phrases: ["is having its GPUs repaired", "had its GPU faults handled", "was not repaired"],
+    },
   },
   async ({ event, step, ports }) => {
     const { machine } = event.data;

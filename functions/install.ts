@@ -1,5 +1,5 @@
 import { installRequested, type Step } from "#events";
-import { defineFunction, type Ports } from "./define.ts";
+import type { Ports } from "./define.ts";
 import { agreedTo, type Question } from "./fragments/agreed.ts";
 import { disarmEarlier } from "./fragments/arm.ts";
 import { proveJoined } from "./fragments/joined.ts";
@@ -11,9 +11,11 @@ import { type BeforeInstall, installMachine, prepareBoot } from "./install/steps
 import { offerDisks } from "./install/steps/offer-disks.ts";
 import { requireSettings } from "./install/steps/settings.ts";
 import { refuseSleeper, requireUnused } from "./install/steps/unused.ts";
+import { passive } from "./rules/traits.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /** Install a machine that is off or in maintenance and that the cluster does not know. Nothing that is in use is touched. */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "install",
     revision: 3,
@@ -23,6 +25,15 @@ export default defineFunction(
     acts: ["boot-once", "power-on", "configure", "approve-serving"],
     aim: "on",
     timeout: "4h",
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: [],
+      quietHours: "ignores",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "continue",
+      label: "Installing",
+      phrases: passive("installed"),
+    },
   },
   async ({ event, step, ports }) => {
     const { machine } = event.data;

@@ -1,19 +1,21 @@
 import { componentUpgradeRequested, kubernetesUpgradeRequested, listed } from "#events";
-import { defineFunction } from "./define.ts";
 import { mustDispatch, quietPause, untilItsTurn, untilQuietHoursEnd } from "./fragments/dispatch.ts";
+import { passive } from "./rules/traits.ts";
+import { defineRunbook } from "./runbook.ts";
 import { planKubernetes, pullImages, requireControlPlaneImages, switchOnFirst } from "./upgrade/steps/kubernetes.ts";
 
 /**
  * Upgrade Kubernetes by one minor version or less: component by component, one machine at a time, each checked before the next. It stops at
  * the first failure.
  */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "kubernetes-upgrade",
     revision: 3,
     on: kubernetesUpgradeRequested,
     uses: ["inventory", "cluster", "talos", "configs", "power", "restrictions", "childRuns", "policy", "history", "capacity"],
     timeout: "48h",
+    traits: { phrases: passive("upgraded") },
   },
   async ({ event, step, ports }) => {
     const { now, version } = event.data;

@@ -1,5 +1,5 @@
 import { nodeRetired, nodeReturnedLate, RefusedError } from "#events";
-import { defineFunction, type Ports } from "./define.ts";
+import type { Ports } from "./define.ts";
 import { beginningAnew } from "./fragments/bring-back.ts";
 import { untilCephUnblocks } from "./fragments/ceph-blocklist.ts";
 import { checkRecovered } from "./fragments/checks.ts";
@@ -7,12 +7,13 @@ import { proveReturned, uncordon } from "./fragments/service.ts";
 import { outageAttempts, prefixed } from "./fragments/steps.ts";
 import nodeLost from "./node-lost.ts";
 import { whyNotReturned } from "./probes/late-return.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /**
  * Finish a recovery that timed out, once its machine is back: verify the machine, and remove that recovery's taint, cordon and quarantine.
  * Nothing is restarted.
  */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "late-return",
     revision: 1,
@@ -24,6 +25,15 @@ export default defineFunction(
     cancelOn: nodeRetired,
     question: (machine) => `${machine} is back after its recovery timed out. May Lightsout return it to service?`,
     timeout: "2h",
+    traits: {
+      worksOn: "cluster-records",
+      takesOverFrom: [],
+      quietHours: "ignores",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "continue",
+      checks: "recovery",
+      phrases: ["is back, and is being verified", "returned late, and is back in service", "was not returned to service"],
+    },
   },
   async ({ event, step, ports }) => {
     const { bootBefore, machine, recovery, systemBefore } = event.data;

@@ -1,5 +1,4 @@
 import { machineRebootRequested, RefusedError } from "#events";
-import { defineFunction } from "./define.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { finishingRestart } from "./fragments/bring-back.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
@@ -13,9 +12,11 @@ import { channelOf } from "./fragments/switch-off.ts";
 import { rebootThroughFirmware } from "./fragments/talos-role.ts";
 import { readBootMarker } from "./probes/boot-marker.ts";
 import { type BootSeen, lookAtBoot } from "./probes/start.ts";
+import { passive } from "./rules/traits.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /** Drain a machine, reboot it through Talos and its firmware, and check that it returns. Any restart since the request fulfils it. */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "machine-reboot",
     revision: 1,
@@ -27,6 +28,15 @@ export default defineFunction(
     question: (machine) => `May Lightsout drain and reboot ${machine}?`,
     timeout: "2h",
     notes: { step: "note its boot id", read: lookAtBoot },
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: [],
+      quietHours: "ignores",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "continue",
+      label: "Restarting",
+      phrases: passive("rebooted"),
+    },
   },
   async ({ event, step, ports }) => {
     const { machine } = event.data;

@@ -1,5 +1,4 @@
 import { nodeLost, nodeReady, nodeRetired, RefusedError } from "#events";
-import { defineFunction } from "./define.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { finishingRecovery } from "./fragments/bring-back.ts";
 import { checkRecovered } from "./fragments/checks.ts";
@@ -14,6 +13,7 @@ import { unlessProofWasFalse } from "./recovery/steps/false-proof.ts";
 import { fenceLost } from "./recovery/steps/fence-lost.ts";
 import { askIfFoundOff, collectEvidence } from "./recovery/steps/lost.ts";
 import { verifyLoss } from "./recovery/steps/silence.ts";
+import { defineRunbook } from "./runbook.ts";
 
 const results = {
   cut: "it was power-cycled",
@@ -25,7 +25,7 @@ const results = {
  * Recover an unresponsive machine: wait for the grace period, confirm that it is down, fence it through its BMC or outlets, power it on and
  * verify it. Asks for approval if that is not safe.
  */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "node-lost",
     revision: 3,
@@ -55,7 +55,17 @@ export default defineFunction(
     overtakenBy: nodeReady,
     question: (machine) => `${machine} stopped responding. May Lightsout power-cycle it?`,
     timeout: "2h",
-    limit: { perMachine: ["2/6h", "3/24h", "5/7d"], fleet: "4/24h" },
+    usesSiteBudget: true,
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: [],
+      quietHours: "ignores",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "continue",
+      checks: "recovery",
+      label: "Recovering",
+      phrases: ["is being recovered", "was recovered", "was not recovered"],
+    },
   },
   async ({ event, step, ports }) => {
     const { incident, machine, openedAt } = event.data;

@@ -1,5 +1,5 @@
 import { powerCycle, type Step } from "#events";
-import { defineFunction, type Ports } from "./define.ts";
+import type { Ports } from "./define.ts";
 import { probeWhileOff, proveAlive, type WhileOff } from "./fragments/alive.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { finishingRestart } from "./fragments/bring-back.ts";
@@ -15,12 +15,14 @@ import { switchOn } from "./fragments/switch-on.ts";
 import { requireWayToSwitchOff } from "./fragments/wake-only.ts";
 import { type BootSeen, lookAtBoot } from "./probes/start.ts";
 import { isFulfilled } from "./rules/journals.ts";
+import { passive } from "./rules/traits.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /**
  * Power a machine off, confirm that it is off, power it on and verify it. Skips the restart if the machine has already restarted since the
  * request.
  */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "power-cycle",
     revision: 3,
@@ -47,6 +49,15 @@ export default defineFunction(
     question: (machine) => `May Lightsout power-cycle ${machine}?`,
     timeout: "2h",
     notes: { step: "note its boot id", read: lookAtBoot },
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: ["power-off", "remove", "wake", "sleep"],
+      quietHours: "ignores",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "continue",
+      label: "Restarting",
+      phrases: passive("power-cycled"),
+    },
   },
   async ({ event, step, ports }) => {
     const { machine, hard, onlyIfOn } = event.data;

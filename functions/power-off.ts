@@ -1,5 +1,4 @@
 import { listed, powerOffRequested } from "#events";
-import { defineFunction } from "./define.ts";
 import { proveGone } from "./fragments/alive.ts";
 import { beginningAnew } from "./fragments/bring-back.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
@@ -7,9 +6,11 @@ import { takeOutOfService } from "./fragments/drain.ts";
 import { doubtThatOff } from "./fragments/off.ts";
 import { switchOff } from "./fragments/switch-off.ts";
 import { requireWayToSwitchOff } from "./fragments/wake-only.ts";
+import { passive } from "./rules/traits.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /** Drain a machine and shut it down. The power is forced off only if the request allows it. */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "power-off",
     revision: 3,
@@ -21,6 +22,15 @@ export default defineFunction(
     keeps: ["cordon", "no-mains"],
     question: (machine) => `May Lightsout power off ${machine}?`,
     timeout: "1h",
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: ["node-lost", "recover", "power-on", "power-cycle", "machine-reboot", "drill", "wake", "sleep"],
+      quietHours: "ignores",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "continue",
+      label: "Stopping",
+      phrases: passive("powered off"),
+    },
   },
   async ({ event, step, ports }) => {
     const { machine, hard } = event.data;

@@ -1,5 +1,4 @@
 import { powerOnRequested } from "#events";
-import { defineFunction } from "./define.ts";
 import { probeWhileOff, proveAlive } from "./fragments/alive.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { beginningAnew } from "./fragments/bring-back.ts";
@@ -8,9 +7,11 @@ import { stayOffSince } from "./fragments/power.ts";
 import { noteBefore, proveReturned, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
 import { restoreIfAsleep } from "./fragments/sleeper.ts";
 import { switchOn } from "./fragments/switch-on.ts";
+import { passive } from "./rules/traits.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /** Power a machine on, verify it and return it to service. */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "power-on",
     revision: 3,
@@ -34,6 +35,15 @@ export default defineFunction(
     acts: ["power-on", "mains-on", "boot-once"],
     aim: "on",
     timeout: "3h",
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: ["power-off", "remove", "node-lost", "recover", "wake", "sleep"],
+      quietHours: "ignores",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "continue",
+      label: "Starting",
+      phrases: passive("powered on"),
+    },
   },
   async ({ event, step, ports }) => {
     const { confirm, machine } = event.data;

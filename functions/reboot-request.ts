@@ -1,5 +1,4 @@
 import { nodeRetired, RefusedError, rebootLabelled, TerminalError } from "#events";
-import { defineFunction } from "./define.ts";
 import { takingDown, untilBackThenAnew } from "./fragments/bring-back.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { drain } from "./fragments/drain.ts";
@@ -7,17 +6,18 @@ import { cordonUnless, restart } from "./fragments/restart.ts";
 import { uncordon } from "./fragments/service.ts";
 import { outageAttempts, prefixed } from "./fragments/steps.ts";
 import { requireTalosRunning } from "./fragments/talos-health.ts";
-import gpuRepair from "./gpu-repair.ts";
 import { seriousFaults } from "./gpus/rules/gpu-storms.ts";
 import { untilBack } from "./gpus/steps/gpu-proof.ts";
 import { notedOn, repairPorts } from "./gpus/steps/gpu-repair.ts";
 import { allowedLevels } from "./rules/ladder.ts";
+import { passive } from "./rules/traits.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /**
  * Reboot a machine through its firmware because NVSentinel asks for it with a label, and remove the label. Any restart since the label was
  * first seen fulfils the request. If the reboot hangs and `gpuFaults` allows it, a cold cycle follows.
  */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "reboot-request",
     revision: 3,
@@ -41,7 +41,16 @@ export default defineFunction(
     cancelOn: nodeRetired,
     question: (machine) => `NVSentinel requested a reboot of ${machine}. May Lightsout drain and reboot it?`,
     timeout: "3h",
-    limit: gpuRepair.limit ?? {},
+    usesSiteBudget: true,
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: [],
+      quietHours: "ignores",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "continue",
+      label: "Restarting",
+      phrases: passive("rebooted for NVSentinel"),
+    },
   },
   async ({ event, step, ports }) => {
     const { machine } = event.data;

@@ -1,5 +1,4 @@
 import { rebuildRequested } from "#events";
-import { defineFunction } from "./define.ts";
 import { noteChecks, requireRebuildJobs, returnChecked } from "./fragments/checks.ts";
 import { proveJoined } from "./fragments/joined.ts";
 import { noteBootId } from "./fragments/service.ts";
@@ -8,9 +7,11 @@ import { takeSnapshot } from "./fragments/snapshot.ts";
 import { decommission, requireDispensable, requireRebuildable } from "./install/steps/decommission.ts";
 import { installMachine, prepareBoot } from "./install/steps/install.ts";
 import { agreeToWipe } from "./install/steps/wipe-question.ts";
+import { passive } from "./rules/traits.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /** Wipe a machine and reinstall it as declared. Runs all checks first, and asks for approval of the disks to wipe. */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "rebuild",
     revision: 3,
@@ -35,6 +36,16 @@ export default defineFunction(
     acts: ["cordon", "etcd-remove-member", "os-reset", "force-off", "boot-once", "power-on", "configure", "approve-serving"],
     aim: "on",
     timeout: "12h",
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: ["node-lost", "recover"],
+      quietHours: "ignores",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "continue",
+      checks: "rebuild",
+      label: "Rebuilding",
+      phrases: passive("rebuilt"),
+    },
   },
   async ({ event, step, ports }) => {
     const { machine } = event.data;

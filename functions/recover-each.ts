@@ -1,10 +1,20 @@
 import { explain, listed, recoveriesRequested, recoveryRequested, TerminalError } from "#events";
-import { defineFunction } from "./define.ts";
 import { dispatch } from "./fragments/dispatch.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /** Recover the selected machines one at a time. Stops at the first failure. */
-export default defineFunction(
-  { id: "recover-each", revision: 2, on: recoveriesRequested, uses: ["cluster", "childRuns"], timeout: "7d" },
+export default defineRunbook(
+  {
+    id: "recover-each",
+    revision: 2,
+    on: recoveriesRequested,
+    uses: ["cluster", "childRuns"],
+    timeout: "7d",
+    traits: {
+      subject: "The selected machines",
+      phrases: ["are being recovered, one at a time", "were recovered, one at a time", "were not recovered"],
+    },
+  },
   async ({ event, step, ports }) => {
     const { machines, reason } = event.data;
     const ask = `Recover ${machines.length} machines (${listed(machines)}) in this order?`;

@@ -1,13 +1,14 @@
 import { nodeReady, nodeRetired, recoveryRequested } from "#events";
-import { defineFunction, type Ports } from "./define.ts";
+import type { Ports } from "./define.ts";
 import { finishingRecovery } from "./fragments/bring-back.ts";
 import nodeLost from "./node-lost.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /**
  * Recover an unresponsive machine on request, even if a mass failure or a budget blocks the automatic recovery. Works like `node-lost`,
  * without the grace period.
  */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "recover",
     revision: 3,
@@ -21,6 +22,17 @@ export default defineFunction(
     overtakenBy: nodeReady,
     question: nodeLost.question,
     timeout: nodeLost.timeout,
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: [],
+      quietHours: "ignores",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "continue",
+      checks: "recovery",
+      label: "Recovering",
+      // A request also succeeds for a machine that was never lost.
+      phrases: ["is being recovered", "is in service", "was not recovered"],
+    },
   },
   async ({ event, step, ports }) => {
     const loss = await step.read("what is known of its loss", async () => (await ports.history.loss(event.data.machine)) ?? null);

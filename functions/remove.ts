@@ -1,13 +1,14 @@
 import { removalRequested } from "#events";
-import { defineFunction } from "./define.ts";
 import { takeSnapshot } from "./fragments/snapshot.ts";
 import { isRunning, requireAccess } from "./removal/steps/facts.ts";
 import { deleteNode, recordRemoval, removeLeftoverMember } from "./removal/steps/forget.ts";
 import { agreeToRemoval, whileAgreed } from "./removal/steps/question.ts";
 import { fenceDead, shutDownRunning } from "./removal/steps/take-down.ts";
+import { passive } from "./rules/traits.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /** Remove a machine from the cluster: drain it, leave etcd, optionally wipe it, power it off and delete its Node. It always asks first. */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "remove",
     revision: 1,
@@ -45,6 +46,15 @@ export default defineFunction(
     keeps: ["no-mains"],
     question: (machine) => `May Lightsout remove ${machine} from the cluster?`,
     timeout: "3h",
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: ["node-lost", "recover", "power-on", "wake", "sleep"],
+      quietHours: "ignores",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "continue",
+      label: "Being removed",
+      phrases: passive("removed from the cluster"),
+    },
   },
   async ({ event, step, ports }) => {
     const request = event.data;

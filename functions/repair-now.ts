@@ -1,13 +1,14 @@
 import { nodeReady, nodeRetired, repairRequested } from "#events";
-import { defineFunction, type Ports } from "./define.ts";
+import type { Ports } from "./define.ts";
 import { restartRunAfterBoot } from "./fragments/bring-back.ts";
 import repair from "./repair.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /**
  * Repair an unhealthy machine on request, up to the level that its diagnosis needs, even if a mass failure or a budget blocks the automatic
  * repair. Asks for approval before a power cycle that the `repair` key does not allow.
  */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "repair-now",
     revision: 2,
@@ -20,6 +21,15 @@ export default defineFunction(
     overtakenBy: nodeReady,
     question: repair.question,
     timeout: repair.timeout,
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: [],
+      quietHours: "ignores",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "continue",
+      label: "Repairing",
+      phrases: ["is being repaired", "was unhealthy, and is back in service", "was not repaired"],
+    },
   },
   ({ event, step, ports }) => repair.handler({ event, step, ports: ports as never }),
 );

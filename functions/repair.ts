@@ -1,17 +1,16 @@
 import { nodeReady, nodeRetired, RefusedError, type RepairLevel, repairDue, repairLevels, TerminalError } from "#events";
-import { defineFunction } from "./define.ts";
 import { restartRunAfterBoot } from "./fragments/bring-back.ts";
 import { prefixed } from "./fragments/steps.ts";
-import nodeLost from "./node-lost.ts";
 import { levelText } from "./repair/rules/repair.ts";
 import { examineWhenSure, failRepair, finishHealthy, finishRepaired, untilRestarted, verifyRepair } from "./repair/steps/repair.ts";
 import { tryLevel } from "./repair/steps/repair-levels.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /**
  * Repair an unhealthy machine, up to the level set in `repair`: restart its failed service, drain and reboot it, then power-cycle it. Each
  * level is tried once per cause, and verified. A machine whose pods cannot terminate is fenced.
  */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "repair",
     revision: 2,
@@ -31,7 +30,16 @@ export default defineFunction(
     overtakenBy: nodeReady,
     question: (machine) => `${machine} is unhealthy. May Lightsout repair it?`,
     timeout: "12h",
-    limit: nodeLost.limit ?? {},
+    usesSiteBudget: true,
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: [],
+      quietHours: "ignores",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "continue",
+      label: "Repairing",
+      phrases: ["is being repaired", "was unhealthy, and is back in service", "was not repaired"],
+    },
   },
   async ({ event, step, ports }) => {
     const { level: named, machine } = event.data as { readonly machine: string; readonly level?: RepairLevel };

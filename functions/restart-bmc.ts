@@ -1,9 +1,9 @@
 import { bmcRestartRequested, RefusedError, TerminalError } from "#events";
-import { defineFunction } from "./define.ts";
 import { checkBmc, flashRefusal, restartBmc } from "./fragments/restart-bmc.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /** Restart a machine's BMC once, over Redfish or IPMI, and wait until it answers again. The machine keeps running. */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "restart-bmc",
     revision: 1,
@@ -16,6 +16,14 @@ export default defineFunction(
     acts: ["reset-controller"],
     question: (machine) => `May Lightsout restart the BMC of ${machine}?`,
     timeout: "45m",
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: [],
+      quietHours: "ignores",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "continue",
+      label: "Restarting its BMC",
+    },
   },
   async ({ event, step, ports }) => {
     const { confirm, machine } = event.data;

@@ -1,5 +1,4 @@
 import { RefusedError, reviveRequested } from "#events";
-import { defineFunction } from "./define.ts";
 import { disarmEarlier } from "./fragments/arm.ts";
 import { finishRestart, noteRevival } from "./fragments/bring-back.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
@@ -12,12 +11,13 @@ import { halt } from "./fragments/switch-off.ts";
 import { switchOn, untilBmcAnswers } from "./fragments/switch-on.ts";
 import { restartBeforeCut, stillSilent } from "./recovery/steps/restart-first.ts";
 import { conditionOf, requireRevivable, restoreMainsAndLeaveOff, whileBmcIsSilent, whileItHangs } from "./recovery/steps/revival.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /**
  * Recover a hung BMC: try one restart, then ask for approval to power-cycle the machine's outlets once. A running machine is drained and
  * shut down first. Afterwards it returns to its desired state: in service, off or asleep.
  */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "revive",
     revision: 3,
@@ -41,7 +41,15 @@ export default defineFunction(
     keeps: ["cordon"],
     question: (machine) => `May Lightsout turn the outlets of ${machine} off and on, to revive its BMC?`,
     timeout: "3h",
-    limit: { perMachine: ["2/6h", "3/24h", "5/7d"], fleet: "4/24h" },
+    usesSiteBudget: true,
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: [],
+      quietHours: "ignores",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "continue",
+      label: "Reviving its BMC",
+    },
   },
   async ({ event, step, ports }) => {
     const { machine, hard } = event.data;

@@ -1,8 +1,9 @@
 import { listed, rolloutRequested } from "#events";
-import { defineFunction } from "./define.ts";
 import { canariesText, cycleText, paceText, planRollout } from "./fragments/rollout-plan.ts";
 import { changesText } from "./fragments/system-question.ts";
 import { notStartedCold } from "./rules/journals.ts";
+import { passive } from "./rules/traits.ts";
+import { defineRunbook } from "./runbook.ts";
 import { type RolloutPlan, subjects } from "./upgrade/rules/rollout-plan.ts";
 import { runningAnywhere } from "./upgrade/steps/moved.ts";
 import { rollOut } from "./upgrade/steps/rollout.ts";
@@ -12,13 +13,14 @@ import { examineForRollout } from "./upgrade/steps/upgrade-plan.ts";
 const subject = subjects.rollout;
 
 /** Upgrade Talos on a pool or on all machines, canaries first. Stops at the first failure. */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "rollout",
     revision: 3,
     on: rolloutRequested,
     uses: rolloutUses,
     timeout: "30d",
+    traits: { phrases: passive("upgraded") },
   },
   async ({ event, step, ports }) => {
     const { cold = false, now = false, pool, version } = event.data;

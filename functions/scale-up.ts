@@ -1,6 +1,7 @@
 import { listed, milliseconds, orderedBy, RefusedError, scaleUpRequested, wakeRequested } from "#events";
-import { defineFunction } from "./define.ts";
 import { airingCause, requestCause } from "./fleet/records.ts";
+import { passive } from "./rules/traits.ts";
+import { defineRunbook } from "./runbook.ts";
 import { wakeStep } from "./scaling/planner.ts";
 import { cancelTimedWakes, orderTimedWake } from "./scaling/steps/timed-wake.ts";
 import type { Wake } from "./scaling/up.ts";
@@ -13,8 +14,15 @@ const orderFor = ({ causes, machine, why }: Wake) => ({
 });
 
 /** Choose the sleeping machines that pending pods, minimums or a request need, and start a wake for each. It holds no machine. */
-export default defineFunction(
-  { id: "scale-up", revision: 2, on: scaleUpRequested, uses: ["capacity", "policy"], timeout: "4h" },
+export default defineRunbook(
+  {
+    id: "scale-up",
+    revision: 2,
+    on: scaleUpRequested,
+    uses: ["capacity", "policy"],
+    timeout: "4h",
+    traits: { phrases: passive("planned") },
+  },
   async ({ event, step, ports }) => {
     const { capacity } = ports;
     const { at, cancel, machine, pool, cause: named, for: lasts = "1h" } = event.data;

@@ -1,5 +1,5 @@
 import { sleepRequested } from "#events";
-import { defineFunction, type Ports } from "./define.ts";
+import type { Ports } from "./define.ts";
 import { staysAwake } from "./fleet/fleet.ts";
 import { completeCut } from "./fragments/bring-back.ts";
 import { untilDetached } from "./fragments/detached.ts";
@@ -8,6 +8,7 @@ import { cordon, uncordon } from "./fragments/service.ts";
 import { outageAttempts } from "./fragments/steps.ts";
 import { shutdownTime } from "./fragments/switch-off.ts";
 import { hasOnlyOutlets } from "./rules/mains.ts";
+import { defineRunbook } from "./runbook.ts";
 import {
   evict,
   finishSleep,
@@ -26,7 +27,7 @@ const isAsleep = async (machine: string, { capacity }: Pick<Ports, "capacity">):
  * Put an unneeded machine to sleep: cordon it, wait until its volumes are detached, shut it down and delete its Node. If a pod or a request
  * needs the machine before the shutdown, it returns to service. A running machine is never forced off.
  */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "sleep",
     revision: 3,
@@ -64,6 +65,15 @@ export default defineFunction(
     aim: "off",
     keeps: ["cordon", "no-mains"],
     timeout: "2h",
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: [],
+      quietHours: "ignores",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "continue",
+      label: "Going to sleep",
+      phrases: ["is going to sleep", "went to sleep", "did not go to sleep"],
+    },
   },
   async ({ event, step, ports }) => {
     const { machine, drain, reason: why = "on request" } = event.data;

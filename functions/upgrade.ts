@@ -1,5 +1,4 @@
 import { upgradeRequested } from "#events";
-import { defineFunction } from "./define.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { checkBeforeChange, checkWhenDrained, returnChecked } from "./fragments/checks.ts";
 import { cordonAndDrain } from "./fragments/drain.ts";
@@ -8,6 +7,8 @@ import { uncordon, untaint } from "./fragments/service.ts";
 import { failIfMisconfigured } from "./fragments/talos-health.ts";
 import { changingPorts } from "./fragments/wake-first.ts";
 import { notStartedCold } from "./rules/journals.ts";
+import { passive } from "./rules/traits.ts";
+import { defineRunbook } from "./runbook.ts";
 import { finishUpgrade } from "./upgrade/steps/finish-upgrade.ts";
 import { cycledText } from "./upgrade/steps/hung-reboot.ts";
 import { movedText } from "./upgrade/steps/moved.ts";
@@ -17,7 +18,7 @@ import { requireServing, requireUpgraded, waitForOutcome } from "./upgrade/steps
 import { wakeAndPlan } from "./upgrade/steps/upgrade-plan.ts";
 
 /** Upgrade Talos on one machine: drain it, install the new version beside the running one, reboot and verify it. */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "upgrade",
     revision: 3,
@@ -28,6 +29,18 @@ export default defineFunction(
     certain: ["upgrade"],
     aim: "on",
     timeout: "12h",
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: [],
+      quietHours: "waits",
+      mayRestartOneOfTwo: true,
+      ifParentTimesOut: "cancel",
+      wakesFirst: true,
+      cyclesIfRebootHangs: true,
+      checks: "after",
+      label: "Upgrading",
+      phrases: passive("upgraded"),
+    },
   },
   async ({ event, step: first, ports }) => {
     const { machine, cold } = event.data;

@@ -1,17 +1,17 @@
 import { milliseconds, wakeRequested } from "#events";
-import { defineFunction } from "./define.ts";
 import { beginningAnew } from "./fragments/bring-back.ts";
 import { isColdStart } from "./fragments/cold-start.ts";
 import { uncordon } from "./fragments/service.ts";
 import { requireTalosRunning } from "./fragments/talos-health.ts";
 import { unneeded } from "./rules/journals.ts";
+import { defineRunbook } from "./runbook.ts";
 import { certifyKubelet, sleepOf, untilPodsArrive, wakeSleeper } from "./scaling/steps/waking.ts";
 
 /**
  * Wake a sleeping machine: restore its Node, power it on, check that its system and GPUs are unchanged, and uncordon it. A machine that
  * fails is quarantined. Asks for approval if it lost AC power, or someone opened it or pressed its power button.
  */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "wake",
     revision: 3,
@@ -36,6 +36,15 @@ export default defineFunction(
     acts: ["power-on", "mains-on", "boot-once", "approve-serving"],
     aim: "on",
     timeout: "12h",
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: [],
+      quietHours: "ignores",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "continue",
+      label: "Waking",
+      phrases: ["is waking", "was woken", "was not woken"],
+    },
   },
   async ({ event, step, ports }) => {
     const { machine, planned, for: lasts, reason: why = "on request" } = event.data;

@@ -1,9 +1,10 @@
 import { z } from "zod";
 import { duration, type Limit, limit, share, whole } from "#adapters/quantities.ts";
 import { section } from "#adapters/values.ts";
+import { defaultBudget } from "#functions/rules/budget.ts";
 
 /** How often one machine is recovered before a person is asked. All three limits apply. */
-const perMachine: Limit[] = ["2/6h", "3/24h", "5/7d"];
+const perMachine: Limit[] = [...defaultBudget.perMachine];
 
 /** `guards`: they can be tuned but not turned off. */
 export const guards = section({

@@ -2,16 +2,7 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { nearest } from "#adapters/inventory/mod.ts";
-import {
-  builtinEvents,
-  type Contender,
-  type EventDefinition,
-  type FunctionSpec,
-  LightsoutError,
-  leavesGateUnawaited,
-  type Precedence,
-  shadowsBuiltin,
-} from "#events";
+import { builtinEvents, type EventDefinition, type FunctionSpec, LightsoutError, leavesGateUnawaited, shadowsBuiltin } from "#events";
 import baselineAccept from "#functions/baseline-accept.ts";
 import batteryBack from "#functions/battery-back.ts";
 import batteryOff from "#functions/battery-off.ts";
@@ -56,6 +47,7 @@ import repairNow from "#functions/repair-now.ts";
 import restartBmc from "#functions/restart-bmc.ts";
 import revive from "#functions/revive.ts";
 import rollout from "#functions/rollout.ts";
+import { type FunctionWithTraits, inheritedTraits } from "#functions/rules/traits.ts";
 import scaleUp from "#functions/scale-up.ts";
 import sleep from "#functions/sleep.ts";
 import { builtinTitles } from "#functions/titles/mod.ts";
@@ -191,7 +183,7 @@ function notLoaded(path: string, cause: unknown): LightsoutError {
 
 /**
  * Applies the configured budgets. The default budget for the fleet is 4 recoveries in 24 hours, or 2 % of the
- * machines if that is more. It also marks the site's own functions. A second call changes nothing.
+ * machines if that is more. It also marks the site's own functions and gives them their traits. A second call changes nothing.
  */
 export function withBudgets(
   functions: readonly FunctionSpec[],
@@ -199,11 +191,11 @@ export function withBudgets(
 ): readonly FunctionSpec[] {
   const { perMachine, fleet = `${Math.max(4, Math.floor(machines.length / 50))}/24h` } = guards.budget;
   const budget = { perMachine, fleet };
-  return functions.map((spec): FunctionSpec => {
+  return functions.map((spec): FunctionWithTraits => {
     if (spec.budget) return spec;
     if (isBuiltin(spec)) return { ...spec, apiVersion: 2, titles: builtinTitles, budget, limit: spec.limit && budget };
     const replaces = builtinFunctions.some(({ id, on }) => id === spec.id && on === spec.on);
-    return { ...spec, budget, own: replaces ? "replacement" : "added" };
+    return { ...spec, budget, own: replaces ? "replacement" : "added", traits: inheritedTraits(spec, builtinFunctions) };
   });
 }
 
@@ -212,15 +204,6 @@ export function shadowedBy(functions: readonly FunctionSpec[]): string[] {
   const own = functions.filter((spec) => !isBuiltin(spec));
   const ids = own.filter(({ id }) => builtinFunctions.some((builtin) => builtin.id === id)).map(({ id }) => `the function ${id}`);
   return [...new Set([...ids, ...own.filter(({ on }) => shadowsBuiltin(on)).map(({ on }) => `the event ${on.type}`)])];
-}
-
-/** A site's function that has the id of a built-in one, but works on another event, does not get that one's right to take machines over. */
-export function withoutNamesakes(precedence: Precedence, functions: readonly FunctionSpec[]): Precedence {
-  const namesakes = new Set(
-    functions.filter(({ id, on }) => builtinFunctions.some((one) => one.id === id && one.on !== on)).map(({ id }) => id),
-  );
-  const judged = (run: Contender): Contender => (namesakes.has(run.function) ? { ...run, function: `site/${run.function}` } : run);
-  return (by, holder) => precedence(judged(by), judged(holder));
 }
 
 /** Returns the id of the function that handles an event. Throws `LO_FUNCTION` if there is none. */

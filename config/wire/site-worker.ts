@@ -39,12 +39,12 @@ import { createGuards } from "#functions/guards/mod.ts";
 import { createPlanActs } from "#functions/operator/observed-plan.ts";
 import { withLearnedPatience } from "#functions/recovery/patience.ts";
 import { createRepairs } from "#functions/repair/repairs.ts";
-import { precedence } from "#functions/rules/precedence.ts";
+import { createPrecedence } from "#functions/rules/precedence.ts";
 import { createCapacity } from "#functions/scaling/capacity.ts";
 import { notifyLists, reachable } from "../schema/people.ts";
 import type { Config } from "../schema/schema.ts";
 import { withAttestations } from "./attested.ts";
-import { functionIdFor, isBuiltin, withBudgets, withoutNamesakes } from "./functions.ts";
+import { functionIdFor, isBuiltin, withBudgets } from "./functions.ts";
 import { policyOf, stopFile, stormLimits } from "./policy.ts";
 import { retentionOf } from "./stores.ts";
 
@@ -95,7 +95,7 @@ export function createSiteWorker(
   const { clock, drills, leases, log, prepare, store, world } = options;
   const { site } = config;
   const functions = withBudgets(options.functions, config);
-  const rules = { precedence: withoutNamesakes(precedence, functions), check: knownNames(options.inventory) };
+  const rules = { precedence: createPrecedence(functions), check: knownNames(options.inventory) };
   const base = createWorkerBase({ site, store, clock, functions, ...rules, ...(prepare && { prepare }) });
   const { accept, runtime } = base;
   const { picture, settings } = runtime;

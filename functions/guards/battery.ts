@@ -3,6 +3,7 @@ import { type ActIntent, batteryBackRequested, cached, type Guard, type RuntimeC
 import { changesFirmware } from "../firmware/rules/journal.ts";
 import { onBattery, type Supply, upsSeen } from "../fleet/supplies.ts";
 import { isNameConfirmed, isShedding, obeysQuietHours } from "../rules/acts.ts";
+import { traitsOf } from "../rules/traits.ts";
 import { type Answer, allow, held, refuse, wait } from "../rules/verdict.ts";
 import { dueSince } from "../ups/rules/battery.ts";
 import { supplyOf } from "../ups/rules/ups-status.ts";
@@ -39,7 +40,7 @@ export function batteryGuard(
     if (leadsToFlash) return wait(`${reason}, so firmware changes are blocked`);
     if (isNameConfirmed(intent)) return allow(`${reason}, but an operator confirmed the machine's name`);
     const text = `${reason}. To power it on anyway: lightsout power on ${machine} --confirm ${machine}`;
-    return spec.recovery || obeysQuietHours(intent.event) ? wait(text) : held(intent, text);
+    return spec.recovery || obeysQuietHours(traitsOf(spec), intent.event) ? wait(text) : held(intent, text);
   };
   const byStore = async (intent: ActIntent): Promise<Answer> => {
     if (!isShedding(intent) && !isReturn(intent)) return ofOthers(intent);

@@ -98,6 +98,7 @@ export function createGuards(
     fenceGuard(ports, runtime, node),
     maintenanceGuard(ports, options, node),
     againGuard({
+      functions: runtime.specs,
       incident,
       async repairs(machine) {
         const record = await ports.repairs.of(machine);

@@ -1,9 +1,9 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
 import {
   builtinTypeOf,
-  configApplyRequested,
   type Entry,
   type EventStore,
+  type FunctionSpec,
   type Guard,
   type Incident,
   isRecovery,
@@ -18,12 +18,12 @@ import {
   recoveryRequested,
   switchesOff,
   switchesOn,
-  upgradeRequested,
 } from "#events";
 import { bootTimeout } from "../probes/lost.ts";
 import type { Attempt } from "../repair/rules/repair.ts";
 import { incidentOf, recovers } from "../rules/acts.ts";
 import { bootIdIn } from "../rules/journals.ts";
+import { traitsOf } from "../rules/traits.ts";
 import { allow, ask, wait } from "../rules/verdict.ts";
 
 /**
@@ -35,11 +35,15 @@ export function againGuard(options: {
   incident: (machine: string) => Promise<Incident | undefined>;
   /** What repairs have tried for the trouble that the machine has now. */
   repairs?: (machine: string) => Promise<readonly Attempt[]>;
+  functions: readonly FunctionSpec[];
   runs: Runs;
   store: EventStore;
   inventory: Inventory;
   now: () => number;
 }): Guard {
+  const changeEvents = options.functions.filter((spec) => traitsOf(spec).cyclesIfRebootHangs).map(({ on }) => builtinTypeOf(on));
+  const isUnfinishedChange = (run: RunSummary): boolean =>
+    changeEvents.includes(builtinTypeOf(run.event)) && outcomeOfRun(run)?.status !== "ok";
   return {
     name: "again",
     concerns: recovers,
@@ -89,9 +93,6 @@ export function againGuard(options: {
     },
   };
 }
-
-const isUnfinishedChange = (run: RunSummary): boolean =>
-  [upgradeRequested, configApplyRequested].some(({ type }) => type === builtinTypeOf(run.event)) && outcomeOfRun(run)?.status !== "ok";
 
 /** The boot in which the run has cut the power; `null` if it has not. */
 function bootEndedByCut(entries: readonly Entry[]): string | null {

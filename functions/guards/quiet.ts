@@ -1,6 +1,7 @@
 import type { Guard } from "#events";
 import { obeysQuietHours } from "../rules/acts.ts";
 import type { Policy } from "../rules/policy.ts";
+import { traitsOf } from "../rules/traits.ts";
 import { allow, wait } from "../rules/verdict.ts";
 
 /**
@@ -10,8 +11,8 @@ import { allow, wait } from "../rules/verdict.ts";
 export function quietGuard(policy: Pick<Policy, "quietUntil">, now: () => number): Guard {
   return {
     name: "quiet",
-    async check({ event, first }) {
-      if (!first || !obeysQuietHours(event)) return allow("quiet hours do not apply");
+    async check({ event, first, function: spec }) {
+      if (!first || !obeysQuietHours(traitsOf(spec), event)) return allow("quiet hours do not apply");
       const until = policy.quietUntil(now());
       if (until === undefined) return allow("outside quiet hours");
       return wait(

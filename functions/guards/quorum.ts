@@ -1,16 +1,13 @@
 import {
   type ActIntent,
   builtinTypeOf,
-  configApplyRequested,
   createSlot,
-  firmwareUpdateRequested,
   type Guard,
   powerCycle,
   powerOffRequested,
   type Reservations,
   type Runs,
   reviveRequested,
-  upgradeRequested,
 } from "#events";
 import type { Ports } from "../define.ts";
 import { canAskEtcd, controlPlanesOf, etcdOf, pictureOf } from "../probes/etcd-picture.ts";
@@ -25,6 +22,7 @@ import {
   worksWithoutCluster,
 } from "../rules/acts.ts";
 import { judgeQuorum, memberNameOf } from "../rules/etcd.ts";
+import { traitsOf } from "../rules/traits.ts";
 import { type Answer, allow, refuse, wait } from "../rules/verdict.ts";
 import { type ControlPlaneSources, judgeUnknownEtcd } from "./unknown-etcd.ts";
 
@@ -160,11 +158,8 @@ async function judgeByEtcd(intent: ActIntent, options: QuorumOptions): Promise<A
   const own = others.length === 0 ? picture.members?.find(({ id }) => id === picture.statuses[0]?.member) : undefined;
   const self = own?.name ?? memberNameOf(options.inventory.machine(machine), picture.members);
   const consent = isNameConfirmed(intent);
-  // These bring the machine back with its data, and two control planes could otherwise never be changed.
-  const restarts = [upgradeRequested, configApplyRequested, firmwareUpdateRequested].some(
-    ({ type }) => type === builtinTypeOf(intent.event),
-  );
-  const ofTwo = consent && others.length === 1 && restarts;
+  // Two control planes could otherwise never be changed.
+  const ofTwo = consent && others.length === 1 && traitsOf(intent.function).mayRestartOneOfTwo;
   const { safe, why } = judgeQuorum(picture, self, { consent, ofTwo });
   return safe ? allow(why) : wait(why);
 }

@@ -14,52 +14,8 @@ import {
   type RuntimeContext,
   runOfSource,
 } from "#events";
+import { type TraitsById, traitsById } from "../rules/traits.ts";
 import { subjects } from "../upgrade/rules/rollout-plan.ts";
-
-type Phrases = readonly [doing: string, done: string, notDone: string];
-
-const passive = (done: string): Phrases => [`is being ${done}`, `was ${done}`, `was not ${done}`];
-const repair: Phrases = ["is being repaired", "was unhealthy, and is back in service", "was not repaired"];
-const gpuRepair: Phrases = ["is having its GPUs repaired", "had its GPU faults handled", "was not repaired"];
-
-/** What a function does to its subject. Others, such as a site's own, are told by their id. */
-const phrases: Readonly<Record<string, Phrases>> = {
-  "node-lost": ["is being recovered", "was recovered", "was not recovered"],
-  // An order also ends well for a machine that was never lost.
-  recover: ["is being recovered", "is in service", "was not recovered"],
-  "late-return": ["is back, and is being verified", "returned late, and is back in service", "was not returned to service"],
-  "recover-each": ["are being recovered, one at a time", "were recovered, one at a time", "were not recovered"],
-  repair,
-  "repair-now": repair,
-  "gpu-repair": gpuRepair,
-  "gpu-repair-now": gpuRepair,
-  "gpu-release": passive("opened to GPU pods"),
-  "reboot-request": passive("rebooted for NVSentinel"),
-  "machine-reboot": passive("rebooted"),
-  "power-cycle": passive("power-cycled"),
-  "power-on": passive("powered on"),
-  "power-off": passive("powered off"),
-  wake: ["is waking", "was woken", "was not woken"],
-  sleep: ["is going to sleep", "went to sleep", "did not go to sleep"],
-  drill: ["is being drilled", "passed its drill", "did not pass its drill"],
-  "drill-each": ["are being drilled, one at a time", "were drilled, one at a time", "were not drilled"],
-  check: ["is being checked", "passed its checks", "did not pass its checks"],
-  upgrade: passive("upgraded"),
-  rollout: passive("upgraded"),
-  "config-rollout": passive("configured"),
-  "config-apply": passive("configured"),
-  "firmware-rollout": passive("updated"),
-  "firmware-update": passive("given the declared firmware"),
-  "kubernetes-upgrade": passive("upgraded"),
-  rebuild: passive("rebuilt"),
-  remove: passive("removed from the cluster"),
-  install: passive("installed"),
-  "scale-up": passive("planned"),
-  "battery-off": passive("shut down to save battery"),
-  "battery-back": passive("started after a power failure"),
-  "drift-check": passive("checked for drift"),
-  "drift-repair": ["is having its drift corrected", "had its drift corrected", "was not changed"],
-};
 
 const sites: Readonly<Record<string, string>> = { cluster: "The cluster", fleet: "The fleet", capacity: "Capacity" };
 
@@ -73,18 +29,15 @@ const endings: Readonly<Record<Exclude<RunStatus, "ok">, string>> = {
 };
 
 function subjectOf(name: string, key: string): string | undefined {
-  // Their key is "fleet", whichever machines the request names.
-  if (name === "drill-each" || name === "recover-each") return "The selected machines";
   if (Object.hasOwn(subjects, name) && key !== "cluster") return `The pool ${key}`;
   return Object.hasOwn(sites, key) ? sites[key] : key;
 }
 
 /** What a run does or how it ended, without the details. A run that was cut short may have acted, so nothing is claimed about its machine. */
-export function headlineOf(summary: RunSummary): string {
+export function headlineOf(summary: RunSummary, traitsOf: TraitsById): string {
   const { function: name, guard, key, status } = summary;
-  const subject = subjectOf(name, key);
-  const phrase = Object.hasOwn(phrases, name) ? phrases[name] : undefined;
-  const say = (index: 0 | 1 | 2, otherwise: string) => (phrase ? `${subject} ${phrase[index]}` : `${name} for ${key} ${otherwise}`);
+  const { phrases, subject = subjectOf(name, key) } = traitsOf(name);
+  const say = (index: 0 | 1 | 2, otherwise: string) => (phrases ? `${subject} ${phrases[index]}` : `${name} for ${key} ${otherwise}`);
   const outcome = outcomeOfRun(summary);
   if (status === "asking" || status === "parked")
     return `${name} for ${key} ${status === "asking" ? "is waiting for approval" : "is paused and needs attention"}`;
@@ -94,13 +47,14 @@ export function headlineOf(summary: RunSummary): string {
 }
 
 /** `headlineOf` with the run's result, or with what holds it up. Reads nothing. */
-export function sentenceOf(summary: RunSummary): string {
+export function sentenceOf(summary: RunSummary, traitsOf: TraitsById): string {
   const { guard, reason, status } = summary;
   const isHeldUp = guard !== undefined || status === "asking" || status === "parked";
   const detail = status === "finished" ? endingText(outcomeOfRun(summary) ?? {}) : isHeldUp && reason;
   // The results of a scale-up name their machines themselves, and its key says nothing.
   if (detail && summary.function === "scale-up" && outcomeOfRun(summary)?.status === "ok") return detail;
-  return detail ? `${headlineOf(summary)}: ${detail}` : headlineOf(summary);
+  const headline = headlineOf(summary, traitsOf);
+  return detail ? `${headline}: ${detail}` : headline;
 }
 
 /** The parts of Lightsout that start runs, by the last part of their events' source. */
@@ -155,9 +109,10 @@ function keep<Value>(kept: Map<string, Value>, run: string, value: Value): Value
 
 /** Returns a function that tells a run's story. It reads the first entry of the run's journal, and those of its parents. */
 export function createStories(
-  { site, store }: Pick<RuntimeContext, "site" | "store">,
+  { site, specs, store }: Pick<RuntimeContext, "site" | "specs" | "store">,
   runs: Pick<Runs, "get">,
 ): (summary: RunSummary) => Promise<RunStory> {
+  const traitsOf = traitsById(specs);
   const causes = new Map<string, RunCause>();
   const parents = new Map<string, RunSummary | undefined>();
 
@@ -183,5 +138,5 @@ export function createStories(
     return { ...own, is: "run", by: origin?.by ?? own.by, parent: id, text: origin ? `${why}, ${origin.text}` : why };
   }
 
-  return async (summary) => ({ cause: await causeOf(summary, 0), says: sentenceOf(summary) });
+  return async (summary) => ({ cause: await causeOf(summary, 0), says: sentenceOf(summary, traitsOf) });
 }

@@ -4,11 +4,7 @@ import {
   batteryOffRequested,
   bmcRestartRequested,
   builtinTypeOf,
-  type CloudEvent,
-  componentUpgradeRequested,
   configApplyRequested,
-  drillRequested,
-  firmwareUpdateRequested,
   isBuiltinThat,
   isRecovery,
   nodeReturnedLate,
@@ -17,10 +13,10 @@ import {
   reviveRequested,
   sleepRequested,
   switchesOff,
-  upgradeRequested,
   wakeRequested,
 } from "#events";
 import { restorePrefix } from "./journals.ts";
+import { type Traits, traitsOf } from "./traits.ts";
 
 /** The authenticated person who requested this run; `undefined` for a recovery, and when no person requested it. */
 export const byOperator = (intent: Pick<ActIntent, "event" | "function">): string | undefined =>
@@ -47,8 +43,7 @@ export const sleeps = ({ function: { on } }: Pick<ActIntent, "function">): boole
 export const wakes = ({ function: { on } }: Pick<ActIntent, "function">): boolean => on === wakeRequested;
 
 /** Whether the function switches a machine on only if it sleeps, in order to upgrade it. */
-export const wakesFirst = ({ function: { on } }: Pick<ActIntent, "function">): boolean =>
-  on === upgradeRequested || on === componentUpgradeRequested || on === configApplyRequested;
+export const wakesFirst = (intent: Pick<ActIntent, "function">): boolean => traitsOf(intent.function).wakesFirst === true;
 
 /** Whether Lightsout has decided on this wake or sleep by itself. */
 export const isPlanned = ({ event }: Pick<ActIntent, "event">): boolean => (event.data as { planned?: true }).planned === true;
@@ -134,14 +129,6 @@ export const isPreflight = ({ run }: ActIntent): boolean => run === preflightRun
 export const incidentOf = ({ data }: { readonly data?: unknown }): string | undefined =>
   (data as { incident?: string } | undefined)?.incident;
 
-const heldInQuietHours: readonly string[] = [
-  drillRequested.type,
-  upgradeRequested.type,
-  componentUpgradeRequested.type,
-  configApplyRequested.type,
-  firmwareUpdateRequested.type,
-];
-
 /** Whether the run of this event begins only outside quiet hours. */
-export const obeysQuietHours = (event: Pick<CloudEvent<unknown>, "type" | "lsowner"> & { readonly data?: unknown }): boolean =>
-  heldInQuietHours.includes(builtinTypeOf(event)) && (event.data as { now?: boolean } | undefined)?.now !== true;
+export const obeysQuietHours = ({ quietHours }: Traits, { data }: { readonly data?: unknown }): boolean =>
+  quietHours === "waits" && (data as { now?: boolean } | undefined)?.now !== true;

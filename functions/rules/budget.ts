@@ -23,6 +23,9 @@ export interface Budget {
 
 type Limit = NonNullable<FunctionSpec["limit"]>;
 
+/** The default of `guards.budget` for a small fleet. */
+export const defaultBudget = { perMachine: ["2/6h", "3/24h", "5/7d"], fleet: "4/24h" } as const satisfies Limit;
+
 /** Whether an act restarts or shuts down a machine, or restarts one of its services. */
 export const isRestart = (verb: ActVerb): boolean => switchesOff(verb) || reboots(verb) || verb === "upgrade" || verb === "service-restart";
 

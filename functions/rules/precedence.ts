@@ -1,7 +1,6 @@
 import {
   builtinTypeOf,
   type Contender,
-  driftFound,
   type Entry,
   type FunctionSpec,
   hasActed,
@@ -11,83 +10,65 @@ import {
   isSickRepair,
   lastDisruption,
   lastStart,
-  nodeReturnedLate,
   openObligations,
   orderedBy,
   type Precedence,
-  servingRequested,
   waitsFor,
 } from "#events";
 import { isApplyingFirmware } from "../firmware/rules/journal.ts";
 import { decidedIn } from "../repair/rules/repair.ts";
 import { incidentOf, isCorrection, isPlanned, obeysQuietHours } from "./acts.ts";
 import { foundOff, installerStep, isInTrial } from "./journals.ts";
+import { type RunbookId, type Traits, traitsById, traitsOf } from "./traits.ts";
 
-/**
- * These functions only change what the cluster stores about a machine. Runs that work on the machine itself may take it over from them at
- * any time, even while they wait for a person.
- */
-const clusterOnly = ["csr-approver", "drift-repair", "late-return"];
+/** A run with the traits of its function. `function` is `other` unless that is a built-in runbook or its replacement. */
+interface Rival extends Contender {
+  readonly function: RunbookId | "other";
+  readonly traits: Traits;
+}
 
-/** Whether a function is one of those, and not only a site's function with the same id. */
-export const isClusterOnly = ({ id, on }: FunctionSpec): boolean =>
-  clusterOnly.includes(id) && [servingRequested.type, driftFound.type, nodeReturnedLate.type].some((type) => type === builtinTypeOf(on));
+type Ids = readonly Rival["function"][];
 
-/**
- * Which functions may take a machine over from which others, whatever the other run is doing: the newer order says the opposite, or is
- * based on newer facts.
- */
-const always: Readonly<Record<string, readonly string[]>> = {
-  "power-off": ["node-lost", "recover", "power-on", "power-cycle", "machine-reboot", "drill", "wake", "sleep", ...clusterOnly],
-  "power-on": ["power-off", "remove", "node-lost", "recover", "wake", "sleep", ...clusterOnly],
-  "power-cycle": ["power-off", "remove", "wake", "sleep", ...clusterOnly],
-  "node-lost": clusterOnly,
-  recover: clusterOnly,
-  rebuild: ["node-lost", "recover", ...clusterOnly],
-  remove: ["node-lost", "recover", "power-on", "wake", "sleep", ...clusterOnly],
-  install: clusterOnly,
-  upgrade: clusterOnly,
-  "component-upgrade": clusterOnly,
-  "config-apply": clusterOnly,
-  "firmware-update": clusterOnly,
-  drill: clusterOnly,
-  check: clusterOnly,
-  repair: clusterOnly,
-  "repair-now": clusterOnly,
-  "gpu-repair": clusterOnly,
-  "gpu-repair-now": clusterOnly,
-  "gpu-release": clusterOnly,
-  "reboot-request": clusterOnly,
-  "machine-reboot": clusterOnly,
-  revive: clusterOnly,
-  "restart-bmc": clusterOnly,
-  wake: clusterOnly,
-  sleep: clusterOnly,
-  "etcd-bootstrap": ["power-on", ...clusterOnly],
-  "csr-approver": ["drift-repair"],
-};
+const isOneOf = (name: Rival["function"], ...ids: Ids): boolean => ids.includes(name);
+
+/** Whether a function only changes what the cluster stores about a machine. */
+export const isClusterOnly = (spec: FunctionSpec): boolean => traitsOf(spec).worksOn === "cluster-records";
+
+/** Whether a run may take over whatever the other is doing: its order says the opposite, or is based on newer facts. */
+const alwaysTakesOver = ({ traits }: Rival, holder: Rival): boolean =>
+  (traits.worksOn === "machine" && holder.traits.worksOn === "cluster-records") || isOneOf(holder.function, ...traits.takesOverFrom);
 
 /** Which runs an operator's power order may end while they wait for an answer: the order answers the question, or makes it pointless. */
-const answered: Readonly<Record<string, readonly string[]>> = {
+const answered: Partial<Record<Rival["function"], Ids>> = {
   "power-off": [],
   "power-on": ["power-cycle", "drill"],
   "power-cycle": ["node-lost", "recover", "drill", "machine-reboot"],
 };
 
-const recoveries = ["node-lost", "recover"];
+const recoveries: Ids = ["node-lost", "recover"];
 /** These cycle the power for another end: to revive a BMC, or to end a reboot that hangs. */
-const cutOnTheirWay = ["revive", "upgrade", "config-apply"];
+const cutOnTheirWay: Ids = ["revive", "upgrade", "config-apply"];
+
+/** The precedence among the runs of these functions. */
+export function createPrecedence(functions: readonly FunctionSpec[]): Precedence {
+  const lookUp = traitsById(functions);
+  const rival = (run: Contender): Rival => {
+    const traits = lookUp(run.function);
+    return { ...run, function: traits.runbook ?? "other", traits };
+  };
+  return (by, holder) => mayTakeOver(rival(by), rival(holder));
+}
 
 /**
  * Whether a run may take a machine over from another. An operator's order comes first, and a stronger order before a weaker one: an order
  * that cuts the power waits for nothing but an act in flight.
  */
-export const precedence: Precedence = (by, holder) => {
+function mayTakeOver(by: Rival, holder: Rival): boolean {
   if (keepsFlashing(by, holder)) return false;
   if (by.function === "battery-off") return yieldsToBattery(holder);
-  if (holder.function === "battery-back") return isOrder(by) || ["rebuild", "etcd-bootstrap", "revive"].includes(by.function);
+  if (holder.function === "battery-back") return isOrder(by) || isOneOf(by.function, "rebuild", "etcd-bootstrap", "revive");
   if (isOrder(holder) && positionOf(by) < positionOf(holder) && !passesLater(by, holder)) return false;
-  if (always[by.function]?.includes(holder.function)) return true;
+  if (alwaysTakesOver(by, holder)) return true;
   if (isCorrection(by) && yieldsToCorrection(holder)) return true;
   if (by.function === "node-lost" && explainsLoss(holder)) return false;
   // The cluster has lost a machine whose kubelet is dead, but that is what its repair is about. It ends by itself if the machine goes silent.
@@ -118,21 +99,21 @@ export const precedence: Precedence = (by, holder) => {
   // `power on` takes over only after the revival has cut the mains. Before that it would need the silent BMC.
   if (holder.function === "revive" && by.function === "power-on") return waits && hasCut(holder.entries);
   return waits && (answered[by.function]?.includes(holder.function) ?? false);
-};
+}
 
 /** The guard `firmware` would block whoever took over, and no run would be left to finish the update. */
-const keepsFlashing = ({ event }: Contender, { entries }: Contender): boolean =>
+const keepsFlashing = ({ event }: Rival, { entries }: Rival): boolean =>
   isApplyingFirmware(entries) && !isHeldUp(entries) && (event.data as { interruptFlash?: string }).interruptFlash === undefined;
 
 /** A trial may silence its machine until Talos reverts it, and a correction is about a machine that is down. Both end by themselves. */
-function explainsLoss(holder: Contender): boolean {
+function explainsLoss(holder: Rival): boolean {
   const { entries, function: name } = holder;
   if (name !== "config-apply" || waitsFor(entries)?.is === "parked" || waitsForQuiet(entries)) return false;
   return isCorrection(holder) || isInTrial(entries);
 }
 
 /** A corrected configuration takes over from runs that wait in vain: for the machine to go silent, or to return from a restart. */
-function yieldsToCorrection({ entries, event, function: name }: Contender): boolean {
+function yieldsToCorrection({ entries, event, function: name }: Rival): boolean {
   const hasRestarted = lastStart(entries) !== undefined;
   if (recoveries.includes(name)) return hasRestarted || lastDisruption(entries) === undefined;
   if (name === "config-apply") return hasRestarted && waitsFor(entries) !== undefined;
@@ -140,7 +121,7 @@ function yieldsToCorrection({ entries, event, function: name }: Contender): bool
 }
 
 /** Only a hard order passes a later one: a weaker form of the same, or one that wants the same state and waits for an answer. */
-function passesLater(by: Contender, holder: Contender): boolean {
+function passesLater(by: Rival, holder: Rival): boolean {
   if (by.function === holder.function && strength(by) > strength(holder)) return true;
   const wantsTheSame = (by.function === "power-off") === (holder.function === "power-off");
   return isOrder(by) && strength(by) > 0 && wantsTheSame && waitsFor(holder.entries) !== undefined;
@@ -150,7 +131,7 @@ function passesLater(by: Contender, holder: Contender): boolean {
 const sameOrderMs = 60_000;
 
 /** A hard order takes over from every run, except one that installs a system, and one that is doing what was ordered. */
-function yieldsToCut(by: Contender, holder: Contender): boolean {
+function yieldsToCut(by: Rival, holder: Rival): boolean {
   const { entries, function: name } = holder;
   if (waitsFor(entries) !== undefined || waitsForCluster(entries)) return true;
   if (runsInstaller(entries)) return false;
@@ -163,7 +144,7 @@ function yieldsToCut(by: Contender, holder: Contender): boolean {
 }
 
 /** Whether the holder waits for a machine that has had its time to begin a boot when the order is given. */
-function isAboutItsBoot({ entries: [order] }: Contender, { entries }: Contender): boolean {
+function isAboutItsBoot({ entries: [order] }: Rival, { entries }: Rival): boolean {
   const last = lastProgress(entries);
   if (last?.is !== "waiting" || last.paused || (hasCut(entries) && !lastStart(entries))) return false;
   return (order?.at ?? Number.POSITIVE_INFINITY) - (lastStart(entries) ?? last).at >= sameOrderMs;
@@ -185,7 +166,7 @@ const isHalfInstalled = (entries: readonly Entry[]): boolean =>
  * while it only waits, unless it has switched the machine off or restarted it: then that run may be the reason why the machine is gone, and
  * only a person may end it.
  */
-function isOvertaken(by: Contender, holder: Contender): boolean {
+function isOvertaken(by: Rival, holder: Rival): boolean {
   // An operator's order to switch the machine on wants the same result, and already asks a person if it cannot continue.
   if (holder.function === "power-on") return false;
   // So does a power cycle that has found its machine off.
@@ -202,31 +183,31 @@ function isOvertaken(by: Contender, holder: Contender): boolean {
  * Whether the recovery was ordered by a person, or begun by Lightsout for a loss that it has seen. Another program's `node-lost` is only a
  * hint, and the machine may be healthy.
  */
-const isLoss = ({ event, function: name }: Contender): boolean => name === "recover" || incidentOf(event) !== undefined;
+const isLoss = ({ event, function: name }: Rival): boolean => name === "recover" || incidentOf(event) !== undefined;
 
-const waitsForRestartedBmc = ({ entries }: Contender): boolean =>
+const waitsForRestartedBmc = ({ entries }: Rival): boolean =>
   entries.findLast((entry) => entry.is === "intent")?.verb === "reset-controller" && !isHeldUp(entries);
 
 /** Whether the run only switches power, and is held up or has not cut it yet. An installation or an upgrade keeps its machine. */
-function waitsForBmc({ entries, function: name }: Contender): boolean {
+function waitsForBmc({ entries, function: name }: Rival): boolean {
   if (recoveries.includes(name)) return !hasCut(entries) || isHeldUp(entries);
-  return (name in answered || ["drill", "wake", "sleep"].includes(name)) && isHeldUp(entries);
+  return (name in answered || isOneOf(name, "drill", "wake", "sleep")) && isHeldUp(entries);
 }
 
 /**
  * A repair may wait for hours, and begins again by itself. So it gives way to recoveries and to people's orders, until it has
  * taken its machine down. After that it gives way to an order that switches the machine off or cuts its power.
  */
-function interruptsRepair(by: Contender, holder: Contender): boolean {
+function interruptsRepair(by: Rival, holder: Rival): boolean {
   const isDown = lastDisruption(holder.entries) !== undefined;
   if (recoveries.includes(by.function)) return isLoss(by) && !isDown;
-  if (orderedBy(by.event) === undefined || ["wake", "sleep", ...clusterOnly].includes(by.function)) return false;
+  if (orderedBy(by.event) === undefined || isOneOf(by.function, "wake", "sleep") || by.traits.worksOn === "cluster-records") return false;
   if (isRepair(builtinTypeOf(by.event)) && orderedBy(holder.event) !== undefined) return false;
   return !isDown || by.function === "power-off" || (isOrder(by) && (strength(by) > 0 || waitsFor(holder.entries) !== undefined));
 }
 
 /** A sick machine is repaired before a recovery that only waits for it to go silent, and before its GPUs. */
-function yieldsToRepair(by: Contender, { entries, event, function: name }: Contender): boolean {
+function yieldsToRepair(by: Rival, { entries, event, function: name }: Rival): boolean {
   if (orderedBy(event) !== undefined && orderedBy(by.event) === undefined) return false;
   if (recoveries.includes(name)) return !hasActed(entries) && waitsFor(entries) === undefined;
   return isGpuRepair(builtinTypeOf(event)) && lastDisruption(entries) === undefined;
@@ -235,7 +216,7 @@ function yieldsToRepair(by: Contender, { entries, event, function: name }: Conte
 /**
  * A shutdown for a battery takes over from every run, except an installation that is making progress: a half-installed machine cannot boot.
  */
-function yieldsToBattery({ entries, function: name }: Contender): boolean {
+function yieldsToBattery({ entries, function: name }: Rival): boolean {
   return name !== "battery-off" && (!isHalfInstalled(entries) || isHeldUp(entries));
 }
 
@@ -249,16 +230,17 @@ function waitsForQuiet(entries: readonly Entry[]): boolean {
 }
 
 /** Whether a site's function or a program waits for a used-up budget. That may take days, and must not block a recovery. */
-function waitsForLimit({ entries, event, function: name }: Contender): boolean {
+function waitsForLimit({ entries, event, function: name }: Rival): boolean {
   const last = lastProgress(entries);
   return event.lsauto === true && !recoveries.includes(name) && last?.is === "waiting" && last.guard === "budget";
 }
 
 /** Whether a run is a recovery, a repair, a wake, or an order that does not wait for the end of quiet hours itself. */
-function cannotWait(by: Contender): boolean {
+function cannotWait(by: Rival): boolean {
   if (recoveries.includes(by.function)) return isLoss(by);
   if (isRepair(builtinTypeOf(by.event))) return true;
-  return by.function === "wake" || (orderedBy(by.event) !== undefined && !obeysQuietHours(by.event) && !clusterOnly.includes(by.function));
+  if (by.function === "wake") return true;
+  return orderedBy(by.event) !== undefined && !obeysQuietHours(by.traits, by.event) && by.traits.worksOn !== "cluster-records";
 }
 
 /** Whether a run waits for a person or for a timer. */
@@ -282,15 +264,15 @@ function isHeldUp(entries: readonly Entry[]): boolean {
 }
 
 /** Whether the run was started by an operator's order about the power of a machine. */
-const isOrder = ({ event, function: name }: Contender): boolean => orderedBy(event) !== undefined && name in answered;
+const isOrder = ({ event, function: name }: Rival): boolean => orderedBy(event) !== undefined && name in answered;
 
 /** The position of the run's event among all events. A run that has not started counts as the newest. */
-const positionOf = ({ entries: [started] }: Contender): number => (started?.is === "started" ? started.position : Number.POSITIVE_INFINITY);
+const positionOf = ({ entries: [started] }: Rival): number => (started?.is === "started" ? started.position : Number.POSITIVE_INFINITY);
 
 /**
  * How strong an order is: 0 asks the operating system first, 1 cuts the power, 2 cuts the power and repeats the machine's name to confirm.
  */
-function strength({ event }: Contender): number {
+function strength({ event }: Rival): number {
   const { confirm, hard, machine } = event.data as { confirm?: string; hard?: boolean; machine?: string };
   return hard ? (confirm === machine ? 2 : 1) : 0;
 }

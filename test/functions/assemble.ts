@@ -31,7 +31,7 @@ import { createGuards } from "#functions/guards/mod.ts";
 import { createPlanActs } from "#functions/operator/observed-plan.ts";
 import { type WrittenTimes, withLearnedPatience } from "#functions/recovery/patience.ts";
 import { createRepairs } from "#functions/repair/repairs.ts";
-import { precedence } from "#functions/rules/precedence.ts";
+import { createPrecedence } from "#functions/rules/precedence.ts";
 import { createCapacity } from "#functions/scaling/capacity.ts";
 import type { FakeWorld } from "#functions/testing/mod.ts";
 import { builtinTitles } from "#functions/titles/mod.ts";
@@ -76,7 +76,7 @@ export function assemble(options: {
   const settings = createSettings(store);
   const drills = createDrills(settings, clock);
   const restrictions = createRestrictions({ store, inventory: world.ports.inventory, now: () => clock.now() });
-  const base = createWorkerBase({ site: "test", store, clock, functions, precedence });
+  const base = createWorkerBase({ site: "test", store, clock, functions, precedence: createPrecedence(functions) });
   const others = {
     ...world.ports,
     ...(options.written && { inventory: withLearnedPatience(world.ports.inventory, base.runtime, () => options.written) }),

@@ -1,6 +1,9 @@
 import { expect, test } from "vitest";
+import { loadFunctions } from "#config/wire/functions.ts";
 import type { Contender, Entry } from "#events";
-import { precedence } from "#functions/rules/precedence.ts";
+import { createPrecedence } from "#functions/rules/precedence.ts";
+
+const precedence = createPrecedence(await loadFunctions(undefined));
 
 const waiting = (step: string): Entry => ({ is: "waiting", step, reason: "it does not exist yet" }) as unknown as Entry;
 

@@ -15,7 +15,7 @@ import nodeLost from "#functions/node-lost.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import powerOff from "#functions/power-off.ts";
 import powerOn from "#functions/power-on.ts";
-import { precedence } from "#functions/rules/precedence.ts";
+import { createPrecedence } from "#functions/rules/precedence.ts";
 import { createFakeTime, createFakeWorld, createIncarnation, type FakeWorld } from "#functions/testing/mod.ts";
 import upgrade from "#functions/upgrade.ts";
 import { rebuild } from "./quorum-rebuild.ts";
@@ -89,7 +89,7 @@ export async function live(members: number, happenings: readonly Happening[], gu
     });
     const functions = [nodeLost, powerOn, powerOff, powerCycle, upgrade, rebuild];
     const worker = createWorker({
-      ...{ site: "test", store: life.store, clock: life.clock, functions, ports: life.ports, precedence },
+      ...{ site: "test", store: life.store, clock: life.clock, functions, ports: life.ports, precedence: createPrecedence(functions) },
       guards: ({ runtime }) =>
         guardsOf(runtime, { ports: life.ports as unknown as Ports }).filter(({ name }) => guarded || name !== "quorum"),
     });

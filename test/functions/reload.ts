@@ -7,7 +7,7 @@ import { createChildRuns } from "#functions/fleet/child-runs.ts";
 import { createDrills } from "#functions/fleet/drills.ts";
 import { createHistory } from "#functions/fleet/history.ts";
 import { createRestrictions } from "#functions/fleet/restrictions.ts";
-import { precedence } from "#functions/rules/precedence.ts";
+import { createPrecedence } from "#functions/rules/precedence.ts";
 import { guardsOf, type Rig } from "./rig.ts";
 
 /**
@@ -26,7 +26,7 @@ export async function reload(rig: Rig, functions: readonly FunctionSpec[]): Prom
     childRuns: createChildRuns({ site: "test", runs: createRuns(store), store, functionOf, now: () => clock.now() }),
   };
   const worker = createWorker({
-    ...{ site: "test", store, clock, functions, ports: { ...ports }, precedence },
+    ...{ site: "test", store, clock, functions, ports: { ...ports }, precedence: createPrecedence(functions) },
     guards: ({ runtime: mine }) => guardsOf(mine, { ports }),
   });
   await worker.start();

@@ -1,12 +1,13 @@
 import { expect, test } from "vitest";
 import { addressed } from "#adapters/operator/submit.ts";
-import { shadowedBy, withoutNamesakes } from "#config/wire/functions.ts";
+import { shadowedBy, withBudgets } from "#config/wire/functions.ts";
 import {
   builtinEvents,
   builtinTypeOf,
   createBus,
   createMemoryStore,
   defineEvent,
+  drillRequested,
   type EventDefinition,
   gpuRepairDue,
   isGpuRepair,
@@ -22,7 +23,8 @@ import { defineFunction, z } from "#functions/mod.ts";
 import builtinCycle from "#functions/power-cycle.ts";
 import { obeysQuietHours, sleeps } from "#functions/rules/acts.ts";
 import { budgetsOf } from "#functions/rules/budget.ts";
-import { isClusterOnly } from "#functions/rules/precedence.ts";
+import { createPrecedence, isClusterOnly } from "#functions/rules/precedence.ts";
+import { traitsOf } from "#functions/rules/traits.ts";
 import { createFakeTime } from "#functions/testing/mod.ts";
 import { startRig } from "./rig.ts";
 
@@ -31,6 +33,8 @@ const namesakeOf = (type: string) =>
   defineEvent(type, { origin: "external", schema: z.looseObject({ machine: z.string() }), key: (data) => data.machine });
 const listening = (id: string, on: EventDefinition<string, { machine: string }>) =>
   defineFunction({ id, on, uses: [], timeout: "1m" }, async () => id);
+
+const wired = (...functions) => withBudgets(functions, { guards: { budget: { perMachine: [] } }, machines: [] });
 
 test("a site's event and the built-in one of its name each start only their own function", async () => {
   const own = namesakeOf("power-cycle");
@@ -86,9 +90,9 @@ test("a namesake gets none of the rights of the built-in function", () => {
   const spec = listening("battery-off", namesakeOf("sleep-requested"));
   expect(sleeps({ function: spec })).toBe(false);
   expect(shadowedBy([spec, builtinCycle])).toEqual(["the function battery-off", "the event sleep-requested"]);
-  const precedence = withoutNamesakes((by) => ["battery-off", "power-cycle"].includes(by.function), [spec, builtinCycle]);
-  const run = (id: string) => ({ function: id }) as never;
-  expect([precedence(run("battery-off"), run("x")), precedence(run("power-cycle"), run("x"))]).toEqual([false, true]);
+  const precedence = createPrecedence(wired(spec, builtinCycle, csrApprover));
+  const run = (id: string) => ({ function: id, event: { data: {} }, entries: [] }) as never;
+  expect(["battery-off", "power-cycle"].map((id) => precedence(run(id), run("csr-approver")))).toEqual([false, true]);
 });
 
 test("the run of a site's event is not taken for a sleep, a repair or a recovery", async () => {
@@ -109,9 +113,7 @@ test("a site's function is not given a built-in one's budget, quiet hours or way
   const budgets = (on) => budgetsOf({ machine: "a", function: { ...own, on } });
   expect(budgets(own.on)).toEqual(budgets(powerCycle));
   expect(budgets(gpuRepairDue)).not.toEqual(budgets(powerCycle));
-  expect([isClusterOnly(own), isClusterOnly(driftRepair), isClusterOnly(csrApprover)]).toEqual([false, true, true]);
-  expect([obeysQuietHours({ type: "drill-requested", lsowner: "site" }), obeysQuietHours({ type: "drill-requested" })]).toEqual([
-    false,
-    true,
-  ]);
+  expect(wired(own, driftRepair, csrApprover).map(isClusterOnly)).toEqual([false, true, true]);
+  const listeners = wired(listening("a", namesakeOf("drill-requested")), listening("b", drillRequested));
+  expect(listeners.map((spec) => obeysQuietHours(traitsOf(spec), {}))).toEqual([false, true]);
 });

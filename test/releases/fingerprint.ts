@@ -50,7 +50,7 @@ function parse(path: string, text: string): Module {
 
 /** The declared options of a function, if the node is its definition. */
 function optionsOf(node: Node): ReadonlyMap<string, unknown> | undefined {
-  if (node.type !== "CallExpression" || nameOf(node.callee) !== "defineFunction") return undefined;
+  if (node.type !== "CallExpression" || nameOf(node.callee) !== "defineRunbook") return undefined;
   return new Map(nodes(nodes(node.arguments)[0]?.properties).map(({ key, value }) => [nameOf(key), value]));
 }
 

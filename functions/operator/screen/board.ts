@@ -17,6 +17,7 @@ import type { Fleet } from "../../fleet/fleet.ts";
 import { isFault } from "../../readiness/problems.ts";
 import { lastReadiness } from "../../readiness/survey.ts";
 import { inCommon } from "../../rules/storms.ts";
+import { traitsById } from "../../rules/traits.ts";
 import { type FleetSources, nodesSeen } from "../fleet-view.ts";
 import { readVersions } from "../machine-versions.ts";
 import { readShownFacts } from "../shown-facts.ts";
@@ -61,6 +62,7 @@ export function createBoard(sources: ScreenSources): () => Promise<Board> {
           ...(await linesOf(
             open.toSorted((a, b) => b.startedAt.localeCompare(a.startedAt)),
             operator,
+            traitsById(runtime.specs),
           )),
           ...finished,
         ],
@@ -81,6 +83,7 @@ async function readTiles(sources: ScreenSources, fleet: Fleet, open: readonly Ru
   const settings = await sources.runtime.picture.records("settings");
   const factsOf = await readShownFacts(sources, { nodes: nodesSeen(sources.ports.cluster), open, load: fleet.load });
   const versionsOf = await readVersions(sources);
+  const traitsOf = traitsById(sources.runtime.specs);
   const queue = await sources.operator.queued?.();
   const pause = createPause();
   const tiles: Tile[] = [];
@@ -89,7 +92,7 @@ async function readTiles(sources: ScreenSources, fleet: Fleet, open: readonly Ru
     const { machine } = member;
     const readiness = lastReadiness(sources.runtime, machine.name);
     const tile: Tile = {
-      ...tileOf(factsOf(machine), member, settingsOf(machine, settings).drill !== undefined, versionsOf),
+      ...tileOf(factsOf(machine), member, settingsOf(machine, settings).drill !== undefined, versionsOf, traitsOf),
       readiness: readiness?.state,
       unprotected: (readiness && isFault(readiness)) || undefined,
     };
@@ -116,7 +119,7 @@ export function withUndo(runs: readonly RunLine[], { members }: Pick<Fleet, "mem
   });
 }
 
-function finishedRuns({ operator, runtime: { store } }: ScreenSources): () => Promise<readonly RunLine[]> {
+function finishedRuns({ operator, runtime: { specs, store } }: ScreenSources): () => Promise<readonly RunLine[]> {
   let known: { readonly position: number; readonly runs: readonly RunLine[] } | undefined;
   return async () => {
     const position = await store.log.position("runs");
@@ -127,6 +130,7 @@ function finishedRuns({ operator, runtime: { store } }: ScreenSources): () => Pr
       runs: await linesOf(
         records.map(({ data }) => data as unknown as RunSummary),
         operator,
+        traitsById(specs),
       ),
     };
     return known.runs;

@@ -13,19 +13,20 @@ import {
   waitsFor,
 } from "#events";
 import { sawReady } from "../../rules/journals.ts";
+import type { TraitsById } from "../../rules/traits.ts";
 import { headlineOf } from "../story.ts";
 import { fieldsOf, findingsOf, probeIn } from "./question.ts";
 import { actWords } from "./steps-to-come.ts";
 import { timeOf } from "./tiles.ts";
 
 /** A run as lists show it. */
-function lineOf(summary: RunSummary): RunLine {
+function lineOf(summary: RunSummary, traitsOf: TraitsById): RunLine {
   const { function: name, guard, key, nextWake, reason, run, startedAt, status, updatedAt } = summary;
   const about = {
     id: run,
     function: name,
     key,
-    says: headlineOf(summary),
+    says: headlineOf(summary, traitsOf),
     startedAt: Date.parse(startedAt),
     updatedAt: Date.parse(updatedAt),
   };
@@ -41,11 +42,19 @@ function lineOf(summary: RunSummary): RunLine {
 const maxCauses = 100;
 
 /** These runs as lists show them, the first ones with their causes. */
-export const linesOf = (runs: readonly RunSummary[], { rollout, story }: Pick<OperatorApi, "rollout" | "story">): Promise<RunLine[]> =>
+export const linesOf = (
+  runs: readonly RunSummary[],
+  { rollout, story }: Pick<OperatorApi, "rollout" | "story">,
+  traitsOf: TraitsById,
+): Promise<RunLine[]> =>
   Promise.all(
     runs.map(async (run, index) => {
       const progress = run.status === "finished" ? undefined : (await rollout?.(run))?.says;
-      return { ...lineOf(run), cause: index < maxCauses ? (await story?.(run))?.cause.text : undefined, ...(progress && { progress }) };
+      return {
+        ...lineOf(run, traitsOf),
+        cause: index < maxCauses ? (await story?.(run))?.cause.text : undefined,
+        ...(progress && { progress }),
+      };
     }),
   );
 
@@ -53,11 +62,11 @@ export const linesOf = (runs: readonly RunSummary[], { rollout, story }: Pick<Op
 const maxSteps = 300;
 
 /** A run's journal, step by step. */
-export function detailsOf(summary: RunSummary, journal: readonly Entry[], site: string): Omit<RunDetails, "toCome"> {
+export function detailsOf(summary: RunSummary, journal: readonly Entry[], site: string, traitsOf: TraitsById): Omit<RunDetails, "toCome"> {
   const waits = waitsFor(journal);
   const steps = stepsOf(journal);
   return {
-    ...lineOf(summary),
+    ...lineOf(summary, traitsOf),
     parent: runOfSource(site, summary.event.source),
     steps: steps.slice(-maxSteps),
     earlier: Math.max(0, steps.length - maxSteps),

@@ -1,6 +1,7 @@
 import { redactDifferences, type ScreenApi } from "#adapters/operator/port.ts";
 import { cached, LightsoutError, type RunSummary, type RuntimeContext, readJournal } from "#events";
 import { dayMs } from "../../fleet/records.ts";
+import { traitsById } from "../../rules/traits.ts";
 import { listGpus } from "../gpus.ts";
 import { createBoard, type ScreenSources, withUndo } from "./board.ts";
 import { detailsOf, linesOf } from "./run.ts";
@@ -23,6 +24,7 @@ function untilChanged({ clock, picture }: Pick<RuntimeContext, "clock" | "pictur
 export function createScreen(sources: ScreenSources): ScreenApi {
   const { operator, ports, runs, runtime } = sources;
   const { clock, site, store } = runtime;
+  const traitsOf = traitsById(runtime.specs);
   return {
     now: () => Math.round(clock.now()),
     board: untilChanged(runtime, createBoard(sources)),
@@ -36,7 +38,7 @@ export function createScreen(sources: ScreenSources): ScreenApi {
       return {
         ...(await machineHistory(name, journals, runtime, ports)),
         gpus,
-        runs: withUndo(await linesOf(found, operator), await ports.capacity.fleet()),
+        runs: withUndo(await linesOf(found, operator, traitsOf), await ports.capacity.fleet()),
       };
     },
     async run(id) {
@@ -45,7 +47,7 @@ export function createScreen(sources: ScreenSources): ScreenApi {
       const { journal, summary } = found;
       const rollout = await operator.rollout?.(summary);
       const story = {
-        ...detailsOf(summary, journal, site),
+        ...detailsOf(summary, journal, site, traitsOf),
         ...(rollout && { rollout }),
         cause: (await operator.story?.(summary))?.cause.text,
       };
@@ -65,7 +67,7 @@ export function createScreen(sources: ScreenSources): ScreenApi {
         left -= 1;
         if (left === 0 || found.length === 100) break;
       }
-      return linesOf(found, operator);
+      return linesOf(found, operator, traitsOf);
     },
   };
 }

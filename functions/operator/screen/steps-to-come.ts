@@ -21,6 +21,7 @@ import { allowsRepair } from "../../repair/rules/repair.ts";
 import { cutQuestion, hungPrefix, isOfWake, sawReady, snapshotStep, storeStep, wentOff } from "../../rules/journals.ts";
 import { allowedLevels, hasBmcThatCuts, type RestartLevel, restartLevels } from "../../rules/ladder.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../../rules/mains.ts";
+import { type RunbookId, traitsOf } from "../../rules/traits.ts";
 import { wakesOnly } from "../../rules/ways.ts";
 import { titleOf } from "../../titles/mod.ts";
 import { fieldsOf, probeIn } from "./question.ts";
@@ -61,7 +62,7 @@ const offVerbs: readonly ActVerb[] = ["os-shutdown", "power-off", "force-off", "
 const optional: readonly ActVerb[] = ["power-off", "force-off", "boot-once", "approve-serving"];
 const throughBmc: readonly ActVerb[] = ["power-off", "force-off", "boot-once", "power-on"];
 /** The functions that wake a sleeper before their own work. */
-const wakeFirst = ["drill", "upgrade", "component-upgrade", "config-apply"];
+const wakeFirst: readonly RunbookId[] = ["drill", "upgrade", "component-upgrade", "config-apply"];
 
 /** What is needed to tell what a run will do. */
 export interface PlanSources {
@@ -76,6 +77,7 @@ type Planned = Pick<Member, "name" | "machine" | "entry" | "power" | "scale">;
 type NamedStep = StepToCome & { readonly verb?: string };
 
 interface Run {
+  readonly id: RunbookId;
   readonly spec: FunctionSpec;
   /** Without the steps of a wake that came first. */
   readonly journal: readonly Entry[];
@@ -95,7 +97,7 @@ const look = (what: string): StepToCome => ({ is: "look", what });
 const uncordon = titleOf("uncordon");
 
 /** What the functions for many machines start runs for. Their plans name the machines. */
-const ofFleet: Readonly<Record<string, readonly StepToCome[]>> = {
+const ofFleet: Partial<Record<RunbookId, readonly StepToCome[]>> = {
   rollout: [act("Upgrade each machine, canaries first"), look("Wait until each is Ready; stop at the first failure")],
   "config-rollout": [
     act("Give each machine its configuration, canaries first; drain and restart only those that the plan marks"),
@@ -131,7 +133,7 @@ const ofFirmware: readonly StepToCome[] = (["flash", "reset-controller", "set-bi
 );
 
 /** The functions that bring a machine into service which another run has cordoned, or which is new. */
-const bringIn = ["wake", "power-on", "battery-back", "install"];
+const bringIn: readonly RunbookId[] = ["wake", "power-on", "battery-back", "install"];
 
 /** The acts that a run of this function can still do, with the checks between them. */
 export const stepsToCome = (...run: Parameters<typeof stepsOf>): StepToCome[] => stepsOf(...run).map(({ verb: _, ...step }) => step);
@@ -146,39 +148,48 @@ function stepsOf(name: string, journal: readonly Entry[], member: Planned | unde
   const [started] = journal;
   const spec = sources.runtime.specs.find(({ id }) => id === name);
   if (!spec || started?.is !== "started" || interruptionOf(journal)) return [];
+  const id = traitsOf(spec).runbook;
   // A site's own function may do each of its acts at any time, and more than once.
-  if (!sources.isBuiltin(spec)) return spec.acts.map((verb) => act(actWords[verb].replace(/^./, (first) => `May ${first.toLowerCase()}`)));
+  if (!id || !sources.isBuiltin(spec))
+    return spec.acts.map((verb) => act(actWords[verb].replace(/^./, (first) => `May ${first.toLowerCase()}`)));
   const bootsImage = member !== undefined && spec.acts.includes("os-reset") && bootsFromImage(member.name, sources.ports);
-  const run = { spec, member, bootsImage, order: started.event.data as Run["order"], journal: journal.filter((entry) => !isOfWake(entry)) };
-  const wake = isAsleep(member?.entry) && wakeFirst.includes(name) ? [act("Wake it")] : [];
+  const run = {
+    id,
+    spec,
+    member,
+    bootsImage,
+    order: started.event.data as Run["order"],
+    journal: journal.filter((entry) => !isOfWake(entry)),
+  };
+  const wake = isAsleep(member?.entry) && wakeFirst.includes(id) ? [act("Wake it")] : [];
   if (isGpuRepair(spec.on.type)) return ofGpuRepair(run, !sources.ports.talos.absent);
   if (isSickRepair(spec.on.type)) return stepsOfRepair(journal, member?.machine, !sources.ports.talos.absent);
-  if (name === "config-apply") return [...wake, ...snapshotOf(run, sources), ...ofConfiguration(run), look("Check for drift")];
-  if (name === "remove") return stepsOfRemoval(journal, member?.machine, actWords);
-  if (name === "firmware-update")
+  if (id === "config-apply") return [...wake, ...snapshotOf(run, sources), ...ofConfiguration(run), look("Check for drift")];
+  if (id === "remove") return stepsOfRemoval(journal, member?.machine, actWords);
+  if (id === "firmware-update")
     return [...snapshotOf(run, sources), ...outOfService(run), ...ofFirmware, ...lastSteps(run), look("Check for drift")];
   if (journal.some((entry) => entry.is === "asked" && entry.step === listDisksStep))
     return [...actsOf(run, (verb) => verb === "boot-once" || verb === "power-on"), look("List its disks")];
-  if (name === "check") return ofCheck(run);
-  if (name === "late-return") return [act("Remove its out-of-service taint, if needed"), ...lastSteps(run)];
-  if (name === "gpu-release") return [act(titleOf("allow GPU pods")), act(`${uncordon}, if needed`)];
-  if (spec.acts.length === 0) return journal.some(({ is }) => is === "decided") ? [] : [...(ofFleet[name] ?? [])];
+  if (id === "check") return ofCheck(run);
+  if (id === "late-return") return [act("Remove its out-of-service taint, if needed"), ...lastSteps(run)];
+  if (id === "gpu-release") return [act(titleOf("allow GPU pods")), act(`${uncordon}, if needed`)];
+  if (spec.acts.length === 0) return journal.some(({ is }) => is === "decided") ? [] : [...(ofFleet[id] ?? [])];
   const cordons = spec.acts.includes("cordon");
   // Without a cluster, a drill calibrates nothing.
-  if (sources.ports.cluster.absent && name === "drill") return [...wake, ...actsOf(run, (verb) => verb !== "os-reboot")];
-  if (sources.ports.cluster.absent || !(cordons || bringIn.includes(name))) return [...wake, ...actsOf(run)];
+  if (sources.ports.cluster.absent && id === "drill") return [...wake, ...actsOf(run, (verb) => verb !== "os-reboot")];
+  if (sources.ports.cluster.absent || !(cordons || bringIn.includes(id))) return [...wake, ...actsOf(run)];
   return [
     ...wake,
     ...snapshotOf(run, sources),
     ...(cordons ? outOfService(run) : []),
-    ...(name === "upgrade" ? ofUpgrade(run) : actsOf(run, (verb) => verb !== "approve-serving")),
+    ...(id === "upgrade" ? ofUpgrade(run) : actsOf(run, (verb) => verb !== "approve-serving")),
     ...lastSteps(run),
   ];
 }
 
 /** A change with a reboot copies etcd first if the cluster is away without the machine. */
-function snapshotOf({ journal, member, order, spec }: Run, { ports }: PlanSources): StepToCome[] {
-  const reboots = ["upgrade", "firmware-update"].includes(spec.id) || (spec.id === "config-apply" && order.reboot === true);
+function snapshotOf({ id, journal, member, order }: Run, { ports }: PlanSources): StepToCome[] {
+  const reboots = id === "upgrade" || id === "firmware-update" || (id === "config-apply" && order.reboot === true);
   const isTaken = journal.some((entry) => entry.is === "done" && entry.step === snapshotStep);
   const isDue = reboots && !isTaken && member !== undefined && isIndispensable(member.name, ports);
   return isDue ? [look(titleOf("take a snapshot of etcd and verify it"))] : [];
@@ -203,8 +214,8 @@ function bootsFromImage(machine: string, { netboot }: PlanSources["ports"]): boo
   }
 }
 
-function outOfService({ journal, order, spec }: Run): StepToCome[] {
-  const drains = spec.id === "sleep" ? order.drain : !order.hard && !spec.acts.includes("taint-out-of-service");
+function outOfService({ id, journal, order, spec }: Run): StepToCome[] {
+  const drains = id === "sleep" ? order.drain : !order.hard && !spec.acts.includes("taint-out-of-service");
   const hasDrained = lastDisruption(journal) !== undefined || journal.some((entry) => entry.is === "done" && entry.step === "drain");
   return [
     ...(hasActed(journal, "cordon") ? [] : [act(actWords.cordon, "cordon")]),
@@ -213,23 +224,23 @@ function outOfService({ journal, order, spec }: Run): StepToCome[] {
 }
 
 /** Only a machine that boots from an image wipes itself. Any other is wiped by what it loads from the network. */
-function inOrder({ bootsImage, spec }: Run): ActVerb[] {
+function inOrder({ bootsImage, id }: Run): ActVerb[] {
   const all = Object.keys(actWords) as ActVerb[];
   // A drill reboots its machine last, to calibrate the boot signal.
-  if (spec.id === "drill") return [...all.filter((verb) => verb !== "os-reboot"), "os-reboot"];
+  if (id === "drill") return [...all.filter((verb) => verb !== "os-reboot"), "os-reboot"];
   return bootsImage ? all : all.flatMap((verb) => (verb === "os-reset" ? [] : verb === "configure" ? (["os-reset", verb] as const) : verb));
 }
 
 function actsOf(run: Run, isWanted: (verb: ActVerb) => boolean = () => true): StepToCome[] {
-  const { order, spec } = run;
+  const { id, order, spec } = run;
   const leftOut = ["cordon", ...needlessActs(run), ...needlessWays(run), ...pastActs(run)];
   const verbs = inOrder(run).filter((verb) => spec.acts.includes(verb) && isWanted(verb) && !leftOut.includes(verb));
   // A machine may start by itself when its mains return, and a cut of outlets frees its storage only if a drill has verified them.
   const unsure = [
     ...optional,
     ...(verbs.includes("mains-on") ? ["power-on", "taint-out-of-service"] : []),
-    ...(spec.id === "revive" ? ["os-shutdown"] : []),
-    ...(spec.id === "drill" ? ["os-reboot"] : []),
+    ...(id === "revive" ? ["os-shutdown"] : []),
+    ...(id === "drill" ? ["os-reboot"] : []),
   ];
   return verbs.flatMap((verb) => {
     const isSure = !unsure.includes(verb) || spec.certain.includes(verb) || (order.hard && verb === "force-off");
@@ -296,50 +307,50 @@ function ofGpuRepair(run: Run, hasTalos: boolean): StepToCome[] {
 }
 
 function lastSteps(run: Run): StepToCome[] {
-  const { journal, member, spec } = run;
-  if (spec.id === "sleep") return member?.scale?.node === "keep" ? [] : [act("Delete the Node until the machine wakes")];
+  const { id, journal, member, spec } = run;
+  if (id === "sleep") return member?.scale?.node === "keep" ? [] : [act("Delete the Node until the machine wakes")];
   const gpus = member?.machine.gpus ? `, with ${member.machine.gpus} of ${member.machine.gpus} GPUs` : "";
-  const returns = spec.id === "revive" ? member?.entry.want !== "off" : spec.aim !== "off";
-  if (!returns || spec.id === "restart-bmc") return [];
+  const returns = id === "revive" ? member?.entry.want !== "off" : spec.aim !== "off";
+  if (!returns || id === "restart-bmc") return [];
   const ready = journal.some(sawReady) ? [] : [look(`Wait until Ready${gpus}`)];
   const back = journal.some((entry) => entry.is === "done" && entry.step === "uncordon") ? [] : [act(uncordon, "uncordon")];
   // A kubelet asks for its certificate only when it has joined.
   const certificate = actsOf(run, (verb) => verb === "approve-serving");
-  if (spec.id === "wake") return [...ready, ...back, ...certificate];
-  const when = ["upgrade", "config-apply", "firmware-update"].includes(spec.id) ? "after" : spec.id === "rebuild" ? "rebuild" : undefined;
-  const occasion = ["node-lost", "recover", "late-return"].includes(spec.id) ? "recovery" : when;
+  if (id === "wake") return [...ready, ...back, ...certificate];
+  const occasion = traitsOf(spec).checks;
   const [jobs, conditions] = checksToCome(occasion ? checksDue(member?.machine, occasion) : []);
-  return [...ready, ...certificate, ...(when ? [look(titleOf("it takes pods"))] : []), ...jobs, ...back, ...conditions];
+  const takesPods = occasion && occasion !== "recovery" ? [look(titleOf("it takes pods"))] : [];
+  return [...ready, ...certificate, ...takesPods, ...jobs, ...back, ...conditions];
 }
 
 /** The acts that this order and this machine rule out. */
-function needlessActs({ journal, member, order, spec }: Run): ActVerb[] {
+function needlessActs({ id, journal, member, order, spec }: Run): ActVerb[] {
   const needless: ActVerb[] = member?.machine.role === "worker" ? ["etcd-remove-member"] : [];
   if (member && !member.machine.bmc) needless.push(...throughBmc);
   if (member && wakesOnly(member.machine)) needless.push("power-off", "force-off", "boot-once");
   // A revival has tried the restart before it asks.
-  if (spec.id === "revive") needless.push("reset-controller");
+  if (id === "revive") needless.push("reset-controller");
   if (order.hard === true) needless.push("os-shutdown", "power-off");
   // Only a lost machine that still answers has its power button pressed before the cut.
   const probed = probeIn(journal);
   if (probed && !fieldsOf(probed.result).isReachable) needless.push("power-off");
   if (order.hard === false) needless.push("force-off");
-  const isOnByThen = member?.power?.state === "on" || wakeFirst.includes(spec.id);
+  const isOnByThen = member?.power?.state === "on" || wakeFirst.includes(id);
   if (isOnByThen && !spec.acts.some((verb) => offVerbs.includes(verb))) needless.push("power-on");
   return needless;
 }
 
 /** The acts on outlets that the run will not do, and the acts of the BMC that the outlets replace. */
-function needlessWays({ journal, member, order, spec }: Run): ActVerb[] {
+function needlessWays({ id, journal, member, order, spec }: Run): ActVerb[] {
   if (!member?.machine.mains) return ["mains-off", "mains-on"];
   const { machine, power } = member;
   const isAsked = journal.some((entry) => entry.is === "asked" && entry.step === cutQuestion);
   const isHard = order.hard === true || spec.certain.includes("force-off");
   const cuts =
-    spec.acts.includes("mains-off") && (isAsked || spec.id === "revive" || hasOnlyOutlets(machine) || (isCutByOutlets(machine) && isHard));
+    spec.acts.includes("mains-off") && (isAsked || id === "revive" || hasOnlyOutlets(machine) || (isCutByOutlets(machine) && isHard));
   const hasNoMains = power?.state === "off" && (isCutByOutlets(machine) || power.raw === noMains);
   if (!cuts) return spec.aim !== "off" && hasNoMains ? ["mains-off"] : ["mains-off", "mains-on"];
-  return ["force-off", ...(spec.id === "drill" ? [] : (["power-off"] as const)), ...(spec.aim === "off" ? (["mains-on"] as const) : [])];
+  return ["force-off", ...(id === "drill" ? [] : (["power-off"] as const)), ...(spec.aim === "off" ? (["mains-on"] as const) : [])];
 }
 
 /** The acts that the run has done or passed. */

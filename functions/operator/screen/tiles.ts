@@ -4,6 +4,7 @@ import { personText, powerFailureText } from "#events";
 import type { Member } from "../../fleet/fleet.ts";
 import { expectedGpus, gpuFaultOf, hasGpuDevices, type MachineFacts, missingGpus, statusOf } from "../../fleet/status.ts";
 import { judgeFault } from "../../gpus/rules/gpu-verdict.ts";
+import type { TraitsById } from "../../rules/traits.ts";
 import { drawOf } from "../capacity.ts";
 import type { VersionsOf } from "../machine-versions.ts";
 
@@ -11,12 +12,12 @@ import type { VersionsOf } from "../machine-versions.ts";
 export const timeOf = (iso: string | undefined): number | undefined => (iso ? Date.parse(iso) : undefined);
 
 /** A machine as lists and maps show it. It holds no age, so it changes only when the machine does. */
-export function tileOf(facts: MachineFacts, member: Member, drilled: boolean, versionsOf: VersionsOf): Tile {
+export function tileOf(facts: MachineFacts, member: Member, drilled: boolean, versionsOf: VersionsOf, traitsOf: TraitsById): Tile {
   const { load, node, run } = facts;
   const status = statusOf(facts);
   const versions = versionsOf(facts, status);
   const { bmc, mains, name, pool, rack } = member.machine;
-  const state = stateIn(words, facts, status);
+  const state = stateIn(words, facts, status, run && (traitsOf(run.function).label ?? run.function));
   const diagnosis = status.diagnosis?.lasting && (state.state === "fault" || state.state === "ready") ? status.diagnosis : undefined;
   return {
     id: name,
@@ -41,44 +42,19 @@ export function tileOf(facts: MachineFacts, member: Member, drilled: boolean, ve
 
 type State = Pick<Tile, "state" | "says" | "why" | "since" | "trouble">;
 
-const doing: Readonly<Record<string, string>> = {
-  "node-lost": "Recovering",
-  recover: "Recovering",
-  repair: "Repairing",
-  "repair-now": "Repairing",
-  "gpu-repair": "Repairing a GPU",
-  "gpu-repair-now": "Repairing a GPU",
-  "reboot-request": "Restarting",
-  "machine-reboot": "Restarting",
-  "power-cycle": "Restarting",
-  "power-on": "Starting",
-  "power-off": "Stopping",
-  wake: "Waking",
-  sleep: "Going to sleep",
-  upgrade: "Upgrading",
-  "config-apply": "Configuring",
-  "firmware-update": "Updating firmware",
-  check: "Checking",
-  rebuild: "Rebuilding",
-  remove: "Being removed",
-  install: "Installing",
-  drill: "In a drill",
-  "restart-bmc": "Restarting its BMC",
-  revive: "Reviving its BMC",
-};
+/** `label` says what the machine's run does. */
+type Wording = Words<(facts: MachineFacts, status: MachineStatus, label: string) => State>;
 
-type Wording = Words<(facts: MachineFacts, status: MachineStatus) => State>;
-
-const stateIn = (wording: Wording, facts: MachineFacts, status: MachineStatus): State =>
-  wordFor(status, wording)?.(facts, status) ?? { state: "unknown", says: "Unknown" };
+const stateIn = (wording: Wording, facts: MachineFacts, status: MachineStatus, label = ""): State =>
+  wordFor(status, wording)?.(facts, status, label) ?? { state: "unknown", says: "Unknown" };
 
 const isLost = ({ states }: MachineStatus): boolean => states.includes("lost");
 const heldBack = ({ run }: MachineFacts): string | undefined =>
   run?.guard === undefined ? undefined : run.guard === "freeze" ? "for the end of the freeze" : run.reason;
 
-function atWork(facts: MachineFacts): State {
-  const [why, name = ""] = [heldBack(facts), facts.run?.function];
-  return { state: "work", says: why ? "Waiting" : (doing[name] ?? name), why };
+function atWork(facts: MachineFacts, _: MachineStatus, label: string): State {
+  const why = heldBack(facts);
+  return { state: "work", says: why ? "Waiting" : label, why };
 }
 
 const ordered =

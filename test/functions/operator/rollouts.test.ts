@@ -5,6 +5,7 @@ import { planEvent } from "#events";
 import { createRollouts } from "#functions/operator/rollouts.ts";
 import { sentenceOf } from "#functions/operator/story.ts";
 import rollout from "#functions/rollout.ts";
+import { traitsById } from "#functions/rules/traits.ts";
 import upgrade from "#functions/upgrade.ts";
 import { startSite } from "../diagnosis/site.ts";
 import { startRig } from "../rig.ts";
@@ -81,7 +82,7 @@ test("a cause that several machines share is shown once", async () => {
   const before = await table(run);
   await rig.ended(run);
   const after = await table(run);
-  const outcome = sentenceOf(await rig.summary(run));
+  const outcome = sentenceOf(await rig.summary(run), traitsById(rig.runtime.specs));
   const text = layOut([...newsLines(before, after), ...rolloutLines(after, outcome), outcome], { columns: 1000, now: 0 }).join("\n");
   expect(text.match(/manifest unknown/g)).toHaveLength(1);
   expect(outcome).toMatch(/w-\d: failed: same cause as w-\d/);

@@ -3,7 +3,7 @@ import { createMemoryStore, createWorker, type GuardSources, runController, star
 import { createHistory } from "#functions/fleet/history.ts";
 import nodeLost from "#functions/node-lost.ts";
 import { recoveryController } from "#functions/recovery/controller.ts";
-import { precedence } from "#functions/rules/precedence.ts";
+import { createPrecedence } from "#functions/rules/precedence.ts";
 import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
 import { guardsOf, type Rig, rack, startRig, untouched } from "../rig.ts";
 
@@ -156,7 +156,15 @@ test.each([-2, 2])(
     const begin = async (mine: ReturnType<typeof time.clock>) => {
       const ports = { ...world.ports, history: createHistory(store, () => clock.now()) };
       const guards = (sources: GuardSources) => guardsOf(sources.runtime, { ports });
-      const worker = createWorker({ site: "test", store, clock: mine, functions: [nodeLost], ports: { ...ports }, guards, precedence });
+      const worker = createWorker({
+        site: "test",
+        store,
+        clock: mine,
+        functions: [nodeLost],
+        ports: { ...ports },
+        guards,
+        precedence: createPrecedence([nodeLost]),
+      });
       const { runtime, runs } = worker;
       await worker.start();
       const stops = [

@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { createMemoryStore, runController } from "#events";
 import { sentenceOf } from "#functions/operator/story.ts";
+import { traitsById } from "#functions/rules/traits.ts";
 import scaleUp from "#functions/scale-up.ts";
 import { scalingController } from "#functions/scaling/controller.ts";
 import { findInCapacity } from "#functions/scaling/problems.ts";
@@ -101,7 +102,7 @@ test("the answer to an order is its result, without a headline about planning", 
   const site = await startAsleep({ machines: alike(1) });
   const run = await site.say("scale-up-requested", { machine: "gpu-1", at: iso(site.clock.now() + 10 * minutes) });
   await site.ended(run);
-  expect(sentenceOf(await site.summary(run))).toMatch(/^ordered: gpu-1 starts at/);
+  expect(sentenceOf(await site.summary(run), traitsById(site.runtime.specs))).toMatch(/^ordered: gpu-1 starts at/);
 });
 
 test.each([

@@ -8,7 +8,7 @@ import { createShed } from "#functions/fleet/shed.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import powerOff from "#functions/power-off.ts";
 import powerOn from "#functions/power-on.ts";
-import { precedence } from "#functions/rules/precedence.ts";
+import { createPrecedence } from "#functions/rules/precedence.ts";
 import { createFakeTime, createFakeUps, createFakeWorld, type FakeMachineOptions } from "#functions/testing/mod.ts";
 import { fedBy, type UpsPolicy } from "#functions/ups/rules/battery.ts";
 import { only, startControllers } from "../controllers.ts";
@@ -51,9 +51,10 @@ export async function startCloset(gpu: Partial<FakeMachineOptions> = {}, cluster
   const spawn = async () => {
     const life = createIncarnation({ store, clock: time.clock(), ports: { ...world.ports, supplies }, onPoint: () => undefined });
     const ports = { ...(life.ports as unknown as Ports), shed: createShed(life.store, () => clock.now()) };
+    const functions = [batteryOff, batteryBack, powerOn, powerOff, powerCycle];
     const worker = createWorker({
-      ...{ site: "test", store: life.store, clock: life.clock, ports, precedence },
-      functions: [batteryOff, batteryBack, powerOn, powerOff, powerCycle],
+      ...{ site: "test", store: life.store, clock: life.clock, ports, precedence: createPrecedence(functions) },
+      functions,
       guards: ({ runtime }) => guardsOf(runtime, { ports }),
     });
     onTestFinished(life.kill);

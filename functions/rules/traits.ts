@@ -1,0 +1,90 @@
+// What guards, precedence and the interfaces need to know about a function. A built-in runbook declares it beside its handler.
+import type { CheckOccasion } from "#adapters/checks/port.ts";
+import type { FunctionSpec } from "#events";
+
+/** The ids of the built-in runbooks. */
+// biome-ignore format: one id to a line would fill a page
+export type RunbookId =
+  | "baseline-accept" | "battery-back" | "battery-off" | "bootstrap" | "check" | "cold-start" | "component-upgrade" | "config-apply"
+  | "config-rollout" | "csr-approver" | "drift-check" | "drift-repair" | "drill" | "drill-each" | "etcd-bootstrap" | "etcd-restore"
+  | "etcd-snapshot" | "firmware-rollout" | "firmware-update" | "gpu-dismiss" | "gpu-fault" | "gpu-release" | "gpu-repair" | "gpu-repair-now"
+  | "install" | "kubernetes-upgrade" | "late-return" | "machine-reboot" | "node-lost" | "power-cycle" | "power-off" | "power-on"
+  | "reboot-request" | "rebuild" | "recover" | "recover-each" | "remove" | "repair" | "repair-now" | "restart-bmc" | "revive" | "rollout"
+  | "scale-up" | "sleep" | "upgrade" | "wake";
+
+/** What a run does to its subject: while it runs, when it has succeeded, and when it had nothing to do. */
+type Phrases = readonly [doing: string, done: string, notDone: string];
+
+/** The phrases "is being …", "was …" and "was not …". */
+export const passive = (done: string): Phrases => [`is being ${done}`, `was ${done}`, `was not ${done}`];
+
+/** How runs are shown. Without these traits, they are shown by the id of their function. */
+export interface DisplayTraits {
+  /** The state of a machine's tile during a run. */
+  readonly label?: string;
+  readonly phrases?: Phrases;
+  /** The subject of the phrases, if the run's key does not name it. */
+  readonly subject?: string;
+  /** Which of the site's checks the approval preview lists. */
+  readonly checks?: CheckOccasion;
+}
+
+/** How a request is treated. These traits also apply to a site's function that listens to the same event. */
+interface RequestTraits {
+  /** `waits`: a run starts only outside quiet hours, unless it was requested with `--now`. */
+  readonly quietHours: "waits" | "ignores";
+  /** Whether it may restart one of only two control planes after `--confirm`. The machine must return with its data. */
+  readonly mayRestartOneOfTwo: boolean;
+  /** What happens to a run when the run that started it stops waiting. `cancel` if nobody would expect it days later. */
+  readonly ifParentTimesOut: "cancel" | "continue";
+  /** It powers a machine on only to wake it before the actual work. */
+  readonly wakesFirst?: boolean;
+  /** It power-cycles a machine whose reboot hangs. That counts as the one power cycle for the failure. */
+  readonly cyclesIfRebootHangs?: boolean;
+}
+
+/** The traits of a runbook that acts, and therefore claims its machine. */
+export interface ActingTraits extends RequestTraits, DisplayTraits {
+  /** A run that works on the `machine` may at any time take it over from one that only changes `cluster-records`. */
+  readonly worksOn: "machine" | "cluster-records";
+  /** The other runbooks from which it may take over at any time. The conditional rules are in precedence.ts. */
+  readonly takesOverFrom: readonly RunbookId[];
+}
+
+/** The traits of any function. */
+export interface Traits extends Omit<ActingTraits, "worksOn"> {
+  /** The runbook that the function is, or replaces. */
+  readonly runbook?: RunbookId;
+  readonly worksOn?: ActingTraits["worksOn"];
+}
+
+/** A function with its traits. They are not in `FunctionSpec`, because that type is public. */
+export interface FunctionWithTraits extends FunctionSpec {
+  readonly traits?: Traits;
+}
+
+/** The traits of a site's own function, and of a function that no longer exists. */
+export const defaultTraits: Traits = { takesOverFrom: [], quietHours: "ignores", mayRestartOneOfTwo: false, ifParentTimesOut: "continue" };
+
+export const traitsOf = (spec: Pick<FunctionWithTraits, "id" | "traits">): Traits => spec.traits ?? defaultTraits;
+
+/** Looks up the traits of a stored run's function. */
+export type TraitsById = (id: string) => Traits;
+
+export function traitsById(functions: readonly FunctionSpec[]): TraitsById {
+  const known = new Map(functions.map((spec) => [spec.id, traitsOf(spec)]));
+  return (id) => known.get(id) ?? defaultTraits;
+}
+
+/**
+ * The traits of a site's function. A replacement inherits all traits. Any other function on a built-in event gets only those of the
+ * request, and a function that shares only its id with a runbook gets none.
+ */
+export function inheritedTraits({ id, on }: FunctionSpec, runbooks: readonly FunctionSpec[]): Traits {
+  const runbook = runbooks.find((one) => one.on === on);
+  if (!runbook) return defaultTraits;
+  if (runbook.id === id) return traitsOf(runbook);
+  const { quietHours, mayRestartOneOfTwo, ifParentTimesOut, wakesFirst = false, cyclesIfRebootHangs = false } = traitsOf(runbook);
+  const ofRequest: Required<RequestTraits> = { quietHours, mayRestartOneOfTwo, ifParentTimesOut, wakesFirst, cyclesIfRebootHangs };
+  return { ...defaultTraits, ...ofRequest };
+}
