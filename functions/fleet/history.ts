@@ -16,8 +16,10 @@ import {
   upgradeRolledBack,
 } from "#events";
 import type { ConfigChange } from "../diagnosis/rules/diagnosis-facts.ts";
+// biome-ignore lint/style/noRestrictedImports: a known dependency on a feature; add no others
 import { type Comparison, storeDrift } from "../firmware/drift-records.ts";
 import { readPatterns } from "../outages/records.ts";
+// biome-ignore lint/style/noRestrictedImports: a known dependency on a feature; add no others
 import { createEvidence, type Evidence } from "../recovery/evidence.ts";
 import { longestBoot } from "../recovery/rules/patience.ts";
 import { targetIn } from "../rules/journals.ts";

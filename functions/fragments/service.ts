@@ -13,6 +13,7 @@ import {
   withTimeout,
 } from "#events";
 import type { Ports } from "../define.ts";
+// biome-ignore lint/style/noRestrictedImports: a known dependency on a feature; add no others
 import { isServing, nodeWithGpus } from "../gpus/offered.ts";
 import { bootTimeout } from "../probes/lost.ts";
 import { outletStates } from "../probes/mains.ts";

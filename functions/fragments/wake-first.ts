@@ -1,6 +1,7 @@
 import type { Step } from "#events";
 import type { Sleep } from "../fleet/records.ts";
 import { wakePrefix } from "../rules/journals.ts";
+// biome-ignore lint/style/noRestrictedImports: a known dependency on a feature; add no others
 import { disturbedQuestion, type Waking, wakeSleeper } from "../scaling/steps/waking.ts";
 import { uncordon } from "./service.ts";
 import { prefixed } from "./steps.ts";

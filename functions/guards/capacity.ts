@@ -2,6 +2,7 @@ import { type ActIntent, filterAsync, type Guard, type GuardSources } from "#eve
 import type { Ports } from "../define.ts";
 import { sleeps } from "../rules/acts.ts";
 import { type Answer, allow, refuse } from "../rules/verdict.ts";
+// biome-ignore lint/style/noRestrictedImports: a known dependency on a feature; add no others
 import { createOutcomeRecorder } from "../scaling/outcomes.ts";
 
 /**

@@ -1,5 +1,6 @@
 import { type ActIntent, cached, type Guard, repairDue } from "#events";
 import type { Ports } from "../define.ts";
+// biome-ignore lint/style/noRestrictedImports: a known dependency on a feature; add no others
 import { type StormRuntime, sickStorms, stormyGroups } from "../repair/storms.ts";
 import { fleet, nextStorms } from "../rules/storms.ts";
 import { allow, wait } from "../rules/verdict.ts";

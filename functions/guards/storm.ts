@@ -1,5 +1,6 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { type ActIntent, type Clock, cached, type Guard, type Storm } from "#events";
+// biome-ignore lint/style/noRestrictedImports: a known dependency on a feature; add no others
 import { type OutageSources, readStorms } from "../recovery/outage.ts";
 import { isUnattended, mayStopWork, recovers } from "../rules/acts.ts";
 import type { StormLimits } from "../rules/storms.ts";
