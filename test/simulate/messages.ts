@@ -1,5 +1,6 @@
 import type { Message } from "#adapters/chat/port.ts";
-import { type Fact, frozenByLightsout } from "#events";
+import { type Fact, frozenByLightsout, harmless } from "#events";
+import { formatIsoTimes } from "#plain";
 import type { Shown } from "./attention.ts";
 import type { Site } from "./invariants.ts";
 import { type OnCall, type Press, people, type Version } from "./on-call.ts";
@@ -143,11 +144,24 @@ function isLeftAlone(machine: string, { freeze, holds }: Shown, { presses, versi
 }
 
 function allows({ does, read, wasOver }: Press, { data, type }: StoredEvent, question?: { ask: string; at: number }): boolean {
-  const { lines, machines, text } = read.message;
+  const { machines } = read.message;
   if (type === "freeze-requested") return does === "freeze" && !wasOver;
   if (type === "hold-requested") return does === "hold" && !wasOver && machines.includes(data.name ?? "");
   if (!question || question.at > read.at) return false;
-  return data.approve ? does === "approve" && [text, ...lines].includes(question.ask.replaceAll("\n", " ")) : does === "refuse";
+  return data.approve ? does === "approve" && showsQuestion(read.message, question.ask) : does === "refuse";
+}
+
+/** How a message writes a time: in the site's time zone, with a date. */
+const localTime = String.raw`[\w ,]*\d\d:\d\d`;
+
+/**
+ * Whether a message shows this question whole, on a line of its own. The evidence is what the phone shows, because the notifier's record of
+ * its buttons is the thing under test. No wording is fixed here: the question comes from the journal.
+ */
+function showsQuestion({ lines, text }: Message, ask: string): boolean {
+  const parts = formatIsoTimes(harmless(ask.replaceAll("\n", " ")), () => "\n").split("\n");
+  const pattern = new RegExp(`^${parts.map((part) => part.replace(/\W/g, "\\$&")).join(localTime)}$`);
+  return [text, ...lines].some((line) => pattern.test(line));
 }
 
 function falselyBack({ at, message }: Version, { world }: Site): string | undefined {
