@@ -1,4 +1,5 @@
 import { randomUUID } from "node:crypto";
+import type { ActCode } from "./act-code.ts";
 import type { Clock } from "./clock.ts";
 import { type CloudEvent, stableId } from "./define-event.ts";
 import { explain, LightsoutError, TerminalError } from "./errors.ts";
@@ -56,8 +57,17 @@ export type RunStatus = "ok" | "failed" | "refused" | "observed" | "denied" | "c
  * needed, or somebody else had done it. `unknown-gpu`: a repair gave up without knowing which card is faulty. `rolled-back`: the machine
  * runs its old version again. `not-booted`: the machine was started or restarted, and has not come up in time. `check-failed`: it
  * is up, but takes no pods or has failed one of its checks. `rejected`: the Kubernetes API rejected its cordon or label.
+ * `not-cold`: the machine runs the new version, but the requested cold boot was not tested.
  */
-export type OutcomeCode = "unanswered" | "needless" | "unknown-gpu" | "rolled-back" | "not-booted" | "check-failed" | "rejected";
+export type OutcomeCode =
+  | "unanswered"
+  | "needless"
+  | "unknown-gpu"
+  | "rolled-back"
+  | "not-booted"
+  | "check-failed"
+  | "rejected"
+  | "not-cold";
 /** Why a journal is not replayed: another revision of its function wrote it, or it comes from a backup. */
 export type InterruptionCause = "revision" | "restored";
 export type ResumeDecision = "happened" | "did-not-happen" | "abandon";
@@ -167,6 +177,8 @@ export type Fact =
       readonly attempt: number;
       readonly result: ActResult;
       readonly seen: string;
+      /** Read it with `codeOfAct`, because older journals lack it. */
+      readonly code?: ActCode;
       readonly position: number;
       /** Set if this does not count as an attempt: nothing was sent for a reason outside the machine, or a person said so. */
       readonly sent?: false;

@@ -1,3 +1,4 @@
+export type { ActCode } from "./act-code.ts";
 export { byHand } from "./attention/advice.ts";
 export { type Action, type Command, commandText, lightsout, program, type Verb } from "./attention/command.ts";
 export type { DiagnosedMachine } from "./attention/diagnosed.ts";
@@ -119,7 +120,7 @@ export { cached, memoize, shareReadings } from "./memoize.ts";
 export { createMemoryStore } from "./memory-store.ts";
 export { edits, nearest } from "./nearest.ts";
 export { whyNotAt } from "./ordered-time.ts";
-export { endingText, isEndedByPerson, outcomeOfEnd, outcomeOfRun, outcomeText, type RunOutcome } from "./outcome.ts";
+export { codeOfAct, endingText, isEndedByPerson, outcomeOfEnd, outcomeOfRun, outcomeText, type RunOutcome } from "./outcome.ts";
 export { type PauseSetting, pausesIn } from "./pauses.ts";
 export { personText } from "./person-text.ts";
 export { bmcFailureText, type PowerFailure, powerFailureOf, powerFailureText } from "./power-failure.ts";

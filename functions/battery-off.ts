@@ -21,7 +21,7 @@ import { noteWakeUndone } from "./scaling/steps/falling-asleep.ts";
 export default defineRunbook(
   {
     id: "battery-off",
-    revision: 3,
+    revision: 4,
     ifInterrupted: beginningAnew,
     on: batteryOffRequested,
     uses: ["inventory", "power", "os", "talos", "shed", "capacity", "policy", "mains", "drills"],

@@ -10,7 +10,7 @@ import { defineRunbook } from "./runbook.ts";
 export default defineRunbook(
   {
     id: "bootstrap",
-    revision: 3,
+    revision: 4,
     on: bootstrapRequested,
     uses: ["inventory", "power", "cluster", "talos", "configs", "childRuns", "cni", "kubeconfig", "policy", "restrictions"],
     timeout: "3d",

@@ -12,7 +12,7 @@ import { proveComponent, requireNotNewer, requireNotOlder, withVersion } from ".
 export default defineRunbook(
   {
     id: "component-upgrade",
-    revision: 3,
+    revision: 4,
     ifInterrupted: beginningAnew,
     on: componentUpgradeRequested,
     uses: changingPorts,

@@ -1,4 +1,4 @@
-import { configApplyRequested, driftCheckRequested, listed, RefusedError, type Step } from "#events";
+import { configApplyRequested, driftCheckRequested, listed, type Step } from "#events";
 import type { Ports } from "./define.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { checkBeforeChange, checkInService, checkWhenDrained, returnChecked } from "./fragments/checks.ts";
@@ -6,11 +6,11 @@ import { cordonAndDrain } from "./fragments/drain.ts";
 import { orBackInService } from "./fragments/service.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
 import { changingPorts, wakeFirst } from "./fragments/wake-first.ts";
-import { alreadyConfigured, storeStep } from "./rules/journals.ts";
+import { storeStep } from "./rules/journals.ts";
 import { passive } from "./rules/traits.ts";
 import { defineRunbook } from "./runbook.ts";
 import { stage } from "./upgrade/steps/apply-config.ts";
-import { digestOf, readChange } from "./upgrade/steps/config-change.ts";
+import { cannotApply, digestOf, readChange } from "./upgrade/steps/config-change.ts";
 import { correct } from "./upgrade/steps/config-correction.ts";
 import { flawOf, readUnapplied } from "./upgrade/steps/config-health.ts";
 import { type Applying, tryThenKeep, untilTrialsEnd } from "./upgrade/steps/config-trial.ts";
@@ -23,7 +23,7 @@ import { renewSnapshot, snapshotIfIndispensable } from "./upgrade/steps/small-cl
 export default defineRunbook(
   {
     id: "config-apply",
-    revision: 3,
+    revision: 4,
     ifInterrupted: { after: ["apply-config", "os-reboot"] },
     on: configApplyRequested,
     uses: [...changingPorts, "storage", "snapshots", "restrictions"],
@@ -52,10 +52,9 @@ export default defineRunbook(
     if (!change) {
       await finishOwnChange(machine, step, ports);
       step.endsAs("needless");
-      return alreadyConfigured;
+      return "it already runs the declared configuration";
     }
-    const refuse = (why: string, hint: string) =>
-      new RefusedError(`Cannot apply the declared configuration to ${machine}: ${why}`, { hint });
+    const refuse = (why: string, hint: string) => cannotApply(machine, why, hint);
     if (digestOf(change) !== digest || (change.needsReboot && !reboots))
       throw refuse("the diff has changed since it was approved", `lightsout config apply ${machine} --plan`);
     if (!isCorrection) {

@@ -1,6 +1,5 @@
 import { configRolloutRequested, orderedBy } from "#events";
 import { machinesIn } from "./fragments/rollout-plan.ts";
-import { alreadyConfigured } from "./rules/journals.ts";
 import { passive } from "./rules/traits.ts";
 import { defineRunbook } from "./runbook.ts";
 import { subjects } from "./upgrade/rules/rollout-plan.ts";
@@ -16,7 +15,7 @@ const subject = subjects["config-rollout"];
 export default defineRunbook(
   {
     id: "config-rollout",
-    revision: 2,
+    revision: 3,
     on: configRolloutRequested,
     uses: [...rolloutUses, "snapshots"],
     timeout: "30d",
@@ -50,7 +49,6 @@ export default defineRunbook(
         }),
         whyNotCanary: (one) =>
           needsBootTest(one, request) && !one.reboots ? "its canary was skipped, so no reboot has tested the change" : undefined,
-        hasTested: ({ reason }) => reason !== alreadyConfigured,
         keeps: async ({ machine, to }, signal) => (await runningFingerprint(machine, ports, signal)) === to,
       },
       step,

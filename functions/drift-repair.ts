@@ -5,14 +5,13 @@ import { agreeToEvict, unlessItEvictsMore } from "./drift/steps/evicting.ts";
 import { settleNode } from "./drift/steps/settle.ts";
 import { beginningAnew } from "./fragments/bring-back.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
-import { evictsMore } from "./rules/journals.ts";
 import { defineRunbook } from "./runbook.ts";
 
 /** Repair what the policy allows: the Node's labels and taints. Everything else is only reported. */
 export default defineRunbook(
   {
     id: "drift-repair",
-    revision: 3,
+    revision: 4,
     ifInterrupted: beginningAnew,
     on: driftFound,
     uses: ["inventory", "cluster", "configs", "history", "policy", "capacity"],
@@ -42,8 +41,8 @@ export default defineRunbook(
       const again = times === 1 ? "" : ` (${times})`;
       const act = allowed.includes("taints") ? unlessItEvictsMore(repair, await agreeToEvict(machine, again, step, ports), ports) : repair;
       if (times === 1) await agreeToRepeat(machine, allowed, step, ports);
-      const { seen } = await step.act(`put ${allowed.join(" and ")} right${again}`, act, { attempts: 5 });
-      if (seen !== evictsMore) return step.endsAs(undefined, `its ${allowed.join(" and ")}${remains ? `; ${remains}` : ""}`);
+      const { code } = await step.act(`put ${allowed.join(" and ")} right${again}`, act, { attempts: 5 });
+      if (code !== "evicts-more") return step.endsAs(undefined, `its ${allowed.join(" and ")}${remains ? `; ${remains}` : ""}`);
     }
   },
 );

@@ -8,7 +8,7 @@ import { defineRunbook } from "./runbook.ts";
 export default defineRunbook(
   {
     id: "drill-each",
-    revision: 2,
+    revision: 3,
     on: drillsRequested,
     uses: ["inventory", "mains", "drills", "restrictions", "childRuns", "history", "policy"],
     timeout: "30d",

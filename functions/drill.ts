@@ -22,7 +22,7 @@ import { defineRunbook } from "./runbook.ts";
 export default defineRunbook(
   {
     id: "drill",
-    revision: 3,
+    revision: 4,
     ifInterrupted: {
       after: takingDown,
       async finish(run) {

@@ -3,14 +3,13 @@ import { memberHealthy } from "./fragments/joined.ts";
 import { onlyIf } from "./fragments/steps.ts";
 import { requireRestorable, uploadSnapshot } from "./install/steps/restore.ts";
 import { startEtcd } from "./install/steps/start-etcd.ts";
-import { failedToStart, notOurs } from "./rules/journals.ts";
 import { defineRunbook } from "./runbook.ts";
 
 /** Start etcd on its first member: never if etcd already runs somewhere, and never twice. */
 export default defineRunbook(
   {
     id: "etcd-bootstrap",
-    revision: 3,
+    revision: 4,
     ifInterrupted: {
       after: ["bootstrap"],
       async finish({ acts, machine, ports, step }) {
@@ -40,10 +39,10 @@ export default defineRunbook(
     if (snapshot !== undefined) await uploadSnapshot(machine, snapshot, agreed?.sha256, step, ports);
     const start = startEtcd(machine, snapshot !== undefined, ports);
     const act = agreed ? onlyIf((signal) => requireRestorable(machine, agreed, ports, signal), start) : start;
-    const { seen } = await step.act("start etcd", act, { attempts: 60 });
-    if (snapshot !== undefined && seen.endsWith(notOurs))
+    const { code, seen } = await step.act("start etcd", act, { attempts: 60 });
+    if (snapshot !== undefined && code === "etcd-running")
       throw new RefusedError(`${snapshot} was not restored: ${seen}`, { hint: "Somebody else has started etcd" });
-    if (seen.startsWith(failedToStart)) {
+    if (code === "etcd-failed") {
       const other = snapshot === undefined ? "" : `. If ${snapshot} is broken, restore another snapshot: docs/how-to/restore-etcd.md`;
       throw new TerminalError(seen, { hint: `talosctl -n ${machine} service etcd${other}` });
     }

@@ -10,7 +10,7 @@ import { defineRunbook } from "./runbook.ts";
 export default defineRunbook(
   {
     id: "etcd-restore",
-    revision: 3,
+    revision: 4,
     ifInterrupted: {
       after: [],
       async finish({ event, ports, step }) {

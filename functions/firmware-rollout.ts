@@ -1,6 +1,5 @@
 import { firmwareRolloutRequested } from "#events";
 import { compareFirmware } from "./firmware/read.ts";
-import { alreadyUpdated } from "./firmware/rules/journal.ts";
 import { approvalStep, planFirmwareRollout, questionOf } from "./firmware/steps/plan.ts";
 import { passive } from "./rules/traits.ts";
 import { defineRunbook } from "./runbook.ts";
@@ -14,7 +13,7 @@ const subject = subjects["firmware-rollout"];
 export default defineRunbook(
   {
     id: "firmware-rollout",
-    revision: 1,
+    revision: 2,
     on: firmwareRolloutRequested,
     uses: [...rolloutUses, "power", "snapshots"],
     timeout: "30d",
@@ -31,7 +30,6 @@ export default defineRunbook(
         now,
         anySystem: true,
         dataFor: ({ machine }) => ({ machine, now, ...(confirm === machine && { confirm }) }),
-        hasTested: ({ reason }) => reason !== alreadyUpdated,
         keeps: async ({ machine }, signal) => (await compareFirmware(machine, ports, signal)).differences.every(({ isManual }) => isManual),
       },
       step,

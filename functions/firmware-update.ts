@@ -1,6 +1,5 @@
 import { driftCheckRequested, firmwareUpdateRequested } from "#events";
 import { changeText } from "./firmware/rules/change.ts";
-import { alreadyUpdated } from "./firmware/rules/journal.ts";
 import { applyImage, applySettings } from "./firmware/steps/apply.ts";
 import { readApprovedChange, requireSameChange } from "./firmware/steps/plan.ts";
 import { drillAgain, isDrillOutdated } from "./firmware/steps/power-cycle.ts";
@@ -19,7 +18,7 @@ import { renewSnapshot, snapshotIfIndispensable } from "./upgrade/steps/small-cl
 export default defineRunbook(
   {
     id: "firmware-update",
-    revision: 1,
+    revision: 2,
     ifInterrupted: { after: ["flash", "set-bios", ...takingDown] },
     on: firmwareUpdateRequested,
     uses: [...rolloutUses, "power", "mains", "os", "netboot", "drills", "snapshots"],
@@ -42,7 +41,7 @@ export default defineRunbook(
     const change = await readApprovedChange(event, step, ports);
     if (!change) {
       step.endsAs("needless");
-      return alreadyUpdated;
+      return "it already runs the declared firmware";
     }
     const proof = await checkBeforeChange(machine, step, ports);
     const snapshot = await snapshotIfIndispensable(machine, step, ports);

@@ -9,7 +9,7 @@ import { defineRunbook } from "./runbook.ts";
 export default defineRunbook(
   {
     id: "gpu-repair-now",
-    revision: 3,
+    revision: 4,
     ifInterrupted: restartRunAfterBoot,
     on: gpuRepairRequested,
     uses: repairPorts,

@@ -28,7 +28,7 @@ const needsRestart = ({ next }: State) => restartLevels.some((level) => level ==
 export default defineRunbook(
   {
     id: "gpu-repair",
-    revision: 3,
+    revision: 4,
     ifInterrupted: restartRunAfterBoot,
     on: gpuRepairDue,
     uses: repairPorts,

@@ -11,7 +11,7 @@ import { planKubernetes, pullImages, requireControlPlaneImages, switchOnFirst } 
 export default defineRunbook(
   {
     id: "kubernetes-upgrade",
-    revision: 3,
+    revision: 4,
     on: kubernetesUpgradeRequested,
     uses: ["inventory", "cluster", "talos", "configs", "power", "restrictions", "childRuns", "policy", "history", "capacity"],
     timeout: "48h",

@@ -19,7 +19,7 @@ import { defineRunbook } from "./runbook.ts";
 export default defineRunbook(
   {
     id: "machine-reboot",
-    revision: 1,
+    revision: 2,
     ifInterrupted: finishingRestart,
     on: machineRebootRequested,
     uses: ["inventory", "power", "cluster", "os", "storage", "talos", "netboot", "history", "policy", "mains", "drills", "restrictions"],

@@ -32,7 +32,7 @@ export {
 // Events, steps and acts.
 
 export {
-  type Act, type ActIntent, type ActOutcome, type ActVerb, type Approval, type ApprovalKind, type Approvals, admit, type CloudEvent,
+  type Act, type ActCode, type ActIntent, type ActOutcome, type ActVerb, type Approval, type ApprovalKind, type Approvals, admit, type CloudEvent,
   type Contender, canonical, cutsPower, DeniedError, DeviceError, type DeviceErrorCode, type Duration, defineEvent, durationPattern,
   type Effect, type EventDefinition, effectOf, explain, type FunctionSpec, GateClosedError, type Guard, type HandlerContext, humanDuration,
   type Incoming, type Intent, isDuration, isObject, isSameJson, type Json, jsonOf, type Lane, LightsoutError, messageOf, milliseconds,

@@ -28,7 +28,7 @@ const results = {
 export default defineRunbook(
   {
     id: "node-lost",
-    revision: 3,
+    revision: 4,
     ifInterrupted: finishingRecovery,
     on: nodeLost,
     uses: [

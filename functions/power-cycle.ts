@@ -14,7 +14,6 @@ import { askIfSwitchedOff, refuseIfOff, switchOff } from "./fragments/switch-off
 import { switchOn } from "./fragments/switch-on.ts";
 import { requireWayToSwitchOff } from "./fragments/wake-only.ts";
 import { type BootSeen, lookAtBoot } from "./probes/start.ts";
-import { isFulfilled } from "./rules/journals.ts";
 import { passive } from "./rules/traits.ts";
 import { defineRunbook } from "./runbook.ts";
 
@@ -25,7 +24,7 @@ import { defineRunbook } from "./runbook.ts";
 export default defineRunbook(
   {
     id: "power-cycle",
-    revision: 3,
+    revision: 4,
     ifInterrupted: finishingRestart,
     on: powerCycle,
     uses: [
@@ -104,8 +103,8 @@ async function cycle(machine: string, hard: boolean, since: StartedSince, step: 
   const { power, undone } = await takeOutOfService(machine, step, ports, hard);
   if (!hard && power !== "off") await detachedOrAgreed(machine, step, ports);
   if (power !== "off" || undone === undefined) {
-    const { result, seen } = await switchOff(machine, hard, step, ports, power === "off" ? onSince(since) : since);
-    if (isFulfilled(seen)) return { message: seen, isNeedless: true };
+    const { code, result, seen } = await switchOff(machine, hard, step, ports, power === "off" ? onSince(since, machine) : since);
+    if (code === "restarted") return { message: seen, isNeedless: true };
     if (result === "already" && power === "on") await askIfSwitchedOff(machine, step);
   }
   await restoreIfAsleep(machine, step, ports);

@@ -13,7 +13,7 @@ import { defineRunbook } from "./runbook.ts";
 export default defineRunbook(
   {
     id: "power-off",
-    revision: 3,
+    revision: 4,
     ifInterrupted: beginningAnew,
     on: powerOffRequested,
     uses: ["inventory", "power", "cluster", "os", "storage", "talos", "mains", "drills", "restrictions"],
@@ -29,6 +29,7 @@ export default defineRunbook(
       mayRestartOneOfTwo: false,
       ifParentTimesOut: "continue",
       label: "Stopping",
+      undo: "on",
       phrases: passive("powered off"),
     },
   },

@@ -42,6 +42,7 @@ export default defineRunbook(
       mayRestartOneOfTwo: false,
       ifParentTimesOut: "continue",
       label: "Starting",
+      undo: "off",
       phrases: passive("powered on"),
     },
   },

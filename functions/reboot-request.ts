@@ -20,7 +20,7 @@ import { defineRunbook } from "./runbook.ts";
 export default defineRunbook(
   {
     id: "reboot-request",
-    revision: 3,
+    revision: 4,
     ifInterrupted: {
       after: takingDown,
       async finish(run) {

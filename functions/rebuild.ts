@@ -14,7 +14,7 @@ import { defineRunbook } from "./runbook.ts";
 export default defineRunbook(
   {
     id: "rebuild",
-    revision: 3,
+    revision: 4,
     ifInterrupted: { after: ["etcd-remove-member", "os-reset", "force-off", "boot-once", "power-on", "configure"] },
     on: rebuildRequested,
     uses: [

@@ -6,7 +6,7 @@ import { defineRunbook } from "./runbook.ts";
 export default defineRunbook(
   {
     id: "recover-each",
-    revision: 2,
+    revision: 3,
     on: recoveriesRequested,
     uses: ["cluster", "childRuns"],
     timeout: "7d",

@@ -11,7 +11,7 @@ import { defineRunbook } from "./runbook.ts";
 export default defineRunbook(
   {
     id: "recover",
-    revision: 3,
+    revision: 4,
     ifInterrupted: finishingRecovery,
     on: recoveryRequested,
     uses: nodeLost.uses as readonly (keyof Ports)[],

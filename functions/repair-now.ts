@@ -11,7 +11,7 @@ import { defineRunbook } from "./runbook.ts";
 export default defineRunbook(
   {
     id: "repair-now",
-    revision: 2,
+    revision: 3,
     ifInterrupted: restartRunAfterBoot,
     on: repairRequested,
     uses: repair.uses as readonly (keyof Ports)[],

@@ -13,7 +13,7 @@ import { defineRunbook } from "./runbook.ts";
 export default defineRunbook(
   {
     id: "repair",
-    revision: 2,
+    revision: 3,
     ifInterrupted: restartRunAfterBoot,
     on: repairDue,
     uses: [

@@ -20,7 +20,7 @@ import { defineRunbook } from "./runbook.ts";
 export default defineRunbook(
   {
     id: "revive",
-    revision: 3,
+    revision: 4,
     ifInterrupted: {
       after: ["mains-off"],
       async finish(run) {

@@ -1,7 +1,6 @@
 import { listed, rolloutRequested } from "#events";
 import { canariesText, cycleText, paceText, planRollout } from "./fragments/rollout-plan.ts";
 import { changesText } from "./fragments/system-question.ts";
-import { notStartedCold } from "./rules/journals.ts";
 import { passive } from "./rules/traits.ts";
 import { defineRunbook } from "./runbook.ts";
 import { type RolloutPlan, subjects } from "./upgrade/rules/rollout-plan.ts";
@@ -16,7 +15,7 @@ const subject = subjects.rollout;
 export default defineRunbook(
   {
     id: "rollout",
-    revision: 3,
+    revision: 4,
     on: rolloutRequested,
     uses: rolloutUses,
     timeout: "30d",
@@ -58,7 +57,6 @@ export default defineRunbook(
           reason: "rollout",
           now,
         }),
-        hasTested: ({ reason }) => reason !== notStartedCold,
         keeps: async ({ machine, to }, signal) => (await runningAnywhere(machine, ports, signal)).version === to,
       },
       step,

@@ -30,7 +30,7 @@ const isAsleep = async (machine: string, { capacity }: Pick<Ports, "capacity">):
 export default defineRunbook(
   {
     id: "sleep",
-    revision: 3,
+    revision: 4,
     ifInterrupted: {
       after: ["cordon", "os-shutdown", "power-off", "mains-off"],
       async finish(run) {
@@ -72,6 +72,7 @@ export default defineRunbook(
       mayRestartOneOfTwo: false,
       ifParentTimesOut: "continue",
       label: "Going to sleep",
+      undo: "wake",
       phrases: ["is going to sleep", "went to sleep", "did not go to sleep"],
     },
   },

@@ -6,10 +6,9 @@ import { forfeitLeadership } from "./fragments/etcd.ts";
 import { uncordon, untaint } from "./fragments/service.ts";
 import { failIfMisconfigured } from "./fragments/talos-health.ts";
 import { changingPorts } from "./fragments/wake-first.ts";
-import { notStartedCold } from "./rules/journals.ts";
 import { passive } from "./rules/traits.ts";
 import { defineRunbook } from "./runbook.ts";
-import { finishUpgrade } from "./upgrade/steps/finish-upgrade.ts";
+import { finishUpgrade, notStartedCold } from "./upgrade/steps/finish-upgrade.ts";
 import { cycledText } from "./upgrade/steps/hung-reboot.ts";
 import { movedText } from "./upgrade/steps/moved.ts";
 import { startNewSystem } from "./upgrade/steps/new-system.ts";
@@ -21,7 +20,7 @@ import { wakeAndPlan } from "./upgrade/steps/upgrade-plan.ts";
 export default defineRunbook(
   {
     id: "upgrade",
-    revision: 3,
+    revision: 4,
     ifInterrupted: { after: ["upgrade", "os-reboot"], finish: finishUpgrade },
     on: upgradeRequested,
     uses: [...changingPorts, "storage", "childRuns", "snapshots"],
@@ -82,8 +81,12 @@ export default defineRunbook(
     const proven = () => ({ profile: ports.configs.declared(machine).profile, version: target.version, schematic: target.schematic });
     if (ports.policy.scale.size > 0) await step.run("sleepers may wake with this system", () => ports.capacity.noteProven(proven()));
     const cycled = outcome.wasCycled ? cycledText : "";
-    step.endsAs(undefined, `${change(before.version, target.version)}${cycled}${movedText(machine, outcome.movedTo, ports)}`);
-    return cold && started.restart !== "ours" ? notStartedCold : undefined;
+    const lacksColdBoot = cold && started.restart !== "ours";
+    step.endsAs(
+      lacksColdBoot ? "not-cold" : undefined,
+      `${change(before.version, target.version)}${cycled}${movedText(machine, outcome.movedTo, ports)}`,
+    );
+    return lacksColdBoot ? notStartedCold : undefined;
   },
 );
 

@@ -3,9 +3,8 @@ import { beginningAnew } from "./fragments/bring-back.ts";
 import { isColdStart } from "./fragments/cold-start.ts";
 import { uncordon } from "./fragments/service.ts";
 import { requireTalosRunning } from "./fragments/talos-health.ts";
-import { unneeded } from "./rules/journals.ts";
 import { defineRunbook } from "./runbook.ts";
-import { certifyKubelet, sleepOf, untilPodsArrive, wakeSleeper } from "./scaling/steps/waking.ts";
+import { certifyKubelet, sleepOf, unneeded, untilPodsArrive, wakeSleeper } from "./scaling/steps/waking.ts";
 
 /**
  * Wake a sleeping machine: restore its Node, power it on, check that its system and GPUs are unchanged, and uncordon it. A machine that
@@ -14,7 +13,7 @@ import { certifyKubelet, sleepOf, untilPodsArrive, wakeSleeper } from "./scaling
 export default defineRunbook(
   {
     id: "wake",
-    revision: 3,
+    revision: 4,
     ifInterrupted: beginningAnew,
     on: wakeRequested,
     uses: [
@@ -43,6 +42,7 @@ export default defineRunbook(
       mayRestartOneOfTwo: false,
       ifParentTimesOut: "continue",
       label: "Waking",
+      undo: "sleep",
       phrases: ["is waking", "was woken", "was not woken"],
     },
   },

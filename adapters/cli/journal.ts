@@ -141,7 +141,7 @@ function entryText(entry: Entry, cause: string | undefined, isBrief: boolean): s
     case "resumed":
       return `resumed; checking whether this took effect: ${stepText(entry)}`;
     case "outcome":
-      return `${outcomeText(entry.result)}  ${stepText(entry, isBrief && entry.result === "done" ? "" : entry.seen)}`;
+      return `${entry.code === "not-needed" ? "not needed" : outcomeText(entry.result)}  ${stepText(entry, isBrief && entry.result === "done" ? "" : entry.seen)}`;
     case "judged":
       return `guards  ${stepText(entry)}${blocking(entry.verdicts).length === 0 ? ": no guard blocks" : ":"}`;
     case "asked":

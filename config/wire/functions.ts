@@ -206,11 +206,11 @@ export function shadowedBy(functions: readonly FunctionSpec[]): string[] {
   return [...new Set([...ids, ...own.filter(({ on }) => shadowsBuiltin(on)).map(({ on }) => `the event ${on.type}`)])];
 }
 
-/** Returns the id of the function that handles an event. Throws `LO_FUNCTION` if there is none. */
-export const functionIdFor =
+/** Returns the function that handles an event. Throws `LO_FUNCTION` if there is none. */
+export const functionFor =
   (functions: readonly FunctionSpec[]) =>
-  (event: EventDefinition): string => {
+  (event: EventDefinition): FunctionSpec => {
     const found = functions.find((spec) => spec.on === event);
-    if (found) return found.id;
+    if (found) return found;
     throw new LightsoutError("LO_FUNCTION", `no function listens to ${event.type}`, { hint: "Check your functions folder" });
   };

@@ -44,7 +44,7 @@ import { createCapacity } from "#functions/scaling/capacity.ts";
 import { notifyLists, reachable } from "../schema/people.ts";
 import type { Config } from "../schema/schema.ts";
 import { withAttestations } from "./attested.ts";
-import { functionIdFor, isBuiltin, withBudgets } from "./functions.ts";
+import { functionFor, isBuiltin, withBudgets } from "./functions.ts";
 import { policyOf, stopFile, stormLimits } from "./policy.ts";
 import { retentionOf } from "./stores.ts";
 
@@ -109,7 +109,7 @@ export function createSiteWorker(
     ...world,
     inventory,
     power: withAttestations({ powers, os: world.os, settings, clock, site, accept }),
-    childRuns: createChildRuns({ site, store, runs: createRuns(store), functionOf: functionIdFor(functions), now }),
+    childRuns: createChildRuns({ site, store, runs: createRuns(store), functionOf: functionFor(functions), now }),
     shed: createShed(store, now),
     drills: createDrills(settings, clock),
     restrictions: createRestrictions({ store, inventory, now, clock }),

@@ -1,3 +1,4 @@
+import type { ActCode } from "../act-code.ts";
 import type { EventDefinition } from "../define-event.ts";
 import type { Duration } from "../duration.ts";
 import type { RefusedError } from "../errors.ts";
@@ -10,6 +11,8 @@ export interface Observation {
   readonly is: "done" | "not-done" | "cannot-tell";
   /** What was seen, for the journal and for people. */
   readonly seen: string;
+  /** With `done`: what was seen, for decisions. It is stored, and returned in the action's outcome. */
+  readonly code?: ActCode;
   /** Before `mains-off`: the machine was shut down, so guards need not treat the cut as an interruption. */
   readonly isDown?: true;
   /** With `done`: the run no longer wants the act or what would follow it, so guards need not treat it as an interruption. */
@@ -64,7 +67,10 @@ export interface Act {
 export interface ActOutcome {
   /** `already`: the machine was in this state before, so nothing was sent. `left-undone`: the run continues without the act. */
   readonly result: "done" | "already" | "left-undone";
+  /** The last observation, for people. Its wording may change. */
   readonly seen: string;
+  /** The code of that observation, if it has one. */
+  readonly code?: ActCode;
   /** With `left-undone` and `mayFail`: why the last attempt failed. Absent if there was none, or its outcome is unknown. */
   readonly failure?: string;
 }

@@ -4,9 +4,12 @@ import {
   type Entry,
   type EventDefinition,
   type EventStore,
+  type FunctionSpec,
   isFinished,
   type Json,
   journalSubject,
+  type OutcomeCode,
+  outcomeOfEnd,
   type RunStatus,
   type Runs,
   readJournal,
@@ -16,6 +19,7 @@ import {
   stableId,
   withValidApprovals,
 } from "#events";
+import { traitsOf } from "../rules/traits.ts";
 
 /** How child runs ended. For functions that work on many machines: they claim none themselves and start a run for each. */
 export interface ChildRuns {
@@ -31,6 +35,8 @@ export interface ChildRuns {
    * emitted by the given step of such a run, whatever its source claims.
    */
   agreed(event: { readonly source: string; readonly id: string }, given: ApprovedStep): Promise<Json | undefined>;
+  /** Whether a run for this event is cancelled when its parent stops waiting for it. */
+  endsWithTimeout?(event: EventDefinition): boolean;
   /** The guard that holds a run back now. */
   heldBy(run: string): Promise<string | undefined>;
   /** Whether it is this run's turn. A run keeps its turn until it has finished. */
@@ -50,22 +56,23 @@ export interface ApprovedStep {
 export interface Ended {
   readonly run: string;
   readonly status: RunStatus | "parked";
+  readonly code?: OutcomeCode;
   readonly reason: string;
 }
 
-/** @param functionOf the id of the function that works on events of this type */
+/** @param functionOf the function that works on events of this type */
 export function createChildRuns(options: {
   site: string;
   runs: Runs;
   store: EventStore;
-  functionOf: (event: EventDefinition) => string;
+  functionOf: (event: EventDefinition) => Pick<FunctionSpec, "id">;
   now: () => number;
 }): ChildRuns {
   const { now, site, runs, store } = options;
   // A turn ends only with its run: quiet hours can stretch a rollout over months.
   const reservations = createReservations(store, Number.POSITIVE_INFINITY);
   const idOf: ChildRuns["idOf"] = (by, emitted, event) =>
-    runIdOf(site, options.functionOf(event), sourceOfRun(site, by), stableId(by, emitted));
+    runIdOf(site, options.functionOf(event).id, sourceOfRun(site, by), stableId(by, emitted));
   return {
     idOf,
     async ended(by, emitted, event) {
@@ -74,9 +81,12 @@ export function createChildRuns(options: {
       if (open?.status === "parked") return { run, status: "parked", reason: open.reason };
       if (open && open.status !== "finished") return undefined;
       // The index would search the runs of 90 days, and a parent asks about all its children again and again.
-      const last = (await store.log.last("journal", journalSubject(options.functionOf(event), run)))?.data as Entry | undefined;
-      return last?.is === "finished" ? { run, status: last.status, reason: last.reason ?? last.status } : undefined;
+      const last = (await store.log.last("journal", journalSubject(options.functionOf(event).id, run)))?.data as Entry | undefined;
+      if (last?.is !== "finished") return undefined;
+      const { code } = outcomeOfEnd(last);
+      return { run, status: last.status, ...(code && { code }), reason: last.reason ?? last.status };
     },
+    endsWithTimeout: (event) => traitsOf(options.functionOf(event)).ifParentTimesOut === "cancel",
     heldBy: async (run) => (await runs.unfinished(run))?.guard,
     isTurnOf: async (run, queue) => (await createSlot(queue, { reservations, runs, now }).take(run)) === undefined,
     async agreed({ source, id }, given) {

@@ -1,16 +1,4 @@
-import {
-  componentUpgradeRequested,
-  configApplyRequested,
-  type Duration,
-  drillRequested,
-  type EventDefinition,
-  etcdBootstrapRequested,
-  firmwareUpdateRequested,
-  runCancelRequested,
-  type Step,
-  TerminalError,
-  upgradeRequested,
-} from "#events";
+import { type Duration, type EventDefinition, runCancelRequested, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import type { Ended, Queue } from "../fleet/child-runs.ts";
 
@@ -61,16 +49,7 @@ export async function untilEnded<Data>(child: ChildRun<Data>, step: Step, ports:
     ended = await step.until(`${name}: its end after pause ${count}`, look, options);
   }
   if (ended) return ended;
-  // Nobody expects an upgrade days after its rollout has failed, or a new etcd days after its restore.
-  const untimely = [
-    upgradeRequested,
-    configApplyRequested,
-    componentUpgradeRequested,
-    etcdBootstrapRequested,
-    drillRequested,
-    firmwareUpdateRequested,
-  ];
-  if (untimely.some(({ type }) => type === event.type)) {
+  if (ports.childRuns.endsWithTimeout?.(event as EventDefinition)) {
     await step.emit(`${name}: end it`, runCancelRequested, { run: run(), reason: `it did not finish within ${within}` });
   }
   throw new TerminalError(`${name}: it did not finish within ${within}`, { hint: "Run `lightsout runs` to see what it is waiting for" });

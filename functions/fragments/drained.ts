@@ -5,6 +5,7 @@ import {
   DeviceError,
   GateClosedError,
   isObject,
+  type Observation,
   RefusedError,
   type Step,
   switchesOff,
@@ -12,7 +13,7 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 import { takesDown } from "../rules/acts.ts";
-import { hasNewPods, needsDrain, takesPods } from "../rules/journals.ts";
+import { needsDrain } from "../rules/journals.ts";
 import { detachedOrAgreed } from "./detached.ts";
 import { cordonAndDrain } from "./drain.ts";
 import { nodeIfReachable } from "./restarted.ts";
@@ -44,9 +45,9 @@ export async function actWhenDrained(
     return whileDrained(act, async (signal) => (await podsSinceDrain(machine, step, ports, signal)).some(counts), ports);
   };
   let outcome = await step.act(name, checked(false), options);
-  for (let drains = 1; needsDrain(outcome); drains += 1) {
+  for (let drains = 1; needsDrain(outcome.code); drains += 1) {
     if (drains > mostDrains) {
-      const what = outcome.seen === takesPods ? "uncordons its Node" : "starts pods on it";
+      const what = outcome.code === "not-cordoned" ? "uncordons its Node" : "starts pods on it";
       throw new RefusedError(`${machine} was left running, because something repeatedly ${what}`, {
         hint: "Stop whatever does that, then try again",
       });
@@ -56,7 +57,8 @@ export async function actWhenDrained(
     await detachedOrAgreed(machine, its, ports);
     outcome = await its.act(name, checked(true), options);
     // The runbook counts the time without power from the first try.
-    if (!needsDrain(outcome) && switchesOff(verb)) await its.sleep("let it be off long enough", ports.inventory.machine(machine).offFor);
+    if (!needsDrain(outcome.code) && switchesOff(verb))
+      await its.sleep("let it be off long enough", ports.inventory.machine(machine).offFor);
   }
   return outcome;
 }
@@ -78,6 +80,9 @@ export async function podsSinceDrain(machine: string, step: Step, { cluster }: P
 /** How long the cluster has for its answer right before an act is sent. */
 const lastLookMs = 3000;
 
+const notCordoned: Observation = { is: "done", code: "not-cordoned", seen: "nothing was sent, because its Node is not cordoned" };
+const newPods: Observation = { is: "done", code: "new-pods", seen: "nothing was sent, because pods started on it after the drain" };
+
 const reports = (node: NodeView | undefined): node is NodeView => node?.ready === "true" || node?.ready === "false";
 
 /**
@@ -87,13 +92,13 @@ const reports = (node: NodeView | undefined): node is NodeView => node?.ready ==
 function whileDrained(act: Act, hasPods: (signal: AbortSignal) => Promise<boolean>, ports: Draining): Act {
   const { machine, verb } = act;
   let wasSeen = false;
-  const whyNot = async (signal: AbortSignal): Promise<string | undefined> => {
+  const whyNot = async (signal: AbortSignal): Promise<Observation | undefined> => {
     const node = await nodeIfReachable(machine, ports, signal);
     wasSeen = node !== undefined;
     if (!reports(node)) return undefined;
-    if (!node.unschedulable) return takesPods;
+    if (!node.unschedulable) return notCordoned;
     try {
-      return (await hasPods(signal)) ? hasNewPods : undefined;
+      return (await hasPods(signal)) ? newPods : undefined;
     } catch (error) {
       if (!(error instanceof DeviceError)) throw error;
       wasSeen = false;
@@ -103,8 +108,8 @@ function whileDrained(act: Act, hasPods: (signal: AbortSignal) => Promise<boolea
   return {
     ...act,
     async before(signal) {
-      const [now, seen] = await Promise.all([(act.before ?? act.observe)(signal), whyNot(signal)]);
-      return now.is === "not-done" && seen !== undefined ? { is: "done", seen, isNeedless: true } : now;
+      const [now, obstacle] = await Promise.all([(act.before ?? act.observe)(signal), whyNot(signal)]);
+      return now.is === "not-done" && obstacle ? { ...obstacle, isNeedless: true } : now;
     },
     async perform(permit) {
       if (!wasSeen && (await whyNot(withTimeout(permit.signal, lastLookMs))))

@@ -12,9 +12,13 @@ import { begun, isSilence, leftBoot, type Running, runningNow } from "./talos.ts
 type Asking = Pick<Ports, "talos">;
 
 /** The outcome of an act that sent nothing, because the machine is no longer as it was found. */
-export const changedMeanwhile: Observation = { is: "done", seen: "nothing was sent: somebody has restarted or upgraded it meanwhile" };
+const changedMeanwhile: Observation = {
+  is: "done",
+  code: "system-changed",
+  seen: "nothing was sent, because it was restarted or upgraded in the meantime",
+};
 
-export const installed: Observation = { is: "done", seen: "installed next to the running system, and starts at the next boot" };
+const installed: Observation = { is: "done", code: "installed", seen: "installed next to the running system, and starts at the next boot" };
 
 const unchanged: Observation = { is: "not-done", seen: "boot id unchanged" };
 
@@ -129,6 +133,6 @@ export const installAndRestart = (
     // Talos refuses one of two etcd members. The guard `quorum` has checked the other, and a person has confirmed.
     const isOfTwo = isIndispensable(machine, ports) && controlPlanesOf(ports).length === 2;
     const receipt = await ports.talos.of(machine).upgrade(permit, image, { reboot, ...(isOfTwo && { force: true }) });
-    return await begun(machine, receipt, ports, permit);
+    return (await begun(machine, receipt, ports, permit)).answer;
   },
 });

@@ -3,7 +3,6 @@ import { type Act, type ActOutcome, type Observation, RefusedError, type Step, T
 import type { Ports } from "../define.ts";
 import { requireSilent } from "../probes/cut.ts";
 import { bmcAnswers, outletStates } from "../probes/mains.ts";
-import { isFulfilled } from "../rules/journals.ts";
 import { type Adapt, onlyIf } from "./steps.ts";
 
 // A resumed run executes its runbook again, perhaps with other outlets in the configuration. So a step records the outlets' names, and the
@@ -91,14 +90,14 @@ export async function switchOutletsOff(
   for (const name of names) {
     if (unsure.includes(name)) {
       const repeated = await switchOff(`make sure that ${name} is off`, repeatOff(machine, name, ports));
-      if (isFulfilled(repeated.seen)) return repeated;
+      if (repeated.code === "restarted") return repeated;
     }
     const outlets = [...new Set([...(step.left("no-mains")?.outlets ?? []), name])];
     const leaves = { kind: "no-mains", machine, outlets, undo: `lightsout power on ${machine}` } as const;
     const act: Act = { ...switchOutlet(machine, name, "off", ports), leaves, within: "1m" };
-    const { result, seen } = await switchOff(`switch ${name} off`, act);
+    const { code, result, seen } = await switchOff(`switch ${name} off`, act);
     if (result === "left-undone") return { result, seen: `${name} could not be turned off` };
-    if (isFulfilled(seen)) return { result, seen };
+    if (code === "restarted") return { code, result, seen };
     if (result === "done") outcome = { result, seen: "no mains" };
   }
   return outcome;

@@ -1,6 +1,5 @@
 import { type Act, milliseconds, type Step } from "#events";
 import type { Ports } from "../define.ts";
-import { isFulfilled, notNeeded } from "../rules/journals.ts";
 import { hasBmcThatCuts, type RestartLevel } from "../rules/ladder.ts";
 import { needsAgent } from "../rules/ways.ts";
 import { clearNextStart } from "./boot.ts";
@@ -41,8 +40,8 @@ export async function cordonUnless(
   options: Pick<Act, "mayFail"> = {},
 ): Promise<string | null> {
   const act = { ...cordoning(machine, step, ports, { instead: `lightsout power cycle ${machine} --hard` }), ...options };
-  const { seen } = await performCordon(unlessNeedless(whyNot, act), step, ports);
-  return seen.startsWith(notNeeded) ? seen.slice(notNeeded.length) : null;
+  const { code, seen } = await performCordon(unlessNeedless(whyNot, act), step, ports);
+  return code === "not-needed" ? seen : null;
 }
 
 /** Records an attempt before its request is sent, so that no later run repeats it, however this one ends. */
@@ -84,7 +83,7 @@ const ways: Readonly<Record<RestartLevel, Way>> = {
     } else {
       const first = firstAct(order, noted, ports);
       const how = isDown ? { first, fulfilled: undefined } : await halt(machine, step, ports, first);
-      if (how.fulfilled || isFulfilled((await cutMains(machine, step, ports, how)).seen)) return false;
+      if (how.fulfilled || (await cutMains(machine, step, ports, how)).code === "restarted") return false;
     }
     await switchOn(machine, step, ports);
     return true;
@@ -111,11 +110,12 @@ const switchOff: Way = async (order, noted, step, ports) => {
     // A machine that is still on when its time is over needs no person: its power is cut next.
     const observe: Act["observe"] = (signal) => asked.observe(signal).then((now) => (now.is === "done" ? now : { ...now, is: "not-done" }));
     const act: Act = { ...first(asked), observe, within: "5m" };
-    const { result, seen } = await actWhenDrained("shut down", act, step, ports, { attempts: 1 });
-    if (isFulfilled(seen)) return false;
+    const { code, result } = await actWhenDrained("shut down", act, step, ports, { attempts: 1 });
+    if (code === "restarted") return false;
     if (result === "already") await askIfSwitchedOff(machine, step);
     if (result !== "left-undone") return true;
   }
   const cut = first(forceOff(machine, ports));
-  return !isFulfilled((await (isDown ? step.act("power off", cut) : actWhenDrained("power off", cut, step, ports))).seen);
+  const outcome = await (isDown ? step.act("power off", cut) : actWhenDrained("power off", cut, step, ports));
+  return outcome.code !== "restarted";
 };

@@ -1,12 +1,12 @@
 import { DeviceError } from "#events";
 import type { Ports } from "../define.ts";
 import { askOs, askPower, askUptimeMs, type BootSeen, type ByPower, type Witnesses } from "../probes/start.ts";
-import { startedAnew } from "../rules/journals.ts";
 import { givesSign } from "./alive.ts";
 
 type RestartPorts = Witnesses & Pick<Ports, "history">;
 
-const byItself = "by itself or by somebody at the machine";
+const restartedBy = (run: string, machine: string): string => `no restart was needed, because run ${run} has already restarted ${machine}`;
+const restartedOtherwise = (machine: string): string => `no restart was needed, because ${machine} has already restarted outside Lightsout`;
 
 /** Says who has restarted a machine since the order was given; `undefined` if nobody has. */
 export type StartedSince = (signal: AbortSignal) => Promise<string | undefined>;
@@ -21,12 +21,11 @@ export type StartedSince = (signal: AbortSignal) => Promise<string | undefined>;
 export function startedSince(machine: string, order: BootSeen & { readonly position: number }, ports: RestartPorts): StartedSince {
   return async (signal) => {
     const last = await ports.history.started(machine);
-    if (last && last.position >= order.position) return `${startedAnew} by ${last.function} (run ${last.run})`;
+    if (last && last.position >= order.position) return restartedBy(last.run, machine);
     // When the order was given, this run had already switched the machine on and was waiting for its return.
-    const byRun =
-      last?.ended !== undefined && last.ended >= order.position ? `${startedAnew} by ${last.function} (run ${last.run})` : undefined;
+    const byRun = last?.ended !== undefined && last.ended >= order.position ? restartedBy(last.run, machine) : undefined;
     if (byRun && order.bootId === null && (await givesSign(machine, ports, signal))) return byRun;
-    return (await showsStart(machine, order, ports, signal)) ? (byRun ?? `${startedAnew}, ${byItself}`) : undefined;
+    return (await showsStart(machine, order, ports, signal)) ? (byRun ?? restartedOtherwise(machine)) : undefined;
   };
 }
 
@@ -43,7 +42,7 @@ export const orUpSince =
     const found = await known(signal);
     const agoMs = (await ports.history.eventAgo?.(position)) ?? 0;
     const uptimeMs = found === undefined && agoMs >= askAgainMs ? await askUptimeMs(machine, ports, signal) : null;
-    return uptimeMs !== null && uptimeMs < agoMs ? `${startedAnew}, ${byItself}` : found;
+    return uptimeMs !== null && uptimeMs < agoMs ? restartedOtherwise(machine) : found;
   };
 
 /** Whether the Node, Talos, the BMC or a sign of life shows a start since `then`. A boot id from the machine itself overrules the others. */
@@ -71,9 +70,9 @@ const wasStarted = (then: ByPower, now: ByPower): boolean =>
  * restart, long before its Node shows the new boot id.
  */
 export const onSince =
-  (known: StartedSince): StartedSince =>
+  (known: StartedSince, machine: string): StartedSince =>
   async (signal) =>
-    (await known(signal)) ?? `${startedAnew}, ${byItself}`;
+    (await known(signal)) ?? restartedOtherwise(machine);
 
 /** A machine's Node; `undefined` if there is none or the cluster does not answer. */
 export async function nodeIfReachable(machine: string, { cluster }: Pick<Ports, "cluster">, signal: AbortSignal) {

@@ -1,5 +1,4 @@
 import { type Act, DeviceError, type Duration, explain, RefusedError, type Step } from "#events";
-import { notNeeded } from "../rules/journals.ts";
 
 /** Retries for more than an hour. In the middle of a recovery, the run waits for an API that does not answer instead of failing. */
 export const outageAttempts = 200;
@@ -70,12 +69,12 @@ export async function untilNoObstacle(
 /** Changes an act before it is performed, for example with a condition. */
 export type Adapt = (act: Act) => Act;
 
-/** The same act, which sends nothing if `whyNot` gives a reason. Its outcome then begins with `notNeeded`. */
+/** The same act, which sends nothing if `whyNot` gives a reason. Its outcome then has the code `not-needed`. */
 export const unlessNeedless = (whyNot: (signal: AbortSignal) => Promise<string | null>, act: Act): Act => ({
   ...act,
   async before(signal) {
     const why = await whyNot(signal);
-    return why === null ? (act.before ?? act.observe)(signal) : { is: "done", seen: `${notNeeded}${why}`, isNeedless: true };
+    return why === null ? (act.before ?? act.observe)(signal) : { is: "done", code: "not-needed", seen: why, isNeedless: true };
   },
 });
 

@@ -2,7 +2,6 @@ import { type Act, type ActOutcome, type Duration, LightsoutError, RefusedError,
 import type { Ports } from "../define.ts";
 import { answerOrReason } from "../probes/lost.ts";
 import { hasNoMains, requireOutlets, whatAnswersOn } from "../probes/mains.ts";
-import { isFulfilled } from "../rules/journals.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../rules/mains.ts";
 import { needsAgent } from "../rules/ways.ts";
 import { actWhenDrained } from "./drained.ts";
@@ -67,7 +66,7 @@ export async function halt(
   if (found !== "Talos") return { first, performFirst: (name, act) => actWhenDrained(name, act, step, ports) };
   await forfeitLeadership(machine, step, ports);
   const outcome = await actWhenDrained("power off", first(haltOs(machine, ports)), step, ports);
-  if (isFulfilled(outcome.seen)) return { fulfilled: outcome };
+  if (outcome.code === "restarted") return { fulfilled: outcome };
   await step.sleep("let it finish its shutdown", shutdownTime);
   return { isDown: true };
 }
@@ -121,7 +120,7 @@ export const unlessStarted = (act: Act, since: StartedSince): Act => ({
   async before(signal) {
     const now = await (act.before ?? act.observe)(signal);
     const seen = now.is === "not-done" ? await since(signal) : undefined;
-    return seen === undefined ? now : { is: "done", seen };
+    return seen === undefined ? now : { is: "done", code: "restarted", seen };
   },
 });
 

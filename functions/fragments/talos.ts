@@ -1,7 +1,6 @@
 import type { RebootMode, TalosReceipt } from "#adapters/os/port.ts";
 import { type Act, DeviceError, type Observation, type Permit } from "#events";
 import type { Ports } from "../define.ts";
-import { takenOver } from "../rules/journals.ts";
 import { gracefulOff } from "./power.ts";
 
 type Asking = Pick<Ports, "talos">;
@@ -33,19 +32,27 @@ export async function runningNow(machine: string, { talos }: Asking, signal?: Ab
 /** How long to listen for the events that show whether Talos has started an acknowledged sequence. */
 const listenMs = 10_000;
 
+const takenOver = "another request cancelled this one";
+
+interface Begun {
+  readonly answer: string;
+  /** Another sequence, such as a second reboot, has cancelled ours. That sequence decides how the machine starts. */
+  readonly isTakenOver: boolean;
+}
+
 /**
- * Appends to an acknowledgement how Talos's events say that the sequence ended. A sequence that another one locks out emits no events, and
- * is noticed only because it has no effect.
+ * Adds to an acknowledgement how Talos's events say that the sequence ended. A sequence that another one locks out emits no events, and is
+ * noticed only because it has no effect.
  */
-export async function begun(machine: string, receipt: TalosReceipt, { talos }: Asking, permit: Permit): Promise<string> {
-  if (receipt.actor === undefined) return receipt.answer;
+export async function begun(machine: string, receipt: TalosReceipt, { talos }: Asking, permit: Permit): Promise<Begun> {
+  if (receipt.actor === undefined) return { answer: receipt.answer, isTakenOver: false };
   const listening = AbortSignal.any([permit.signal, AbortSignal.timeout(listenMs)]);
   const end = await talos
     .of(machine)
     .follow(receipt.actor, listening)
     .catch(() => undefined);
-  if (end?.end === "canceled") return `${receipt.answer}; ${end.seen}; ${takenOver}`;
-  return end ? `${receipt.answer}; ${end.seen}` : receipt.answer;
+  const answer = end ? `${receipt.answer}; ${end.seen}` : receipt.answer;
+  return end?.end === "canceled" ? { answer: `${answer}; ${takenOver}`, isTakenOver: true } : { answer, isTakenOver: false };
 }
 
 /** Whether a call failed because Talos did not answer. */
@@ -77,24 +84,27 @@ const stillIn = async (machine: string, boot: string, ports: Asking, signal: Abo
 export const shutdownOs = (machine: string, ports: Pick<Ports, "talos" | "power">): Act => ({
   ...gracefulOff(machine, ports),
   verb: "os-shutdown",
-  perform: async (permit) => begun(machine, await ports.talos.of(machine).shutdown(permit, { force: true }), ports, permit),
+  async perform(permit) {
+    const receipt = await ports.talos.of(machine).shutdown(permit, { force: true });
+    return (await begun(machine, receipt, ports, permit)).answer;
+  },
   timeout: "30s",
 });
 
 /** Restarts a machine through its own Talos, if it is still in the boot that was seen before. `power-cycle` goes through the firmware. */
 export function reboot(machine: string, boot: string, mode: RebootMode, ports: Asking): Act {
-  let answer = "";
+  let sent: Begun | undefined;
   return {
     machine,
     verb: "os-reboot",
     before: (signal) => stillIn(machine, boot, ports, signal),
     async observe(signal) {
       const { is, seen } = await leftBoot(machine, boot, ports, signal);
-      return { is, seen: answer.endsWith(takenOver) ? `${seen}; ${takenOver}` : seen };
+      return sent?.isTakenOver ? { is, code: "taken-over", seen: `${seen}; ${takenOver}` } : { is, seen };
     },
     async perform(permit) {
-      answer = await begun(machine, await ports.talos.of(machine).reboot(permit, mode), ports, permit);
-      return answer;
+      sent = await begun(machine, await ports.talos.of(machine).reboot(permit, mode), ports, permit);
+      return sent.answer;
     },
     timeout: "30s",
     settle: "2m",

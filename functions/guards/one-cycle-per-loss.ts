@@ -41,9 +41,9 @@ export function againGuard(options: {
   inventory: Inventory;
   now: () => number;
 }): Guard {
-  const changeEvents = options.functions.filter((spec) => traitsOf(spec).cyclesIfRebootHangs).map(({ on }) => builtinTypeOf(on));
-  const isUnfinishedChange = (run: RunSummary): boolean =>
-    changeEvents.includes(builtinTypeOf(run.event)) && outcomeOfRun(run)?.status !== "ok";
+  const cyclesOn = (type: string): boolean =>
+    options.functions.some((spec) => builtinTypeOf(spec.on) === type && traitsOf(spec).cyclesIfRebootHangs);
+  const isUnfinishedChange = (run: RunSummary): boolean => cyclesOn(builtinTypeOf(run.event)) && outcomeOfRun(run)?.status !== "ok";
   return {
     name: "again",
     concerns: recovers,

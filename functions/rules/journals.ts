@@ -1,5 +1,5 @@
-// Texts that runbooks write into journals, and that runbooks and the dashboard read again. Stored runs have them, so they never change.
-import { type Entry, isObject } from "#events";
+// Names of steps that runbooks and the dashboard look for in journals. Stored runs have them, so they never change.
+import { type ActCode, codeOfAct, type Entry, isObject } from "#events";
 
 /** The step in which a person is asked before outlets are switched off. */
 export const cutQuestion = "agree to cut its mains";
@@ -15,53 +15,17 @@ export const nothingAnswers = "nothing on it answers";
 export const lastFinding = (journal: readonly Entry[]) =>
   journal.findLast((entry): entry is Extract<Entry, { is: "done" }> => entry.is === "done" && entry.step.startsWith(nothingAnswers));
 
-/** The result of a planned wake whose cause has gone. */
-export const unneeded = "it is no longer needed, and sleeps on";
-
-/** How the outcome of an act begins if somebody else has restarted the machine since the order. */
-export const startedAnew = "started anew since";
-
-/** Whether an act found that somebody else had already done what was ordered. */
-export const isFulfilled = (seen: string): boolean => seen.startsWith(startedAnew);
-
-/** The outcomes of an act that was not sent, because its machine must be drained first. */
-export const takesPods = "nothing was sent: its Node is not cordoned";
-export const hasNewPods = "nothing was sent: pods have started on it since its drain";
-
-export const needsDrain = ({ seen }: { readonly seen: string }): boolean => seen === takesPods || seen === hasNewPods;
+/** Whether an act was not sent, because its machine must be drained first. */
+export const needsDrain = (code: ActCode | undefined): boolean => code === "not-cordoned" || code === "new-pods";
 
 const endsPowerOff = (entry: Entry, result: "already" | "done"): boolean =>
-  entry.is === "outcome" && entry.step === "power off" && entry.result === result && !needsDrain(entry);
+  entry.is === "outcome" && entry.step === "power off" && entry.result === result && !needsDrain(codeOfAct(entry));
 
 /** Whether the step that switches a machine off has found it off. */
 export const foundOff = (entry: Entry): boolean => endsPowerOff(entry, "already");
 
 /** Whether that step has left it off, with or without an act. */
 export const wentOff = (entry: Entry): boolean => foundOff(entry) || endsPowerOff(entry, "done");
-
-/** Marks a request that Talos has carried out, after which etcd has failed to start. */
-export const failedToStart = "etcd has failed to start";
-
-/**
- * Marks an etcd that was already running before the request. The act's result does not show this: it is `done` after any attempt, even a
- * refused one.
- */
-export const notOurs = ", and this run has not started it";
-
-/**
- * The suffix of an observation if another sequence, such as a second reboot, has cancelled ours. That sequence decides how the machine
- * starts.
- */
-export const takenOver = "another request has taken over";
-
-/** The outcome of a repair that was not sent, because of the pods that it would stop. */
-export const evictsMore = "nothing was sent: a taint would stop pods that nobody has agreed to stop";
-
-/** The result of an upgrade that succeeded, but without the requested cold start. */
-export const notStartedCold = "it runs this version, but this run has not started it from cold";
-
-/** How the outcome of a cordon begins that was no longer needed. The reason follows. */
-export const notNeeded = "not needed: ";
 
 /** How the names of the steps begin with which a run, such as an upgrade, first wakes its machine. */
 export const wakePrefix = "wake: ";
@@ -110,9 +74,6 @@ export const cephBlocklistStep = "Ceph's blocklist has cooled down";
 
 /** The step that takes a snapshot of etcd. */
 export const snapshotStep = "take a snapshot of etcd and verify it";
-
-/** How `config-apply` ends if somebody else has done its work. Its machine has then tested nothing as a canary. */
-export const alreadyConfigured = "it already runs its declared configuration";
 
 /** The step that writes a configuration to a machine's disk: after its trial, or for its next boot. */
 export const storeStep = "write it to the disk";

@@ -25,6 +25,8 @@ export interface DisplayTraits {
   readonly phrases?: Phrases;
   /** The subject of the phrases, if the run's key does not name it. */
   readonly subject?: string;
+  /** The command that the dashboard offers to reverse a successful run. */
+  readonly undo?: "wake" | "sleep" | "on" | "off";
   /** Which of the site's checks the approval preview lists. */
   readonly checks?: CheckOccasion;
 }

@@ -5,11 +5,11 @@ import { type Fleet, isAwake, type Member, otherScaler, waitsForPerson, whyNotWo
 import { arrivalText, readyAt } from "./arrival.ts";
 import { whyNot } from "./rules/fit.ts";
 import { whyNotBeside } from "./rules/neighbours.ts";
-import { whyNotOthers } from "./rules/placement.ts";
+import { type Reason, whyNotOthers } from "./rules/placement.ts";
 import { triedLike } from "./tried.ts";
 import { asSleeper, heldCauses, type Plan } from "./up.ts";
 
-type Other = { readonly machine: string; readonly why: string; readonly is?: "blocked" | "full" };
+type Other = Reason & { readonly machine: string; readonly is?: "blocked" | "full" };
 
 /**
  * Says why a pending pod waits, which machine it waits for, and why not for the others. Reads and changes nothing.
@@ -94,7 +94,7 @@ function othersOf(pod: PendingPod, fleet: Fleet, load: Load, { placement, placin
   // A machine that already wakes for this pod is compared as the sleeper that it was.
   const woken = target?.planned?.causes.includes(pod.workload) && target.state !== "asleep" ? asSleeper(target) : [];
   const compared = whyNotOthers(pod, { ...placing, sleepers: [...placing.sleepers, ...woken] }, placement);
-  const sleepers = new Map(compared.map(({ machine, why }) => [machine, why]));
+  const sleepers = new Map(compared.map(({ machine, ...reason }) => [machine, reason]));
   const judge = (member: Member): Omit<Other, "machine"> => {
     const { learned, name, node, scale, state } = member;
     const serving = state === "serving" ? node : undefined;
@@ -119,18 +119,19 @@ function othersOf(pod: PendingPod, fleet: Fleet, load: Load, { placement, placin
     if (isAwake(member)) return { is: "full", why: forOthers };
     const block = state === "away" ? whyAway(member) : (whyNotWoken(member, now) ?? otherScaler(scale) ?? vetoed.get(name));
     return block === undefined
-      ? { is: "full", why: sleepers.get(name) ?? forOthers }
+      ? { is: "full", why: forOthers, ...sleepers.get(name) }
       : { is: "blocked", why: `fits, but cannot be woken: ${block}` };
   };
   return [...members.values()].filter((one) => one.scale && one !== target).map((one) => ({ machine: one.name, ...judge(one) }));
 }
 
-/** Machines that fit come first. Reasons that differ only in the machine's name or in figures in brackets are one group. */
+/** Machines that fit come first. Reasons that differ only in the machine's name or in their figures are one group. */
 function grouped(others: readonly Other[]): WhyPod["others"] {
   const sorted = others.toSorted((a, b) => Number(!a.is) - Number(!b.is));
-  const general = ({ machine, why }: Other) => why.replace(`: ${machine} `, ": it ").replace(/ \([^()]* vs\. [^()]*\)$/, "");
-  return [...Map.groupBy(sorted, general)].map(([why, same]) => ({
-    machines: same.map(({ machine }) => machine),
-    why: same[0] && same.every((one) => one.why === same[0]?.why) ? same[0].why : why,
-  }));
+  const general = ({ machine, why }: Other) => why.replace(`: ${machine} `, ": it ");
+  const full = ({ figures, why }: Other) => (figures ? `${why} (${figures})` : why);
+  return [...Map.groupBy(sorted, general)].map(([why, same]) => {
+    const [text = why, ...different] = new Set(same.map(full));
+    return { machines: same.map(({ machine }) => machine), why: different.length === 0 ? text : why };
+  });
 }

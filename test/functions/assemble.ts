@@ -68,9 +68,9 @@ export function assemble(options: {
   written?: WrittenTimes;
 }): { worker: Worker; ports: Ports } {
   const { clock, functions, stopFile = () => undefined, store, world } = options;
-  const functionOf = ({ type }: EventDefinition): string => {
+  const functionOf = ({ type }: EventDefinition): FunctionSpec => {
     const found = functions.find((spec) => spec.on.type === type);
-    if (found) return found.id;
+    if (found) return found;
     throw new Error(`no function of this rig works on ${type}`);
   };
   const settings = createSettings(store);

@@ -18,7 +18,7 @@ test("promise 16: a power cycle that is ordered while a recovery has the machine
   const order = await rig.say(...cycle("gpu-02", { hard: true }));
   expect(await rig.ended(recovery)).toBe("ok");
   expect(await rig.ended(order)).toBe("ok");
-  expect(await lastOf(rig, order)).toBe(`finished ok: started anew since by node-lost (run ${recovery})`);
+  expect(await lastOf(rig, order)).toBe(`finished ok: no restart was needed, because run ${recovery} has already restarted gpu-02`);
   expect(box.did).toMatchObject({ off: 1, on: 1 });
 });
 
@@ -27,7 +27,7 @@ test("promise 16: two people who order the same power cycle get only one", async
   const first = await rig.say(...cycle("gpu-02"));
   const second = await rig.say(...cycle("gpu-02"), { actor: "bob" });
   expect([await rig.ended(first), await rig.ended(second)]).toEqual(["ok", "ok"]);
-  expect(await lastOf(rig, second)).toContain(`started anew since by power-cycle (run ${first})`);
+  expect(await lastOf(rig, second)).toContain(`no restart was needed, because run ${first} has already restarted gpu-02`);
   expect(rig.world.machine("gpu-02").did).toMatchObject({ off: 1, on: 1 });
 });
 
@@ -42,7 +42,7 @@ test("promise 16: a machine that restarts by itself while its power cycle is fro
   await rig.clock.sleep(600_000);
   await rig.say("freeze-released", {});
   expect(await rig.ended(order)).toBe("ok");
-  expect(await lastOf(rig, order)).toContain("started anew since, by itself or by somebody at the machine");
+  expect(await lastOf(rig, order)).toContain("gpu-02 has already restarted outside Lightsout");
   expect(box.writes).toEqual([]);
   expect(box.node.unschedulable).toBe(false);
 });
@@ -60,7 +60,7 @@ test.for([
   const order = await rig.say(...cycle("gpu-02", { hard }));
   box.press("on", 1500);
   expect(await rig.ended(order)).toBe("ok");
-  expect(await lastOf(rig, order)).toContain("started anew since, by itself or by somebody at the machine");
+  expect(await lastOf(rig, order)).toContain("gpu-02 has already restarted outside Lightsout");
   expect(box.writes).toEqual([]);
 });
 
@@ -282,7 +282,7 @@ test("a machine that restarts by itself while its recovery waits for it is not p
   box.press("on", 1000);
   expect(await rig.ended(recovery)).toBe("ok");
   expect(await rig.ended(order)).toBe("ok");
-  expect(await lastOf(rig, order)).toContain("started anew since, by itself");
+  expect(await lastOf(rig, order)).toContain("gpu-02 has already restarted outside Lightsout");
   expect(box.writes).toEqual([]);
 });
 
@@ -347,6 +347,6 @@ test("a power cycle that is ordered while the machine boots after another one na
   await rig.clock.sleep(5000);
   const second = await rig.say(...cycle("gpu-02"), { actor: "bob" });
   expect([await rig.ended(first), await rig.ended(second)]).toEqual(["ok", "ok"]);
-  expect(await lastOf(rig, second)).toBe(`finished ok: started anew since by power-cycle (run ${first})`);
+  expect(await lastOf(rig, second)).toBe(`finished ok: no restart was needed, because run ${first} has already restarted gpu-02`);
   expect(rig.world.machine("gpu-02").did).toMatchObject({ off: 1, on: 1 });
 });

@@ -89,7 +89,7 @@ test.each([
 
 test("a rollout keeps its turn although quiet hours stretch it over months", async () => {
   const { rig, run } = await waiting();
-  const sources = { site: "test", runs: rig.worker.runs, store: rig.runtime.store, functionOf: () => "upgrade" };
+  const sources = { site: "test", runs: rig.worker.runs, store: rig.runtime.store, functionOf: () => ({ id: "upgrade" }) };
   const onDay = (day: number) => createChildRuns({ ...sources, now: () => day * 86_400_000 });
   expect([await onDay(0).isTurnOf(run, "rollout"), await onDay(100).isTurnOf("second", "rollout")]).toEqual([true, false]);
 });

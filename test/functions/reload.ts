@@ -17,7 +17,7 @@ import { guardsOf, type Rig } from "./rig.ts";
 export async function reload(rig: Rig, functions: readonly FunctionSpec[]): Promise<void> {
   const { runtime, clock, world } = rig;
   const { store } = runtime;
-  const functionOf = ({ type }: EventDefinition): string => functions.find((spec) => spec.on.type === type)?.id ?? type;
+  const functionOf = ({ type }: EventDefinition) => functions.find((spec) => spec.on.type === type) ?? { id: type };
   const ports: Ports = {
     ...world.ports,
     drills: createDrills(createSettings(store), clock),

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import etcdBootstrap from "#functions/etcd-bootstrap.ts";
 import etcdRestore from "#functions/etcd-restore.ts";
 import install from "#functions/install.ts";
-import { notStartedCold } from "#functions/rules/journals.ts";
+import { notStartedCold } from "#functions/upgrade/steps/finish-upgrade.ts";
 import upgrade from "#functions/upgrade.ts";
 import { breakSystem, cluster, endOf, inService, rebuilt, wasUntouched } from "./clusters.ts";
 import type { Rig } from "./rig.ts";
@@ -149,6 +149,7 @@ test("a restart through the firmware that somebody's reboot cancels is not repea
   rig.box.system.faults.rebootsTakenOver = true;
   const run = await rig.say("upgrade-requested", { machine, version: "v1.14.0", cold: true });
   expect(await endOf(rig, run)).toEqual({ status: "ok", reason: notStartedCold });
+  expect((await rig.journal(run)).flatMap(({ code }) => code ?? [])).toEqual(["installed", "taken-over", "not-cold"]);
   expect(rig.box.did.reboot).toBe(1);
 });
 

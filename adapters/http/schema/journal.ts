@@ -3,6 +3,25 @@ import type { CloudEvent, Entry, Json, Titled } from "#events";
 import { component } from "./component.ts";
 import { conduct, obligation, outcomeCode, runResult, runStatus, titled, verb, verdict } from "./run.ts";
 
+const actCode = z
+  .enum([
+    "not-needed",
+    "restarted",
+    "not-cordoned",
+    "new-pods",
+    "evicts-more",
+    "evidence-gone",
+    "bmc-responds",
+    "snapshot-old",
+    "system-changed",
+    "etcd-running",
+    "etcd-failed",
+    "installed",
+    "taken-over",
+  ])
+  .exactOptional()
+  .describe("distinguishes outcomes with the same result; later releases may add codes");
+
 const json = z.custom<Json>().describe("any JSON");
 const step = z.string();
 const position = z.int().describe("the position in the event log");
@@ -115,6 +134,7 @@ export const entry = component<Titled<Entry>>()(
         attempt,
         result: z.enum(["done", "already", "not-done", "cannot-tell"]),
         seen: z.string(),
+        code: actCode,
         position,
         sent: z.literal(false).exactOptional().describe("nothing was sent: it does not count as an attempt"),
       }),

@@ -25,7 +25,7 @@ export const verb = component<ActVerb>()(
 export const runStatus = z.enum(["ok", "failed", "refused", "observed", "denied", "cancelled", "superseded"]);
 
 export const outcomeCode = z
-  .enum(["unanswered", "needless", "unknown-gpu", "rolled-back", "not-booted", "check-failed", "rejected"])
+  .enum(["unanswered", "needless", "unknown-gpu", "rolled-back", "not-booted", "check-failed", "rejected", "not-cold"])
   .exactOptional()
   .describe("distinguishes outcomes with the same status; later releases may add codes");
 

@@ -4,6 +4,9 @@ import { createGovernor } from "../governor.ts";
 import { createConnection, type Exchange, type HttpDevice } from "../http.ts";
 import { createPassword } from "../password.ts";
 
+/** Proxmox answered, but cannot pass the request on to the VM's node. */
+export class NodeUnreachableError extends DeviceError {}
+
 /** The API of Proxmox VE (pve.proxmox.com/pve-docs/api-viewer). Calls return the `data` of the answer. */
 export interface Api {
   get(path: string, signal?: AbortSignal, maxBytes?: number): Promise<unknown>;
@@ -39,7 +42,8 @@ export function createApi(options: HttpDevice): Api {
     const { code, hint } = judge(reply.status, message);
     const refused = reply.status < 500 || changedNothing(message);
     const about = { target: machine, operation, effect: request.changes && !refused ? "unknown" : "none" } as const;
-    throw new DeviceError(code, about, `Proxmox answered ${message}`, hint === undefined ? {} : { hint });
+    const Failure = code === "LO_BMC_UNREACHABLE" ? NodeUnreachableError : DeviceError;
+    throw new Failure(code, about, `Proxmox answered ${message}`, hint === undefined ? {} : { hint });
   };
 
   return {

@@ -1,7 +1,7 @@
 import { type Clock, DeviceError } from "#events";
 import { raceAbort } from "../../race-abort.ts";
 import { numeric, text } from "../fields.ts";
-import { type Api, isElsewhere } from "./api.ts";
+import { type Api, isElsewhere, NodeUnreachableError } from "./api.ts";
 
 /** A VM in the cluster's list. Its state is seconds old there, so it is only shown to people. */
 export interface ListedVm {
@@ -86,7 +86,7 @@ export function createNodes(clock: Clock): Nodes {
         return await ask(node);
       } catch (error) {
         if (!(error instanceof DeviceError)) throw error;
-        const mayHaveMoved = isElsewhere(error.message) || (/ answered 59\d /.test(error.message) && isOld());
+        const mayHaveMoved = isElsewhere(error.message) || (error instanceof NodeUnreachableError && isOld());
         if (mayHaveMoved && nodes.get(vmid) === node) await relist();
         if (nodes.get(vmid) === node) throw error;
         return ask(nodes.get(vmid));

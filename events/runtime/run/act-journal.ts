@@ -49,12 +49,21 @@ export function lateMs(context: RunContext, step: string): number {
 export async function outcome(
   context: RunContext,
   about: { step: string; attempt: number },
-  { is, seen }: Observation,
+  { code, is, seen }: Observation,
   counts = true,
 ): Promise<void> {
   const { attempt, step } = about;
   const position = await positionWithRetry(context);
-  await context.journal.append({ is: "outcome", step, attempt, result: is, seen, position, ...(counts ? {} : { sent: false }) });
+  await context.journal.append({
+    is: "outcome",
+    step,
+    attempt,
+    result: is,
+    seen,
+    ...(code && { code }),
+    position,
+    ...(counts ? {} : { sent: false }),
+  });
   if (is === "not-done") await context.control.wait(1000);
 }
 

@@ -2,6 +2,7 @@ import { humanDuration, milliseconds } from "../../duration.ts";
 import { LightsoutError, TerminalError } from "../../errors.ts";
 import type { Fact, Verdict } from "../../journal.ts";
 import { openObligations, switchesPower, unansweredBefore } from "../../journal-queries.ts";
+import { codeOfAct } from "../../outcome.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
 import type { Act, ActOutcome, Observation } from "../function.ts";
@@ -28,7 +29,7 @@ export async function actStep(context: RunContext, step: string, act: Act, attem
   await applyDecision(context, step);
   if (latest(context, step, "done")) return leftUndone(context, step, act);
   const settled = latest(context, step, "outcome");
-  if (settled?.result === "done" || settled?.result === "already") return { result: settled.result, seen: settled.seen };
+  if (settled?.result === "done" || settled?.result === "already") return resultOf(settled);
 
   await settleOpenIntent(context, step, act, times);
   for (;;) {
@@ -104,7 +105,12 @@ async function applyDecision(context: RunContext, step: string): Promise<void> {
 
 function recorded(context: RunContext, outcome: Outcome): ActOutcome {
   if (context.runtime.replay) throw new RunEnd({ kind: "replay" });
-  return { result: outcome.result === "already" ? "already" : "done", seen: outcome.seen };
+  return resultOf(outcome);
+}
+
+function resultOf(outcome: Outcome): ActOutcome {
+  const code = codeOfAct(outcome);
+  return { result: outcome.result === "already" ? "already" : "done", seen: outcome.seen, ...(code && { code }) };
 }
 
 async function attempt(context: RunContext, step: string, act: Act, times: Times): Promise<"unobservable" | undefined> {
@@ -121,7 +127,8 @@ async function attempt(context: RunContext, step: string, act: Act, times: Times
     // After an earlier attempt by this run, it is unknown whether that attempt or somebody else caused the state. A needless act
     // has not happened: `done` would note a restart in the ledger, which fulfils other orders.
     const result = !latest(context, step, "outcome") || before.isNeedless ? "already" : "done";
-    await context.journal.append({ is: "outcome", step, attempt: attempts + 1, result, seen: before.seen, position });
+    const { code, seen } = before;
+    await context.journal.append({ is: "outcome", step, attempt: attempts + 1, result, seen, ...(code && { code }), position });
     return undefined;
   }
   const judged = clock.mono();

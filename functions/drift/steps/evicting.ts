@@ -1,7 +1,6 @@
 import type { PodView } from "#adapters/cluster/port.ts";
 import type { Act, Step } from "#events";
 import type { Ports } from "../../define.ts";
-import { evictsMore } from "../../rules/journals.ts";
 import { inTaints } from "../rules/node-drift.ts";
 
 type Reading = Pick<Ports, "cluster" | "configs">;
@@ -22,14 +21,15 @@ export async function agreeToEvict(machine: string, again: string, step: Step, p
   return found;
 }
 
-/** Ends a repair with `evictsMore` if it would set other NoExecute taints than were shown, or stop a new pod that cannot be replaced. */
+/** Ends a repair with `evicts-more` if it would set other NoExecute taints than were shown, or stop a new pod that cannot be replaced. */
 export const unlessItEvictsMore = (repair: Act, agreed: Agreed, ports: Reading): Act => ({
   ...repair,
   async before(signal) {
     const now = await evictionOn(repair.machine, ports, signal);
     const mayStop = (pod: PodView) => !pod.irreplaceable || agreed?.pods.includes(nameOf(pod));
     const isAgreed = !now || (now.missing === agreed?.missing && now.pods.every(mayStop));
-    return isAgreed ? repair.observe(signal) : { is: "done", seen: evictsMore };
+    if (isAgreed) return repair.observe(signal);
+    return { is: "done", code: "evicts-more", seen: "nothing was sent, because a taint would evict pods without approval" };
   },
 });
 

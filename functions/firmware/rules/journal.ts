@@ -11,6 +11,3 @@ export function isApplyingFirmware(entries: readonly Entry[]): boolean {
   const act = lastAct(entries, changesFirmware);
   return act !== undefined && !entries.some((entry) => entry.is === "done" && entry.step === verifyStep(act.step));
 }
-
-/** The result of a run that found nothing to change. Its machine has not served as a canary. */
-export const alreadyUpdated = "it already runs the declared firmware";

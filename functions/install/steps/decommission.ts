@@ -169,15 +169,14 @@ export async function leaveWithFreshSnapshot(
   let at = snapshot?.at;
   for (let times = 1; ; times += 1) {
     const again = times === 1 ? "" : ` (${times})`;
-    const old = "the snapshot has become too old";
-    const { seen } = await step.act(`${name}${again}`, {
+    const { code } = await step.act(`${name}${again}`, {
       ...leave,
       async before(signal) {
-        if (isOld(at, ports)) return { is: "done", seen: old };
+        if (isOld(at, ports)) return { is: "done", code: "snapshot-old", seen: "nothing was sent, because the snapshot is too old" };
         return (leave.before ?? leave.observe)(signal);
       },
     });
-    if (seen !== old) return;
+    if (code !== "snapshot-old") return;
     at = (await takeSnapshot(step, ports, ` (${times + 1})`)).at;
   }
 }

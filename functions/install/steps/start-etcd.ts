@@ -2,7 +2,6 @@ import { type Act, DeviceError, type Observation } from "#events";
 import type { Ports } from "../../define.ts";
 import { etcdAnywhere } from "../../fragments/etcd.ts";
 import { requireTalosRole } from "../../fragments/talos-role.ts";
-import { failedToStart, notOurs } from "../../rules/journals.ts";
 
 type Starting = Pick<Ports, "inventory" | "power" | "talos">;
 
@@ -33,12 +32,13 @@ export function startEtcd(machine: string, recover: boolean, ports: Starting): A
       if (pause-- > 0) return { is: "cannot-tell", seen: "it was not ready" };
       const { is, seen } = await look(signal, "not-done");
       if (is === "not-done") earlierFailure = await failure(signal);
-      return { is, seen: is === "done" ? `${seen}${notOurs}` : seen };
+      // The result alone would not show this: it is `done` after any attempt, even a refused one.
+      return is === "done" ? { is, code: "etcd-running", seen: `${seen}, but this run did not start it` } : { is, seen };
     },
     async observe(signal) {
       const why = await failure(signal);
       if (why === undefined || why === earlierFailure) return look(signal, "cannot-tell");
-      return { is: "done", seen: `${failedToStart} on ${machine}: ${why}` };
+      return { is: "done", code: "etcd-failed", seen: `etcd failed to start on ${machine}: ${why}` };
     },
     async perform(permit) {
       requireTalosRole("os:admin", "Starting etcd", ports);

@@ -17,7 +17,7 @@ import type { Fleet } from "../../fleet/fleet.ts";
 import { isFault } from "../../readiness/problems.ts";
 import { lastReadiness } from "../../readiness/survey.ts";
 import { inCommon } from "../../rules/storms.ts";
-import { traitsById } from "../../rules/traits.ts";
+import { type TraitsById, traitsById } from "../../rules/traits.ts";
 import { type FleetSources, nodesSeen } from "../fleet-view.ts";
 import { readVersions } from "../machine-versions.ts";
 import { readShownFacts } from "../shown-facts.ts";
@@ -39,6 +39,7 @@ export interface ScreenSources extends FleetSources, Pick<PlanSources, "isBuilti
 /** Returns a function that reads the board. It reads the fleet from memory, and journals and finished runs only when they have changed. */
 export function createBoard(sources: ScreenSources): () => Promise<Board> {
   const { clusterHealth, operator, ports, runtime, scheduled } = sources;
+  const traitsOf = traitsById(runtime.specs);
   const { clock, picture, site, store } = runtime;
   const readCapacity = cached(clock, async () => capacityForBoard(await operator.capacity()), 5000);
   const [readFinished, readCards, lastLoad] = [finishedRuns(sources), questionCards(sources), loadOfSmallFleet(sources)];
@@ -62,11 +63,12 @@ export function createBoard(sources: ScreenSources): () => Promise<Board> {
           ...(await linesOf(
             open.toSorted((a, b) => b.startedAt.localeCompare(a.startedAt)),
             operator,
-            traitsById(runtime.specs),
+            traitsOf,
           )),
           ...finished,
         ],
         fleet,
+        traitsOf,
       ),
       questions: (await readCards(open, fleet)).toSorted((a, b) => urgency(b) - urgency(a) || a.at - b.at),
       attention: runtime.localProblems
@@ -105,15 +107,14 @@ async function readTiles(sources: ScreenSources, fleet: Fleet, open: readonly Ru
 }
 
 /** Adds to the last run that switched each machine the order that reverses it. `runs` has the newest first. */
-export function withUndo(runs: readonly RunLine[], { members }: Pick<Fleet, "members">): RunLine[] {
+export function withUndo(runs: readonly RunLine[], { members }: Pick<Fleet, "members">, traitsOf: TraitsById): RunLine[] {
   const passed = new Set<string>();
   return runs.map((run) => {
     const member = members.get(run.key);
     if (!member || member.run || run.status !== "ok" || passed.has(run.key)) return run;
     const { asleep, want } = member.entry;
-    const reverse: Record<string, RunLine["undo"]> =
-      want !== "off" ? { wake: "sleep", "power-on": "off" } : asleep ? { sleep: "wake" } : { "power-off": "on" };
-    const undo = reverse[run.function];
+    const possible: readonly RunLine["undo"][] = want !== "off" ? ["sleep", "off"] : [asleep ? "wake" : "on"];
+    const undo = possible.find((command) => command === traitsOf(run.function).undo);
     if (undo) passed.add(run.key);
     return { ...run, undo };
   });

@@ -144,7 +144,7 @@ function notesOf(entry: OfStep): StepNote[] {
     case "intent":
       return [...note("Allowed", "", { verdicts: entry.verdicts }), ...note("Action", `${actWords[entry.verb]}. Before: ${entry.before}`)];
     case "outcome":
-      return note(outcomes[entry.result], entry.seen);
+      return note(entry.code === "not-needed" ? "Not needed" : outcomes[entry.result], entry.seen);
     case "judged": {
       const against = entry.verdicts.filter(({ says }) => says !== "allow").map(({ reason }) => reason);
       return note("Blocked", against.join("; "), { verdicts: entry.verdicts });

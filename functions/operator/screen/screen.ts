@@ -38,7 +38,7 @@ export function createScreen(sources: ScreenSources): ScreenApi {
       return {
         ...(await machineHistory(name, journals, runtime, ports)),
         gpus,
-        runs: withUndo(await linesOf(found, operator, traitsOf), await ports.capacity.fleet()),
+        runs: withUndo(await linesOf(found, operator, traitsOf), await ports.capacity.fleet(), traitsOf),
       };
     },
     async run(id) {

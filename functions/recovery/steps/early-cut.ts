@@ -1,9 +1,13 @@
-import { type Act, GateClosedError, RefusedError, type Step } from "#events";
+import { type Act, GateClosedError, type Observation, RefusedError, type Step } from "#events";
 import { prefixed } from "../../fragments/steps.ts";
-import { notNeeded } from "../../rules/journals.ts";
 import { type Loss, verifyLoss } from "./silence.ts";
 
-const revoked = `${notNeeded}the evidence for an early cut no longer holds`;
+const revoked: Observation = {
+  is: "done",
+  code: "evidence-gone",
+  seen: "nothing was sent, because the evidence for an early power-off no longer holds",
+  isNeedless: true,
+};
 
 /**
  * The same steps, but a cut before the end of the machine's patience is sent only if a new reading of its BMC still justifies it. Otherwise
@@ -33,7 +37,7 @@ export function whileEvidenceHolds(
         ...cut,
         async before(signal) {
           const now = await (cut.before ?? cut.observe)(signal);
-          return now.is === "not-done" && isRevoked ? { is: "done", seen: revoked, isNeedless: true } : now;
+          return now.is === "not-done" && isRevoked ? revoked : now;
         },
         async perform(permit) {
           isRevoked = true;
@@ -43,7 +47,7 @@ export function whileEvidenceHolds(
         },
       };
       const outcome = await step.act(name, checked, options);
-      if (outcome.seen !== revoked) return outcome;
+      if (outcome.code !== "evidence-gone") return outcome;
       const again = prefixed(step, `instead of an early ${name}: `);
       if ((await verifyLoss(machine, incident, again, ports, true)) === "returned")
         throw new RefusedError(`${machine} is Ready: there is nothing to recover`);

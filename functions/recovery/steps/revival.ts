@@ -72,12 +72,12 @@ export function whileBmcIsSilent(machine: string, step: Step, ports: PowerCutPor
         // Once an outlet is off, the cut is completed.
         const isCured = step.left("no-mains") === undefined && answers(withTimeout(signal, glanceMs));
         const [now] = await Promise.allSettled([(act.before ?? act.observe)(signal), isCured]);
-        if (await isCured) return { is: "done", seen: cured, isNeedless: true };
+        if (await isCured) return { is: "done", code: "bmc-responds", seen: cured, isNeedless: true };
         if (now.status === "rejected") throw now.reason;
         return now.value;
       };
       const outcome = await step.act(name, { ...act, before }, options);
-      if (outcome.seen !== cured) return outcome;
+      if (outcome.code !== "bmc-responds") return outcome;
       return orBackInService(machine, prefixed(step, "its BMC answers: "), ports, () => Promise.reject(new RefusedError(cured)));
     },
     approve: (name, question) =>

@@ -12,7 +12,6 @@ import { type Condition, onlyIf, outageAttempts, prefixed, unlessNeedless } from
 import { askIfSwitchedOff } from "../../fragments/switch-off.ts";
 import { switchOn } from "../../fragments/switch-on.ts";
 import { requireTalosRole } from "../../fragments/talos-role.ts";
-import { notNeeded } from "../../rules/journals.ts";
 import { type ApprovalReason, cycleOf, levelText, type Try } from "../rules/repair.ts";
 import { type DiagnosisPorts, type Repair, type Sickness, whyOutdated } from "./repair.ts";
 
@@ -102,8 +101,8 @@ async function restartService(service: string, { machine, note, whyNot }: Level,
     within: "2m",
     undo: `talosctl -n ${machine} service ${shellWord(service)} start`,
   };
-  const { seen } = await step.act(`restart ${service}`, unlessNeedless(whyNot, recordBeforeSend(note)(act)));
-  return !seen.startsWith(notNeeded);
+  const { code } = await step.act(`restart ${service}`, unlessNeedless(whyNot, recordBeforeSend(note)(act)));
+  return code !== "not-needed";
 }
 
 /** Fences a machine whose pods cannot end, as a recovery does, and switches it on again. */

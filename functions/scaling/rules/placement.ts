@@ -203,7 +203,7 @@ function whyThis(sleeper: Sleeper, { devices }: Kind, packed: Packed): string {
 }
 
 /** Says for every sleeper but the pod's own why the pod does not go there. */
-export function whyNotOthers(pod: Pod, placing: Placing, placement: Placement): { machine: string; why: string }[] {
+export function whyNotOthers(pod: Pod, placing: Placing, placement: Placement): ({ readonly machine: string } & Reason)[] {
   const target = placement.on.get(pod.name);
   const pods = target === undefined ? [] : placing.pods.filter(({ name }) => placement.on.get(name) === target);
   const { groups, sleepers } = prepare({ ...placing, pods, serving: [], coming: [] });
@@ -211,7 +211,7 @@ export function whyNotOthers(pod: Pod, placing: Placing, placement: Placement): 
   const chosen = sleepers.find(({ machine }) => machine === target);
   const woken = new Set(placement.wakes.map(({ machine }) => machine));
   const offer = (one: Asleep) => ({ one, packed: pack(one.kind, counts) });
-  const but = (one: Asleep) => {
+  const but = (one: Asleep): string | Reason => {
     if (woken.has(one.machine)) return "it is being woken for other pods";
     if (chosen) return whyWorse(offer(one), offer(chosen));
     return target === undefined ? "the pod is not part of the plan" : `${target} has room and does not need to be woken`;
@@ -221,12 +221,27 @@ export function whyNotOthers(pod: Pod, placing: Placing, placement: Placement): 
     .map((one) => {
       const { machine, template } = one.sleeper;
       const misfit = whyNot(pod.shape, template, template.room, placing.selects);
-      return { machine, why: misfit ? `does not fit: ${misfit}` : `fits, but ${placement.vetoed.get(machine) ?? but(one)}` };
+      if (misfit) return { machine, why: `does not fit: ${misfit}` };
+      const found = placement.vetoed.get(machine) ?? but(one);
+      const reason = typeof found === "string" ? { why: found } : found;
+      return { machine, ...reason, why: `fits, but ${reason.why}` };
     });
 }
 
-function whyWorse({ one: { sleeper: it }, packed }: Offer<Asleep>, { one: { sleeper: chosen }, packed: best }: Offer<Asleep>): string {
-  const than = (what: string, its: string | number, theirs: string | number) => `it ${what} than ${chosen.machine} (${its} vs. ${theirs})`;
+/** Why a machine was not chosen. The figures are separate, so that machines with the same reason can be grouped. */
+export interface Reason {
+  readonly why: string;
+  readonly figures?: string;
+}
+
+function whyWorse(
+  { one: { sleeper: it }, packed }: Offer<Asleep>,
+  { one: { sleeper: chosen }, packed: best }: Offer<Asleep>,
+): string | Reason {
+  const than = (what: string, its: string | number, theirs: string | number) => ({
+    why: `it ${what} than ${chosen.machine}`,
+    figures: `${its} vs. ${theirs}`,
+  });
   if (it.isOffender && !chosen.isOffender) return "it has had repeated unplanned outages";
   if (packed.pods < best.pods) return than("takes fewer of the pods", packed.pods, best.pods);
   if (packed.idleDevices > best.idleDevices) return than("leaves more devices idle", packed.idleDevices, best.idleDevices);

@@ -25,7 +25,7 @@ import { failIfMisconfigured, requireTalosRunning } from "../../fragments/talos-
 import { isServing, nodeWithGpus } from "../../gpus/offered.ts";
 import { bootTimeout } from "../../probes/lost.ts";
 import { hasNoMains } from "../../probes/mains.ts";
-import { readySteps, unneeded } from "../../rules/journals.ts";
+import { readySteps } from "../../rules/journals.ts";
 import { wakesOnly } from "../../rules/ways.ts";
 import { isTooOld } from "../../upgrade/rules/kubernetes-path.ts";
 import { turnStep } from "../planner.ts";
@@ -134,6 +134,9 @@ async function isStillWanted({ machine, planned }: Order, step: Step, { capacity
   return Boolean(step.self.restarts) && (await power.of(machine).state(signal)).state === "on";
 }
 
+/** The result of a planned wake whose cause is gone. */
+export const unneeded = "it is no longer needed, so it stays asleep";
+
 /** Restores a sleeper's Node. Returns false instead if the wake is no longer wanted. */
 async function restoreIfWanted(order: Order, sleep: Sleep, step: Step, ports: Waking): Promise<boolean> {
   const restore = async (signal: AbortSignal) => {
@@ -148,14 +151,14 @@ async function restoreIfWanted(order: Order, sleep: Sleep, step: Step, ports: Wa
 /** Starts a sleeper. Returns false instead if the wake is no longer wanted: a guard may hold the power back for hours. */
 async function startIfWanted(order: Order, start: Start, step: Step, ports: Waking): Promise<boolean> {
   const mayStart = async (signal: AbortSignal) => {
-    if (!(await isStillWanted(order, step, ports, signal))) throw new RefusedError(unneeded);
+    if (!(await isStillWanted(order, step, ports, signal))) throw new RefusedError(unneeded, { code: "LO_WAKE_UNNEEDED" });
     await start.untouched(signal);
   };
   try {
     await startSleeper(order.machine, { ...start, untouched: mayStart }, step, ports);
     return true;
   } catch (error) {
-    if (error instanceof RefusedError && error.message.includes(unneeded)) return false;
+    if (error instanceof RefusedError && error.code === "LO_WAKE_UNNEEDED") return false;
     throw error;
   }
 }

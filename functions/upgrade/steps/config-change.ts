@@ -57,7 +57,8 @@ export function withKubernetesOf(other: string, text: string, { configs }: Pick<
   }, text);
 }
 
-const cannotApply = (machine: string, why: string, hint: string): RefusedError =>
+/** The refusal of a configuration change. */
+export const cannotApply = (machine: string, why: string, hint: string): RefusedError =>
   new RefusedError(`Cannot apply the declared configuration to ${machine}: ${why}`, { code: "LO_MACHINE_CONFIG", hint });
 
 /** Refuses with the first error. Warnings pass. */

@@ -7,9 +7,12 @@ import { untaint } from "../../fragments/service.ts";
 import { planUpgrade } from "../../fragments/system-question.ts";
 import { agentsIn, agentsInWords, agentsOn } from "../../fragments/takes-pods.ts";
 import { runningNow } from "../../fragments/talos.ts";
-import { bootIdIn, notStartedCold } from "../../rules/journals.ts";
+import { bootIdIn } from "../../rules/journals.ts";
 import { restartsByItself } from "../rules/upgrade-path.ts";
 import { requireServing, runsTarget } from "./upgrade.ts";
+
+/** The result of an upgrade that succeeded, but without the requested cold boot. */
+export const notStartedCold = "it runs this version, but this run did not test a cold boot";
 
 type Upgrading = Unfinished<
   "inventory" | "cluster" | "talos" | "configs" | "history" | "policy" | "power" | "storage" | "capacity" | "baselines"
@@ -52,8 +55,9 @@ export async function finishUpgrade({ acts, entries, event, machine, ports, step
   await returnChecked({ machine, checks: await noteChecks(machine, step, ports), agents: agentsIn(entries) }, "after", step, ports);
   const proven = () => ({ profile: ports.configs.declared(machine).profile, version: target.version, schematic: target.schematic });
   if (ports.policy.scale.size > 0) await step.run("sleepers may wake with this system", () => ports.capacity.noteProven(proven()));
-  step.endsAs(undefined, `it runs Talos ${target.version}`);
-  return { is: "done", reason: cold && !isRebooted ? notStartedCold : undefined };
+  const lacksColdBoot = cold && !isRebooted;
+  step.endsAs(lacksColdBoot ? "not-cold" : undefined, `it runs Talos ${target.version}`);
+  return { is: "done", reason: lacksColdBoot ? notStartedCold : undefined };
 }
 
 /**

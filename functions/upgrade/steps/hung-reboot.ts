@@ -9,7 +9,7 @@ import { isSilence, type Running, runningNow } from "../../fragments/talos.ts";
 import { answerOrReason } from "../../probes/lost.ts";
 import { patienceFor, shutdownMs } from "../../recovery/rules/patience.ts";
 import { allowsRepair } from "../../repair/rules/repair.ts";
-import { hungPrefix, notNeeded } from "../../rules/journals.ts";
+import { hungPrefix } from "../../rules/journals.ts";
 import { hasBmcThatCuts } from "../../rules/ladder.ts";
 import { restartsByItself } from "../rules/upgrade-path.ts";
 
@@ -95,7 +95,7 @@ async function endHungReboot(reboot: Reboot, waited: Duration, step: Step, ports
     if (answer !== "yes") return answer === "no" ? leftAlone : { within };
   }
   const cut = await actWhenDrained("power off", unlessNeedless(whyNot, forceOff(machine, ports)), its, ports);
-  if (cut.seen.startsWith(notNeeded)) return { within };
+  if (cut.code === "not-needed") return { within };
   if (cut.result === "already") await askIfSwitchedOff(machine, its);
   await stayOff(machine, its, ports, `${hungPrefix}power off`);
   await its.act("power on", powerOn(machine, ports));

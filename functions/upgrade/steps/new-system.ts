@@ -2,21 +2,13 @@ import { readBuild } from "#adapters/os/port.ts";
 import { type Act, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../../define.ts";
 import { actWhenDrained } from "../../fragments/drained.ts";
-import {
-  changedMeanwhile,
-  hasFailed,
-  installAndRestart,
-  installed,
-  installSystem,
-  lastInstaller,
-  runningOrPending,
-} from "../../fragments/installer.ts";
+import { hasFailed, installAndRestart, installSystem, lastInstaller, runningOrPending } from "../../fragments/installer.ts";
 import { orBackInService, uncordon } from "../../fragments/service.ts";
 import { onlyIf } from "../../fragments/steps.ts";
 import { requireNoOtherChange } from "../../fragments/system-question.ts";
 import { type Running, reboot } from "../../fragments/talos.ts";
 import { answerOrReason } from "../../probes/lost.ts";
-import { installerStep, takenOver } from "../../rules/journals.ts";
+import { installerStep } from "../../rules/journals.ts";
 import { restartsByItself, upgradeObstacle } from "../rules/upgrade-path.ts";
 import { runsTarget, type Started, type Target } from "./upgrade.ts";
 
@@ -60,8 +52,8 @@ async function unlessChanged(machine: string, system: NewSystem, again: string, 
     ? installAndRestart({ machine, image, from }, mode, ports)
     : installSystem({ machine, image, from }, await readLog(`check for an earlier installation${again}`), ports);
   const install = onlyIf(asAgreed, act);
-  const { seen } = await actWhenDrained(`install beside what runs${again}`, install, step, ports, { attempts: 1 });
-  if (seen === changedMeanwhile.seen) return undefined;
+  const { code, seen } = await actWhenDrained(`install beside what runs${again}`, install, step, ports, { attempts: 1 });
+  if (code === "system-changed") return undefined;
   if (restartsByItself(from.version)) {
     // No hard order takes over during this step. A machine that takes longer hangs while it unmounts.
     const hasEnded = async (signal: AbortSignal) => {
@@ -71,7 +63,7 @@ async function unlessChanged(machine: string, system: NewSystem, again: string, 
     const stage = await step.until<string>(installerStep, hasEnded, { every: "2s", within: "5m", planned: "rebooting" });
     return { from, restart: "ours", isInstalled: stage === "rebooting" };
   }
-  const isInstalled = seen === installed.seen;
+  const isInstalled = code === "installed";
   const installer = isInstalled || step.self.isPlan ? null : await readLog("read the installer's exit code");
   if (installer && hasFailed(installer)) {
     // An earlier system that waited for the next boot may still do so.
@@ -82,6 +74,6 @@ async function unlessChanged(machine: string, system: NewSystem, again: string, 
     });
   }
   const restart = await actWhenDrained("restart", reboot(machine, from.bootId, mode, ports), step, ports);
-  if (restart.result === "done" && !restart.seen.endsWith(takenOver)) return { from, restart: "ours", isInstalled };
+  if (restart.result === "done" && restart.code !== "taken-over") return { from, restart: "ours", isInstalled };
   return { from, restart: isInstalled ? "theirs" : "early", isInstalled };
 }

@@ -14,8 +14,6 @@ export interface Rollout extends CanaryChecks {
   readonly now: boolean;
   /** The data of the event that changes one machine. */
   dataFor(planned: Planned, isCanary: boolean): object;
-  /** Whether a canary's run has tested what it should. If somebody else has changed the machine, the next one like it is the canary. */
-  hasTested(ended: Ended): boolean;
   /** Why a machine cannot replace a canary that was skipped. The rollout then stops. */
   whyNotCanary?(planned: Planned): string | undefined;
 }
@@ -143,13 +141,16 @@ async function begin(next: Planned, progress: Progress, step: Step, ports: Rollo
   }
   const ended = await dispatch({ ...child, within: perMachine, pause: quietPause(step, ports) }, step, ports);
   noteEnd(next, ended, progress);
-  if (ended.status !== "ok" || !isCanary || !progress.hasTested(ended)) return;
+  if (ended.status !== "ok" || !isCanary || !hasTested(ended)) return;
   // A repeat offender without a canary is tested like one, but the next machine cannot rely on that.
   if (!next.offender) tested.add(kindOf(next));
   if (lastOfKind.get(kindOf(next)) === next) return;
   const flaw = await flawOfCanary(next, progress, step, ports);
   if (flaw) failures.push(`${machine} did not stay healthy after its ${changeName(subject)} to ${to}${flaw.why ? `: ${flaw.why}` : ""}`);
 }
+
+/** A canary tests nothing if somebody else has made its change, or if it has not booted from cold. */
+const hasTested = ({ code }: Ended): boolean => code !== "needless" && code !== "not-cold";
 
 const goesAlone = (one: Planned, { plan, tested }: Progress): boolean => limitOf(plan, one) === 1 || !tested.has(kindOf(one));
 

@@ -36,6 +36,28 @@ test("promise 4: the machine's state decides, not the event: nothing is sent if 
   expect(box.writes).toEqual([]);
 });
 
+test.each([
+  ["before it", { before: async () => ({ is: "done", code: "not-needed", seen: "in any words" }) }, "not-needed"],
+  [
+    "after it",
+    { before: async () => ({ is: "not-done", seen: "on" }), observe: async () => ({ is: "done", code: "installed", seen: "" }) },
+    "installed",
+  ],
+  [
+    "in the words of an older journal",
+    { before: async () => ({ is: "done", seen: "started anew since by node-lost (run 1)" }) },
+    "restarted",
+  ],
+])("an act returns the code that was observed %s, also after a crash", async (_, looks, code) => {
+  const spec = toyFunction(async ({ step, ports: { box } }) => {
+    const outcome = await step.act("off", turn(box, "off", looks));
+    await step.sleep("rest", "1s");
+    return outcome.code;
+  });
+  const histories = await crashEverywhere(spec, scenario({}), ({ reason }) => expect(reason).toBe(code));
+  expect(histories.length).toBeGreaterThan(3);
+});
+
 test("an act that has become needless after an attempt without effect is not recorded as done", async () => {
   const { time, ports } = world();
   const off = toyFunction(async ({ step, ports: { box } }) => {

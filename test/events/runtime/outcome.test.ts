@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { createRuns, outcomeOfEnd, outcomeOfRun, summaryFromJournal, TerminalError } from "#events";
+import { codeOfAct, createRuns, outcomeOfEnd, outcomeOfRun, summaryFromJournal, TerminalError } from "#events";
 import { createRig } from "./rig.ts";
 import { pressed, toyFunction } from "./toy.ts";
 
@@ -62,6 +62,33 @@ test.each([
   const outcome = { status, code, detail };
   expect(outcomeOfRun({ status: "finished", reason: detail ? `${status}: ${detail}` : status })).toEqual(outcome);
   expect(outcomeOfEnd({ is: "finished", v: 1, status, reason: detail })).toEqual(outcome);
+});
+
+test.each([
+  ["it runs this version, but this run has not started it from cold", "not-cold"],
+  ["it already runs its declared configuration", "needless"],
+])("a canary of 0.5.0 that tested nothing has a code: %s", (reason, code) => {
+  expect(outcomeOfEnd({ is: "finished", v: 2, status: "ok", reason }).code).toBe(code);
+});
+
+test.each([
+  ["not needed: the request was withdrawn", "not-needed"],
+  ["not needed: the evidence for an early cut no longer holds", "evidence-gone"],
+  ["started anew since by power-cycle (run 1)", "restarted"],
+  ["nothing was sent: its Node is not cordoned", "not-cordoned"],
+  ["nothing was sent: pods have started on it since its drain", "new-pods"],
+  ["nothing was sent: a taint would stop pods that nobody has agreed to stop", "evicts-more"],
+  ["The BMC of gpu-1 is responding again, so there is nothing to revive", "bmc-responds"],
+  ["the snapshot has become too old", "snapshot-old"],
+  ["nothing was sent: somebody has restarted or upgraded it meanwhile", "system-changed"],
+  ["etcd runs on cp-1, and this run has not started it", "etcd-running"],
+  ["etcd has failed to start on cp-1: bad snapshot", "etcd-failed"],
+  ["installed next to the running system, and starts at the next boot", "installed"],
+  ["it is rebooting; another request has taken over", "taken-over"],
+  ["power Off", undefined],
+])("an act's outcome from 0.5.0 has a code: %s", (seen, code) => {
+  expect(codeOfAct({ is: "outcome", result: "already", seen })).toBe(code);
+  expect(codeOfAct({ is: "outcome", result: "not-done", seen })).toBeUndefined();
 });
 
 test("an open run has no outcome, whatever its reason says", () => {

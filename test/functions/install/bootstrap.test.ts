@@ -238,7 +238,7 @@ test("an approved plan counts only for its own machines, for the steps that inst
     site: "test",
     runs: createRuns(rig.runtime.store),
     store: rig.runtime.store,
-    functionOf: ({ type }) => type,
+    functionOf: ({ type }) => ({ id: type }),
     now: () => rig.clock.now(),
   });
   const source = `lightsout/test/run/${run}`;

@@ -70,7 +70,7 @@ async function everywhere(
   faults: ((world: FakeWorld) => void) | undefined,
 ): Promise<History<Scene>[]> {
   const { spec, others = [], data, machines } = story;
-  const functionOf = ({ type }: { readonly type: string }) => [spec, ...others].find((one) => one.on.type === type)?.id ?? type;
+  const functionOf = ({ type }: { readonly type: string }) => [spec, ...others].find((one) => one.on.type === type) ?? { id: type };
   const childRunsIn = (store: EventStore) => createChildRuns({ site: "test", runs: createRuns(store), store, functionOf, now: () => 0 });
   return crashEverywhere<Scene>(
     spec,

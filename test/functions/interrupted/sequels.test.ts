@@ -91,7 +91,7 @@ describe("a run that has not acted", () => {
       await clock.sleep(300_000);
     }
     const { first, verbs } = await hit(stories["power-cycle --hard"], once('done "note what it runs"'), { meanwhile });
-    expect([(await first()).reason, verbs()]).toEqual([expect.stringMatching(/^ok: started anew since/), []]);
+    expect([(await first()).outcome, verbs()]).toEqual([expect.objectContaining({ status: "ok", code: "needless" }), []]);
   });
 
   test("waits for its machine again, behind the run that holds it", async () => {

@@ -15,7 +15,13 @@ const machine = "gpu-1";
 
 /** The ports and guards of one worker. Its capacity port uses the worker's own store, so a worker is also hit between two of its writes. */
 function partsOf(world: FakeWorld, store: EventStore, clock: FakeClock) {
-  const childRuns = createChildRuns({ site: "test", runs: createRuns(store), store, functionOf: () => "wake", now: () => clock.now() });
+  const childRuns = createChildRuns({
+    site: "test",
+    runs: createRuns(store),
+    store,
+    functionOf: () => ({ id: "wake" }),
+    now: () => clock.now(),
+  });
   const ports = { ...world.ports, childRuns, capacity: { ...world.ports.capacity } };
   const guards = ({ runtime }: Pick<GuardSources, "runtime">) => {
     const sources = { runtime, ports, stopFile: () => undefined };
