@@ -50,3 +50,13 @@ test.each([
   await site.clock.sleep(5 * minutes);
   expect([workloads.running("model"), await site.attention(), tellPod.mock.calls.length]).toEqual([["gpu-1"], [], 1]);
 });
+
+test.each([
+  [[2, 2], "fits, but it leaves more devices idle than gpu-1 (1 vs. 0)"],
+  [[2, 4], "fits, but it leaves more devices idle than gpu-1"],
+])("why pod groups machines with %j GPUs by their reason, and shows the figures only if they agree", async (others, why) => {
+  const site = await startAsleep({ machines: [1, ...others].map((gpus, index) => ({ name: `gpu-${index + 1}`, gpus })) });
+  site.world.workloads.set("model", { replicas: 1, gpus: 1 });
+  await site.clock.sleep(15_000);
+  expect((await operatorOf(site).whyPod("default/model-0")).others).toEqual([{ machines: ["gpu-2", "gpu-3"], why }]);
+});
