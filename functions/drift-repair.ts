@@ -1,22 +1,30 @@
 import { driftFound, type Step } from "#events";
-import { defineFunction, type Ports } from "./define.ts";
+import type { Ports } from "./define.ts";
 import { driftText } from "./drift/steps/drift.ts";
 import { agreeToEvict, unlessItEvictsMore } from "./drift/steps/evicting.ts";
 import { settleNode } from "./drift/steps/settle.ts";
 import { beginningAnew } from "./fragments/bring-back.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
-import { evictsMore } from "./rules/journals.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /** Repair what the policy allows: the Node's labels and taints. Everything else is only reported. */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "drift-repair",
-    revision: 3,
+    revision: 4,
     ifInterrupted: beginningAnew,
     on: driftFound,
     uses: ["inventory", "cluster", "configs", "history", "policy", "capacity"],
     acts: ["settle-node"],
     timeout: "30m",
+    traits: {
+      worksOn: "cluster-records",
+      takesOverFrom: [],
+      quietHours: "ignores",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "continue",
+      phrases: ["is having its drift corrected", "had its drift corrected", "was not changed"],
+    },
   },
   async ({ event, step, ports }) => {
     const { drift, machine } = event.data;
@@ -33,8 +41,8 @@ export default defineFunction(
       const again = times === 1 ? "" : ` (${times})`;
       const act = allowed.includes("taints") ? unlessItEvictsMore(repair, await agreeToEvict(machine, again, step, ports), ports) : repair;
       if (times === 1) await agreeToRepeat(machine, allowed, step, ports);
-      const { seen } = await step.act(`put ${allowed.join(" and ")} right${again}`, act, { attempts: 5 });
-      if (seen !== evictsMore) return step.endsAs(undefined, `its ${allowed.join(" and ")}${remains ? `; ${remains}` : ""}`);
+      const { code } = await step.act(`put ${allowed.join(" and ")} right${again}`, act, { attempts: 5 });
+      if (code !== "evicts-more") return step.endsAs(undefined, `its ${allowed.join(" and ")}${remains ? `; ${remains}` : ""}`);
     }
   },
 );

@@ -1,5 +1,5 @@
 import { powerCycle, type Step } from "#events";
-import { defineFunction, type Ports } from "./define.ts";
+import type { Ports } from "./define.ts";
 import { probeWhileOff, proveAlive, type WhileOff } from "./fragments/alive.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { finishingRestart } from "./fragments/bring-back.ts";
@@ -14,16 +14,17 @@ import { askIfSwitchedOff, refuseIfOff, switchOff } from "./fragments/switch-off
 import { switchOn } from "./fragments/switch-on.ts";
 import { requireWayToSwitchOff } from "./fragments/wake-only.ts";
 import { type BootSeen, lookAtBoot } from "./probes/start.ts";
-import { isFulfilled } from "./rules/journals.ts";
+import { passive } from "./rules/traits.ts";
+import { defineRunbook } from "./runbook.ts";
 
 /**
  * Power a machine off, confirm that it is off, power it on and verify it. Skips the restart if the machine has already restarted since the
  * request.
  */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "power-cycle",
-    revision: 3,
+    revision: 4,
     ifInterrupted: finishingRestart,
     on: powerCycle,
     uses: [
@@ -47,6 +48,15 @@ export default defineFunction(
     question: (machine) => `May Lightsout power-cycle ${machine}?`,
     timeout: "2h",
     notes: { step: "note its boot id", read: lookAtBoot },
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: ["power-off", "remove", "wake", "sleep"],
+      quietHours: "ignores",
+      mayRestartOneOfTwo: false,
+      ifParentTimesOut: "continue",
+      label: "Restarting",
+      phrases: passive("power-cycled"),
+    },
   },
   async ({ event, step, ports }) => {
     const { machine, hard, onlyIfOn } = event.data;
@@ -93,8 +103,8 @@ async function cycle(machine: string, hard: boolean, since: StartedSince, step: 
   const { power, undone } = await takeOutOfService(machine, step, ports, hard);
   if (!hard && power !== "off") await detachedOrAgreed(machine, step, ports);
   if (power !== "off" || undone === undefined) {
-    const { result, seen } = await switchOff(machine, hard, step, ports, power === "off" ? onSince(since) : since);
-    if (isFulfilled(seen)) return { message: seen, isNeedless: true };
+    const { code, result, seen } = await switchOff(machine, hard, step, ports, power === "off" ? onSince(since, machine) : since);
+    if (code === "restarted") return { message: seen, isNeedless: true };
     if (result === "already" && power === "on") await askIfSwitchedOff(machine, step);
   }
   await restoreIfAsleep(machine, step, ports);

@@ -1,5 +1,4 @@
 import { upgradeRequested } from "#events";
-import { defineFunction } from "./define.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { checkBeforeChange, checkWhenDrained, returnChecked } from "./fragments/checks.ts";
 import { cordonAndDrain } from "./fragments/drain.ts";
@@ -7,8 +6,9 @@ import { forfeitLeadership } from "./fragments/etcd.ts";
 import { uncordon, untaint } from "./fragments/service.ts";
 import { failIfMisconfigured } from "./fragments/talos-health.ts";
 import { changingPorts } from "./fragments/wake-first.ts";
-import { notStartedCold } from "./rules/journals.ts";
-import { finishUpgrade } from "./upgrade/steps/finish-upgrade.ts";
+import { passive } from "./rules/traits.ts";
+import { defineRunbook } from "./runbook.ts";
+import { finishUpgrade, notStartedCold } from "./upgrade/steps/finish-upgrade.ts";
 import { cycledText } from "./upgrade/steps/hung-reboot.ts";
 import { movedText } from "./upgrade/steps/moved.ts";
 import { startNewSystem } from "./upgrade/steps/new-system.ts";
@@ -17,10 +17,10 @@ import { requireServing, requireUpgraded, waitForOutcome } from "./upgrade/steps
 import { wakeAndPlan } from "./upgrade/steps/upgrade-plan.ts";
 
 /** Upgrade Talos on one machine: drain it, install the new version beside the running one, reboot and verify it. */
-export default defineFunction(
+export default defineRunbook(
   {
     id: "upgrade",
-    revision: 3,
+    revision: 4,
     ifInterrupted: { after: ["upgrade", "os-reboot"], finish: finishUpgrade },
     on: upgradeRequested,
     uses: [...changingPorts, "storage", "childRuns", "snapshots"],
@@ -28,6 +28,18 @@ export default defineFunction(
     certain: ["upgrade"],
     aim: "on",
     timeout: "12h",
+    traits: {
+      worksOn: "machine",
+      takesOverFrom: [],
+      quietHours: "waits",
+      mayRestartOneOfTwo: true,
+      ifParentTimesOut: "cancel",
+      wakesFirst: true,
+      cyclesIfRebootHangs: true,
+      checks: "after",
+      label: "Upgrading",
+      phrases: passive("upgraded"),
+    },
   },
   async ({ event, step: first, ports }) => {
     const { machine, cold } = event.data;
@@ -69,8 +81,12 @@ export default defineFunction(
     const proven = () => ({ profile: ports.configs.declared(machine).profile, version: target.version, schematic: target.schematic });
     if (ports.policy.scale.size > 0) await step.run("sleepers may wake with this system", () => ports.capacity.noteProven(proven()));
     const cycled = outcome.wasCycled ? cycledText : "";
-    step.endsAs(undefined, `${change(before.version, target.version)}${cycled}${movedText(machine, outcome.movedTo, ports)}`);
-    return cold && started.restart !== "ours" ? notStartedCold : undefined;
+    const lacksColdBoot = cold && started.restart !== "ours";
+    step.endsAs(
+      lacksColdBoot ? "not-cold" : undefined,
+      `${change(before.version, target.version)}${cycled}${movedText(machine, outcome.movedTo, ports)}`,
+    );
+    return lacksColdBoot ? notStartedCold : undefined;
   },
 );
 

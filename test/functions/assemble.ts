@@ -31,7 +31,7 @@ import { createGuards } from "#functions/guards/mod.ts";
 import { createPlanActs } from "#functions/operator/observed-plan.ts";
 import { type WrittenTimes, withLearnedPatience } from "#functions/recovery/patience.ts";
 import { createRepairs } from "#functions/repair/repairs.ts";
-import { precedence } from "#functions/rules/precedence.ts";
+import { createPrecedence } from "#functions/rules/precedence.ts";
 import { createCapacity } from "#functions/scaling/capacity.ts";
 import type { FakeWorld } from "#functions/testing/mod.ts";
 import { builtinTitles } from "#functions/titles/mod.ts";
@@ -68,15 +68,15 @@ export function assemble(options: {
   written?: WrittenTimes;
 }): { worker: Worker; ports: Ports } {
   const { clock, functions, stopFile = () => undefined, store, world } = options;
-  const functionOf = ({ type }: EventDefinition): string => {
+  const functionOf = ({ type }: EventDefinition): FunctionSpec => {
     const found = functions.find((spec) => spec.on.type === type);
-    if (found) return found.id;
+    if (found) return found;
     throw new Error(`no function of this rig works on ${type}`);
   };
   const settings = createSettings(store);
   const drills = createDrills(settings, clock);
   const restrictions = createRestrictions({ store, inventory: world.ports.inventory, now: () => clock.now() });
-  const base = createWorkerBase({ site: "test", store, clock, functions, precedence });
+  const base = createWorkerBase({ site: "test", store, clock, functions, precedence: createPrecedence(functions) });
   const others = {
     ...world.ports,
     ...(options.written && { inventory: withLearnedPatience(world.ports.inventory, base.runtime, () => options.written) }),

@@ -17,6 +17,7 @@ import type { Fleet } from "../../fleet/fleet.ts";
 import { isFault } from "../../readiness/problems.ts";
 import { lastReadiness } from "../../readiness/survey.ts";
 import { inCommon } from "../../rules/storms.ts";
+import { type TraitsById, traitsById } from "../../rules/traits.ts";
 import { type FleetSources, nodesSeen } from "../fleet-view.ts";
 import { readVersions } from "../machine-versions.ts";
 import { readShownFacts } from "../shown-facts.ts";
@@ -38,6 +39,7 @@ export interface ScreenSources extends FleetSources, Pick<PlanSources, "isBuilti
 /** Returns a function that reads the board. It reads the fleet from memory, and journals and finished runs only when they have changed. */
 export function createBoard(sources: ScreenSources): () => Promise<Board> {
   const { clusterHealth, operator, ports, runtime, scheduled } = sources;
+  const traitsOf = traitsById(runtime.specs);
   const { clock, picture, site, store } = runtime;
   const readCapacity = cached(clock, async () => capacityForBoard(await operator.capacity()), 5000);
   const [readFinished, readCards, lastLoad] = [finishedRuns(sources), questionCards(sources), loadOfSmallFleet(sources)];
@@ -61,10 +63,12 @@ export function createBoard(sources: ScreenSources): () => Promise<Board> {
           ...(await linesOf(
             open.toSorted((a, b) => b.startedAt.localeCompare(a.startedAt)),
             operator,
+            traitsOf,
           )),
           ...finished,
         ],
         fleet,
+        traitsOf,
       ),
       questions: (await readCards(open, fleet)).toSorted((a, b) => urgency(b) - urgency(a) || a.at - b.at),
       attention: runtime.localProblems
@@ -81,6 +85,7 @@ async function readTiles(sources: ScreenSources, fleet: Fleet, open: readonly Ru
   const settings = await sources.runtime.picture.records("settings");
   const factsOf = await readShownFacts(sources, { nodes: nodesSeen(sources.ports.cluster), open, load: fleet.load });
   const versionsOf = await readVersions(sources);
+  const traitsOf = traitsById(sources.runtime.specs);
   const queue = await sources.operator.queued?.();
   const pause = createPause();
   const tiles: Tile[] = [];
@@ -89,7 +94,7 @@ async function readTiles(sources: ScreenSources, fleet: Fleet, open: readonly Ru
     const { machine } = member;
     const readiness = lastReadiness(sources.runtime, machine.name);
     const tile: Tile = {
-      ...tileOf(factsOf(machine), member, settingsOf(machine, settings).drill !== undefined, versionsOf),
+      ...tileOf(factsOf(machine), member, settingsOf(machine, settings).drill !== undefined, versionsOf, traitsOf),
       readiness: readiness?.state,
       unprotected: (readiness && isFault(readiness)) || undefined,
     };
@@ -102,21 +107,20 @@ async function readTiles(sources: ScreenSources, fleet: Fleet, open: readonly Ru
 }
 
 /** Adds to the last run that switched each machine the order that reverses it. `runs` has the newest first. */
-export function withUndo(runs: readonly RunLine[], { members }: Pick<Fleet, "members">): RunLine[] {
+export function withUndo(runs: readonly RunLine[], { members }: Pick<Fleet, "members">, traitsOf: TraitsById): RunLine[] {
   const passed = new Set<string>();
   return runs.map((run) => {
     const member = members.get(run.key);
     if (!member || member.run || run.status !== "ok" || passed.has(run.key)) return run;
     const { asleep, want } = member.entry;
-    const reverse: Record<string, RunLine["undo"]> =
-      want !== "off" ? { wake: "sleep", "power-on": "off" } : asleep ? { sleep: "wake" } : { "power-off": "on" };
-    const undo = reverse[run.function];
+    const possible: readonly RunLine["undo"][] = want !== "off" ? ["sleep", "off"] : [asleep ? "wake" : "on"];
+    const undo = possible.find((command) => command === traitsOf(run.function).undo);
     if (undo) passed.add(run.key);
     return { ...run, undo };
   });
 }
 
-function finishedRuns({ operator, runtime: { store } }: ScreenSources): () => Promise<readonly RunLine[]> {
+function finishedRuns({ operator, runtime: { specs, store } }: ScreenSources): () => Promise<readonly RunLine[]> {
   let known: { readonly position: number; readonly runs: readonly RunLine[] } | undefined;
   return async () => {
     const position = await store.log.position("runs");
@@ -127,6 +131,7 @@ function finishedRuns({ operator, runtime: { store } }: ScreenSources): () => Pr
       runs: await linesOf(
         records.map(({ data }) => data as unknown as RunSummary),
         operator,
+        traitsById(specs),
       ),
     };
     return known.runs;
