@@ -19,7 +19,7 @@ export function createGapWatch(clock: Clock, graceMs: number, tickMs: number): G
   let mono = clock.mono();
   let wall = clock.now();
   return {
-    restMs: gapMs >= longGapMs ? gapMs - lateMs : tickMs,
+    restMs: gapMs >= longGapMs ? gapMs - lateMs : gapMs / 4,
     find(): ReturnType<GapWatch["find"]> {
       const passedMs = clock.mono() - mono;
       if (passedMs > gapMs) return "stopped";
