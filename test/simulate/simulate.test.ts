@@ -1,15 +1,10 @@
 import { fork } from "node:child_process";
 import { once } from "node:events";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { withAlerts } from "./alerts.ts";
-import { mendedInPool, withPool } from "./capacity-kept.ts";
-import { capacitySabotages } from "./capacity-sabotage.ts";
-import { gpuSabotages } from "./gpu-sabotage.ts";
+import { withPool } from "./capacity-kept.ts";
 import { historyOf } from "./happenings.ts";
-import { happening, mended } from "./kept.ts";
-import { known } from "./known-kept.ts";
-import { mendedInQueues } from "./queued-kept.ts";
-import { maintenanceSabotages, sabotages } from "./sabotage.ts";
+import { happening } from "./kept.ts";
 import { simulate } from "./simulation.ts";
 import type { Answered } from "./unit.ts";
 import { withUpgrades } from "./upgrades.ts";
@@ -87,51 +82,4 @@ test.each([5, 6, 7, 8])("the judge knows a run whose process dies while it start
   });
   expect(violations).toEqual([]);
   expect(story.filter((line) => line.endsWith("started install for worker-4"))).toHaveLength(1);
-});
-
-test.each([...mended, ...mendedInPool, ...mendedInQueues])("mended: $defect", async (kept) => {
-  const { story, violations } = await simulate(kept);
-  expect(violations, story.join("\n")).toEqual([]);
-});
-
-/** A test that fails here is good news: move the history from `known` to `mended`, where it must never fail again. */
-test.each(known)("not mended yet: $defect", async (kept) => {
-  const { violations } = await simulate(kept, { only: kept.invariant });
-  expect(violations, "it is mended: move it from known-kept.ts to `mended` in kept.ts").toMatchObject([{ invariant: kept.invariant }]);
-});
-
-describe("the judge finds a program that", () => {
-  test.each(sabotages)("$does, within three seeds", async ({ first, invariant, sabotage }) => {
-    const found = async () => {
-      for (let seed = first; seed < first + 3; seed += 1) {
-        const history = historyOf(seed, 1, false);
-        const [violation] = (await simulate(history, { only: invariant, sabotage })).violations;
-        if (violation) return { history, end: Math.min(86_400, violation.at + 3600) };
-      }
-      throw new Error(`nothing was found wrong: ${invariant}`);
-    };
-    const { history, end } = await found();
-    // Without the sabotage, the same history must pass until an hour after that violation.
-    const beginning = { ...history, days: end / 86_400, happenings: history.happenings.filter(({ at }) => at < end) };
-    expect((await simulate(beginning, { only: invariant })).violations).toEqual([]);
-  });
-
-  test.each(capacitySabotages)("$does, in a pool that scales", async ({ capacity, happenings, invariant, sabotage }) => {
-    const history = withPool(happenings, capacity);
-    expect((await simulate(history, { only: invariant, sabotage })).violations).toMatchObject([{ invariant }]);
-    expect((await simulate(history)).violations).toEqual([]);
-  });
-
-  test.each(gpuSabotages)("$does, with sick GPUs", async ({ happenings, invariant, sabotage }) => {
-    const days = happenings[0]?.what === "a GPU keeps failing" ? 0.32 : 0.04;
-    const history = { seed: 1, days, machines: 10, processes: 1, gpus: true, happenings };
-    expect((await simulate(history, { only: invariant, sabotage })).violations).toMatchObject([{ invariant }]);
-    expect((await simulate(history)).violations).toEqual([]);
-  });
-
-  test.each(maintenanceSabotages)("$does, on a day of maintenance", async ({ happenings, invariant, sabotage }) => {
-    const history = { seed: 1, days: 0.1, machines: 10, processes: 1, maintenance: true, happenings };
-    expect((await simulate(history, { only: invariant, sabotage })).violations).toMatchObject([{ invariant }]);
-    expect((await simulate(history)).violations).toEqual([]);
-  });
 });

@@ -1,0 +1,8 @@
+import { expect, test } from "vitest";
+import { mendedInQueues } from "./queued-kept.ts";
+import { simulate } from "./simulation.ts";
+
+test.each(mendedInQueues)("mended: $defect", async (kept) => {
+  const { story, violations } = await simulate(kept);
+  expect(violations, story.join("\n")).toEqual([]);
+});
