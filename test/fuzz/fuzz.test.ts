@@ -61,11 +61,33 @@ test.each([
   expect(grown?.ms).toBeGreaterThan((grown?.inPiecesMs ?? Number.NaN) * 4);
 });
 
+/** A parser that takes `msFor(length)` on its own meter, so that the host's speed does not matter. */
+function metered(msFor: (length: number) => number) {
+  let spentMs = 0;
+  const read = (hostile: unknown) => {
+    spentMs += msFor(String(hostile).length);
+  };
+  return { read, meter: () => spentMs };
+}
+
 test("reports a slow parser with its input", async () => {
-  const search = (text: string) => Array.from(text, (_, at) => text.indexOf("\u0001", at));
-  const slow: Reader = { name: "a log id", lists: false, prepare: () => (hostile) => search(String(hostile)) };
+  const { meter, read } = metered((length) => length ** 2 / 1e6);
+  const slow: Reader = { name: "a log id", lists: false, prepare: () => read };
   const told = /^a log id takes too long for .* again and again, .*: .* ms for \d+, and .* ms for as much in pieces$/;
-  await expect(fuzzTime(createDice(42), slow)).rejects.toThrow(told);
+  await expect(fuzzTime(createDice(42), slow, meter)).rejects.toThrow(told);
+});
+
+test.each([
+  ["does not hide a quadratic parser", 2, true],
+  ["does not make a linear parser look quadratic", 1, false],
+])("a busy moment of the host %s", async (_, power, isFound) => {
+  let readings = 0;
+  const { meter, read } = metered((length) => {
+    readings += 1;
+    return (length / 1000) ** power + (readings === 10 || readings === 11 ? 500 : 0);
+  });
+  const grown = await growth(read, { name: "a run", make: (size) => "a".repeat(size) }, meter);
+  expect(grown !== undefined).toBe(isFound);
 });
 
 test("the same seed gives the same mutations", () => {

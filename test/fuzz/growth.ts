@@ -109,33 +109,40 @@ const pieces = 16;
 /** How much longer the whole may take than its pieces: a square takes sixteen times as long; memory, caches and a busy machine add less. */
 const tolerance = 4;
 
+/** Returns the milliseconds of work so far. */
+export type Meter = () => number;
+
+function cpuMs(): number {
+  const { system, user } = process.threadCpuUsage();
+  return (system + user) / 1000;
+}
+
 /**
  * How a reader's time grows where it grows faster than its input; `undefined` where it does not, or never gets long. A hostile value is compared
  * with as much in pieces, within one run, by the processor's time of this thread and the best of several tries, so that neither a slow nor a
  * busy machine changes the answer. Goes up in small steps: of the worst kind, a much larger value would never end.
  */
-export async function growth(read: Read, recipe: Recipe): Promise<Growth | undefined> {
-  let size = 16;
-  const isFast = async () => (await cost(read, recipe.make(size), 1)) < harmlessMs;
-  // One slow reading may be a garbage collection, which would end the search at a size that shows nothing.
-  while ((await isFast()) || (await isFast())) {
-    if (size >= largest) return undefined;
-    size = Math.ceil(size * 1.25);
+export async function growth(read: Read, recipe: Recipe, meter: Meter = cpuMs): Promise<Growth | undefined> {
+  for (let size = 16; size < largest * 1.25; size = Math.ceil(size * 1.25)) {
+    const whole = recipe.make(size);
+    if ((await cost(read, whole, 1, meter)) < harmlessMs) continue;
+    const piece = recipe.make(Math.ceil(size / pieces));
+    const found = { size, ms: Number.POSITIVE_INFINITY, inPiecesMs: Number.POSITIVE_INFINITY };
+    for (let tries = 5; tries > 0; tries -= 1) {
+      found.ms = Math.min(found.ms, await cost(read, whole, 1, meter));
+      if (found.ms < harmlessMs) break;
+      found.inPiecesMs = Math.min(found.inPiecesMs, await cost(read, piece, pieces, meter));
+      if (found.ms <= tolerance * found.inPiecesMs) return undefined;
+    }
+    // Otherwise a garbage collection or a busy host caused the slow reading, and this size shows nothing.
+    if (found.ms >= harmlessMs) return found;
   }
-  const whole = recipe.make(size);
-  const piece = recipe.make(Math.ceil(size / pieces));
-  const found = { size, ms: Number.POSITIVE_INFINITY, inPiecesMs: Number.POSITIVE_INFINITY };
-  for (let tries = 5; tries > 0; tries -= 1) {
-    found.inPiecesMs = Math.min(found.inPiecesMs, await cost(read, piece, pieces));
-    found.ms = Math.min(found.ms, await cost(read, whole, 1));
-    if (found.ms <= Math.max(harmlessMs / 2, tolerance * found.inPiecesMs)) return undefined;
-  }
-  return found;
+  return undefined;
 }
 
-/** The processor's time for reading the same so many times: some machines tell it in steps of several milliseconds. */
-async function cost(read: Read, hostile: unknown, times: number): Promise<number> {
-  const before = process.threadCpuUsage();
+/** The time for reading the same so many times: some machines tell it in steps of several milliseconds. */
+async function cost(read: Read, hostile: unknown, times: number, meter: Meter): Promise<number> {
+  const before = meter();
   for (let left = times; left > 0; left -= 1) {
     try {
       await read(hostile);
@@ -143,6 +150,5 @@ async function cost(read: Read, hostile: unknown, times: number): Promise<number
       // Another test checks which errors it may throw.
     }
   }
-  const { system, user } = process.threadCpuUsage(before);
-  return (system + user) / 1000;
+  return meter() - before;
 }

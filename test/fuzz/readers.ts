@@ -28,7 +28,7 @@ import { readMachinesCsv } from "#config/schema/machines-csv.ts";
 import { isPlaceholderSerial, isPlaceholderUuid, sameSerial, sameUuid, systemClock } from "#events";
 import { readKernelLine } from "#functions/gpus/kernel-log.ts";
 import { spareCapacity } from "#functions/scaling/rules/placement.ts";
-import { createRecipe, growth, type Read } from "./growth.ts";
+import { createRecipe, growth, type Meter, type Read } from "./growth.ts";
 import type { Dice } from "./mutate.ts";
 import { bodies, readBody } from "./redfish.ts";
 import { pick } from "./sample.ts";
@@ -195,10 +195,10 @@ export const readers: readonly Reader[] = [
 ];
 
 /** One of the parsers with something hostile of one kind. Throws where its time grows faster than what it reads. */
-export async function fuzzTime(dice: Dice, reader: Reader = pick(readers, dice)): Promise<void> {
+export async function fuzzTime(dice: Dice, reader: Reader = pick(readers, dice), meter?: Meter): Promise<void> {
   const read = reader.prepare(dice);
   const recipe = createRecipe(dice, reader.lists);
-  const grown = await growth(read, recipe);
+  const grown = await growth(read, recipe, meter);
   if (!grown) return;
   const { inPiecesMs, ms, size } = grown;
   const seen = `${ms.toFixed(1)} ms for ${size}, and ${inPiecesMs.toFixed(1)} ms for as much in pieces`;
