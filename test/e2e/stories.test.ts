@@ -1,11 +1,11 @@
-import { expect, onTestFinished, test } from "vitest";
+import { type TestContext, test } from "vitest";
 import { closetLine, closetRack, losses, playCloset } from "#config/demo/closet.ts";
 import { healthy } from "#config/demo/demo.ts";
 import { startLab } from "#config/demo/lab.ts";
 import { blank, playStory, type Story } from "#config/demo/ordered.ts";
 
 /** One story of the demo, from its request to its end. */
-async function told(story: Story, options: { rollback?: boolean } = {}) {
+async function told({ expect, onTestFinished }: TestContext, story: Story, options: { rollback?: boolean } = {}) {
   const log = { fact: () => undefined, note: () => undefined };
   const lab = await startLab({ log, withStorage: true, ...(story === "bootstrap" && { machines: blank }) });
   onTestFinished(() => lab.close());
@@ -16,7 +16,8 @@ async function told(story: Story, options: { rollback?: boolean } = {}) {
   return { lab, result };
 }
 
-test("a new lab runs the declared versions", async () => {
+// The labs mostly wait, and their clock slows down when this process is busy.
+test.concurrent("a new lab runs the declared versions", async ({ expect, onTestFinished }) => {
   const lab = await startLab({ log: { fact: () => undefined, note: () => undefined } });
   onTestFinished(() => lab.close());
   const { inventory, ports, worker } = lab.lightsout;
@@ -25,8 +26,9 @@ test("a new lab runs the declared versions", async () => {
   for (const { name } of inventory.machines()) expect(await ports.history.drift(name), name).toEqual([]);
 });
 
-test("an upgrade ends with the new version in a new boot", async () => {
-  const { lab, result } = await told("upgrade");
+test.concurrent("an upgrade ends with the new version in a new boot", async (context) => {
+  const { expect } = context;
+  const { lab, result } = await told(context, "upgrade");
   expect(result).toMatchObject({ ok: true, outcome: "done", reason: "ok" });
   expect(result.evidence).toEqual([
     { machine: "gpu-02", version: "v1.14.0", bootIdChanged: true, ready: true, schedulable: true, gpus: 2 },
@@ -37,16 +39,18 @@ test("an upgrade ends with the new version in a new boot", async () => {
   expect(lab.rack.host("gpu-02").count).toMatchObject({ off: 0, on: 0 });
 });
 
-test("an upgrade that does not boot is reported as rolled back, and the machine works with the old version", async () => {
-  const { result } = await told("upgrade", { rollback: true });
+test.concurrent("an upgrade that does not boot is reported as rolled back, and the machine works with the old version", async (context) => {
+  const { expect } = context;
+  const { result } = await told(context, "upgrade", { rollback: true });
   expect(result).toMatchObject({ ok: false, outcome: "rolled-back" });
   expect(result.evidence).toEqual([
     { machine: "gpu-02", version: "v1.13.9", bootIdChanged: true, ready: true, schedulable: true, gpus: 2 },
   ]);
 });
 
-test("a rebuild wipes a machine and boots it from the network once; afterwards it is in service and cannot boot from the network again", async () => {
-  const { lab, result } = await told("rebuild");
+test.concurrent("a rebuild wipes a machine and boots it from the network once; afterwards it is in service and cannot boot from the network again", async (context) => {
+  const { expect } = context;
+  const { lab, result } = await told(context, "rebuild");
   expect(result).toMatchObject({ ok: true, outcome: "done" });
   expect(result.evidence).toEqual([
     { machine: "gpu-01", version: "v1.13.9", bootIdChanged: true, ready: true, schedulable: true, gpus: 4 },
@@ -57,8 +61,9 @@ test("a rebuild wipes a machine and boots it from the network once; afterwards i
   expect(await lab.lightsout.ports.netboot.arms.of("gpu-01")).toMatchObject({ state: "consumed" });
 });
 
-test("a bootstrap creates a cluster from machines that are off, and starts etcd once", async () => {
-  const { lab, result } = await told("bootstrap");
+test.concurrent("a bootstrap creates a cluster from machines that are off, and starts etcd once", async (context) => {
+  const { expect } = context;
+  const { lab, result } = await told(context, "bootstrap");
   expect(result).toMatchObject({ ok: true, outcome: "done" });
   expect(result.evidence.map(({ machine }) => machine)).toEqual(blank.map(({ name }) => name));
   expect(lab.rack.etcd.members.map(({ name }) => name).toSorted()).toEqual(["cp-01", "cp-02", "cp-03"]);
@@ -66,7 +71,10 @@ test("a bootstrap creates a cluster from machines that are off, and starts etcd 
   expect(begun).toHaveLength(1);
 });
 
-test("a lost machine of each kind is proven back, or a person is asked before anything is switched", async () => {
+test.concurrent("a lost machine of each kind is proven back, or a person is asked before anything is switched", async ({
+  expect,
+  onTestFinished,
+}) => {
   const lab = await startLab({ log: { fact: () => undefined, note: () => undefined }, withStorage: true, ...closetRack });
   onTestFinished(() => lab.close());
   await healthy(lab);
