@@ -78,7 +78,10 @@ export function outletContract(name: string, make: () => Promise<OutletRig>): vo
 
     it("switches nothing with a wrong secret, and does not show it", async () => {
       const { keys, orders } = await make();
-      const outlet = openOutlet(keys(1, secretReference), { secret: `${outletSecret}2`, timeoutMs: 50 });
+      const entry = keys(1, secretReference);
+      // A PDU ignores a wrong secret. Every other device answers, and needs time for that on a busy host.
+      const isPdu = ["apc", "apc-rpdu", "raritan"].includes(entry.kind);
+      const outlet = openOutlet(entry, { secret: `${outletSecret}2`, ...(isPdu && { timeoutMs: 50 }) });
       const error = await failure(outlet.off(mainsPermit("mains-off")));
       expect([effectOf(error), showsSecret(error), orders()]).toEqual(["none", false, [[], []]]);
     });

@@ -46,5 +46,4 @@ test.each(Object.keys(hostileLogs) as (keyof typeof hostileLogs)[])(
     // An id of 100,000 digits took over ten seconds of CPU time with a quadratic parser. Now it takes less than a tenth.
     expect(longestMs).toBeLessThan(5000);
   },
-  300_000,
 );

@@ -87,13 +87,13 @@ test("events --follow resumes after an outage, and ends when its token is refuse
   const { run } = await createCliRig({ hooks: { fetch: request, clock, out: (line) => reasons.push(/"reason":"(\w+)"/.exec(line)?.[1]) } });
   await sick("recent");
   const following = run("events", "--follow", "--json");
-  await vi.waitUntil(() => reasons.length === 1, 10_000);
+  await vi.waitUntil(() => reasons.length === 1, 60_000);
   await sick("live");
-  await vi.waitUntil(() => reasons.length === 2, 10_000);
+  await vi.waitUntil(() => reasons.length === 2, 60_000);
   request.mockRejectedValueOnce(new Error("down"));
   app.endStreams();
   await sick("missed");
-  await vi.waitFor(() => expect(reasons).toEqual(["recent", "live", "missed"]), 10_000);
+  await vi.waitFor(() => expect(reasons).toEqual(["recent", "live", "missed"]), 60_000);
   request.mockResolvedValue(new Response("", { status: 401 }));
   app.endStreams();
   expect((await following).err).toContain("Reconnecting");

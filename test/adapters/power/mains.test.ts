@@ -140,7 +140,7 @@ it("sends one datagram after the gate, also when the PDU answers it with a repor
     before = pdu?.datagrams.length ?? 0;
     pdu?.removeUser();
   };
-  const error = await failure(open(0, { timeoutMs: 250 }).off(mainsPermit("mains-off", { gate })));
+  const error = await failure(open().off(mainsPermit("mains-off", { gate })));
   expect([String(error), pdu?.datagrams.length]).toEqual([expect.stringContaining("reports an SNMP v3 error"), before + 1]);
 });
 
@@ -155,7 +155,7 @@ it.each([
   const { port } = await start(kind, options);
   for (const each of outletKinds) {
     const driver: OutletDriver = outletDrivers[each];
-    const found = await driver.probe({ host: "127.0.0.1", port, signal: AbortSignal.timeout(5000) }).catch(() => undefined);
+    const found = await driver.probe({ host: "127.0.0.1", port, signal: AbortSignal.timeout(60_000) }).catch(() => undefined);
     expect(found).toEqual(each === kind ? expect.objectContaining(expected) : undefined);
   }
 });

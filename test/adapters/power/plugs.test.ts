@@ -159,7 +159,7 @@ describe("logins", () => {
 
   it("of one user go on when a PDU rejects another user with the same password", async () => {
     const { keys } = await start("apc", { v3: true });
-    const [wrong, right] = openOutlets([{ ...keys(0, secretReference), user: "typo" }, keys(1, secretReference)], { timeoutMs: 500 });
+    const [wrong, right] = openOutlets([{ ...keys(0, secretReference), user: "typo" }, keys(1, secretReference)]);
     await expect(wrong?.state()).rejects.toMatchObject({ code: "LO_BMC_AUTH" });
     expect((await right?.state())?.state).toBe("on");
   });

@@ -60,7 +60,7 @@ test("a list that never ends causes an error with the size seen and the limit", 
     token += 1;
     const next = `<IsTruncated>true</IsTruncated><NextContinuationToken>${token}</NextContinuationToken>`;
     response.end(`<?xml version="1.0"?><ListBucketResult><Name>etcd</Name>${next}${files}</ListBucketResult>`);
-  }, 30_000);
+  });
   await expect(snapshots.list()).rejects.toMatchObject(
     failure(/has more than 101000 files on 101 pages, and Lightsout reads at most 100000/),
   );

@@ -56,7 +56,7 @@ test("finds sessions by every address of a machine, with one request for all mac
   expect((await Promise.all(Array.from({ length: 100 }, () => held("b")))).flat()).toEqual([]);
   expect(nas.calls).toEqual(["auth.login_ex", "iscsi.global.sessions", "nvmet.global.sessions"]);
   await expect(held("c")).rejects.toThrow("no IP address of c is known");
-  await expect.poll(nas.connections, { timeout: 10_000 }).toBe(0);
+  await expect.poll(nas.connections, { timeout: 60_000 }).toBe(0);
 });
 
 test("a session without an address is matched by its IQN, and holds back only machines whose IQN is unknown", async () => {

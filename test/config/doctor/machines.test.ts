@@ -11,6 +11,7 @@ import { createIpmiBmc } from "#test/lab/ipmi-bmc.ts";
 import { createPikvm } from "#test/lab/pikvm.ts";
 import { createProxmox } from "#test/lab/proxmox.ts";
 import { createRedfishBmc, type RedfishBmc } from "#test/lab/redfish-bmc.ts";
+import { useSteadyTimeouts } from "#test/steady-timeouts.ts";
 import { complaints, type Examined, examine, one } from "./examined.ts";
 
 const logins = (bmc: unknown) =>
@@ -81,6 +82,7 @@ test("BMCs that do not answer or hang do not stop other checks", async () => {
   onTestFinished(() => {
     (rack.bmcs.get("cp-01") as RedfishBmc).intercept = undefined;
   });
+  useSteadyTimeouts();
   const checks = await ask({ withinMs: 1500 });
   expect(one(checks, "gpu-01", "BMC").result).toBe("failure");
   expect(one(checks, "cp-01", "BMC").result).toBe("failure");
@@ -197,6 +199,7 @@ test("reports a BMC of another kind than the configured one", async () => {
   const swapped = (yaml: string) =>
     yaml.replace("kind: redfish", "kind: both").replace("kind: ipmi", "kind: redfish").replace("kind: both", "kind: ipmi");
   write({ edit: swapped });
+  useSteadyTimeouts();
   const checks = await ask({ withinMs: 3000 });
   expect(one(checks, "gpu-01", "BMC")).toMatchObject({
     result: "failure",

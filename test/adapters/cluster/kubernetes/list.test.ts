@@ -133,7 +133,7 @@ test("an answer that never ends causes an error with the size seen and the limit
       response.once("drain", more);
     };
     more();
-  }, 30_000);
+  });
   const long = /^w1: read node: \/api\/v1\/nodes\/w1: it sends \d+ bytes or more, but at most 33554432 are allowed$/;
   await expect(cluster.node("w1")).rejects.toMatchObject({ code: "LO_CLUSTER_PROTOCOL", message: expect.stringMatching(long) });
 });
@@ -147,7 +147,7 @@ test("huge pods are read in smaller pages and do not block other reads", async (
     // Five hundred of them exceed the limit.
     const padding = " ".repeat(limit === "500" ? 34 * 1_048_576 : 0);
     response.setHeader("content-type", "application/json").end(`{"metadata":{},"items":${JSON.stringify(items)}${padding}}`);
-  }, 30_000);
+  });
   expect((await cluster.pods("w1")).map(({ name }) => name)).toEqual(["train-0"]);
   expect(asked).toEqual(["500", "50"]);
 });

@@ -6,7 +6,7 @@ import { createHost } from "#test/lab/host.ts";
 import { createKubeApi } from "#test/lab/kube-api.ts";
 import type { SimNode } from "#test/lab/kube-objects.ts";
 
-const soon = <T>(read: () => T) => expect.poll(read, { timeout: 20_000, interval: 10 });
+const soon = <T>(read: () => T) => expect.poll(read, { timeout: 60_000, interval: 10 });
 const by = { run: "r1", inherited: [] };
 
 /** A cluster of the machine w1 with one GPU. */

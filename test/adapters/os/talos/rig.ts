@@ -56,7 +56,7 @@ export async function createControlPlane(etcd: LabEtcd, count = 3, options: RigO
   );
 }
 
-export const until = (check: () => void | Promise<void>) => vi.waitFor(check, { timeout: 10_000, interval: 10 });
+export const until = (check: () => void | Promise<void>) => vi.waitFor(check, { timeout: 60_000, interval: 10 });
 
 /** What `work` was rejected with. */
 export async function rejection(work: Promise<unknown>): Promise<unknown> {

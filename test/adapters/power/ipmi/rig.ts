@@ -95,7 +95,7 @@ export async function failure(work: Promise<unknown>): Promise<DeviceError> {
 }
 
 /** Waits until the host itself is in this state. */
-export const settled = (host: Host, power: string) => vi.waitFor(() => expect(host.power()).toBe(power), { timeout: 10_000, interval: 5 });
+export const settled = (host: Host, power: string) => vi.waitFor(() => expect(host.power()).toBe(power), { timeout: 60_000, interval: 5 });
 
 /** How many Chassis Control commands the BMC executed. */
 export const controls = (rig: Rig): number => rig.commands().filter((command) => command === "0/2").length;

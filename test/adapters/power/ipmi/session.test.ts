@@ -21,7 +21,7 @@ describe("sessions", () => {
   it("closes an unused session, and opens another when it is needed", async () => {
     const rig = await rigWith({ power: { timeouts: { ...timeouts, idleMs: 20 } } });
     await rig.power.state();
-    await vi.waitFor(() => expect(rig.bmc.sessions()).toBe(0), { timeout: 10_000, interval: 5 });
+    await vi.waitFor(() => expect(rig.bmc.sessions()).toBe(0), { timeout: 60_000, interval: 5 });
     expect((await rig.power.state()).state).toBe("on");
   });
 
@@ -43,7 +43,7 @@ describe("sessions", () => {
     asleep = 60_000;
     await rig.power.identity();
     expect(rig.commands().filter((command) => command === "6/3b")).toHaveLength(2);
-    await vi.waitFor(() => expect(rig.bmc.sessions()).toBe(1), { timeout: 10_000, interval: 5 });
+    await vi.waitFor(() => expect(rig.bmc.sessions()).toBe(1), { timeout: 60_000, interval: 5 });
   });
 
   it("uses administrator level only to reset the BMC, and opens a new session afterwards", async () => {

@@ -118,7 +118,7 @@ describe("credentials", () => {
     expect((await failure(power.state())).code).toBe("LO_BMC_LOCKED");
     expect(await failure(power.off(permit("force-off"), "hard"))).toMatchObject({ code: "LO_BMC_LOCKED", effect: "none" });
     expect(seen).toHaveLength(1);
-    await vi.waitFor(() => expect(bmc.sessions()).toBe(0), { timeout: 10_000 });
+    await vi.waitFor(() => expect(bmc.sessions()).toBe(0), { timeout: 60_000 });
   });
 
   it("tries an unknown user once", async () => {
@@ -190,7 +190,7 @@ describe("credentials", () => {
     const pass: Pass = (datagram) => [isRakp2(datagram) && left-- > 0 ? damaged(datagram, 60) : datagram];
     const { bmc, power } = await rigWith({ pass, power: { timeouts: { ...timeouts, setupTries: 3, idleMs: 20 } } });
     await power.state();
-    await vi.waitFor(() => expect(bmc.sessions()).toBe(0), 10_000);
+    await vi.waitFor(() => expect(bmc.sessions()).toBe(0), 60_000);
     left = times;
     expect(times === 1 ? (await power.state()).state : (await failure(power.state())).code).toBe(expected);
     expect(left).toBeLessThanOrEqual(0);

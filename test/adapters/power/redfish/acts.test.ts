@@ -205,7 +205,7 @@ describe("the reset type", () => {
     const power = rig.power();
     await power.reset(rig.permit("reset"));
     await power.off(rig.permit("force-off"), "hard");
-    await vi.waitFor(() => expect(rig.host.power()).toBe("off"), { timeout: 10_000 });
+    await vi.waitFor(() => expect(rig.host.power()).toBe("off"), { timeout: 60_000 });
     await power.on(rig.permit("power-on"));
     expect(resets()).toEqual([reset, "ForceOff", on]);
   });

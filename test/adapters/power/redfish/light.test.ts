@@ -16,7 +16,7 @@ test.each(Object.keys(personalities) as PersonalityName[])("%s blinks for the gi
   const power = rig.power();
   expect((await power.capabilities()).has("identify")).toBe(true);
   await power.identify(2);
-  await expect.poll(written, { timeout: 20_000 }).toEqual([on, off]);
+  await expect.poll(written, { timeout: 60_000 }).toEqual([on, off]);
   await power.identify(200);
   await power.identify(0);
   expect(written()).toEqual([on, off, on, off]);

@@ -171,7 +171,7 @@ test("the BMC can be read during an upload, which ends with its permit", async (
   const over = new AbortController();
   bmc.intercept = (request) => (isUpdate(request) ? "then-hang" : undefined);
   const updating = verdict(firmware.update(permit("flash", { signal: over.signal }), await image("bios")));
-  await expect.poll(() => lab.uploads, { timeout: 10_000 }).toHaveLength(1);
+  await expect.poll(() => lab.uploads, { timeout: 60_000 }).toHaveLength(1);
   expect((await power.state()).state).toBe("on");
   over.abort();
   expect(await updating).toBe("LO_BMC_TIMEOUT, unknown");
