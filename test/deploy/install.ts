@@ -3,14 +3,14 @@ import { readFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { missing } from "#test/peers/peer.ts";
+import { missing, namedPeer } from "#test/peers/peer.ts";
 
 export const root = fileURLToPath(new URL("../../", import.meta.url));
 export const read = (path: string) => readFileSync(join(root, path), "utf8");
 
 /** The oldest Node that the package promises to run on. */
 const oldest = /[\d.]+/.exec(JSON.parse(read("package.json")).engines.node)?.[0];
-export const node = process.env.NODE_OLDEST ?? missing(`Node ${oldest}`, "conda-forge has it: name it in NODE_OLDEST") ?? process.execPath;
+export const node = namedPeer("NODE_OLDEST") ?? missing(`Node ${oldest}`, "conda-forge has it: name it in NODE_OLDEST") ?? process.execPath;
 
 /** Runs a program with that Node first on the path. Fails with what the program said. */
 export async function runIn(cwd: string, file: string, args: readonly string[], more = {}) {

@@ -1,3 +1,5 @@
+// @module-tag peer
+
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -20,7 +22,10 @@ test("the commands on the page on NATS start three workers on one server", async
   context.onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   symlinkSync(join(root, "deploy"), join(folder, "deploy"));
   writeFileSync(join(folder, "lightsout"), `#!/bin/sh\nexec "${process.execPath}" "${root}config/main.ts" "$@"\n`, { mode: 0o700 });
-  execFileSync("sh", ["-euc", first("sh")], { cwd: folder, env: { PATH: `${folder}${delimiter}${process.env.PATH}` } });
+  execFileSync("sh", ["-euc", first("sh")], {
+    cwd: folder,
+    env: { PATH: `${folder}${delimiter}${process.env.PATH}`, NODE_COMPILE_CACHE: process.env.NODE_COMPILE_CACHE },
+  });
 
   const written = readFileSync(join(folder, "nats-server.conf"), "utf8");
   const server = await startConfiguredNats(program, (data) => written.replace("/var/lib/nats", data));

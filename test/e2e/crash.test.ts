@@ -1,7 +1,7 @@
 import { describe, type ExpectStatic, type TestContext, test } from "vitest";
 import type { RedfishBmc } from "#test/lab/redfish-bmc.ts";
 import { startNatsServer } from "#test/peers/nats-server.ts";
-import { peer } from "#test/peers/peer.ts";
+import { peerFor } from "#test/peers/peer.ts";
 import { createSite, type Site, type WorkerProcess } from "./outside.ts";
 
 /** One round of each kind is enough for every day, because test/chaos kills and stops workers at random too. */
@@ -19,8 +19,8 @@ function dice(round: number): () => number {
   };
 }
 
-async function natsSite(context: Pick<TestContext, "onTestFinished">): Promise<Site> {
-  const nats = await startNatsServer(peer("nats-server") ?? "");
+async function natsSite(context: TestContext): Promise<Site> {
+  const nats = await startNatsServer(peerFor(context, "nats-server"));
   context.onTestFinished(() => nats.close());
   return createSite(context, { store: `nats://${nats.url}` });
 }
@@ -56,12 +56,12 @@ async function settled(site: Site, worker: WorkerProcess, expect: ExpectStatic):
 const worksOnIt = ({ said }: WorkerProcess) => said.some((line) => line.includes('"fact":'));
 
 const stores = [
-  { name: "the embedded store", open: (context: Pick<TestContext, "onTestFinished">) => createSite(context), missing: false },
-  { name: "nats-server", open: natsSite, missing: !peer("nats-server") },
+  { name: "the embedded store", open: (context: Pick<TestContext, "onTestFinished">) => createSite(context) },
+  { name: "nats-server", open: natsSite },
 ];
 
-for (const { name, open, missing } of stores) {
-  describe.skipIf(missing).concurrent(`a worker that is killed, on ${name}`, { tags: name === "nats-server" ? ["peer"] : [] }, () => {
+for (const { name, open } of stores) {
+  describe.concurrent(`a worker that is killed, on ${name}`, { tags: name === "nats-server" ? ["peer"] : [] }, () => {
     for (let round = 1; round <= rounds; round += 1) {
       test(`round ${round}: a worker is killed and restarted, and the machine goes off once and on once`, async (context) => {
         const roll = dice(round);
@@ -95,7 +95,7 @@ for (const { name, open, missing } of stores) {
   });
 }
 
-describe.skipIf(!peer("nats-server")).concurrent("several workers on nats-server", { tags: "peer" }, () => {
+describe.concurrent("several workers on nats-server", { tags: "peer" }, () => {
   for (let round = 1; round <= rounds; round += 1) {
     test(`round ${round}: a worker is suspended, another takes over, and the first one resumes`, async (context) => {
       const roll = dice(100 + round);

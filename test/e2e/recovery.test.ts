@@ -1,6 +1,6 @@
 import { describe, test } from "vitest";
 import { startNatsServer } from "#test/peers/nats-server.ts";
-import { peer } from "#test/peers/peer.ts";
+import { peerFor } from "#test/peers/peer.ts";
 import { backInService, recovered, smallRack, startScene } from "./lab.ts";
 
 describe.concurrent("a GPU worker whose kernel hangs is fenced, recovered and proven", () => {
@@ -12,8 +12,8 @@ describe.concurrent("a GPU worker whose kernel hangs is fenced, recovered and pr
     });
   }
 
-  test.skipIf(!peer("nats-server"))("with a real nats-server as the store", { tags: "peer" }, async (context) => {
-    const nats = await startNatsServer(peer("nats-server") ?? "");
+  test("with a real nats-server as the store", { tags: "peer" }, async (context) => {
+    const nats = await startNatsServer(peerFor(context, "nats-server"));
     context.onTestFinished(() => nats.close());
     const scene = await startScene(context, { store: `nats://${nats.url}` });
     scene.host("gpu").faults.hang = true;

@@ -13,7 +13,7 @@ import { explain, systemClock } from "#events";
 import type { RackMachine } from "#test/lab/rack.ts";
 import type { RedfishBmc } from "#test/lab/redfish-bmc.ts";
 import { startNatsServer } from "#test/peers/nats-server.ts";
-import { peer } from "#test/peers/peer.ts";
+import { peerFor } from "#test/peers/peer.ts";
 import { smallRack } from "./lab.ts";
 import { createSite, type Site, type WorkerProcess } from "./outside.ts";
 
@@ -121,12 +121,12 @@ const debugLines = [
 
 describe.concurrent("no secret is ever written down", () => {
   for (const kind of ["embedded", "nats"] as const) {
-    test.skipIf(kind === "nats" && !peer("nats-server"))(`on the ${kind} store: logs, store, HTTP`, async (context) => {
+    test(`on the ${kind} store: logs, store, HTTP`, { tags: kind === "nats" ? ["peer"] : [] }, async (context) => {
       const apiToken = distinct("api-token");
       const natsToken = distinct("nats-token");
       const wrongPassword = distinct("wrong-password");
       const nats =
-        kind === "nats" ? await startNatsServer(peer("nats-server") ?? "", `authorization { token: "${natsToken}" }`) : undefined;
+        kind === "nats" ? await startNatsServer(peerFor(context, "nats-server"), `authorization { token: "${natsToken}" }`) : undefined;
       context.onTestFinished(() => nats?.close());
       const site = await createSite(context, {
         machines,

@@ -8,13 +8,13 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { fingerprintOf } from "#adapters/power/tls.ts";
 import { useRig } from "#test/adapters/power/amt/rig.ts";
 import { eventually } from "#test/eventually.ts";
-import { missing, peer } from "./peer.ts";
+import { missing, namedPeer, peer } from "./peer.ts";
 
 const module = "github.com/device-management-toolkit/go-wsman-messages/v2";
 const client =
-  process.env.AMT_CLIENT ?? missing("Intel's AMT client", "Go: go build -C test/peers/amt-client -o <file>, and name it in AMT_CLIENT");
+  namedPeer("AMT_CLIENT") ?? missing("Intel's AMT client", "Go: go build -C test/peers/amt-client -o <file>, and name it in AMT_CLIENT");
 const sources =
-  process.env.AMT_SOURCES ??
+  namedPeer("AMT_SOURCES") ??
   missing(
     "Intel's recordings of AMT",
     `They come with the module that the client builds on. Build it, and name in AMT_SOURCES what this prints: go list -C test/peers/amt-client -m -f {{.Dir}} ${module}`,

@@ -1,5 +1,3 @@
-// @module-tag peer
-
 import { REST } from "@discordjs/rest";
 import { WebSocketManager, WebSocketShardEvents } from "@discordjs/ws";
 import { SocketModeClient } from "@slack/socket-mode";

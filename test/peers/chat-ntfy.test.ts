@@ -16,9 +16,10 @@ import { eventually } from "#test/eventually.ts";
 import { createLabCertificate } from "#test/lab/kube-cert.ts";
 import type { NtfyNotification } from "#test/lab/ntfy.ts";
 import { freePort } from "./free-port.ts";
-import { missing } from "./peer.ts";
+import { missing, namedPeer } from "./peer.ts";
 
-const program = process.env.NTFY_SERVER ?? missing("ntfy", "conda-forge: micromamba install ntfy=2.21.0, and name it in NTFY_SERVER") ?? "";
+const program =
+  namedPeer("NTFY_SERVER") ?? missing("ntfy", "conda-forge: micromamba install ntfy=2.21.0, and name it in NTFY_SERVER") ?? "";
 const { ca, cert, key } = createLabCertificate("ntfy");
 const dispatcher = new Agent({ connect: { ca } });
 let [base, token, topics] = ["", "", 0];

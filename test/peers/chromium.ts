@@ -1,8 +1,8 @@
 import { type Browser, chromium } from "playwright-core";
-import { peer } from "./peer.ts";
+import { namedPeer, peer } from "./peer.ts";
 
 /** Where Chromium is: `CHROMIUM` names it, or it is on the path. */
-export const findChromium = (): string | undefined => process.env.CHROMIUM ?? peer("chromium");
+export const findChromium = (): string | undefined => namedPeer("CHROMIUM") ?? peer("chromium");
 
 /** Starts a headless Chromium. Playwright turns off what would call the internet. */
 export function startChromium(executablePath = findChromium()): Promise<Browser> {

@@ -8,12 +8,12 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, expect, test } from "vitest";
 import { shellBlocks } from "#test/docs/pages.ts";
-import { missing, peer } from "./peer.ts";
+import { missing, namedPeer, peer } from "./peer.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
 const podman = peer("podman") && peer("runc");
 const compose =
-  process.env.PODMAN_COMPOSE ?? missing("podman-compose", "PyPI: pip install podman-compose==1.6.0, and name it in PODMAN_COMPOSE");
+  namedPeer("PODMAN_COMPOSE") ?? missing("podman-compose", "PyPI: pip install podman-compose==1.6.0, and name it in PODMAN_COMPOSE");
 
 const folder = mkdtempSync(join(tmpdir(), "lightsout-container-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));

@@ -6,12 +6,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { readFile, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as pause } from "node:timers/promises";
 import { promisify } from "node:util";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { createFolderSnapshots } from "#adapters/snapshots/mod.ts";
 import { systemClock } from "#events";
 import { inChunks } from "#test/contracts/snapshots.ts";
+import { eventually } from "#test/eventually.ts";
 import { freePort } from "./free-port.ts";
 import { peer } from "./peer.ts";
 
@@ -36,11 +36,7 @@ async function takeSnapshot() {
     rmSync(folder, { recursive: true, force: true });
   });
   const ctl = (...args: string[]) => run(etcdctl ?? "", [`--endpoints=${client}`, ...args], { env });
-  for (let tries = 0; tries < 100; tries += 1) {
-    const up = await ctl("put", "/registry/pods/default/web", "x".repeat(100_000)).catch(() => undefined);
-    if (up) break;
-    await pause(50);
-  }
+  await eventually(() => ctl("put", "/registry/pods/default/web", "x".repeat(100_000)));
   const file = join(folder, "taken.db");
   await ctl("snapshot", "save", file);
   return { folder, ctl, bytes: await readFile(file) };

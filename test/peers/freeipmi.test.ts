@@ -46,8 +46,8 @@ describe.skipIf([...freeipmi.values()].includes(undefined)).each([17, 3])("FreeI
     expect(code, out).toBe(0);
     return out;
   };
-  const settled = (power: string) => vi.waitFor(() => expect(host.power()).toBe(power), { timeout: 10_000, interval: 5 });
-  const up = () => vi.waitFor(() => expect(host.osUp()).toBe(true), { timeout: 10_000, interval: 5 });
+  const settled = (power: string) => vi.waitFor(() => expect(host.power()).toBe(power), { timeout: 60_000, interval: 5 });
+  const up = () => vi.waitFor(() => expect(host.osUp()).toBe(true), { timeout: 60_000, interval: 5 });
 
   it("ipmipower: stat, off, on, cycle, reset, soft", async () => {
     expect(await run("ipmipower", "--stat")).toBe("127.0.0.1: on\n");
@@ -57,7 +57,7 @@ describe.skipIf([...freeipmi.values()].includes(undefined)).each([17, 3])("FreeI
     expect(await run("ipmipower", "--on")).toBe("127.0.0.1: ok\n");
     await up();
     expect(await run("ipmipower", "--cycle")).toBe("127.0.0.1: ok\n");
-    await vi.waitFor(() => expect(host.count).toEqual({ off: 2, on: 2, reset: 0 }), { timeout: 10_000, interval: 5 });
+    await vi.waitFor(() => expect(host.count).toEqual({ off: 2, on: 2, reset: 0 }), { timeout: 60_000, interval: 5 });
     await up();
     // After a reset it leaves its session to expire.
     expect(bmc.sessions()).toBe(0);

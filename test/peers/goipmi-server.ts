@@ -5,11 +5,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { HostAction } from "#test/lab/host.ts";
 import { answering, freePort, freeze, type IpmiPeer, ipmiRig } from "./ipmi-rig.ts";
-import { peer } from "./peer.ts";
+import { namedPeer, peer } from "./peer.ts";
 
 /** The program's path. The environment variable may name it. */
 export const goipmiServer =
-  process.env.GOIPMI_SERVER ??
+  namedPeer("GOIPMI_SERVER") ??
   peer("goipmi-server", "Go: go install github.com/bougou/go-ipmi/cmd/goipmi-server@v0.9.1, and name it in GOIPMI_SERVER");
 
 /** The identity of its machine, which is the same for every server. */

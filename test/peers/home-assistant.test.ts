@@ -11,9 +11,10 @@ import { mainsPermit, openOutlet, secretReference } from "#test/contracts/outlet
 import { failure } from "#test/contracts/power/rig.ts";
 import { kill } from "./child.ts";
 import { freePort } from "./free-port.ts";
+import { namedPeer } from "./peer.ts";
 
 /** A Python with the package `homeassistant`. It is large and needs the newest Python, so this peer is never required. */
-const python = process.env.HOME_ASSISTANT_PYTHON;
+const python = namedPeer("HOME_ASSISTANT_PYTHON");
 
 describe.skipIf(!python)("our client drives Home Assistant's REST API", () => {
   let [folder, port, tokens] = ["", 0, { admin: "", user: "" }];

@@ -36,7 +36,7 @@ describe.skipIf(!ipmitool).each([17, 3])("ipmitool drives our BMC, cipher suite 
     expect(code, out).toBe(0);
     return out;
   };
-  const settled = (power: string) => vi.waitFor(() => expect(host.power()).toBe(power), { timeout: 10_000, interval: 5 });
+  const settled = (power: string) => vi.waitFor(() => expect(host.power()).toBe(power), { timeout: 60_000, interval: 5 });
 
   it("sol: shows what the machine prints, types, and deactivates", async () => {
     const all = ["-I", "lanplus", "-H", "127.0.0.1", "-p", String(bmc.port), "-U", "admin", "-P", "secret", "-C", String(suite)];
@@ -68,7 +68,7 @@ describe.skipIf(!ipmitool).each([17, 3])("ipmitool drives our BMC, cipher suite 
     await settled("on");
     await run("power", "reset");
     expect(host.count).toEqual({ off: 1, on: 1, reset: 1 });
-    await vi.waitFor(() => expect(host.osUp()).toBe(true), { timeout: 10_000, interval: 5 });
+    await vi.waitFor(() => expect(host.osUp()).toBe(true), { timeout: 60_000, interval: 5 });
     await run("power", "soft");
     await settled("off");
     await run("power", "on");

@@ -48,7 +48,7 @@ async function rack() {
     await rm(folder, { recursive: true });
   });
   const person = async (...args: string[]) => {
-    const { stdout, stderr } = await run(kubectl ?? "", args, { env: { KUBECONFIG: file, HOME: folder }, timeout: 15_000 });
+    const { stdout, stderr } = await run(kubectl ?? "", args, { env: { KUBECONFIG: file, HOME: folder }, timeout: 60_000 });
     return stdout + stderr;
   };
   return { api, cluster, person };

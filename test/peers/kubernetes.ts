@@ -14,11 +14,11 @@ import { createLabAuthority } from "#test/lab/kube-cert.ts";
 import { memoryFolder } from "#test/memory-folder.ts";
 import { freePort } from "./free-port.ts";
 import { type StandIn, startKubelet } from "./kubelet.ts";
-import { peer } from "./peer.ts";
+import { namedPeer, peer } from "./peer.ts";
 
 const etcd = peer("etcd", "etcd-server");
 const apiserver =
-  process.env.KUBE_APISERVER ??
+  namedPeer("KUBE_APISERVER") ??
   peer("kube-apiserver", "conda-forge: install kubernetes-server=1.34.3, and name its kube-apiserver in KUBE_APISERVER");
 
 /** Whether the programs are installed. */

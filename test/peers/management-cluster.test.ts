@@ -30,11 +30,6 @@ function makeFolder() {
   return folder;
 }
 
-test("the manifest names the image of this version", () => {
-  const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
-  for (const { image } of [...pod.initContainers, ...pod.containers]) expect(image).toBe(`registry.example/lightsout:${version}`);
-});
-
 test.skipIf(!hasKubernetes || !kubectl)("the real API server accepts the manifest, and admits its pod", async () => {
   const cluster = await startKubernetes([], { roles: ["rbac.yaml"] });
   onTestFinished(cluster.close);

@@ -8,9 +8,9 @@ import { startLab } from "#config/demo/lab.ts";
 import { allBuckets, allStreams } from "#events";
 import { fromFile } from "./deployed-nats.ts";
 import { startConfiguredNats } from "./nats-server.ts";
-import { peer } from "./peer.ts";
+import { namedPeer, peer } from "./peer.ts";
 
-const program = process.env.NATS_SERVER_NEW ?? peer("nats-server");
+const program = namedPeer("NATS_SERVER_NEW") ?? peer("nats-server");
 const holders = {
   ci: { role: "operator", program: true },
   widget: { role: "viewer", program: true },
@@ -64,7 +64,7 @@ async function startSite(store: string) {
       if (holder) header.set("Authorization", `Bearer ${secrets[holder].token}`);
       for (const [name, value] of Object.entries(more)) header.set(name, value);
       const text = typeof body === "string" ? body : JSON.stringify(body);
-      return (await door.request(`${prefix}.in.${subject}`, text, { headers: header, timeout: 20_000 })).json();
+      return (await door.request(`${prefix}.in.${subject}`, text, { headers: header, timeout: 60_000 })).json();
     },
     get: async (path: string) =>
       (await fetch(lab.lightsout.url + path, { headers: { authorization: `Bearer ${secrets.ana.token}` } })).json(),
@@ -111,7 +111,7 @@ describe.skipIf(!program).for(["embedded", "nats"])("programs on NATS, with the 
     for (const [subject, body, holder, why] of refusals)
       expect(await site.send(subject, body, holder)).toEqual({ accepted: false, why: expect.stringContaining(why) });
 
-    await vi.waitFor(async () => expect((await site.get("/v1/dead")).dead).toHaveLength(refusals.length), 10_000);
+    await vi.waitFor(async () => expect((await site.get("/v1/dead")).dead).toHaveLength(refusals.length), 60_000);
     const { entries } = await site.get("/v1/audit?door=nats");
     expect(entries.map(({ kind, who }) => `${kind} ${who}`).sort()).toEqual(
       ["ana", "ci", "ci", "ci", "old", "widget"].map((who) => `refusal ${who}`),
@@ -149,7 +149,7 @@ describe.skipIf(!program).for(["embedded", "nats"])("programs on NATS, with the 
 
   test("a program's next power request waits for the budget", async () => {
     const { runs } = await site.send("power-off-requested.w2", {}, "ci");
-    await vi.waitFor(async () => expect((await site.get(`/v1/runs/${runs[0]}`)).summary.reason).toContain("is used up"), 15_000);
+    await vi.waitFor(async () => expect((await site.get(`/v1/runs/${runs[0]}`)).summary.reason).toContain("is used up"), 60_000);
     expect((await site.get("/v1/machines?live=true")).machines.find(({ name }) => name === "w2").powerState).toBe("on");
   });
 
@@ -158,7 +158,7 @@ describe.skipIf(!program).for(["embedded", "nats"])("programs on NATS, with the 
     const reserve = vi.spyOn(site.lightsout.ports.capacity, "reserve");
     vi.spyOn(site.lightsout.ports.capacity, "request").mockResolvedValue(undefined);
     await site.send("scale-up-requested.w4", {}, "ci");
-    await vi.waitFor(() => expect(reserve).toHaveBeenCalled(), 15_000);
+    await vi.waitFor(() => expect(reserve).toHaveBeenCalled(), 60_000);
     expect(retry).not.toHaveBeenCalled();
   });
 

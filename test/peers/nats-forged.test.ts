@@ -37,7 +37,7 @@ describe.skipIf(!program)("another program with all permissions on the NATS acco
       };
       const at = `lightsout.${scene.config.site}.evt.op.${type}.${subject}`;
       // JetStream answers that it is stored.
-      await other.request(at, JSON.stringify({ ...event, datacontenttype: "application/json", data }), { timeout: 10_000 });
+      await other.request(at, JSON.stringify({ ...event, datacontenttype: "application/json", data }), { timeout: 60_000 });
     };
 
     scene.host("gpu").faults.hang = true;

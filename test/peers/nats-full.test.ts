@@ -6,9 +6,9 @@ import { type TestContext, test } from "vitest";
 import { beginCycle, endsWell, ofTheOff } from "#test/e2e/cycling.ts";
 import { createSite } from "#test/e2e/outside.ts";
 import { startNatsServer } from "./nats-server.ts";
-import { peer } from "./peer.ts";
+import { namedPeer, peer } from "./peer.ts";
 
-const program = process.env.NATS_SERVER_NEW ?? peer("nats-server");
+const program = namedPeer("NATS_SERVER_NEW") ?? peer("nats-server");
 
 /** Somebody else's stream takes what JetStream has left; returns how to take it away again. */
 async function fill(test: Pick<TestContext, "onTestFinished">, url: string): Promise<() => Promise<unknown>> {

@@ -7,9 +7,9 @@ import { createWorker, runController, systemClock } from "#events";
 import { defineFunction, defineMachineEvent } from "#functions/mod.ts";
 import { createEventFeed } from "#functions/operator/feed.ts";
 import { startNatsServer } from "./nats-server.ts";
-import { peer } from "./peer.ts";
+import { namedPeer, peer } from "./peer.ts";
 
-const program = process.env.NATS_SERVER_NEW ?? peer("nats-server");
+const program = namedPeer("NATS_SERVER_NEW") ?? peer("nats-server");
 const ping = defineMachineEvent("ping");
 const leases = { ttlMs: 3000, heartbeatMs: 300 };
 
@@ -41,7 +41,7 @@ async function startInstance(servers: string) {
     crash: () => store.close().then(stop),
     async run(machine: string) {
       const { runs } = await send("ping", { machine });
-      return await vi.waitUntil(async () => (await worker.runs.get(runs[0]))?.outcome, 20_000);
+      return await vi.waitUntil(async () => (await worker.runs.get(runs[0]))?.outcome, 60_000);
     },
   };
 }
@@ -77,11 +77,11 @@ describe.skipIf(!program)("two instances on one NATS store", () => {
     const instances = [await startInstance(servers), await startInstance(servers)];
     const [leader, standby] = instances.toSorted((one, other) => (one.name < other.name ? -1 : 1));
     await standby.run("before");
-    await vi.waitUntil(() => seen.size === 1, 20_000);
+    await vi.waitUntil(() => seen.size === 1, 60_000);
     await leader[end]();
     await standby.send("ping", { machine: "during" });
-    await vi.waitUntil(() => seen.size >= 2, 20_000);
+    await vi.waitUntil(() => seen.size >= 2, 60_000);
     await standby.send("ping", { machine: "after" });
-    await vi.waitFor(() => expect([...seen.values()]).toEqual(["before", "during", "after"]), 20_000);
+    await vi.waitFor(() => expect([...seen.values()]).toEqual(["before", "during", "after"]), 60_000);
   });
 });

@@ -6,17 +6,22 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { createNatsStore } from "#adapters/nats/mod.ts";
 import type { LogRecord } from "#events";
 import { systemClock } from "#events";
+import { steadyClock } from "#events/testing/mod.ts";
 import { eventually, gate, range } from "#test/contracts/store/opened.ts";
 import { startNatsServer } from "./nats-server.ts";
-import { peer } from "./peer.ts";
+import { namedPeer, peer } from "./peer.ts";
 
-const program = process.env.NATS_SERVER_NEW ?? peer("nats-server");
+const program = namedPeer("NATS_SERVER_NEW") ?? peer("nats-server");
 
 async function serverAndStore(timeoutMs?: number) {
   const server = await startNatsServer(program ?? "");
   onTestFinished(() => server.close());
   const open = async () => {
-    const store = await createNatsStore({ servers: server.url, site: "lab", ...(timeoutMs === undefined ? {} : { timeoutMs }) });
+    const store = await createNatsStore({
+      servers: server.url,
+      site: "lab",
+      ...(timeoutMs === undefined ? {} : { timeoutMs, clock: steadyClock(1) }),
+    });
     onTestFinished(() => store.close());
     return store;
   };

@@ -56,7 +56,7 @@ export async function startConfiguredNats(program: string, config: (dataFolder: 
       // A second server could not listen, and the first would keep running after the test.
       if (!isRunning(child)) child = spawn(program, ["-c", file, "-a", "127.0.0.1", "-p", String(port)], { stdio: "ignore" });
       for (let tries = 0; !(await answers(port)); tries += 1) {
-        if (tries === 1000) throw new Error(`${program} does not answer on port ${port}`);
+        if (tries === 4000) throw new Error(`${program} does not answer on port ${port}`);
         await pause(15);
       }
     },

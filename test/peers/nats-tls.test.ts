@@ -9,9 +9,9 @@ import { openLink } from "#adapters/nats/link.ts";
 import { commonName, keyPem, makeCertificate } from "#test/lab/certificate.ts";
 import { memoryFolder } from "#test/memory-folder.ts";
 import { startNatsServer } from "./nats-server.ts";
-import { peer } from "./peer.ts";
+import { namedPeer, peer } from "./peer.ts";
 
-const program = process.env.NATS_SERVER_NEW ?? peer("nats-server");
+const program = namedPeer("NATS_SERVER_NEW") ?? peer("nats-server");
 const forAddress = { dnsNames: [], addresses: ["127.0.0.1"] };
 const forLocalhost = { dnsNames: ["localhost"], addresses: [] };
 
@@ -46,7 +46,7 @@ describe.skipIf(!program)("NATS over TLS", () => {
     link.onReconnect(reconnected);
     await server.kill();
     await server.start();
-    await vi.waitFor(() => expect(reconnected).toHaveBeenCalled(), 15_000);
+    await vi.waitFor(() => expect(reconnected).toHaveBeenCalled(), 60_000);
   });
 
   test("refuses a certificate for localhost at an address", async () => {

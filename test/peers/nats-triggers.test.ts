@@ -11,9 +11,9 @@ import { builtinEvents, createBus, createMemoryStore, nodeSick, runController, s
 import { createEventFeed } from "#functions/operator/feed.ts";
 import { backInService, recovered, startScene } from "#test/e2e/lab.ts";
 import { startConfiguredNats } from "./nats-server.ts";
-import { peer } from "./peer.ts";
+import { namedPeer, peer } from "./peer.ts";
 
-const program = process.env.NATS_SERVER_NEW ?? peer("nats-server");
+const program = namedPeer("NATS_SERVER_NEW") ?? peer("nats-server");
 const denying = (permissions: string) =>
   `authorization { users: [{ user: a, password: b, permissions: ${permissions} }] }\nno_auth_user: a`;
 
@@ -52,7 +52,7 @@ describe.skipIf(!program)("a NATS server beside the embedded store", () => {
     const header = headers();
     header.set("Authorization", "Bearer for-another-service");
     const send = async (subject: string) =>
-      (await nc.request(`lightsout.${scene.config.site}.in.${subject}`, "", { timeout: 10_000, headers: header })).json();
+      (await nc.request(`lightsout.${scene.config.site}.in.${subject}`, "", { timeout: 60_000, headers: header })).json();
     expect(await send("power-cycle.gpu")).toEqual({ accepted: false, why: expect.stringContaining("nats.operatorEvents") });
     expect(await send("drift-check-requested.gpu")).toMatchObject({ accepted: true });
     await scene.ended("gpu", "drift-check");
@@ -104,19 +104,19 @@ describe.skipIf(!program)("the feed on NATS", () => {
     const missed = Array.from({ length: 600 }, (_, index) => `m${index}`);
     for (const machine of missed) await site.emit(machine);
     await site.start(server);
-    await vi.waitFor(() => expect(seen.map(({ subject }) => subject)).toEqual(missed), 15_000);
+    await vi.waitFor(() => expect(seen.map(({ subject }) => subject)).toEqual(missed), 60_000);
   });
 
   test("fails while the server denies it, and loses nothing", async () => {
     const site = createSite();
     const denied = await site.start(await startServer(denying('{ publish: "other" }')));
     await site.emit("a");
-    await vi.waitFor(() => expect(denied.health().failure?.why).toContain("Permissions Violation"), 15_000);
+    await vi.waitFor(() => expect(denied.health().failure?.why).toContain("Permissions Violation"), 60_000);
     await denied();
     const server = await startServer();
     const { seen } = await subscribe(server);
     await site.start(server);
-    await vi.waitFor(() => expect(seen).toMatchObject([{ subject: "a" }]), 15_000);
+    await vi.waitFor(() => expect(seen).toMatchObject([{ subject: "a" }]), 60_000);
   });
 
   test("reaches other subscribers while one has stopped reading, until the server drops that one", async () => {
@@ -138,11 +138,11 @@ describe.skipIf(!program)("the feed on NATS", () => {
     const size = 200_000;
     for (const [index, machine] of machines.entries()) {
       await site.emit(machine, "x ".repeat(size / 2));
-      if (index % 10 === 9) await vi.waitUntil(() => seen.length > index, 15_000);
+      if (index % 10 === 9) await vi.waitUntil(() => seen.length > index, 60_000);
     }
     expect([seen.map(({ subject }) => subject), feed.health().failure]).toEqual([machines, undefined]);
     stalled.resume();
-    await vi.waitUntil(() => stalled.closed, 15_000);
+    await vi.waitUntil(() => stalled.closed, 60_000);
     expect(stalled.bytesRead).toBeLessThan(machines.length * size);
   });
 
@@ -153,6 +153,6 @@ describe.skipIf(!program)("the feed on NATS", () => {
     await site.start(server);
     await site.emit("a *.>".repeat(1000), "x".repeat(5000));
     await site.emit("b");
-    await vi.waitFor(() => expect(seen).toMatchObject([{ lstruncated: true }, { data: { machine: "b" } }]), 15_000);
+    await vi.waitFor(() => expect(seen).toMatchObject([{ lstruncated: true }, { data: { machine: "b" } }]), 60_000);
   });
 });

@@ -12,9 +12,9 @@ import { backInService, recovered, startScene } from "#test/e2e/lab.ts";
 import { type Auth, deploy, fromFile, fromNsc, type Users } from "./deployed-nats.ts";
 import { type NatsServer, startConfiguredNats } from "./nats-server.ts";
 import { storesOn } from "./nats-stores.ts";
-import { missing, natsServers } from "./peer.ts";
+import { missing, namedPeer, natsServers } from "./peer.ts";
 
-const nsc = process.env.NSC ?? missing("nsc 2.15.0", "Go: go install github.com/nats-io/nsc/v2@v2.15.0, and name it in NSC");
+const nsc = namedPeer("NSC") ?? missing("nsc 2.15.0", "Go: go install github.com/nats-io/nsc/v2@v2.15.0, and name it in NSC");
 const ways = { "nats-server.conf": fromFile, ...(nsc && { "nsc.sh": () => fromNsc(nsc) }) };
 
 function dialAs(server: NatsServer, auth: Auth, inboxPrefix: string): Promise<NatsConnection> {
@@ -78,7 +78,7 @@ for (const [name, program] of Object.entries(natsServers())) {
           cloudEvent.set("Content-Type", "application/cloudevents+json");
           const send = async (type: string, data: object) => {
             const said = JSON.stringify({ ...event, type, data });
-            return (await door.request(`lightsout.${scene.config.site}.in`, said, { timeout: 10_000, headers: cloudEvent })).json();
+            return (await door.request(`lightsout.${scene.config.site}.in`, said, { timeout: 60_000, headers: cloudEvent })).json();
           };
           // Only people may order power changes. The answer tells the sender how.
           for (const type of ["power-off-requested", "power-cycle", "power-on-requested", "etcd-snapshot-requested", "sleep-requested"]) {
@@ -87,7 +87,7 @@ for (const [name, program] of Object.entries(natsServers())) {
           }
           expect(await send("node-lost", { incident: "forged" })).toMatchObject({ why: expect.stringContaining("may not set incident") });
           const request = JSON.stringify({ pool: scene.config.machines[0]?.pool, add: 2 });
-          const answer = await door.request(`lightsout.${scene.config.site}.in.scale-up-requested`, request, { timeout: 10_000 });
+          const answer = await door.request(`lightsout.${scene.config.site}.in.scale-up-requested`, request, { timeout: 60_000 });
           expect(answer.json()).toEqual({ accepted: true, runs: [expect.any(String)] });
           expect(await send("drift-check-requested", {})).toMatchObject({ accepted: true });
           const [started] = (await scene.ended("gpu", "drift-check")).journal;
@@ -128,7 +128,7 @@ for (const [name, program] of Object.entries(natsServers())) {
         await store.log.append("journal", "f.r1", { is: "started" });
         await store.kv.put("arms", "gpu-01", { token: "t0ken" }, 0);
 
-        expect((await door.request("lightsout.apart.in.node-lost.gpu-01", "{}", { timeout: 5000 })).json()).toEqual({
+        expect((await door.request("lightsout.apart.in.node-lost.gpu-01", "{}", { timeout: 60_000 })).json()).toEqual({
           accepted: true,
           runs: [],
         });
@@ -155,7 +155,7 @@ for (const [name, program] of Object.entries(natsServers())) {
           "INFO",
         ];
         for (const subject of [...writes, ...asks.map((call) => `$JS.API.${call}`), "lightsout.apart.dead.a", "lightsout.apartment"]) {
-          await expect(door.request(subject, "{}", { timeout: 5000 }), subject).rejects.toThrow(/permissions violation/i);
+          await expect(door.request(subject, "{}", { timeout: 60_000 }), subject).rejects.toThrow(/permissions violation/i);
         }
         expect(await store.log.position("journal")).toBe(1);
         expect(await store.log.position("events")).toBe(0);

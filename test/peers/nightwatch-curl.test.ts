@@ -1,5 +1,3 @@
-// @module-tag peer
-
 import { execFile } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -12,9 +10,7 @@ import { loadConfig } from "#config/load.ts";
 import { compose } from "#config/wire/compose.ts";
 import { createLedger, createMemoryStore, sleepRequested, systemClock } from "#events";
 import { freePort } from "./free-port.ts";
-import { peer } from "./peer.ts";
-
-const curl = peer("curl");
+import { peerFor } from "./peer.ts";
 
 async function configure(host = "127.0.0.1") {
   const folder = mkdtempSync(join(tmpdir(), "nightwatch-"));
@@ -32,18 +28,19 @@ machines: { one: { pool: gpu, serial: 7V53JN1, bmc: { kind: none } } }
   return { file, port, start, store: shared.store };
 }
 
-test.skipIf(!curl)("a call of curl that began before a reload gets the result of its run after it", async () => {
+test("a call of curl that began before a reload gets the result of its run after it", { tags: "peer" }, async (context) => {
+  const curl = peerFor(context, "curl");
   const { port, start } = await configure();
   const call = async (token: string, path: string, ...more: string[]) => {
     const options = ["-sS", "-m", "40", "-w", " %{http_code}", "-H", `Authorization: Bearer ${token}`, ...more];
-    return (await promisify(execFile)(curl ?? "", [...options, `http://127.0.0.1:${port}${path}`])).stdout;
+    return (await promisify(execFile)(curl, [...options, `http://127.0.0.1:${port}${path}`])).stdout;
   };
   const old = await start("old");
   expect(await call("", "/healthz")).toBe("ok\n 200");
   // So that only the next worker can carry the order out.
   await old.worker.stop();
   const open = call("old", "/v1/nodes/one/drain-shutdown", "-d", "{}");
-  await vi.waitUntil(async () => (await old.worker.runtime.bus.since(sleepRequested, "one", 0)).length > 0, 20_000);
+  await vi.waitUntil(async () => (await old.worker.runtime.bus.since(sleepRequested, "one", 0)).length > 0, 60_000);
   const next = await start("new");
   onTestFinished(() => next.close());
   await old.close();

@@ -59,7 +59,7 @@ const offers: { name: string; drive?: string; url?: "bmc" | "dhcp" }[] = [
   { name: "supermicro-x10" },
 ];
 
-describe.each(offers.filter(({ name }) => folder || name in own))("$name", ({ drive, name, url }) => {
+function testOffer({ drive, name, url }: (typeof offers)[number]) {
   const start = () => replayed(own[name] ?? readRecording(join(folder ?? "", `${name}.json.gz`)));
   const unsupported = { code: "LO_UNSUPPORTED" };
 
@@ -83,4 +83,7 @@ describe.each(offers.filter(({ name }) => folder || name in own))("$name", ({ dr
     expect([target, once, uri]).toEqual(["http", true, url === "bmc" ? program : undefined]);
     expect(await power.bootOnce(permitTo("boot-once"), "http", program)).toMatchObject({ did: "already" });
   });
-});
+}
+
+describe.each(offers.filter(({ name }) => name in own))("$name", testOffer);
+describe.each(offers.filter(({ name }) => folder && !(name in own)))("$name", { tags: "peer" }, testOffer);

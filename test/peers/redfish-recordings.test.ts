@@ -15,10 +15,8 @@ import { samples } from "#test/lab/redfish-samples.ts";
 
 const folder = process.env.REDFISH_RECORDINGS;
 const files = folder ? readdirSync(folder).filter((name) => /\.json(\.gz)?$/.test(name)) : [];
-const all: (readonly [name: string, read: () => Recording])[] = [
-  ...Object.entries(samples).map(([name, recording]) => [name, () => recording] as const),
-  ...files.map((file) => [file.replace(/\.json(\.gz)?$/, ""), () => readRecording(join(folder ?? "", file))] as const),
-];
+const own = Object.entries(samples).map(([name, recording]) => [name, () => recording] as const);
+const real = files.map((file) => [file.replace(/\.json(\.gz)?$/, ""), () => readRecording(join(folder ?? "", file))] as const);
 
 /** What is right for each recording, from the table in the folder's README: file, system, uuid, serial, power, watts, power events. */
 const table = `
@@ -67,7 +65,7 @@ async function enrol(recording: Recording, { onTestFinished }: TestContext) {
   return { bmc, env, file, written: { ...written, serial: written.serial?.toString() } };
 }
 
-describe.concurrent.each(all)("%s", (name, read) => {
+function testRecording(name: string, read: () => Recording) {
   const right = rightFor(name);
 
   test("init writes it, doctor accepts it, and its log, watts and boot override work", async (context) => {
@@ -118,4 +116,7 @@ describe.concurrent.each(all)("%s", (name, read) => {
     context.expect(await recovered(scene, "gpu")).toEqual(backInService);
     context.expect(bmc.resets).toEqual(["ForceOff", context.expect.stringMatching(/^(Force)?On$/)]);
   });
-});
+}
+
+describe.concurrent.each(own)("%s", testRecording);
+describe.concurrent.each(real)("%s", { tags: "peer" }, testRecording);

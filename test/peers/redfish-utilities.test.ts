@@ -7,9 +7,9 @@ import { promisify } from "node:util";
 import { describe, expect, test } from "vitest";
 import { checkImage } from "#adapters/power/firmware/image.ts";
 import { firmwareRig, image } from "#test/adapters/power/redfish/firmware/rig.ts";
-import { peer } from "./peer.ts";
+import { namedPeer, peer } from "./peer.ts";
 
-const rfUpdate = process.env.RF_UPDATE ?? peer("rf_update.py", "PyPI: pip install redfish_utilities==3.5.2, and name it in RF_UPDATE");
+const rfUpdate = namedPeer("RF_UPDATE") ?? peer("rf_update.py", "PyPI: pip install redfish_utilities==3.5.2, and name it in RF_UPDATE");
 
 async function run(program: string, port: number, ...args: string[]): Promise<string> {
   const login = ["-u", "root", "-p", "secret", "-r", `https://127.0.0.1:${port}`];

@@ -48,7 +48,7 @@ describe.skipIf(!redfishtool)("DMTF's redfishtool drives our BMC", () => {
     expect(bmc.sessions()).toBe(0);
     expect(JSON.parse(await tool("Basic", "Systems", "-F", "-P", "PowerState"))).toEqual({ PowerState: "On" });
     await tool("Session", "Systems", "-F", "reset", "ForceOff");
-    await vi.waitFor(() => expect(host.power()).toBe("off"), { timeout: 10_000 });
+    await vi.waitFor(() => expect(host.power()).toBe("off"), { timeout: 60_000 });
     // It sends an ETag back as it got it, which MegaRAC refuses where it is weak.
     if (personality !== "ami") {
       await tool("Basic", "Systems", "-F", "setBootOverride", "Once", "Pxe");

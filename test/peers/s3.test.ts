@@ -11,12 +11,13 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createS3Snapshots, type S3Options } from "#adapters/snapshots/s3.ts";
 import { systemClock } from "#events";
 import { inChunks, snapshotBytes, snapshotContract } from "#test/contracts/snapshots.ts";
-import { peer } from "#test/peers/peer.ts";
+import { eventually } from "#test/eventually.ts";
+import { namedPeer, peer } from "#test/peers/peer.ts";
 import { freePort } from "./free-port.ts";
 
 /** The program's path. The environment variable may name it. */
 const program =
-  process.env.S3_SERVER ??
+  namedPeer("S3_SERVER") ??
   peer("versitygw", "Go: go install github.com/versity/versitygw/cmd/versitygw@v1.8.0, and name it in S3_SERVER") ??
   "";
 
@@ -32,7 +33,7 @@ describe.skipIf(program === "")("an S3 server that this project did not write", 
     port = await freePort();
     const env = { ...process.env, ROOT_ACCESS_KEY: keys.accessKey, ROOT_SECRET_KEY: keys.secretKey };
     child = spawn(program, ["--port", `127.0.0.1:${port}`, "posix", root], { env, stdio: "ignore" });
-    for (let tries = 0; tries < 300 && !(await answers()); tries += 1) await new Promise((resolve) => setTimeout(resolve, 50));
+    await eventually(async () => expect(await answers()).toBeTruthy());
   });
   afterAll(async () => {
     const gone = once(child, "exit");

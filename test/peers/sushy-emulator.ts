@@ -4,11 +4,11 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { peer } from "./peer.ts";
+import { namedPeer, peer } from "./peer.ts";
 
 /** Its path: a virtual environment's, where the variable names one. */
 export const sushyEmulator =
-  process.env.SUSHY_EMULATOR ?? peer("sushy-emulator", "PyPI: pip install sushy-tools==2.2.0, and name it in SUSHY_EMULATOR");
+  namedPeer("SUSHY_EMULATOR") ?? peer("sushy-emulator", "PyPI: pip install sushy-tools==2.2.0, and name it in SUSHY_EMULATOR");
 
 /** A machine of its fake driver. */
 export interface FakeSystem {

@@ -18,9 +18,9 @@ import { authority, createRig, until } from "#test/adapters/os/talos/rig.ts";
 import { ourProtos, recordedFields, recordedRequests, wireFormOf } from "#test/adapters/os/talos/wire.ts";
 import { toLines } from "#test/grpc.ts";
 import { createLabEtcd } from "#test/lab/talos-etcd.ts";
-import { peer, withCheckouts } from "./peer.ts";
+import { namedPeer, peer, withCheckouts } from "./peer.ts";
 
-const talosctl = process.env.TALOSCTL ?? peer("talosctl", "conda-forge: talosctl, and name it in TALOSCTL");
+const talosctl = namedPeer("TALOSCTL") ?? peer("talosctl", "conda-forge: talosctl, and name it in TALOSCTL");
 const etcdctl = peer("etcdctl", "etcd-client");
 const python = withCheckouts("TALOS_SOURCES");
 const run = promisify(execFile);

@@ -10,10 +10,10 @@ import { expect, onTestFinished, test } from "vitest";
 import { parseManifest } from "#adapters/cluster/kubernetes/yaml.ts";
 import { at, parseDocuments, printDocuments } from "#adapters/machineconfig/documents.ts";
 import { diffConfig } from "#adapters/machineconfig/mod.ts";
-import { peer } from "./peer.ts";
+import { namedPeer, peer } from "./peer.ts";
 
 const kubectl = peer("kubectl", "kubernetes-client");
-const talosctl = process.env.TALOSCTL ?? peer("talosctl", "conda-forge: talosctl, and name it in TALOSCTL");
+const talosctl = namedPeer("TALOSCTL") ?? peer("talosctl", "conda-forge: talosctl, and name it in TALOSCTL");
 
 const oneOf = (words: string): fc.Arbitrary<string> => fc.constantFrom(...words.split(","));
 const joined = (...parts: fc.Arbitrary<string>[]): fc.Arbitrary<string> => fc.tuple(...parts).map((all) => all.join(""));

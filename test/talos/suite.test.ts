@@ -35,7 +35,10 @@ async function startCluster(seed = 1) {
     programs: {
       init: [join(import.meta.dirname, "lab-init.ts")],
       serve: [join(import.meta.dirname, "../e2e/worker.ts"), "lightsout.yaml"],
-      env: { LAB: JSON.stringify({ scale, labNow: clock.now(), wallNow: Date.now(), osAddress }) },
+      env: {
+        NODE_COMPILE_CACHE: process.env.NODE_COMPILE_CACHE,
+        LAB: JSON.stringify({ scale, labNow: clock.now(), wallNow: Date.now(), osAddress }),
+      },
     },
     endpointOf: ({ metadata }) => `127.0.0.1:${rack.talos(metadata.name).port}`,
     async hangKubelet(node) {

@@ -7,7 +7,7 @@ import { probeAlive } from "#adapters/os/alive.ts";
 import { checkAlive } from "#config/doctor/alive.ts";
 import { parseConfig } from "#config/load.ts";
 import { createLabCertificate } from "#test/lab/kube-cert.ts";
-import { peer } from "#test/peers/peer.ts";
+import { peerFor } from "#test/peers/peer.ts";
 
 async function listening(server: Server): Promise<string> {
   await once(server.listen(0, "127.0.0.1"), "listening");
@@ -43,7 +43,8 @@ test("an unknown certificate and a missing ping are errors, not silence", async 
   });
 });
 
-test.skipIf(!peer("ping", "iputils-ping"))("the doctor pings a machine, and says when the sign is not used", async () => {
+test("the doctor pings a machine, and says when the sign is not used", { tags: "peer" }, async (context) => {
+  peerFor(context, "ping", "iputils-ping");
   const machine = machineOf("address: 127.0.0.1, alive: ping");
   expect(await checkAlive(machine, false)).toMatchObject([{ result: "ok", seen: "ping://127.0.0.1 responds (a reply)" }]);
   expect(await checkAlive(machine, true)).toMatchObject([{ result: "warning" }]);
@@ -61,6 +62,7 @@ test("two machines cannot share a URL, because the start of one would prove both
   expect(() => parseConfig(text, { file: "lightsout.yaml", folder: "/", env: {} })).toThrow("The same liveness check is given for nas");
 });
 
-test.skipIf(!peer("ping", "iputils-ping"))("what ping complains of is the error", async () => {
+test("what ping complains of is the error", { tags: "peer" }, async (context) => {
+  peerFor(context, "ping", "iputils-ping");
   await expect(probeAlive("ping://127.255.255.255")).rejects.toThrow(/^(?!.*Command failed).*broadcast/s);
 });

@@ -10,14 +10,14 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import type { TLSSocket } from "node:tls";
 import { inspect, promisify } from "node:util";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { createKubeClient } from "#adapters/cluster/kubernetes/client.ts";
 import { createCredentials } from "#adapters/cluster/kubernetes/credentials.ts";
 import { loadKubeconfig } from "#adapters/cluster/kubernetes/kubeconfig.ts";
 import { explain, systemClock } from "#events";
 import { commonName, makeCertificate } from "#test/lab/certificate.ts";
 import { createLabAuthority, createLabCertificate } from "#test/lab/kube-cert.ts";
-import { peer } from "#test/peers/peer.ts";
+import { peerFor } from "#test/peers/peer.ts";
 import { startSocksProxy } from "./socks-proxy.ts";
 
 const served = createLabAuthority("api");
@@ -168,7 +168,9 @@ test.each(logins)("a kubeconfig with %s logs in", async (_, user, cluster, seen)
   expect(await (await start(user, cluster)).ask()).toEqual(seen);
 });
 
-describe.skipIf(!peer("kubectl", "kubernetes-client"))("kubectl sends the same", () => {
+describe("kubectl sends the same", { tags: "peer" }, () => {
+  beforeEach((context) => void peerFor(context, "kubectl", "kubernetes-client"));
+
   test.each(logins)("with %s", async (_, user, cluster, seen) => {
     expect(await kubectl((await prepare(user, cluster)).file)).toEqual(seen);
   });

@@ -1,0 +1,38 @@
+import { relative } from "node:path";
+import { BaseSequencer, type TestSpecification } from "vitest/node";
+import { readTimes } from "./times.ts";
+
+interface Timed {
+  readonly specification: TestSpecification;
+  readonly seconds: number;
+}
+
+/** Spreads files over the first `share` of the run by their times, longest first, so that no long file ends last. */
+function spread(files: readonly Timed[], share: number): { specification: TestSpecification; place: number }[] {
+  const total = files.reduce((sum, { seconds }) => sum + seconds, 0);
+  let before = 0;
+  return files
+    .toSorted((one, other) => other.seconds - one.seconds)
+    .map(({ seconds, specification }) => {
+      const place = (share * before) / total;
+      before += seconds;
+      return { specification, place };
+    });
+}
+
+/** Mixes files that mostly wait for other programs with files that only compute, so that no core is idle. */
+export class MixedSequencer extends BaseSequencer {
+  override async sort(given: TestSpecification[]): Promise<TestSpecification[]> {
+    const { withoutPeers, withPeers } = readTimes();
+    const files = given.map((specification) => {
+      const file = relative(this.ctx.config.root, specification.moduleId);
+      // Every file costs some time to load.
+      const seconds = 0.1 + (withoutPeers[file] ?? 0) + (withPeers[file] ?? 0);
+      return { specification, seconds, waits: /^test\/(peers|e2e|chaos|soak)\//.test(file) };
+    });
+    const { waiting = [], computing = [] } = Object.groupBy(files, ({ waits }) => (waits ? "waiting" : "computing"));
+    return [...spread(waiting, 0.9), ...spread(computing, 1)]
+      .toSorted((one, other) => one.place - other.place)
+      .map(({ specification }) => specification);
+  }
+}
