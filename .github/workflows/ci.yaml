@@ -15,8 +15,17 @@ concurrency:
 
 jobs:
   test:
+    name: ${{ matrix.name }}
     runs-on: ubuntu-24.04
     timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        # Together these run every test once.
+        include:
+          - { name: fast, command: npm test -- --fast }
+          - { name: slow, command: npm test -- --slow }
+          - { name: peers, command: .ci/run --peers }
     container:
       # .ci/run installs packages of Debian 12, as root.
       image: node:24-bookworm
@@ -33,15 +42,18 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-go@v6
+      - if: matrix.name == 'peers'
+        uses: actions/setup-go@v6
         with:
           go-version: "1.26"
           cache: false
-      - uses: mamba-org/setup-micromamba@v2
+      - if: matrix.name == 'peers'
+        uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      - uses: actions/cache@v4
+      - if: matrix.name == 'peers'
+        uses: actions/cache@v4
         with:
           path: /root/.cache/lightsout
           key: peers-${{ hashFiles('.ci/run', 'test/peers/amt-client/*') }}
@@ -49,4 +61,4 @@ jobs:
         run: cp -r "$GITHUB_WORKSPACE" /tmp/checkout
       - name: Test
         working-directory: /tmp/checkout
-        run: HOME=/root .ci/run
+        run: HOME=/root ${{ matrix.command }}

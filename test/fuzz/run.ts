@@ -35,6 +35,9 @@ async function fuzz(name: string, rounds: number, one: (dice: Dice) => void | Pr
   return rounds;
 }
 
+// Printed first, so that you can repeat a run that hangs.
+process.stdout.write(`seed ${seed}\n`);
+
 // Loaded late, so that a wrong argument is refused at once.
 const { fuzzAmt } = await import("./amt.ts");
 const { createApiFuzz } = await import("./api.ts");

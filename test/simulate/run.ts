@@ -25,6 +25,8 @@ const { days, seed, seeds, shrink } = new Command("simulate")
   .opts<{ seed: number; seeds: number; days: number; shrink: boolean }>();
 const say = (line: string) => process.stdout.write(`${line}\n`);
 
+say(`seeds ${seed} to ${seed + seeds - 1}, ${days} days each`);
+
 // Loaded late, so that a wrong argument is refused at once.
 const { wholeHistoryOf } = await import("./seeds.ts");
 

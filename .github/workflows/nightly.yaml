@@ -1,0 +1,45 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  seeds:
+    name: ${{ matrix.name }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 300
+    strategy:
+      fail-fast: false
+      matrix:
+        # Each command draws a fresh seed and prints it first. To repeat a run, add --seed with that number.
+        include:
+          # Without --seed, the simulator draws from its newest range.
+          - { name: simulate, command: npm run simulate -- --seeds 100 --days 3 }
+          - { name: fuzz, command: npm run fuzz -- --count 1000000 }
+          - { name: chaos, command: npm run chaos -- --rounds 1000, nats: true }
+          - { name: soak (embedded), command: npm run soak -- --minutes 60 --store embedded }
+          - { name: soak (NATS), command: npm run soak -- --minutes 60 --store nats, nats: true }
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - if: matrix.nats
+        uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache: false
+      - if: matrix.nats
+        name: Install nats-server
+        run: |
+          go install github.com/nats-io/nats-server/v2@v2.15.2
+          echo "NATS_SERVER_NEW=$(command -v nats-server)" >> "$GITHUB_ENV"
+      - name: Test
+        run: ${{ matrix.command }}
