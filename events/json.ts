@@ -22,7 +22,7 @@ function isCopy(one: unknown, other: unknown): boolean {
   if (one === other) return true;
   if (Array.isArray(one)) return Array.isArray(other) && one.length === other.length && one.every((item, at) => isCopy(item, other[at]));
   if (!isPlain(one) || !isPlain(other)) return false;
-  for (const key in one) if (!isCopy(one[key], other[key])) return false;
+  for (const key in one) if (one[key] !== other[key] && !isCopy(one[key], other[key])) return false;
   for (const key in other) if (!Object.hasOwn(one, key)) return false;
   return true;
 }

@@ -1,6 +1,6 @@
 import type { Input } from "../inputs.ts";
 import { leaderOf, workersOf } from "../leases.ts";
-import { filterAsync } from "../loops.ts";
+import { createPause, filterAsync } from "../loops.ts";
 import type { RuntimeContext } from "../runtime/context.ts";
 import { type ByDelay, createDelays, type Delays } from "./delays.ts";
 import type { Diagnoses, MergedProblem } from "./diagnosed.ts";
@@ -114,6 +114,8 @@ function createCollector(
 ): (listed: readonly StoredEntry[]) => Promise<ReadonlyMap<string, readonly NewEntry[]>> {
   const { isCovered, placeOf, runtime } = options;
   const readRefusals = followRefusals(runtime, refusalMs);
+  // Many sources read the whole fleet from memory, which does not let timers and sockets run.
+  const pause = createPause(runtime.clock);
   const failed =
     (name: string) =>
     (error: unknown): undefined =>
@@ -124,6 +126,7 @@ function createCollector(
   ): Promise<Map<string, ByDelay<Item>>> => {
     const answers = new Map<string, ByDelay<Item>>();
     for (const [name, find] of Object.entries(sources)) {
+      await pause();
       const found = await find().catch(failed(name));
       if (found) answers.set(name, delays.split(name, found, idOf));
     }
@@ -137,10 +140,12 @@ function createCollector(
     const raised = listed.filter(({ source }) => source === undefined);
     const store: ProblemSource = async () => {
       site = await readSite(runtime, placeOf, raised, options.nodes?.() ?? []);
+      await pause();
       return problemsOfStore(site, isCovered);
     };
     const typed = await ask<Problem>({ store, ...options.problems }, problemId);
     const plain = await ask<Found>(options.sources ?? {}, ({ id }) => id);
+    await pause();
     const diagnoses = await options.diagnoses?.().catch(failed(diagnosisSource));
     // Other workers and sources that gave no answer keep their entries, which may explain a problem too.
     const kept = listed.filter(({ source = "" }) => !typed.has(source) && !plain.has(source) && source !== diagnosisSource);

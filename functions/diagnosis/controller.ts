@@ -98,7 +98,7 @@ export function diagnosisController(
     const records = [...(await picture.records<HealthRecord>("seen")).values()].filter(({ key }) => isHealthKey(key));
     for (const { value } of records) if (!ports.inventory.has(value.machine)) await notes.remove(value.machine);
     // The records that were just written.
-    if (nodes) examinations?.begin((await mapInSlices(clock, machines, factsOf)).filter(shouldServe));
+    if (nodes) await examinations?.begin((await mapInSlices(clock, machines, factsOf)).filter(shouldServe));
     // A trouble changes with time for hours.
     if (records.some(({ value }) => value.trouble)) settling.noteChange();
     settling.noteResult();

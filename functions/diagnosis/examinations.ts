@@ -1,5 +1,6 @@
 import {
   type ControllerContext,
+  createPause,
   forEachConcurrently,
   gpuFaultsDismissed,
   type HardwareSeen,
@@ -148,8 +149,12 @@ export function createExaminations(options: ExaminationOptions) {
 
   return {
     /** Begins to ask those that are due, unless the last ones are still being asked. */
-    begin(all: readonly MachineFacts[]): void {
-      for (const one of queues) one.begin(all);
+    async begin(all: readonly MachineFacts[]): Promise<void> {
+      const pause = createPause(clock);
+      for (const one of queues) {
+        one.begin(all);
+        await pause();
+      }
     },
     /** Like `begin`, for a fleet that has not changed since then. */
     repeat(): void {
