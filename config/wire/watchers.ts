@@ -110,18 +110,14 @@ interface Listed {
   readonly outlivesWorker?: true;
 }
 
-/**
- * The controllers of a configuration. They start in this order, and stop in the reverse.
- *
- * @param cluster opens the one watch of the Nodes, which `options.ports.cluster` only observes
- */
-async function listControllers(config: Config, options: WatcherOptions, power: PowerWatcher, cluster: Cluster): Promise<Listed[]> {
+/** The controllers of a configuration. They start in this order, and stop in the reverse. */
+async function listControllers(config: Config, options: WatcherOptions, power: PowerWatcher, shared: SharedWatch): Promise<Listed[]> {
   const { arms, intervalsMs, notifier, ports, watchesCluster, watchesTalos, worker } = options;
   const { accept, runs, runtime } = worker;
   const { clock, site } = runtime;
   const { configs, inventory, talos } = ports;
   const every = (key: keyof NonNullable<typeof intervalsMs>): { everyMs?: number } => (intervalsMs ? { everyMs: intervalsMs[key] } : {});
-  const observed = ports.cluster;
+  const { cluster, observed } = shared;
   const inCluster = findInCluster({ runtime, placeOf: finderOf(inventory) });
   await observed.watch(inCluster.saw);
   const { evidence } = ports.history;
@@ -136,8 +132,8 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
       graceMs: milliseconds(config.grace),
       ...(intervalsMs && { tickMs: intervalsMs.nodes }),
     });
-  const diagnosis = { withLowPriority, ...(intervalsMs && { slowerBy: intervalsMs.nodes / 5000 }) };
-  const drift = { hasCluster: watchesCluster, everyMs: intervalsMs && 3 * intervalsMs.nodes };
+  const diagnosis = { cluster: observed, withLowPriority, ...(intervalsMs && { slowerBy: intervalsMs.nodes / 5000 }) };
+  const drift = { observed, hasCluster: watchesCluster, everyMs: intervalsMs && 3 * intervalsMs.nodes };
   const machines = (): string[] => inventory.machines().map(({ name }) => name);
   const withBmc = config.machines.flatMap(({ bmc, name }) => (bmc ? name : []));
   const hasGpus = inventory.machines().some(({ gpus }) => gpus > 0);
@@ -157,7 +153,7 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
     { controller: removedMachinesController(runtime, ports) },
     { controller: roundsController(runtime, runs) },
     { controller: diagnosisController(runtime, ports, diagnosis) },
-    { controller: watchesCluster && baselineController(runtime, ports), source: "baseline" },
+    { controller: watchesCluster && baselineController(runtime, ports, observed), source: "baseline" },
     { controller: watchesCluster && outagesController(runtime, ports, observed) },
     { controller: watchesCluster && outagePatternsController(runtime, ports), source: "outage-patterns" },
     { controller: watchesCluster && outageRetentionController(runtime, ports) },
@@ -179,13 +175,13 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
     { controller: watchesCluster && kubeletCertificatesController({ cluster, inventory, runtime, ...every("serving") }) },
     { controller: watchesCluster && etcdController(runtime, ports), source: "etcd" },
     { controller: watchesCluster && staticPodsController(runtime, ports), source: "static-pods" },
-    { controller: watchesCluster && cordonsController(runtime, ports), source: "cordons" },
+    { controller: watchesCluster && cordonsController(runtime, ports, observed), source: "cordons" },
     { controller: watchesCluster && checksController(runtime, ports), source: "checks" },
-    { controller: watchesCluster && repairController(runtime, ports, intervalsMs?.nodes) },
+    { controller: watchesCluster && repairController(runtime, ports, observed, intervalsMs?.nodes) },
     { controller: watchesCluster && (await scalingController(runtime, ports, intervalsMs?.scaler)), source: "capacity" },
     { controller: power, outlivesWorker: true },
     { controller: hardwareController({ power: ports.power, machines: withBmc, runtime }) },
-    { controller: firmwareController(runtime, ports) },
+    { controller: firmwareController(runtime, ports, observed) },
     { controller: firmwareDriftController(runtime, ports), isDerived: true },
     { controller: attestationsController({ power: ports.power, runtime, ...every("power") }) },
     { controller: watchesTalos && talosController({ talos, machines, runtime, configs, ...every("talos") }), outlivesWorker: true },
@@ -211,9 +207,7 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
 }
 
 /** Starts all controllers, and last the one that lists their problems. Each stop function is handed over as soon as its controller runs. */
-export async function startWatchers(config: Config, given: WatcherOptions): Promise<Pick<PowerWatcher, "readNow">> {
-  const { cluster, observed } = shareWatch(given.ports.cluster);
-  const options = { ...given, ports: { ...given.ports, cluster: observed } };
+export async function startWatchers(config: Config, options: WatcherOptions): Promise<Pick<PowerWatcher, "readNow">> {
   const { adapt = (controller) => controller, ports, refused, started, stopAfterWorker, watchesCluster } = options;
   const { runtime } = options.worker;
   const ofRecords = derivedSources(config, options);
@@ -233,14 +227,15 @@ export async function startWatchers(config: Config, given: WatcherOptions): Prom
     await running.started;
   };
   const power = powerControllerOf(config, options);
-  for (const listed of await listControllers(config, options, power, cluster)) await start(listed);
+  const shared = shareWatch(ports.cluster);
+  for (const listed of await listControllers(config, options, power, shared)) await start(listed);
 
   const isCovered = watchesCluster ? createIsCovered(ports, runtime) : undefined;
   const attention = attentionController({
     runtime,
     placeOf: finderOf(ports.inventory),
     problems: sources,
-    derived: { sources: derived, nodes: nodeChanges(observed) },
+    derived: { sources: derived, nodes: nodeChanges(shared.observed) },
     diagnoses: findSick({ runtime, ports }),
     isCovered,
     nodes: () => ports.cluster.seen()?.nodes,
@@ -295,8 +290,13 @@ function powerControllerOf(config: Config, { intervalsMs, ports, worker: { runti
   });
 }
 
-/** Watches the cluster only once: `observed.watch` gets the pictures of `cluster.watch`. */
-function shareWatch(original: Cluster): { readonly cluster: Cluster; readonly observed: Cluster } {
+/** The one watch of the cluster: `observed.watch` gets the pictures of `cluster.watch`. */
+interface SharedWatch {
+  readonly cluster: Cluster;
+  readonly observed: Pick<Cluster, "watch">;
+}
+
+function shareWatch(original: Cluster): SharedWatch {
   const observers = new Set<(picture: Picture) => void>();
   const watch: Cluster["watch"] = (onChange) =>
     original.watch((picture) => {
@@ -307,5 +307,5 @@ function shareWatch(original: Cluster): { readonly cluster: Cluster; readonly ob
     observers.add(saw);
     return async () => void observers.delete(saw);
   };
-  return { cluster: { ...original, watch }, observed: { ...original, watch: observe } };
+  return { cluster: { ...original, watch }, observed: { watch: observe } };
 }

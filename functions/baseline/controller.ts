@@ -1,4 +1,4 @@
-import type { NodeView } from "#adapters/cluster/port.ts";
+import type { Cluster, NodeView } from "#adapters/cluster/port.ts";
 import type { StorageDevice, StorageKind } from "#adapters/storage/port.ts";
 import { type Clock, type Controller, isSameJson, type Round, type RuntimeContext, type Stop, shareOf } from "#events";
 import type { Ports } from "../define.ts";
@@ -18,7 +18,7 @@ const batch = { size: 200, atOnce: 16, pauseMs: 2000 };
 const storageMaxAgeMs = 2 * 60_000;
 
 /** Learns baselines and compares machines with them: after every boot and uncordon, whatever caused it, and every five minutes. */
-export function baselineController(runtime: RuntimeContext, ports: Ports): Controller {
+export function baselineController(runtime: RuntimeContext, ports: Ports, cluster: Pick<Cluster, "watch">): Controller {
   const { clock, picture, store } = runtime;
   const records = createBaselineRecords(store);
   const readStorage = sharedStorage(ports, clock);
@@ -63,7 +63,7 @@ export function baselineController(runtime: RuntimeContext, ports: Ports): Contr
     everyMs: periodMs,
     gatherMs: batch.pauseMs,
     async watch({ wake }): Promise<Stop> {
-      const stopNodes = await watchNodeChanges(ports.cluster, (seen) => {
+      const stopNodes = await watchNodeChanges(cluster, (seen) => {
         for (const node of seen.changed) {
           if (node.machine === undefined || isAlike(node, lastSeen.get(node.machine))) continue;
           lastSeen.set(node.machine, node);

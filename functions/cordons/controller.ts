@@ -1,3 +1,4 @@
+import type { Cluster } from "#adapters/cluster/port.ts";
 import { cordonedByUs, type NodeView } from "#adapters/cluster/port.ts";
 import {
   type Controller,
@@ -30,7 +31,7 @@ const lastingHours = 4;
 const atOnce = 16;
 
 /** Reports Ready Nodes that a person or another controller has left cordoned. It never removes such a cordon. */
-export function cordonsController(runtime: RuntimeContext, ports: Ports): Controller {
+export function cordonsController(runtime: RuntimeContext, ports: Ports, observed: Pick<Cluster, "watch">): Controller {
   const { clock, picture, site, store } = runtime;
   const records = createRecords<CordonRecord>(store.kv, "seen");
 
@@ -45,7 +46,7 @@ export function cordonsController(runtime: RuntimeContext, ports: Ports): Contro
   };
 
   return withRest(
-    { clock, inputs: [nodeChanges(ports.cluster)] },
+    { clock, inputs: [nodeChanges(observed)] },
     {
       name: "cordons",
       task: "watch for forgotten cordons",

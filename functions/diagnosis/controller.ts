@@ -1,4 +1,4 @@
-import type { NodeView, Picture } from "#adapters/cluster/port.ts";
+import type { Cluster, NodeView, Picture } from "#adapters/cluster/port.ts";
 import {
   type Controller,
   type ControllerContext,
@@ -31,6 +31,8 @@ const breakMs = 5 * 60_000;
 const atOnce = 16;
 
 interface Options extends Partial<Pick<ExaminationOptions, "withLowPriority">> {
+  /** Default: a watch of its own. */
+  readonly cluster?: Pick<Cluster, "watch">;
   readonly slowerBy?: number;
 }
 
@@ -41,7 +43,7 @@ interface Options extends Partial<Pick<ExaminationOptions, "withLowPriority">> {
 export function diagnosisController(
   runtime: RuntimeContext,
   ports: Ports,
-  { slowerBy = 1, withLowPriority = (work) => work() }: Options = {},
+  { cluster = ports.cluster, slowerBy = 1, withLowPriority = (work) => work() }: Options = {},
 ): Controller {
   const { clock, picture } = runtime;
   const notes = createNotes(runtime);
@@ -132,8 +134,8 @@ export function diagnosisController(
         wake();
       };
       examinations = createExaminations({ runtime, ports, notes, withLowPriority, onAnswers, track, signal });
-      const urgent: Input = () => watchNodeChanges(ports.cluster, (seen) => saw(seen, wake));
-      return watchAll([urgent, nodeChanges(ports.cluster), ...storeChanges(runtime)], settling.noteChange);
+      const urgent: Input = () => watchNodeChanges(cluster, (seen) => saw(seen, wake));
+      return watchAll([urgent, nodeChanges(cluster), ...storeChanges(runtime)], settling.noteChange);
     },
     lead() {
       settling.noteChange();

@@ -1,9 +1,17 @@
+import type { Cluster } from "#adapters/cluster/port.ts";
 import { type Controller, resyncMs, storeChanges, type Worker, withRest } from "#events";
 import { nodeChanges } from "../fleet/node-changes.ts";
 import { compareAfterTrials, compareChanged } from "./comparisons.ts";
 import { findDrift } from "./problems.ts";
 import { propose } from "./proposals.ts";
 import { createSurvey, isChanging, type Surveying } from "./survey.ts";
+
+interface Options {
+  readonly everyMs?: number | undefined;
+  readonly hasCluster?: boolean;
+  /** Default: a watch of its own. */
+  readonly observed?: Pick<Cluster, "watch">;
+}
 
 /**
  * Keeps the reports of drift up to date and, with `upgrade.propose`, proposes rollouts. It compares states, so it also finds what was
@@ -12,7 +20,7 @@ import { createSurvey, isChanging, type Surveying } from "./survey.ts";
 export function driftController(
   worker: Worker,
   ports: Surveying,
-  { everyMs = 15_000, hasCluster = true }: { readonly everyMs?: number | undefined; readonly hasCluster?: boolean } = {},
+  { everyMs = 15_000, hasCluster = true, observed = ports.cluster }: Options = {},
 ): Controller {
   const { runtime } = worker;
   const survey = createSurvey(runtime, ports, hasCluster);
@@ -29,7 +37,7 @@ export function driftController(
     return watchesFiles ? undefined : resyncMs;
   };
   return withRest(
-    { clock: runtime.clock, inputs: [...storeChanges(runtime), nodeChanges(ports.cluster)], settles: true },
+    { clock: runtime.clock, inputs: [...storeChanges(runtime), nodeChanges(observed)], settles: true },
     {
       name: "drift",
       task: "compare the machines with their declared state",

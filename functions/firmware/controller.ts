@@ -1,3 +1,4 @@
+import type { Cluster } from "#adapters/cluster/port.ts";
 import {
   type Controller,
   groupByPlace,
@@ -26,7 +27,11 @@ const atOnce = 16;
  * Follows the known firmware updates to their end, and reports those that last. It also reads the BMCs of Nodes in maintenance, to see a
  * flash before the BMC goes silent. Other machines are not read.
  */
-export function firmwareController(runtime: RuntimeContext, ports: Pick<Ports, "cluster" | "inventory" | "power">): Controller {
+export function firmwareController(
+  runtime: RuntimeContext,
+  ports: Pick<Ports, "cluster" | "inventory" | "power">,
+  observed: Pick<Cluster, "watch">,
+): Controller {
   const { clock, picture, site, store } = runtime;
   const { cluster, inventory, power } = ports;
   const flashes = createFlashes(store, () => clock.now());
@@ -34,7 +39,7 @@ export function firmwareController(runtime: RuntimeContext, ports: Pick<Ports, "
   const hasBmc = (machine: string): boolean => inventory.has(machine) && inventory.machine(machine).bmc !== undefined;
 
   return withRest(
-    { clock, inputs: [nodeChanges(cluster), recordChanges(picture, { seen: isFlashKey })] },
+    { clock, inputs: [nodeChanges(observed), recordChanges(picture, { seen: isFlashKey })] },
     {
       name: "firmware",
       task: "follow firmware updates",

@@ -1,4 +1,4 @@
-import type { NodeView } from "#adapters/cluster/port.ts";
+import type { Cluster, NodeView } from "#adapters/cluster/port.ts";
 import { causeText, type Diagnosis } from "#adapters/operator/port.ts";
 import {
   type Claim,
@@ -40,10 +40,15 @@ const yielding = ["node-lost", "gpu-repair", "reboot-request"];
  * is missing or left over, and for a request of NVSentinel. It decides by the fleet picture and not by events, so a repair that another
  * run has interrupted begins again. Nothing is started unless `repair`, `gpuFaults` or `nvsentinel` asks for it.
  */
-export function repairController(runtime: RuntimeContext, ports: Watching, everyMs = 5000): Controller | undefined {
+export function repairController(
+  runtime: RuntimeContext,
+  ports: Watching,
+  observed: Pick<Cluster, "watch">,
+  everyMs = 5000,
+): Controller | undefined {
   if (!repairsGpus(ports) && !repairsSick(ports)) return undefined;
   return withRest(
-    { clock: runtime.clock, inputs: [...storeChanges(runtime), nodeChanges(ports.cluster)], settles: true },
+    { clock: runtime.clock, inputs: [...storeChanges(runtime), nodeChanges(observed)], settles: true },
     { name: "repair", task: "start repairs", runsOn: "leader", isCritical: true, everyMs, reconcile: createRound(runtime, ports) },
   );
 }
