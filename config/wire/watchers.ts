@@ -164,7 +164,7 @@ async function listControllers(config: Config, options: WatcherOptions, power: P
         recovery &&
         lateLeasesController({
           ...probes,
-          onSuspect: recovery.onSuspect,
+          onProvenOff: recovery.wake,
           limits: stormLimits(config),
           tickMs: intervalsMs && intervalsMs.nodes / 2,
         }),

@@ -55,8 +55,8 @@ const shutdownMs = 60_000;
 
 /** The controller that detects losses. */
 export interface LossWatcher extends Controller {
-  /** Call this when a machine has become a suspect. */
-  onSuspect(): void;
+  /** Checks for losses now, because there is new evidence. */
+  wake(): void;
 }
 
 /**
@@ -173,9 +173,9 @@ export function recoveryController(options: {
       ? Math.max(one.renewedAt + leastGraceMs, one.checkAt)
       : Number.POSITIVE_INFINITY;
 
-  /** The pause until a round has something to do. Nothing announces the verdict about a suspect, or that a return can be published. */
+  /** The pause until a round has something to do. Nothing announces that a return can be published, or the store be written. */
   const untilDueMs = (): number => {
-    if (options.evidence?.suspects.size || readyEvents.hasReturns() || lastHealthy.hasUnsaved()) return tickMs;
+    if (readyEvents.hasReturns() || lastHealthy.hasUnsaved()) return tickMs;
     let next = baselined ? Number.POSITIVE_INFINITY : 0;
     for (const one of watched.values()) next = Math.min(next, dueAt(one));
     const graceEnd = (seeingSince ?? Number.POSITIVE_INFINITY) + graceMs;
@@ -307,7 +307,7 @@ export function recoveryController(options: {
       gaps.reset();
       return unwatch;
     },
-    onSuspect: endRest,
+    wake: () => context?.wake(),
     async reconcile(round: Round): Promise<number> {
       isResting = false;
       const gap = gaps.find();

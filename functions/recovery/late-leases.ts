@@ -12,6 +12,7 @@ interface Probing {
   readonly lease: Lease;
   readonly suspect: ProbedSuspect;
   dueAt: number;
+  isProvenOff?: boolean;
 }
 
 const probeEveryMs = 3000;
@@ -33,8 +34,8 @@ export function lateLeasesController(options: {
   ports: Ports;
   evidence: Evidence;
   limits: StormLimits;
-  /** Called when a machine is added to the suspects. */
-  onSuspect: () => void;
+  /** Called when a probe has proven a machine off. */
+  onProvenOff: () => void;
   /** The shortest pause while no machine is probed. Default 1 second. */
   tickMs?: number | undefined;
 }): Controller {
@@ -120,7 +121,6 @@ export function lateLeasesController(options: {
       const created = createSuspect(suspicion, ports, clock);
       probing.set(lease.machine, { lease, suspect: created, dueAt: 0 });
       evidence.suspects.set(lease.machine, created);
-      options.onSuspect();
     });
   };
 
@@ -134,6 +134,8 @@ export function lateLeasesController(options: {
         one.dueAt = Number.POSITIVE_INFINITY;
         void track("probe", (signal) => one.suspect.probe(signal)).then(() => {
           one.dueAt = now + (silentMs < later.afterMs ? probeEveryMs : later.everyMs);
+          if (!one.isProvenOff && one.suspect.verdict() === "off") options.onProvenOff();
+          one.isProvenOff = one.suspect.verdict() === "off";
         });
       }
     }
