@@ -1,5 +1,5 @@
 import { setImmediate } from "node:timers/promises";
-import type { Clock } from "./clock.ts";
+import { type Clock, systemClock } from "./clock.ts";
 import type { Stop } from "./store.ts";
 
 /**
@@ -28,14 +28,40 @@ export function startPolling(clock: Clock, poll: (signal: AbortSignal) => Promis
 /** A `pauseMs` for `startPolling`: one call about every `everyMs`, with a little jitter so that many workers do not ask at once. */
 export const jittered = (everyMs: number) => (tookMs: number) => Math.max(1000, everyMs * (0.9 + 0.2 * Math.random()) - tookMs);
 
-/** Returns a function that a long loop awaits in each pass. It lets timers and sockets run when the loop has worked for 10 ms. */
-export function createPause(): () => Promise<void> {
-  let since = performance.now();
+/** How long a loop works before timers and sockets get their turn. */
+const sliceMs = 5;
+
+/**
+ * Returns a function that a long loop awaits in each pass. It lets timers and sockets run when the loop has worked for 5 ms.
+ *
+ * @param clock measures that time. Fake time stands still while code runs, so the speed of the host does not change a test
+ */
+export function createPause(clock: Pick<Clock, "mono"> = systemClock): () => Promise<void> {
+  let since = clock.mono();
   return async () => {
-    if (performance.now() - since < 10) return;
+    if (clock.mono() - since < sliceMs) return;
     await setImmediate();
-    since = performance.now();
+    since = clock.mono();
   };
+}
+
+/** How many items `mapInSlices` starts together. */
+const batchSize = 25;
+
+/** `Array.map` for a whole fleet, with the pauses of `createPause`. `work` may be asynchronous, and then runs for 25 items at a time. */
+export async function mapInSlices<Item, Result>(
+  clock: Pick<Clock, "mono">,
+  items: readonly Item[],
+  work: (item: Item) => Result | Promise<Result>,
+): Promise<Result[]> {
+  const pause = createPause(clock);
+  const results: Result[] = [];
+  for (let at = 0; at < items.length; at += batchSize) {
+    if (at > 0) await pause();
+    const batch = items.slice(at, at + batchSize).map((item) => work(item));
+    results.push(...(batch.some((result) => result instanceof Promise) ? await Promise.all(batch) : (batch as Result[])));
+  }
+  return results;
 }
 
 /** `Array.filter` with an asynchronous test. All items are tested at the same time. */

@@ -114,7 +114,7 @@ export {
 } from "./ledger.ts";
 export { listed } from "./listed.ts";
 export type { LocalProblem } from "./local-problems.ts";
-export { coalesced, createPause, filterAsync, forEachConcurrently, jittered, startPolling } from "./loops.ts";
+export { coalesced, createPause, filterAsync, forEachConcurrently, jittered, mapInSlices, startPolling } from "./loops.ts";
 export { cached, memoize, shareReadings } from "./memoize.ts";
 export { createMemoryStore } from "./memory-store.ts";
 export { edits, nearest } from "./nearest.ts";
