@@ -35,6 +35,9 @@ export function findTalosconfig(env: Readonly<Record<string, string | undefined>
   return found ?? join(home, "config");
 }
 
+/** The file is read for every connection, but parsed only when its text has changed. */
+const loaded = new WeakMap<TalosconfigSource, { readonly written: string; readonly talosconfig: Talosconfig }>();
+
 /** Reads a talosconfig like talosctl does. Throws `LO_CONFIG`, which names the file and the fix and quotes nothing from the file. */
 export function loadTalosconfig(source: TalosconfigSource): Talosconfig {
   const where = source.file ?? "the talosconfig";
@@ -43,7 +46,13 @@ export function loadTalosconfig(source: TalosconfigSource): Talosconfig {
     throw new LightsoutError("LO_CONFIG", `${where}: ${why}`, { hint });
   };
 
-  const config = record(read(source, fail)) ?? fail("is not a talosconfig: it holds no contexts");
+  const written = read(source, fail);
+  const last = loaded.get(source);
+  if (last?.written === written) return last.talosconfig;
+
+  const parsed = orFileError(() => parseOneDocument(written, source.file ?? ""));
+  if (parsed instanceof FileError) fail(parsed.reason, parsed.hint);
+  const config = record(parsed) ?? fail("is not a talosconfig: it holds no contexts");
   const contexts = record(config.contexts) ?? fail("is not a talosconfig: it holds no contexts");
   const names = Object.keys(contexts);
   const name = source.context ?? text(config.context) ?? "";
@@ -72,15 +81,26 @@ export function loadTalosconfig(source: TalosconfigSource): Talosconfig {
   const { subject, validFromDate, validToDate } = judge({ ca, cert, key }, (why) => fail(`${why} of its context ${name}`, renew(command)));
   // Node returns `undefined` for an empty subject, although its types say otherwise.
   const roles = ((subject as string | undefined) ?? "").split("\n").flatMap((line) => (line.startsWith("O=") ? [line.slice(2)] : []));
-  return { context: name, endpoints, ca, cert, key, roles, validFrom: validFromDate.getTime(), expiresAt: validToDate.getTime() };
+  const talosconfig = {
+    context: name,
+    endpoints,
+    ca,
+    cert,
+    key,
+    roles,
+    validFrom: validFromDate.getTime(),
+    expiresAt: validToDate.getTime(),
+  };
+  loaded.set(source, { written, talosconfig });
+  return talosconfig;
 }
 
 const renew = (command: string) => `Generate a new talosconfig on a control plane with: ${command} new <file>`;
 
-function read({ file, text: given }: TalosconfigSource, fail: (why: string, hint?: string) => never): unknown {
+function read({ file, text: given }: TalosconfigSource, fail: (why: string, hint?: string) => never): string {
   if (file === undefined && given === undefined) return fail("no file and no text is given");
-  const config = orFileError(() => parseOneDocument(given ?? readTextSync(file ?? "", "login"), file ?? ""));
-  return config instanceof FileError ? fail(config.reason, config.hint) : config;
+  const written = given ?? orFileError(() => readTextSync(file ?? "", "login"));
+  return written instanceof FileError ? fail(written.reason, written.hint) : written;
 }
 
 /** OpenSSL does not know the label that Talos gives its Ed25519 keys, although they are ordinary PKCS#8 inside. */
