@@ -44,7 +44,7 @@ export function startPicture(options: PictureOptions): () => Promise<void> {
     const reachable = read.nodes && read.leases;
     if (stopped.signal.aborted || (!reachable && reported === false)) return;
     reported = reachable;
-    const now = [...changed].flatMap((name) => nodes.get(name) ?? []);
+    const now = Array.from(changed, (name) => nodes.get(name)).filter((node) => node !== undefined);
     // Nobody concludes anything from a picture while the API is lost, so the next picture repeats the changes.
     if (reachable) changed = new Set();
     try {
@@ -83,7 +83,10 @@ export function startPicture(options: PictureOptions): () => Promise<void> {
     leases.set(name, lease);
     const node = nodes.get(name);
     if (!node) return;
-    nodes.set(name, { ...node, ...lease });
+    // Nearly always only the time has changed, and one spread is many times faster than two.
+    const { leaseRenewed, leaseSeconds } = lease;
+    const isRenewal = leaseRenewed !== undefined && leaseSeconds === node.leaseSeconds;
+    nodes.set(name, isRenewal ? { ...node, leaseRenewed } : { ...node, ...lease });
     changed.add(name);
   };
 

@@ -75,10 +75,10 @@ export function nodeView(node: unknown, lease: unknown, machineOf: (node: string
 export function leaseView(lease: unknown): Pick<NodeView, "leaseRenewed" | "leaseSeconds"> {
   const leaseRenewed = text(field(lease, "spec", "renewTime"));
   const leaseSeconds = field(lease, "spec", "leaseDurationSeconds");
-  return {
-    ...(leaseRenewed === undefined ? {} : { leaseRenewed }),
-    ...(typeof leaseSeconds === "number" && Number.isFinite(leaseSeconds) ? { leaseSeconds } : {}),
-  };
+  const view: { leaseRenewed?: string; leaseSeconds?: number } = {};
+  if (leaseRenewed !== undefined) view.leaseRenewed = leaseRenewed;
+  if (typeof leaseSeconds === "number" && Number.isFinite(leaseSeconds)) view.leaseSeconds = leaseSeconds;
+  return view;
 }
 
 function holdOf(annotations: Readonly<Record<string, string>>): Pick<NodeView, "hold"> {
