@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Page } from "playwright-core";
 import { startChromium } from "../peers/chromium.ts";
 import { median } from "../soak/trend.ts";
-import { addressOf, cpuMs, list, millis, serve, startWorld, untilRead, used } from "./fleet.ts";
+import { addressOf, cpuMs, list, millis, serve, startWorld, untilRead, used } from "./fleet-rig.ts";
 
 const size = 1000;
 const lost = size / 50;

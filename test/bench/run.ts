@@ -1,6 +1,6 @@
 import { cli } from "./cli.ts";
 import { dashboard } from "./dashboard.ts";
-import { fleet, workers } from "./fleet.ts";
+import { fleet } from "./fleet.ts";
 import { latency } from "./latency.ts";
 import { netboot } from "./netboot.ts";
 import { plan } from "./plan.ts";
@@ -11,6 +11,7 @@ import { runs } from "./runs.ts";
 import { slowReaders } from "./slow-readers.ts";
 import { sweep } from "./sweep.ts";
 import { wake } from "./wake.ts";
+import { workers } from "./workers.ts";
 
 /** `npm run bench -- <name>`: figures side by side in one run, ending with one JSON line whose `ratios` hold them. */
 const benches: Readonly<Record<string, () => Promise<Readonly<Record<string, number>>>>> = {

@@ -84,6 +84,8 @@ export async function createTalosApi(options: {
   kubeconfig?: () => string;
   /** Of its network card, as it says itself. @default "127.0.0.1" */
   address?: string;
+  /** @default a free port of 127.0.0.1 */
+  listen?: { readonly address: string; readonly port: number };
   /** What is in a schematic. @default one extension in each */
   extensionsOf?: (schematic: string | undefined) => readonly LabExtension[];
   /** The machines that have been discovered. @default itself */
@@ -188,7 +190,13 @@ export async function createTalosApi(options: {
   });
 
   const configured = createSecureServer(
-    { ...authority.server(host.name), ca: authority.ca, requestCert: true, rejectUnauthorized: true, ALPNProtocols: ["h2"] },
+    {
+      ...authority.server(host.name, options.listen?.address),
+      ca: authority.ca,
+      requestCert: true,
+      rejectUnauthorized: true,
+      ALPNProtocols: ["h2"],
+    },
     handler,
   );
   const unconfigured = createSecureServer({ ...throwaway, ALPNProtocols: ["h2"] }, handler);
@@ -207,7 +215,7 @@ export async function createTalosApi(options: {
     if (os.starting()) socket.destroy();
     else if (os.serving()) takeOver(os.config === undefined ? unconfigured : configured, socket);
   });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  await new Promise<void>((resolve) => server.listen(options.listen?.port ?? 0, options.listen?.address ?? "127.0.0.1", resolve));
 
   return Object.assign(scene, {
     port: (server.address() as AddressInfo).port,

@@ -10,8 +10,8 @@ export interface TalosKeys {
 /** The Talos CA of a simulated cluster. Everything it issues is Ed25519, as Talos's is. */
 export interface TalosAuthority {
   readonly ca: string;
-  /** For a machine that is reached at 127.0.0.1. */
-  server(name: string): TalosKeys;
+  /** For a machine that is reached at `address`, by default 127.0.0.1. */
+  server(name: string, address?: string): TalosKeys;
   /** @param days validity, from days before now to days after it; default a year */
   client(roles: readonly string[], options?: { days?: Days }): TalosKeys;
   /** A talosconfig as `talosctl` writes it, the key under Talos's own label. */
@@ -22,15 +22,24 @@ export function createTalosAuthority(): TalosAuthority {
   const root = generateKeyPairSync("ed25519");
   const issuer = [organization("talos")];
   const ca = makeCertificate({ subject: issuer, issuer, subjectKey: root.publicKey, issuerKey: root.privateKey, days: [-1, 3650] });
-  const issue = (subject: Name, days: Days, usage: "client" | "server"): TalosKeys => {
+  const issue = (subject: Name, days: Days, usage: "client" | "server", address?: string): TalosKeys => {
     const { publicKey, privateKey } = generateKeyPairSync("ed25519");
-    const cert = makeCertificate({ subject, issuer, subjectKey: publicKey, issuerKey: root.privateKey, days, usage });
+    const names = address && { dnsNames: [], addresses: [address] };
+    const cert = makeCertificate({
+      subject,
+      issuer,
+      subjectKey: publicKey,
+      issuerKey: root.privateKey,
+      days,
+      usage,
+      ...(names && { names }),
+    });
     return { cert, key: keyPem(privateKey) };
   };
   const client: TalosAuthority["client"] = (roles, { days = [-1, 365] as Days } = {}) => issue(roles.map(organization), days, "client");
   return {
     ca,
-    server: (name) => issue([commonName(name)], [-1, 365], "server"),
+    server: (name, address) => issue([commonName(name)], [-1, 365], "server", address),
     client,
     talosconfig(roles, options) {
       const { cert, key } = client(roles, options);
