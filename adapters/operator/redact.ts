@@ -1,7 +1,10 @@
+import { isObject, mapInSlices, systemClock } from "#events";
 import { hidden, withoutArguments } from "../machineconfig/arguments.ts";
 
 /** Viewers get no values of machine configurations. The other roles get what `config diff` shows. */
 type Reader = "viewer" | "operator" | "admin";
+
+const isLong = (value: unknown): value is readonly unknown[] => Array.isArray(value) && value.length > 500;
 
 /**
  * The same API, with everything that its methods return, yield or pass to a callback redacted for a role. Every interface reads through
@@ -11,6 +14,14 @@ export function redactedFor<Api extends object>(role: Reader, api: Api): Api {
   const redact = (value: unknown): unknown => redactValue(value, role, true);
   const redactCallback = (argument: unknown): unknown =>
     typeof argument === "function" ? (...values: unknown[]) => argument(...values.map(redact)) : argument;
+  /** Redacts the long lists among the fields of an answer in slices. */
+  const redactLong = async (value: unknown): Promise<unknown> => {
+    if (isLong(value)) return mapInSlices(systemClock, value, redact);
+    if (!isObject(value) || ArrayBuffer.isView(value) || !Object.values(value).some(isLong)) return redact(value);
+    const fields: [string, unknown][] = [];
+    for (const [key, item] of Object.entries(value)) fields.push([key, await redactLong(item)]);
+    return Object.fromEntries(fields);
+  };
   async function* redactEach(items: AsyncIterable<unknown>): AsyncGenerator<unknown> {
     for await (const item of items) yield redact(item);
   }
@@ -22,7 +33,7 @@ export function redactedFor<Api extends object>(role: Reader, api: Api): Api {
       if (key === "plan" && role !== "viewer") return member;
       return (...given: unknown[]) => {
         const result = member.apply(target, given.map(redactCallback));
-        if (result instanceof Promise) return result.then(redact);
+        if (result instanceof Promise) return result.then(redactLong);
         return result?.[Symbol.asyncIterator] ? redactEach(result) : redact(result);
       };
     },
@@ -37,8 +48,14 @@ function redactValue(value: unknown, role: Reader, hidesBootArguments: boolean):
   if (typeof value === "string") return value.includes(" declared") ? redactText(value, role) : value;
   if (typeof value !== "object" || value === null || ArrayBuffer.isView(value)) return value;
   if (Array.isArray(value)) {
-    const items = value.map((item) => redactValue(item, role, hidesBootArguments));
-    return items.every((item, index) => Object.is(item, value[index])) ? value : items;
+    let items: unknown[] | undefined;
+    for (let index = 0; index < value.length; index += 1) {
+      const shown = redactValue(value[index], role, hidesBootArguments);
+      if (Object.is(shown, value[index])) continue;
+      items ??= [...value];
+      items[index] = shown;
+    }
+    return items ?? value;
   }
   const fields = value as Readonly<Record<string, unknown>>;
   let copy: Record<string, unknown> | undefined;

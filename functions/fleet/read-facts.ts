@@ -6,26 +6,24 @@ import {
   type Claim,
   covers,
   createRuns,
-  encodeToken,
   gpusKey,
-  healthKey,
   type Incident,
   type LedgerEntry,
   latestPower,
   type MachineGpus,
   type PowerSeen,
-  powerKey,
   powerReadSince,
   type RunSummary,
   type RuntimeContext,
   settingsOf,
 } from "#events";
-import { type Baseline, baselineKey } from "../baseline/rules/baseline.ts";
+import type { Baseline } from "../baseline/rules/baseline.ts";
 import type { Ports } from "../define.ts";
 import type { HealthRecord } from "../diagnosis/rules/diagnosis-facts.ts";
-import { type RepairRecord, repairKey } from "../repair/rules/repair.ts";
+import type { RepairRecord } from "../repair/rules/repair.ts";
 import { annotationText } from "../rules/holds.ts";
 import { waitsForPerson } from "./fleet.ts";
+import { keysOf } from "./keys.ts";
 import { readPhases } from "./read-fleet.ts";
 import { type MachineFacts, marksLeft } from "./status.ts";
 
@@ -78,11 +76,11 @@ export async function readFacts(
 
   return (machine) => {
     const { name } = machine;
-    const key = encodeToken(name);
-    const [node, runs, incident] = [nodes?.get(name), runsOf.get(name), incidents.get(key)?.value];
-    const entry = ledger.get(key)?.value ?? { machine: name };
-    const power = latestPower(seen.get(powerKey(name))?.value as PowerSeen | undefined, { readAt, entry, runs, node });
-    const health = seen.get(healthKey(name))?.value as HealthRecord | undefined;
+    const keys = keysOf(name);
+    const [node, runs, incident] = [nodes?.get(name), runsOf.get(name), incidents.get(keys.own)?.value];
+    const entry = ledger.get(keys.own)?.value ?? { machine: name };
+    const power = latestPower(seen.get(keys.power)?.value as PowerSeen | undefined, { readAt, entry, runs, node });
+    const health = seen.get(keys.health)?.value as HealthRecord | undefined;
     const isAttested = attested.has(name) && (!power || power.silent || power.unproven) && node?.ready !== "true";
     return {
       now,
@@ -97,10 +95,10 @@ export async function readFacts(
       hold: holdOf(machine, node),
       run: runs?.find(waitsForPerson) ?? runs?.find((run) => acting.has(run.function)),
       phase: phaseOf(machine),
-      left: marksLeft(node, entry, claims.get(key)?.value, site),
+      left: marksLeft(node, entry, claims.get(keys.own)?.value, site),
       gpus: machine.gpus > 0 ? (seen.get(gpusKey(name))?.value as MachineGpus | undefined) : undefined,
-      baseline: seen.get(baselineKey(name))?.value as Baseline | undefined,
-      repairs: seen.get(repairKey(name))?.value as RepairRecord | undefined,
+      baseline: seen.get(keys.baseline)?.value as Baseline | undefined,
+      repairs: seen.get(keys.repair)?.value as RepairRecord | undefined,
       hasTalos: !ports.talos.absent,
       health,
       restraint: health?.trouble && restraintOn(machine),

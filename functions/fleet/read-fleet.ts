@@ -61,7 +61,7 @@ export async function readFleet(sources: ScalingSources, planned?: PlannedWakes)
   const site = await readSite(sources, planned);
   const { demands, load, now, open, wakes } = site;
   const members = new Map<string, Member>();
-  const pause = createPause();
+  const pause = createPause(sources.runtime.clock);
   for (const machine of inventory.machines()) {
     if (members.size % 256 === 255) await pause();
     members.set(machine.name, memberOf(machine, policy.scale.get(machine.pool), site));

@@ -8,7 +8,7 @@ import {
   type Words,
   wordFor,
 } from "#adapters/operator/port.ts";
-import { activeSettings, cached, controllerHealth, createAttention, createRuns, explain, powerReadSince } from "#events";
+import { activeSettings, cached, controllerHealth, createAttention, createRuns, explain, mapInSlices, powerReadSince } from "#events";
 import type { Member } from "../fleet/fleet.ts";
 import { type MachineFacts, statusOf } from "../fleet/status.ts";
 import { durationsOf } from "../outages/durations.ts";
@@ -59,7 +59,7 @@ async function measureFleet({ ports, runtime, stopFile }: Sources): Promise<Flee
   const factsOf = await readShownFacts({ ports, runtime }, { nodes: nodesSeen(ports.cluster) });
   const all = [...members.values()];
   const records = await picture.records("seen");
-  const machines = all.map((one) => ({
+  const machines = await mapInSlices(clock, all, (one) => ({
     ...figuresOf(one, factsOf(one.machine), hardwareOf(one.machine, records, now)),
     readiness: lastReadiness(runtime, one.machine.name),
   }));

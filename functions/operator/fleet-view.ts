@@ -17,13 +17,13 @@ import {
   type PowerFailure,
   type PowerSeen,
   powerFailureOf,
-  powerKey,
   powerReadSince,
   type Runs,
   type RuntimeContext,
   recordsIn,
 } from "#events";
 import type { Ports } from "../define.ts";
+import { keysOf } from "../fleet/keys.ts";
 import { canAskEtcd, etcdOf } from "../probes/etcd-picture.ts";
 import { hardwareOf } from "./hardware.ts";
 
@@ -44,6 +44,8 @@ export interface FleetView extends FleetSources {
   readonly isLive: boolean;
   /** The stored readings of BMCs are too old, so the view has none. */
   readonly isStale: boolean;
+  /** The guards ask the cluster which pods run on each machine. */
+  readonly readsPods: boolean;
   /** All BMCs were read since then, ISO 8601; `undefined` if they have not been read yet. */
   readonly readAt: string | undefined;
   /** Always the last reading, because a new one can take minutes. */
@@ -79,7 +81,7 @@ export async function viewFleet(
     const { bmc, mains } = ports.inventory.machine(machine);
     // What was read of a machine without a BMC or outlets is a person's word.
     if (live || !(bmc ?? mains)) return askedOnce(ports.power.of(machine, "to-show"), silent);
-    const last = isStale ? undefined : seen.get(powerKey(machine))?.value;
+    const last = isStale ? undefined : seen.get(keysOf(machine).power)?.value;
     if (last?.silent) silent.set(machine, last.silent);
     // Only a silent BMC may be asked, for an attestation. The others need no reads of low priority, which take memory.
     const power = last?.silent ? ports.power.of(machine, "to-show") : ports.power.of(machine);
@@ -87,7 +89,7 @@ export async function viewFleet(
   });
   const failureOf = (machine: string): PowerFailure | undefined => {
     // `powerOf` notes that a BMC is silent, and callers may ask this before they ask for the power.
-    if (seen.get(powerKey(machine))?.value.silent) powerOf(machine);
+    if (seen.get(keysOf(machine).power)?.value.silent) powerOf(machine);
     return silent.get(machine);
   };
   const asking = forEachConcurrently(live ? machines : [], liveAtOnce, async (machine) => {
@@ -97,6 +99,7 @@ export async function viewFleet(
   const all = await nodesOf(ports.cluster, live);
   await asking;
   const nodes = all && byMachine(all);
+  const readsPods = machines.length <= few;
   const noAnswer = (target: string, operation: string) =>
     withoutStack(() => new DeviceError("LO_CLUSTER_UNREACHABLE", { target, operation, effect: "none" }, "no answer"));
   const pods = memoize((machine) =>
@@ -108,6 +111,7 @@ export async function viewFleet(
     readAt,
     isLive: live,
     isStale,
+    readsPods,
     hardware: (machine) => hardwareOf(machine, seen, clock.now()),
     runs: createRuns(store),
     runtime: { ...runtime, ...records, ...readOnce(records, ports, clock.now()), store },
@@ -129,7 +133,7 @@ export async function viewFleet(
         },
         async pods(machine) {
           if (!all) throw noAnswer(machine, "read pods");
-          return machines.length > few ? [] : pods(machine);
+          return readsPods ? pods(machine) : [];
         },
       },
     },
@@ -142,8 +146,14 @@ export function nodesSeen(cluster: Ports["cluster"]): FleetView["nodes"] {
   return seen?.reachable ? byMachine(seen.nodes) : undefined;
 }
 
+/** All readers of one picture share its index. */
+const indexes = new WeakMap<readonly NodeView[], ReadonlyMap<string, NodeView>>();
+
 function byMachine(nodes: readonly NodeView[]): ReadonlyMap<string, NodeView> {
+  const known = indexes.get(nodes);
+  if (known) return known;
   const found = new Map<string, NodeView>();
+  indexes.set(nodes, found);
   for (const node of nodes) if (node.machine !== undefined) found.set(node.machine, node);
   return found;
 }

@@ -66,7 +66,7 @@ export async function listGpus(
 ): Promise<GpuList> {
   const among = machinesNamed(inventory, names).filter(isIn({ pool, rack }));
   const seen = await picture.records<MachineGpus>("seen");
-  const pause = createPause();
+  const pause = createPause(clock);
   const gpus: GpuRow[] = [];
   for (const machine of among) {
     if (machine.gpus === 0) continue;

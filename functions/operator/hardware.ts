@@ -1,6 +1,7 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { HardwareRow } from "#adapters/operator/port.ts";
-import { type HardwareSeen, hardwareKey, type PartHealth, type PowerSeen, powerKey, worstHealth } from "#events";
+import { type HardwareSeen, type PartHealth, type PowerSeen, worstHealth } from "#events";
+import { keysOf } from "../fleet/keys.ts";
 
 /** A reading is stale when two in a row were missed. */
 const staleMs = 3 * 3_600_000;
@@ -15,8 +16,8 @@ export function hardwareOf(
   seen: ReadonlyMap<string, { readonly value: unknown }>,
   now: number,
 ): HardwareRow | undefined {
-  const last = seen.get(hardwareKey(name))?.value as HardwareSeen | undefined;
-  if (!bmc || !last || last.from !== (seen.get(powerKey(name))?.value as PowerSeen | undefined)?.bmc?.from) return undefined;
+  const last = seen.get(keysOf(name).hardware)?.value as HardwareSeen | undefined;
+  if (!bmc || !last || last.from !== (seen.get(keysOf(name).power)?.value as PowerSeen | undefined)?.bmc?.from) return undefined;
   const { at, faults, firmware } = last;
   const isStale = now - Date.parse(at) > staleMs;
   // A part does not mend itself, so faults outlast the reading.

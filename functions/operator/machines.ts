@@ -1,17 +1,20 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { isIn, type Machine, machinesNamed } from "#adapters/inventory/port.ts";
-import type { MachineFilter, MachineList, MachineRow, OperatorApi, Queued } from "#adapters/operator/port.ts";
+import type { DrillRow, MachineFilter, MachineList, MachineRow, OperatorApi, Queued, Trusted } from "#adapters/operator/port.ts";
 import type { BmcIdentity } from "#adapters/power/port.ts";
 import {
-  createPause,
+  type Claim,
   type EventStore,
   explain,
   type Guard,
   isPlaceholderUuid,
+  mapInSlices,
+  memoize,
   personText,
   powerFailureText,
   UnsupportedError,
 } from "#events";
+import { keysOf } from "../fleet/keys.ts";
 import { type MachineFacts, statusOf } from "../fleet/status.ts";
 import { createPrediction } from "../readiness/predict.ts";
 import { judgeIdentity, judgeNode, witnessesThatAgree } from "../rules/identity.ts";
@@ -21,10 +24,9 @@ import { gpuCountText } from "./gpus.ts";
 import { drillOf, holdsOn, leftOn, trustedNow, waysWith } from "./machine-state.ts";
 import { readVersions, type VersionsOf } from "./machine-versions.ts";
 import { createObjections } from "./objections.ts";
+import type { Objection } from "./preflight.ts";
 import { readShownFacts } from "./shown-facts.ts";
-
-/** How many machines are judged at the same time. */
-const atOnce = 25;
+import type { Recall, VerdictCache } from "./verdict-cache.ts";
 
 /** What `listMachines` needs. */
 export interface MachineListOptions extends FleetSources {
@@ -35,13 +37,14 @@ export interface MachineListOptions extends FleetSources {
   /** The fingerprint of a BMC's certificate, if that was trusted on first use. */
   readonly pinOf: (machine: string, store: EventStore) => Promise<string | undefined>;
   readonly queued?: OperatorApi["queued"];
+  /** Keeps verdicts from one list to the next. */
+  readonly cache?: VerdictCache<JudgedRow>;
 }
 
 /** The state of the machines in the order of the inventory, and the objections to acting on them. Throws LO_UNKNOWN_MACHINE. */
 export async function listMachines(options: MachineListOptions, wanted: MachineFilter): Promise<MachineList> {
   const { after, limit = Number.POSITIVE_INFINITY, live = false, names, pool, rack } = wanted;
   const { inventory } = options.ports;
-  const pause = createPause();
   const among = machinesNamed(inventory, names);
   // The last machine of the page before may have moved to another pool or rack since, so it is looked up before the filter.
   const from = after === undefined ? 0 : among.indexOf(inventory.machine(after)) + 1;
@@ -52,19 +55,18 @@ export async function listMachines(options: MachineListOptions, wanted: MachineF
     page.map(({ name }) => name),
     { live },
   );
-  const objections = createObjections(look, options.guardsOver(look));
+  const guards = options.guardsOver(look);
+  const recall = await options.cache?.(look, guards);
+  const objections = createObjections(look, guards);
   const predict = createPrediction(look);
   // Asking a BMC may pin its certificate, which the picture of the fleet does not show yet.
   const pinOf = (machine: string) => options.pinOf(machine, (live ? options : look).runtime.store);
   const factsOf = await readShownFacts(options, look);
   const queue = await options.queued?.();
-  const listing = { look, objections, predict, pinOf, live, queue, drills: options.drills, versionsOf: await readVersions(options) };
-  const machines: MachineRow[] = [];
-  for (let at = 0; at < page.length; at += atOnce) {
-    // An act must not wait until thousands of machines are listed.
-    if (at > 0) await pause();
-    machines.push(...(await Promise.all(page.slice(at, at + atOnce).map((machine) => rowOf(factsOf(machine), listing)))));
-  }
+  const claims = await look.runtime.picture.records<Claim>("claims");
+  const versionsOf = await readVersions(options);
+  const listing = { look, recall, objections, predict, pinOf, queue, claims, drills: options.drills, versionsOf };
+  const machines = await mapInSlices(look.runtime.clock, page, (machine) => rowOf(factsOf(machine), listing));
   const now = new Date(look.runtime.clock.now()).toISOString();
   return { machines, more: limit < found.length, now, ...(look.readAt !== undefined && { readAt: look.readAt }) };
 }
@@ -72,74 +74,110 @@ export async function listMachines(options: MachineListOptions, wanted: MachineF
 /** What all rows of a list share. */
 interface Listing {
   readonly look: FleetView;
+  readonly recall: Recall<JudgedRow> | undefined;
   readonly objections: ReturnType<typeof createObjections>;
   readonly predict: ReturnType<typeof createPrediction>;
   readonly pinOf: (machine: string) => Promise<string | undefined>;
-  readonly live: boolean;
   readonly drills: boolean;
   readonly versionsOf: VersionsOf;
+  readonly claims: ReadonlyMap<string, { readonly value: Claim }>;
   readonly queue: ReadonlyMap<string, Queued> | undefined;
 }
 
-async function rowOf(
-  facts: MachineFacts,
-  { drills, live, look, objections, pinOf, predict, queue, versionsOf }: Listing,
-): Promise<MachineRow> {
-  const { entry: ledger, incident, machine, node } = facts;
-  const { nodes, runtime } = look;
-  const { bmc, name, node: nodeName, pool, role } = machine;
-  const [holder, trusted, { seen, can, isRead, seemsOff }, drill, against] = await Promise.all([
-    runtime.claims.holder(name),
+/** The part of a row that has the same inputs as the guards' verdicts, and is cached with them. */
+export interface JudgedRow extends Pick<MachineRow, "bmc" | "ways"> {
+  readonly objections: readonly Objection[];
+  readonly seen: Seen;
+  readonly seemsOff: boolean;
+  readonly hasLight: boolean;
+  readonly canProveOff: boolean;
+  readonly trusted: Trusted;
+  readonly drill: DrillRow | undefined;
+  readonly pinned: string | undefined;
+}
+
+async function judgeRow({ machine, node }: MachineFacts, { drills, look, objections, pinOf }: Listing): Promise<JudgedRow> {
+  const { bmc, name } = machine;
+  const [trusted, { seen, can, isRead, seemsOff }, drill, against] = await Promise.all([
     trustedNow(machine, look, drills),
     askBmc(machine, node, look),
     drillOf(machine, look),
     objections(machine),
   ]);
-  // The picture has no reading of a machine that has no device, or whose device is silent. A person's word may stand for one.
-  const isAsked = live || !facts.power || facts.power.silent || facts.asked;
-  const status = statusOf(isAsked ? { ...facts, asked: seemsOff && ledger.want === "off" ? "off" : seen.powerState } : facts);
-  const pinned = await pinOf(name);
-  const hardware = look.hardware(machine);
-  const queued = queue?.get(name);
-  const ways = waysWith(machine, can, machine.mains && (await runtime.settings.drill(name)));
-  // Outlets that answer prove nothing before a drill.
-  const needsDrill = isCutByOutlets(machine) && !ways.some(({ proves }) => proves.includes("off"));
+  const ways = waysWith(machine, can, machine.mains && (await look.runtime.settings.drill(name)));
   return {
+    bmc: bmc ? `${bmc.kind} ${bmc.address}` : "none",
+    seen,
+    seemsOff,
+    hasLight: [...(can ?? bmc?.can ?? [])].includes("identify"),
+    // Outlets that answer prove nothing before a drill.
+    canProveOff: isCutByOutlets(machine) ? isRead && ways.some(({ proves }) => proves.includes("off")) : seen.canProveOff,
+    // Most machines have the same, so the cache holds one copy.
+    ways: sharedWays(JSON.stringify(ways)),
+    trusted,
+    drill,
+    pinned: await pinOf(name),
+    objections: against,
+  };
+}
+
+const sharedWays = memoize((json): MachineRow["ways"] => JSON.parse(json), 100);
+
+async function rowOf(facts: MachineFacts, listing: Listing): Promise<MachineRow> {
+  const { claims, look, predict, queue, recall, versionsOf } = listing;
+  const { entry: ledger, incident, machine, node } = facts;
+  const { nodes, runtime } = look;
+  const { name, node: nodeName, pool, role } = machine;
+  const judge = (): Promise<JudgedRow> => judgeRow(facts, listing);
+  const part = await (recall?.(facts, judge) ?? judge());
+  const { drill, objections, pinned, seemsOff, seen, trusted } = part;
+  // The picture has no reading of a machine that has no device, or whose device is silent. A person's word may stand for one.
+  const isAsked = look.isLive || !facts.power || facts.power.silent || facts.asked;
+  const status = statusOf(isAsked ? { ...facts, asked: seemsOff && ledger.want === "off" ? "off" : seen.powerState } : facts);
+  const row: { -readonly [Key in keyof MachineRow]: MachineRow[Key] } = {
     name,
     role,
     pool,
-    ...(machine.rack !== undefined && { rack: machine.rack }),
     node: nodeName,
     status,
     ready: nodes === undefined ? "unknown (the API does not answer)" : (node?.ready ?? "no Node"),
-    bmc: bmc ? `${bmc.kind} ${bmc.address}` : "none",
-    ...seen,
+    bmc: part.bmc,
     powerState: status.power,
-    ...(!isAsked && facts.power?.raw && { power: facts.power.raw }),
-    ...(isCutByOutlets(machine) && { canProveOff: isRead && !needsDrill }),
-    ...(![...(can ?? bmc?.can ?? [])].includes("identify") && { noLight: true }),
-    ways,
-    ...trusted,
-    ...(drill && { drill }),
-    gpus: await gpuCountText(machine, node, runtime),
+    power: (!isAsked && facts.power?.raw) || seen.power,
+    identity: seen.identity,
+    identityDetail: seen.identityDetail,
+    agree: seen.agree,
+    witnesses: seen.witnesses,
+    canProveOff: part.canProveOff,
+    ways: part.ways,
+    trust: trusted.trust,
+    trustInForce: trusted.trustInForce,
+    gpus: machine.gpus > 0 ? await gpuCountText(machine, node, runtime) : "",
     versions: versionsOf(facts, status),
-    ...(queued && { queued }),
-    ...(hardware && { hardware }),
-    ...(ledger.want && { want: ledger.want }),
-    ...(ledger.want === "off" && !ledger.asleep && { offReason: `${ledger.why ?? "no reason given"}, by ${personText(ledger.by)}` }),
-    ...(ledger.asleep && { asleep: true }),
     holds: facts.hold ? await holdsOn(machine, look, nodes ? node : "silent") : [],
-    ...(ledger.quarantine && { quarantine: ledger.quarantine.reason }),
-    ...(incident &&
-      status.states.includes("lost") && {
-        incident: incident.ended ? `${incident.reason}; an operator stopped its recovery` : incident.reason,
-      }),
     left: leftOn(facts),
-    ...(holder && { run: holder.run }),
-    ...(pinned && { pinned }),
-    objections: against,
-    readiness: await predict(facts, against),
+    objections,
+    readiness: await predict(facts, objections),
   };
+  // Assigned, because spreading this many optional fields is slow.
+  const hardware = look.hardware(machine);
+  const queued = queue?.get(name);
+  const holder = claims.get(keysOf(name).own)?.value;
+  if (machine.rack !== undefined) row.rack = machine.rack;
+  if (!part.hasLight) row.noLight = true;
+  if (trusted.trustWhy !== undefined) row.trustWhy = trusted.trustWhy;
+  if (drill) row.drill = drill;
+  if (queued) row.queued = queued;
+  if (hardware) row.hardware = hardware;
+  if (ledger.want) row.want = ledger.want;
+  if (ledger.want === "off" && !ledger.asleep) row.offReason = `${ledger.why ?? "no reason given"}, by ${personText(ledger.by)}`;
+  if (ledger.asleep) row.asleep = true;
+  if (ledger.quarantine) row.quarantine = ledger.quarantine.reason;
+  if (incident && status.states.includes("lost"))
+    row.incident = incident.ended ? `${incident.reason}; an operator stopped its recovery` : incident.reason;
+  if (holder) row.run = holder.run;
+  if (pinned) row.pinned = pinned;
+  return row;
 }
 
 type Seen = Pick<MachineRow, "powerState" | "power" | "identity" | "agree" | "identityDetail" | "witnesses" | "canProveOff">;

@@ -46,12 +46,13 @@ import { createFunctionList } from "./functions.ts";
 import { listGpus } from "./gpus.ts";
 import { readLosses } from "./losses.ts";
 import { heldByStore, waysNow } from "./machine-state.ts";
-import { listMachines, type MachineListOptions } from "./machines.ts";
+import { type JudgedRow, listMachines, type MachineListOptions } from "./machines.ts";
 import { withDrainedPods } from "./planned-drain.ts";
 import { createRollouts } from "./rollouts.ts";
 import { scorecard } from "./shadow.ts";
 import { createStories } from "./story.ts";
 import type { Tally } from "./tally.ts";
+import { createVerdictCache } from "./verdict-cache.ts";
 import { explainMachine } from "./why.ts";
 
 /** What `createOperatorApi` needs: a worker with its store, the ports, and values that only the configuration knows. */
@@ -90,6 +91,8 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
   const { store } = runtime;
   const sources = { runtime, runs, ports };
   const guardsOver = guardsForViews(options);
+  const rows = createVerdictCache<JudgedRow>();
+  const recoveries = createVerdictCache();
 
   const frozen: OperatorApi["frozen"] = async () => {
     const file = stopFile();
@@ -146,8 +149,8 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     attention: () => runtime.attention.all(),
     held: async (machine) => heldByStore(ports.inventory.machine(machine), runtime),
     inventory: () => ports.inventory.machines().map(({ name, pool, rack }) => ({ name, pool, ...(rack !== undefined && { rack }) })),
-    machines: (wanted = {}) => listMachines({ ...sources, drills, guardsOver, pinOf, queued: rollouts.queued }, wanted),
-    status: shareReadings(() => readSiteStatus({ ...sources, guardsOver, frozen, version })),
+    machines: (wanted = {}) => listMachines({ ...sources, drills, guardsOver, pinOf, cache: rows, queued: rollouts.queued }, wanted),
+    status: shareReadings(() => readSiteStatus({ ...sources, guardsOver, cache: recoveries, frozen, version })),
     outage: () => readLosses({ ...sources, limits }),
     why: (machine) => explainMachine(machine, { ...sources, guardsOver, drills, frozen, arms: options.arms }),
     plan: (incoming) => planned(incoming),

@@ -1,4 +1,5 @@
 import { type AttentionEntry, type Controller, type Problem, traitsOf } from "#events";
+import { createVerdictCache } from "../operator/verdict-cache.ts";
 import { readinessProblems } from "./problems.ts";
 import { keepSurvey, type SurveySources, surveyReadiness } from "./survey.ts";
 
@@ -9,6 +10,7 @@ const startingMs = 2000;
 export function readinessController(sources: SurveySources, intervalMs?: number): Controller {
   const { runtime } = sources;
   const startedAt = runtime.clock.mono();
+  const cache = createVerdictCache();
   let problems: readonly Problem[] | undefined;
   // A larger fleet is checked less often: at 10,000 machines, every four minutes.
   const everyMs = intervalMs ?? 60_000 * Math.min(4, Math.max(1, sources.ports.inventory.machines().length / 2500));
@@ -26,7 +28,7 @@ export function readinessController(sources: SurveySources, intervalMs?: number)
       return runtime.picture.onChange((bucket) => bucket === "settings" && wake());
     },
     async reconcile(): Promise<number | undefined> {
-      const surveyed = await surveyReadiness(sources);
+      const surveyed = await surveyReadiness({ ...sources, cache });
       keepSurvey(runtime, surveyed);
       const codes = new Set(surveyed.map(({ readiness }) => readiness.code));
       // Missing readings do not show that a problem has ended.

@@ -1,9 +1,10 @@
 import type { Readiness } from "#adapters/operator/port.ts";
 import { controllerHealth, failedRevival, isBroken, nodeLost, type PowerFailure, type ProblemKind, pausesIn, worstVerdict } from "#events";
 import { lastEtcdReading } from "../control-plane/records.ts";
+import { keysOf } from "../fleet/keys.ts";
 import { trustNow } from "../fleet/restrictions.ts";
 import { type MachineFacts, shouldServe } from "../fleet/status.ts";
-import { isOnTrial, type Trial, trialKey } from "../fleet/trials.ts";
+import { isOnTrial, type Trial } from "../fleet/trials.ts";
 import type { FleetView } from "../operator/fleet-view.ts";
 import type { Objection } from "../operator/preflight.ts";
 import { controlPlanesOf } from "../probes/etcd-picture.ts";
@@ -48,10 +49,11 @@ export function createPrediction(look: FleetView): (facts: MachineFacts, objecti
     stored ??= readStored(look);
     const { ofEtcd, paused, trials } = await stored;
     if (paused) return paused;
-    const ofWork = occupiedBy(facts, trials.get(trialKey(machine.name))?.value);
+    const ofWork = occupiedBy(facts, trials.get(keysOf(machine.name).trial)?.value);
     if (relevant.length === 0 && !ofPower && !ofWork && !ofEtcd) return recovers;
-    const ofGuards = await Promise.all(relevant.map((objection) => obstacleOf(machine.name, objection)));
-    const worst = worstVerdict([ofPower, ofWork, ...ofGuards, ofEtcd].flatMap((obstacle) => obstacle || []));
+    const obstacles = [ofPower || undefined, ofWork];
+    for (const objection of relevant) obstacles.push(await obstacleOf(machine.name, objection));
+    const worst = worstVerdict([...obstacles, ofEtcd].filter((obstacle) => obstacle !== undefined));
     return worst ? { state: worst.isUnknown ? "unknown" : states[worst.says], code: worst.code, reason: worst.reason } : recovers;
   };
 }
@@ -125,7 +127,7 @@ function createObstacles({ ports, runtime }: FleetView): (machine: string, objec
     if (guard === "burst")
       return { says, code, reason: "other machines stopped responding recently, and the failures might share a cause" };
     if (guard === "identity") return { says, code: says === "ask" ? "identity-unverified" : guard, reason };
-    if (guard === "trust" && (await trustNow(machine, runtime.settings, ports.inventory)).set === "auto")
+    if (guard === "trust" && says === "ask" && (await trustNow(machine, runtime.settings, ports.inventory)).set === "auto")
       return { says, code: (await runtime.settings.drill(machine)) ? "drill-lapsed" : "undrilled", reason };
     if (guard !== "quorum") return { says, code, reason };
     if (says !== "wait") return { says, code: says === "refuse" ? "role" : "no-etcd-access", reason };

@@ -1,5 +1,5 @@
 import { type OperatorApi, type Readiness, type ReadinessGroup, readinessStates, type SiteStatus } from "#adapters/operator/port.ts";
-import { type Clock, controllerHealth, createRuns, explain, isBroken, listed, withinOr } from "#events";
+import { type Clock, controllerHealth, createRuns, explain, isBroken, listed, mapInSlices, withinOr } from "#events";
 import { waitsForPerson } from "../fleet/fleet.ts";
 import { type MachineFacts, shouldServe, statusOf } from "../fleet/status.ts";
 import { withFaults } from "./problems.ts";
@@ -34,17 +34,18 @@ export async function readSiteStatus(sources: SurveySources & Pick<OperatorApi, 
   const problems = attention.value ?? localProblems.addTo([]);
   const controllers = controllerHealth(runtime);
   const broken = controllers.find(isBroken);
+  const services = await mapInSlices(clock, surveyed ?? [], ({ facts }) => serviceOf(facts));
   const finding = [
     !surveyed && unread.reason,
     problems.find(({ severity }) => severity !== "news")?.what,
     broken && `Lightsout cannot ${broken.task}`,
     runs?.some(waitsForPerson) && "A run is waiting for your decision",
     freeze && `Everything is frozen: ${freeze.reason}`,
-    surveyed && findingOfFleet(surveyed),
+    surveyed && findingOfFleet(surveyed, services),
   ].find((text) => typeof text === "string");
 
   const machines = { total: names.length, serving: 0, notServing: 0, off: 0, unknown: surveyed ? 0 : names.length };
-  for (const { facts } of surveyed ?? []) machines[serviceOf(facts)] += 1;
+  for (const service of services) machines[service] += 1;
   const readiness = { recover: 0, ask: 0, observe: 0, blocked: 0, unknown: 0 };
   for (const group of groups) readiness[group.state] += group.machines.length;
   return {
@@ -79,7 +80,9 @@ async function attempt<Value>(clock: Clock, timeoutMs: number, reading: Promise<
   return (await withinOr(clock, timeoutMs, settled, undefined)) ?? { error: `no answer in ${timeoutMs / 1000} s` };
 }
 
-function serviceOf(facts: MachineFacts): Exclude<keyof SiteStatus["machines"], "total"> {
+type Service = Exclude<keyof SiteStatus["machines"], "total">;
+
+function serviceOf(facts: MachineFacts): Service {
   if (!shouldServe(facts)) return "off";
   if (facts.cluster !== "answers") return "unknown";
   const { diagnosis, node } = statusOf(facts);
@@ -94,9 +97,9 @@ function groupsOf(surveyed: readonly Surveyed[]): ReadinessGroup[] {
 }
 
 /** What is wrong but has not lasted long enough for the attention list. Planned work and holds are no findings. */
-function findingOfFleet(surveyed: readonly Surveyed[]): string | undefined {
+function findingOfFleet(surveyed: readonly Surveyed[], services: readonly Service[]): string | undefined {
   const isPlanned = ({ hold, incident, run }: MachineFacts): boolean => hold !== undefined || (run !== undefined && !incident);
-  const down = surveyed.filter(({ facts }) => facts.node && serviceOf(facts) === "notServing" && !isPlanned(facts));
+  const down = surveyed.filter(({ facts }, index) => facts.node && services[index] === "notServing" && !isPlanned(facts));
   if (down.length > 0) return `Not healthy: ${listed(down.map(({ facts }) => facts.machine.name))}`;
   const [fault] = groupsOf(withFaults(surveyed));
   return fault && `Automatic recovery of ${listed(fault.machines)} ${fault.state === "unknown" ? "cannot be verified" : "is blocked"}`;

@@ -1,14 +1,17 @@
 import type { Readiness } from "#adapters/operator/port.ts";
-import { createPause, type FleetPicture, type Guard, type RuntimeContext } from "#events";
+import { type FleetPicture, type Guard, mapInSlices, type RuntimeContext } from "#events";
 import type { MachineFacts } from "../fleet/status.ts";
 import { type FleetSources, viewFleet } from "../operator/fleet-view.ts";
 import { createObjections } from "../operator/objections.ts";
 import { readShownFacts } from "../operator/shown-facts.ts";
+import type { VerdictCache } from "../operator/verdict-cache.ts";
 import { createPrediction } from "./predict.ts";
 
 /** The fleet, and the guards that would judge its recoveries. */
 export interface SurveySources extends FleetSources {
   readonly guardsOver: (sources: FleetSources) => readonly Guard[];
+  /** Keeps verdicts from one survey to the next. */
+  readonly cache?: VerdictCache;
 }
 
 /** One machine with its readiness. */
@@ -17,29 +20,22 @@ export interface Surveyed {
   readonly readiness: Readiness;
 }
 
-/** How many machines are judged at the same time. */
-const atOnce = 25;
-
 /** Predicts the recovery of every machine from the fleet picture. It asks no BMC. */
 export async function surveyReadiness(sources: SurveySources): Promise<Surveyed[]> {
   const machines = sources.ports.inventory.machines();
   const names = machines.map(({ name }) => name);
   const look = await viewFleet(sources, names);
   const factsOf = await readShownFacts(sources, look);
-  const objectionsTo = createObjections(look, sources.guardsOver(look), "recovery");
+  const guards = sources.guardsOver(look);
+  const recall = await sources.cache?.(look, guards, "recovery");
+  const objectionsTo = createObjections(look, guards, "recovery");
   const predict = createPrediction(look);
-  const judge = async (facts: MachineFacts): Promise<Surveyed> => ({
-    facts,
-    readiness: await predict(facts, await objectionsTo(facts.machine)),
+  return mapInSlices(sources.runtime.clock, machines, async (machine) => {
+    const facts = factsOf(machine);
+    const judge = async () => ({ objections: await objectionsTo(machine) });
+    const { objections } = await (recall?.(facts, judge) ?? judge());
+    return { facts, readiness: await predict(facts, objections) };
   });
-  const pause = createPause();
-  const surveyed: Surveyed[] = [];
-  for (let at = 0; at < machines.length; at += atOnce) {
-    // An act must not wait for thousands of machines.
-    if (at > 0) await pause();
-    surveyed.push(...(await Promise.all(machines.slice(at, at + atOnce).map((machine) => judge(factsOf(machine))))));
-  }
-  return surveyed;
 }
 
 type Instance = Pick<RuntimeContext, "clock" | "picture">;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { forEachConcurrently, jittered, startPolling } from "#events";
+import { forEachConcurrently, jittered, mapInSlices, startPolling } from "#events";
 import { createFakeTime } from "#events/testing/mod.ts";
 
 test("polls at once and again after each pause, never twice at the same time, and stopping waits for the current poll", async () => {
@@ -46,4 +46,32 @@ test("a slow item does not delay the others, and the number of simultaneous call
   await forEachConcurrently([1, 2, 3, 4, 5], 2, look, new AbortController().signal);
   expect(seen).toEqual([2, 3, 4, 5, 1]);
   expect(most).toBe(2);
+});
+
+/** Maps 100 items that each take `costMs`, and returns how many were done at each turn of the event loop in between. */
+async function turnsWhileMapping(costMs, wrap) {
+  let done = 0;
+  const turns = [];
+  const watch = () => {
+    if (done === 100) return;
+    turns.push(done);
+    setImmediate(watch);
+  };
+  setImmediate(watch);
+  const items = Array.from({ length: 100 }, (_, index) => index);
+  const results = await mapInSlices({ mono: () => done * costMs }, items, (item) => {
+    done += 1;
+    return wrap(item * 2);
+  });
+  expect(results).toEqual(items.map((item) => item * 2));
+  return turns;
+}
+
+test.each([
+  ["synchronous", (value) => value],
+  ["asynchronous", async (value) => value],
+])("%s work in slices lets the event loop turn after 5 ms, and never while its clock stands still", async (_, wrap) => {
+  expect(await turnsWhileMapping(1, wrap)).toEqual([25, 50, 75]);
+  expect(await turnsWhileMapping(0.125, wrap)).toEqual([50]);
+  expect(await turnsWhileMapping(0, wrap)).toEqual([]);
 });

@@ -69,3 +69,13 @@ it("redacts what any method returns, yields or passes to a callback, without cha
   const shown = { lines: [redactDifferences(stored, "viewer")], boots: { initramfs: "a", args: ["siderolink.api=(hidden)"] } };
   expect(seen).toEqual([shown, shown, shown, shown]);
 });
+
+it("a long list is redacted like a short one, alone or as a field", async () => {
+  const row = { reason: 'machine.token: declared "new", running "old"' };
+  const rows = Array.from({ length: 1000 }, () => row);
+  const api = redactedFor("viewer", { one: async () => row, all: async () => rows, page: async () => ({ rows, ...row }) });
+  const shown = await api.one();
+  expect(shown).not.toEqual(row);
+  expect(await api.all()).toEqual(rows.map(() => shown));
+  expect(await api.page()).toEqual({ rows: rows.map(() => shown), ...shown });
+});
