@@ -3,14 +3,13 @@ import { type Input, isSameJson, type Release, shareSubscription } from "#events
 
 type Watchable = Pick<Cluster, "watch">;
 
-function isOnlyRenewed(node: NodeView, before: NodeView): boolean {
-  let fields = 0;
-  for (const name in node) {
-    const field = name as keyof NodeView;
-    if (node[field] !== before[field] && field !== "leaseRenewed" && !isSameJson(node[field], before[field])) return false;
-    fields += 1;
-  }
-  return fields === Object.keys(before).length;
+/** Whether two views of a Node differ at most in the renewal of its lease. */
+export function isSameNode(one: NodeView | undefined, other: NodeView | undefined): boolean {
+  if (one === other || !one || !other) return one === other;
+  let key: keyof NodeView;
+  for (key in one) if (one[key] !== other[key] && key !== "leaseRenewed" && !isSameJson(one[key], other[key])) return false;
+  for (key in other) if (!(key in one)) return false;
+  return true;
 }
 
 const followChanges = shareSubscription<Watchable, Picture>((cluster, notify) => {
@@ -20,10 +19,9 @@ const followChanges = shareSubscription<Watchable, Picture>((cluster, notify) =>
     const { nodes, reachable } = picture;
     const changed: NodeView[] = [];
     for (const node of picture.changed) {
-      const before = known.get(node.name);
-      if (before && isOnlyRenewed(node, before)) continue;
+      if (!isSameNode(node, known.get(node.name))) changed.push(node);
+      // Replaced at each renewal, so that an old view does not stay in memory.
       known.set(node.name, node);
-      changed.push(node);
     }
     const hasOtherNodes = known.size !== nodes.length;
     if (hasOtherNodes) known = new Map(nodes.map((node) => [node.name, node]));

@@ -4,6 +4,7 @@ import { activeSettings, decodeToken, type Guard, isSameJson } from "#events";
 import { flashesIn } from "../firmware/records.ts";
 import { type FlashRecord, flashOf } from "../firmware/rules/flash.ts";
 import { keysOf } from "../fleet/keys.ts";
+import { isSameNode } from "../fleet/node-changes.ts";
 import type { MachineFacts } from "../fleet/status.ts";
 import { cannotBeCut } from "../rules/ways.ts";
 import type { FleetView } from "./fleet-view.ts";
@@ -135,15 +136,6 @@ function versionOf(records: ReadonlyMap<string, { readonly revision: number }>):
   let newest = 0;
   for (const { revision } of records.values()) newest = Math.max(newest, revision);
   return `${records.size} ${newest}`;
-}
-
-/** Whether two views of a Node differ at most in the renewal of its lease. */
-function isSameNode(one: NodeView | undefined, other: NodeView | undefined): boolean {
-  if (one === other || !one || !other) return one === other;
-  let key: keyof NodeView;
-  for (key in one) if (one[key] !== other[key] && key !== "leaseRenewed" && !isSameJson(one[key], other[key])) return false;
-  for (key in other) if (!(key in one)) return false;
-  return true;
 }
 
 /** Returns a function that asks the guards whose scope is not `machine`. Those of the scope `group` are asked once for each group. */
