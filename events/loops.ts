@@ -36,7 +36,7 @@ const sliceMs = 5;
  *
  * @param clock measures that time. Fake time stands still while code runs, so the speed of the host does not change a test
  */
-export function createPause(clock: Pick<Clock, "mono"> = systemClock): () => Promise<void> {
+export function createPause(clock: Pick<Clock, "mono" | "sleep"> = systemClock): () => Promise<void> {
   let since = clock.mono();
   return async () => {
     if (clock.mono() - since < sliceMs) return;
@@ -51,7 +51,7 @@ const batchSize = 25;
 
 /** `Array.map` for a whole fleet, with the pauses of `createPause`. `work` may be asynchronous, and then runs for 25 items at a time. */
 export async function mapInSlices<Item, Result>(
-  clock: Pick<Clock, "mono">,
+  clock: Pick<Clock, "mono" | "sleep">,
   items: readonly Item[],
   work: (item: Item) => Result | Promise<Result>,
 ): Promise<Result[]> {

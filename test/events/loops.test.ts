@@ -59,7 +59,7 @@ async function turnsWhileMapping(costMs, wrap) {
   };
   setImmediate(watch);
   const items = Array.from({ length: 100 }, (_, index) => index);
-  const results = await mapInSlices({ mono: () => done * costMs }, items, (item) => {
+  const results = await mapInSlices({ mono: () => done * costMs, sleep: () => new Promise(setImmediate) }, items, (item) => {
     done += 1;
     return wrap(item * 2);
   });
