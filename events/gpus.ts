@@ -2,6 +2,7 @@ import { gpuRepairDue, gpuRepairRequested, rebootLabelled } from "./catalogue/gp
 import { isSameJson } from "./json.ts";
 import { createRecords } from "./records.ts";
 import { type EventStore, encodeToken } from "./store.ts";
+import { machineRecord } from "./typed-records.ts";
 
 /** One GPU. The store keeps its identity, because a GPU that has failed no longer reports it. */
 export interface Gpu {
@@ -99,9 +100,10 @@ const gpuHistoryMs = 90 * 86_400_000;
 /** How many faults of one machine are kept at most. */
 export const maxGpuFaults = 48;
 
+export const gpusRecord = machineRecord<MachineGpus>("seen", "gpus.");
 /** The key of a machine's record in the bucket `seen`. */
-export const gpusKey = (machine: string): string => `gpus.${encodeToken(machine)}`;
-export const isGpusKey = (key: string): boolean => key.startsWith("gpus.");
+export const gpusKey = gpusRecord.key;
+export const isGpusKey = gpusRecord.isKey;
 
 /** The faults that have not ended. */
 export const openFaults = (record: Pick<MachineGpus, "faults"> | undefined): GpuFault[] =>
@@ -120,14 +122,13 @@ function trimFaults(record: MachineGpus, now: number): MachineGpus {
 }
 
 /** The records of all machines with GPUs. A machine without one has an empty record. */
-export function createGpuRecords({ kv }: Pick<EventStore, "kv">) {
-  const records = createRecords<MachineGpus>(kv, "seen");
+export function createGpuRecords(store: Pick<EventStore, "kv">) {
   const empty = (machine: string): MachineGpus => ({ machine, gpus: [], faults: [] });
   return {
-    of: async (machine: string): Promise<MachineGpus> => (await records.get(gpusKey(machine)))?.value ?? empty(machine),
+    of: async (machine: string): Promise<MachineGpus> => (await gpusRecord.get(store, machine)) ?? empty(machine),
     /** Changes a record by compare-and-set, and returns what is stored afterwards. An equal result writes nothing. */
     async change(machine: string, now: number, change: (before: MachineGpus) => MachineGpus): Promise<MachineGpus> {
-      const after = await records.change(gpusKey(machine), (before = empty(machine)) => {
+      const after = await gpusRecord.change(store, machine, (before = empty(machine)) => {
         const next = trimFaults(change(before), now);
         return isSameJson(next, before) ? undefined : next;
       });
@@ -135,7 +136,7 @@ export function createGpuRecords({ kv }: Pick<EventStore, "kv">) {
     },
     /** Deletes a record when its last boot and its faults are older than the history. */
     async forgetIfOld(machine: string, now: number): Promise<void> {
-      await records.change(gpusKey(machine), ({ boot, faults } = empty(machine)) =>
+      await gpusRecord.change(store, machine, ({ boot, faults } = empty(machine)) =>
         now - Math.max(boot?.at ?? 0, ...faults.map(({ openedAt }) => openedAt)) > gpuHistoryMs ? null : undefined,
       );
     },

@@ -1,4 +1,5 @@
 import { encodeToken } from "./store.ts";
+import { machineRecord } from "./typed-records.ts";
 
 /** The kinds of parts whose health a BMC reports. */
 export const partKinds = ["supply", "fan", "memory", "drive"] as const;
@@ -39,8 +40,7 @@ export interface HardwareSeen extends Hardware {
   readonly from?: string;
 }
 
-/** The key of a machine's `HardwareSeen`. */
-export const hardwareKey = (machine: string): string => `hardware.${encodeToken(machine)}`;
+export const hardwareRecord = machineRecord<HardwareSeen>("seen", "hardware.", { isHeartbeat: true });
 
 const worstFirst = ["failed", "degraded", "unknown", "ok"] as const;
 

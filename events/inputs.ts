@@ -3,6 +3,7 @@ import type { Clock } from "./clock.ts";
 import type { Controller, ControllerContext, Release, Round } from "./controller.ts";
 import type { FleetPicture } from "./fleet-picture.ts";
 import type { Bucket, EventStore } from "./store.ts";
+import { isHeartbeat } from "./typed-records.ts";
 
 /** Subscribes to something that a controller reads. A notification is only a hint, and may be lost. */
 export type Input = (onChange: () => void) => Release | Promise<Release>;
@@ -69,9 +70,6 @@ export const newEvents =
   (onChange) =>
     followEvents(store, onChange);
 
-/** The records in `seen` that are written again and again although nothing has happened. */
-const heartbeats = ["watch.", "power-rounds.", "hardware.", "control-plane.etcd"];
-
 /** Every new event, and every record of the fleet that is no heartbeat. For controllers that derive their result from most of the store. */
 export const storeChanges = ({ picture, store }: { readonly picture: FleetPicture; readonly store: EventStore }): Input[] => [
   newEvents(store),
@@ -83,7 +81,7 @@ export const storeChanges = ({ picture, store }: { readonly picture: FleetPictur
     runs: true,
     settings: true,
     attention: true,
-    seen: (key) => !heartbeats.some((prefix) => key.startsWith(prefix)),
+    seen: (key) => !isHeartbeat("seen", key),
   }),
 ];
 

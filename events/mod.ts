@@ -60,11 +60,11 @@ export { permissionEnd, startTimer, type Timed } from "./expiry.ts";
 export { saveTimers } from "./expiry-keeper.ts";
 export { type FleetPicture, recordsIn } from "./fleet-picture.ts";
 export type { Gpu, GpuFault, GpuRepair, GpuSign, KernelMarks, MachineGpus } from "./gpus.ts";
-export { createGpuRecords, faultsOfGpu, gpusKey, isGpuRepair, isGpusKey, maxGpuFaults, openFaults } from "./gpus.ts";
+export { createGpuRecords, faultsOfGpu, gpusKey, gpusRecord, isGpuRepair, isGpusKey, maxGpuFaults, openFaults } from "./gpus.ts";
 export type { Hardware, HardwareSeen, PartFault, PartHealth, PartKind } from "./hardware-seen.ts";
-export { hardwareKey, partKinds, worstHealth } from "./hardware-seen.ts";
+export { hardwareRecord, partKinds, worstHealth } from "./hardware-seen.ts";
 export { cut, harmless, harmlessJson } from "./harmless.ts";
-export { healthKey, isHealthKey } from "./health-key.ts";
+export { healthOutline } from "./health-outline.ts";
 export {
   compareIdentity,
   type Identity,
@@ -128,6 +128,9 @@ export { bmcFailureText, type PowerFailure, powerFailureOf, powerFailureText } f
 export { latestPower, type Switched } from "./power-latest.ts";
 export {
   alertsKey,
+  alertsRecord,
+  type BmcAlert,
+  type BmcAlerts,
   type BmcIdentity,
   isPossibleDraw,
   isPowerKey,
@@ -137,10 +140,12 @@ export {
   offSince,
   type PowerSeen,
   powerKey,
+  powerRecord,
   powerReadSince,
   type Watts,
   wattsKey,
 } from "./power-seen.ts";
+export { type BucketCopy, bucketCopy, type MachineRecord, machineRecord, machineToken, singleRecord } from "./typed-records.ts";
 export { createRecords, followBucket, type Records } from "./records.ts";
 export { type RepairLevel, repairLevels } from "./repair-levels.ts";
 export { checksWhole, isRepair, isSickRepair } from "./repairs.ts";

@@ -1,6 +1,8 @@
 import type { PowerFailure } from "./power-failure.ts";
 import { createRecords } from "./records.ts";
 import { type EventStore, encodeToken } from "./store.ts";
+import { machineRecord } from "./typed-records.ts";
+import { singleRecord } from "./typed-records.ts";
 
 /** The identity that the BMC reports, including placeholders. The identity guard evaluates them. */
 export interface BmcIdentity {
@@ -46,17 +48,31 @@ export interface PowerSeen {
   readonly bmc?: { readonly at: string; readonly from?: string; readonly identity: BmcIdentity; readonly can: readonly string[] };
 }
 
-const prefix = "power.";
-export const powerKey = (machine: string): string => `${prefix}${encodeToken(machine)}`;
-export const isPowerKey = (key: string): boolean => key.startsWith(prefix);
+export const powerRecord = machineRecord<PowerSeen>("seen", "power.");
+export const powerKey = powerRecord.key;
+export const isPowerKey = powerRecord.isKey;
 
+/** The newest alerts of a machine, oldest first. Kept in the bucket `seen`. */
+export interface BmcAlerts {
+  readonly machine: string;
+  readonly alerts: readonly BmcAlert[];
+}
+
+export interface BmcAlert {
+  readonly severity: "warning" | "critical";
+  readonly message: string;
+  readonly code?: string | undefined;
+  /** When Lightsout received it, in milliseconds since the epoch. */
+  readonly at: number;
+}
+
+export const alertsRecord = machineRecord<BmcAlerts>("seen", "bmc-alerts.");
 /** The key of the warnings and critical events that a machine's BMC has sent. */
-export const alertsKey = (machine: string): string => `bmc-alerts.${encodeToken(machine)}`;
-export const isAlertsKey = (key: string): boolean => key.startsWith("bmc-alerts.");
+export const alertsKey = alertsRecord.key;
 
 /** Records that a run has read the machine as off. Otherwise nobody would notice a start that comes before the watcher's next reading. */
-export async function noteSeenOff({ kv }: Pick<EventStore, "kv">, machine: string, since: string): Promise<void> {
-  await createRecords<PowerSeen>(kv, "seen").change(powerKey(machine), (seen) =>
+export async function noteSeenOff(store: Pick<EventStore, "kv">, machine: string, since: string): Promise<void> {
+  await powerRecord.change(store, machine, (seen) =>
     seen?.state === "on" ? { ...seen, state: "off", raw: "Off", since, was: "on", untold: true } : undefined,
   );
 }
@@ -66,17 +82,15 @@ export async function noteSeenOff({ kv }: Pick<EventStore, "kv">, machine: strin
  * the machine only seems off, and may hang.
  */
 export async function offSince(
-  { kv }: Pick<EventStore, "kv">,
+  store: Pick<EventStore, "kv">,
   machine: string,
 ): Promise<{ readonly at: number; readonly isProven: boolean } | undefined> {
-  const seen = (await kv.get("seen", powerKey(machine)))?.value as PowerSeen | undefined;
+  const seen = await powerRecord.get(store, machine);
   return seen?.state === "off" && seen.silent === undefined ? { at: Date.parse(seen.since ?? ""), isProven: !seen.unproven } : undefined;
 }
 
 type Rounds = Readonly<Record<string, string>>;
-const roundsIn = ({ kv }: Pick<EventStore, "kv">) => createRecords<Rounds>(kv, "seen");
-/** Encoded machine names contain no dots, so this key cannot collide with one. */
-const roundsKey = "power-rounds.now";
+const roundsRecord = singleRecord<Rounds>("seen", "power-rounds.now", { isHeartbeat: true });
 /** Stands for the time of a worker that has not ended its first round. It sorts before every time. */
 const never = "";
 const oldestOf = (rounds: Rounds = {}): string | undefined => Object.values(rounds).toSorted()[0];
@@ -93,7 +107,7 @@ export async function notePowerRound(
   began: string,
   workers: readonly string[],
 ): Promise<void> {
-  await roundsIn(store).change(roundsKey, (now = {}) => {
+  await roundsRecord.change(store, (now = {}) => {
     // When a worker has come or gone, the others have machines that they may not have read yet. So they all get the oldest time.
     const isSame = Object.keys(now).length === workers.length && workers.every((other) => other in now);
     const oldest = oldestOf(now) ?? never;
@@ -103,7 +117,7 @@ export async function notePowerRound(
 
 /** The power of every machine has been read after this time; ISO 8601. `undefined` until each has been read once. */
 export async function powerReadSince(store: Pick<EventStore, "kv">): Promise<string | undefined> {
-  return oldestOf((await roundsIn(store).get(roundsKey))?.value) || undefined;
+  return oldestOf(await roundsRecord.get(store)) || undefined;
 }
 
 /** Whether ten rounds of readings are missing since `readAt`, the result of `powerReadSince`. */

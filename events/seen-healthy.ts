@@ -1,6 +1,8 @@
 import type { Clock } from "./clock.ts";
 import { createRecords } from "./records.ts";
 import { decodeToken, type EventStore, encodeToken } from "./store.ts";
+import { machineRecord } from "./typed-records.ts";
+import { singleRecord } from "./typed-records.ts";
 
 /** A period in which the machines were watched, without a gap of more than 15 minutes. */
 export interface Watch {
@@ -27,16 +29,13 @@ const minuteMs = 60_000;
 /** After this time without a watcher, nobody knows why a machine went off. */
 const gapMs = 15 * minuteMs;
 
-const watchKey = "watch.cluster";
+const watchRecord = singleRecord<Watch>("seen", "watch.cluster", { isHeartbeat: true });
+const healthyRecord = machineRecord<{ readonly watch: number }>("seen", "healthy.");
 
 const following = (last: Watch, now: number): Watch => ({ number: last.number + 1, since: now, at: now, before: last.at });
 
 /** Writes only changes, and confirms the watch at most once a minute. */
 export function createSeenHealthy(store: EventStore, clock: Clock): SeenHealthy {
-  const watches = createRecords<Watch>(store.kv, "seen");
-  const machines = createRecords<{ readonly watch: number }>(store.kv, "seen");
-  // Encoded machine names contain no dots, so keys with this prefix cannot collide with them.
-  const prefix = "healthy.";
   return {
     async watch() {
       const now = clock.now();
@@ -45,17 +44,14 @@ export function createSeenHealthy(store: EventStore, clock: Clock): SeenHealthy 
         if (now - last.at > gapMs) return following(last, now);
         return now - last.at < minuteMs ? undefined : { ...last, at: now };
       };
-      return (await watches.change(watchKey, next)) ?? { number: 1, since: now, at: now };
+      return (await watchRecord.change(store, next)) ?? { number: 1, since: now, at: now };
     },
     async interrupt() {
-      await watches.change(watchKey, (last) => last && following(last, clock.now()));
+      await watchRecord.change(store, (last) => last && following(last, clock.now()));
     },
-    async all() {
-      const mine = (await machines.all()).filter(({ key }) => key.startsWith(prefix));
-      return new Map(mine.map(({ key, value }) => [decodeToken(key.slice(prefix.length)), value.watch]));
-    },
+    all: async () => new Map((await healthyRecord.list(store)).map(({ machine, value }) => [machine, value.watch])),
     async note(machine, watch) {
-      await machines.change(`${prefix}${encodeToken(machine)}`, (now) => (now?.watch === watch ? undefined : { watch }));
+      await healthyRecord.change(store, machine, (now) => (now?.watch === watch ? undefined : { watch }));
     },
   };
 }

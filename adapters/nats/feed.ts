@@ -5,9 +5,9 @@ import type { NatsAddress } from "./dial.ts";
 import { type Link, openLink } from "./link.ts";
 import { feedSubject } from "./names.ts";
 import { createReconnecting } from "./reconnecting.ts";
+import { singleRecord } from "#events";
 
-/** In the bucket `seen`: up to where the feed was published. */
-const positionKey = "feed.position";
+const positionRecord = singleRecord<{ readonly position: number }>("seen", "feed.position");
 const saveEveryMs = 5000;
 /** Subscribers act on what they get, so older events are skipped after an outage. */
 const maxAgeMs = 3_600_000;
@@ -23,7 +23,6 @@ export function feedController(
   address: NatsAddress,
 ): Controller {
   const connection = createReconnecting(() => openLink(address, `lightsout-${site}-feed`));
-  const records = createRecords<{ readonly position: number }>(store.kv, "seen");
   /** Set while this instance leads. */
   let position: number | undefined;
   /** The last event of the backlog after a start or an outage. Only a backlog is judged by age, because the store's clock may be wrong. */
@@ -33,14 +32,14 @@ export function feedController(
 
   /** A new feed starts now. After a restore, the stored position can be ahead of the events. */
   const load = async (): Promise<number> => {
-    const kept = (await records.get(positionKey))?.value.position;
+    const kept = (await positionRecord.get(store))?.position;
     const newest = await feed.position();
     if (kept !== undefined && kept <= newest) return kept;
     await save(newest);
     return newest;
   };
   const save = async (reached: number): Promise<void> => {
-    await records.change(positionKey, (kept) => (kept?.position === reached ? undefined : { position: reached }));
+    await positionRecord.change(store, (kept) => (kept?.position === reached ? undefined : { position: reached }));
     saved = { position: reached, at: clock.mono() };
   };
 

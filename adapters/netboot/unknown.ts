@@ -1,6 +1,7 @@
 import { type Clock, createRecords, isPlaceholderSerial, isPlaceholderUuid, type Kv, normaliseUuid, present } from "#events";
 import { createIdentifier, normaliseMac, type Seen, withOtherSerials } from "./identify.ts";
 import type { Bootable } from "./port.ts";
+import { singleRecord } from "#events";
 
 /** A client of the boot server that matches no machine of the inventory. Its identity is what it claims. */
 type Visit = {
@@ -19,7 +20,7 @@ export interface UnknownMachines {
   list(): Promise<readonly (Visit & { readonly why: string })[]>;
 }
 
-const key = "unknown-boots";
+const visitsRecord = singleRecord<readonly Visit[]>("seen", "unknown-boots");
 const mostKept = 100;
 const keptMs = 7 * 24 * 3_600_000;
 const windowMs = 60_000;
@@ -41,11 +42,10 @@ export function createUnknownMachines(options: {
   let window = { since: clock.mono(), ids: new Set<string>() };
   let writing: Promise<unknown> = Promise.resolve();
 
-  const records = createRecords<readonly Visit[]>(kv, "seen");
   const recent = (visits: readonly Visit[] = []): Visit[] => visits.filter(({ at }) => clock.now() - at < keptMs);
   const write = async (visit: Visit): Promise<boolean> => {
     let isNew = false;
-    await records.change(key, (stored) => {
+    await visitsRecord.change({ kv }, (stored) => {
       const others = recent(stored).filter((one) => idOf(one) !== idOf(visit));
       isNew = others.length === recent(stored).length;
       return [visit, ...others].slice(0, mostKept);
@@ -66,7 +66,7 @@ export function createUnknownMachines(options: {
     },
     async list() {
       await writing;
-      const rows = recent((await records.get(key))?.value).map(async (visit) => {
+      const rows = recent(await visitsRecord.get({ kv })).map(async (visit) => {
         const { macs, serial, uuid } = visit;
         const found = await identify({ uuids: uuid ? [uuid] : [], serials: serial ? [serial] : [], macs });
         return found.machine ? [] : [{ ...visit, why: found.why }];

@@ -10,6 +10,7 @@ import {
   upgradeRolledBack,
 } from "#events";
 import type { Build } from "./build.ts";
+import { machineRecord } from "#events";
 
 /** What runs on a machine, in which boot. */
 export interface Boot {
@@ -71,12 +72,14 @@ async function publishRollback(
 const sameSystem = (one: Seen["confirmed"], other: Boot) =>
   one !== undefined && one.version === other.version && one.schematic === other.schematic;
 
+export const talosRecord = machineRecord<Seen>("seen", "");
+
 /** The records of the bucket `seen`, one for each machine. They are cached here. Workers share them, so writes use compare-and-set. */
-export function createSeen({ kv }: RuntimeContext["store"]) {
+export function createSeen(store: RuntimeContext["store"]) {
   const known = new Map<string, { readonly seen: Seen; readonly revision: number }>();
   const read = async (machine: string) => {
-    const entry = await kv.get("seen", encodeToken(machine));
-    if (entry) known.set(machine, { seen: entry.value as unknown as Seen, revision: entry.revision });
+    const entry = await talosRecord.entry(store, machine);
+    if (entry) known.set(machine, { seen: entry.value, revision: entry.revision });
   };
   return {
     async of(machine: string): Promise<Seen | undefined> {
@@ -91,7 +94,7 @@ export function createSeen({ kv }: RuntimeContext["store"]) {
     async keep(machine: string, seen: Seen): Promise<void> {
       const now = known.get(machine);
       if (now && isSameJson(now.seen, seen)) return;
-      const revision = await kv.put("seen", encodeToken(machine), seen as unknown as Json, now?.revision ?? 0);
+      const revision = await talosRecord.put(store, machine, seen, now?.revision ?? 0);
       if (revision === undefined) await read(machine);
       else known.set(machine, { seen, revision });
     },

@@ -1,23 +1,9 @@
-import {
-  type Controller,
-  createRecords,
-  encodeToken,
-  explain,
-  type HardwareSeen,
-  hardwareKey,
-  isDeviceFailure,
-  isPowerKey,
-  type PowerSeen,
-  powerKey,
-  type Round,
-  type RuntimeContext,
-  recordChanges,
-  resyncMs,
-  shareOf,
-  withRest,
-} from "#events";
+import { type Controller, createRecords, encodeToken, explain, type HardwareSeen, isDeviceFailure, isPowerKey, type PowerSeen, powerKey, type Round, type RuntimeContext, recordChanges, resyncMs, shareOf, withRest } from "#events";
 import { withLowPriority } from "./governor.ts";
 import type { Powers } from "./port.ts";
+import { bucketCopy } from "#events";
+import { powerRecord } from "#events";
+import { hardwareRecord } from "#events";
 
 const everyMs = 3_600_000;
 /** Some BMCs report a healthy roll-up above a failed part, so every part is read once a day. */
@@ -48,7 +34,6 @@ interface Options {
  */
 export function hardwareController({ machines, power, runtime }: Options): Controller {
   const { clock, log, picture, store } = runtime;
-  const records = createRecords<HardwareSeen>(store.kv, "seen");
   const reading = new Map<string, Promise<void>>();
   const failedAt = new Map<string, number>();
   /** Machines whose driver cannot tell. */
@@ -58,10 +43,10 @@ export function hardwareController({ machines, power, runtime }: Options): Contr
 
   /** What the store knows, if the machine is due. */
   const finder = async () => {
-    const [seen, claims] = await Promise.all([picture.records("seen"), picture.records("claims")]);
+    const [seen, claims] = await Promise.all([bucketCopy(picture, "seen"), picture.records("claims")]);
     return (machine: string): Due | undefined => {
-      const { bmc, silent, since = "", state } = (seen.get(powerKey(machine))?.value ?? {}) as Partial<PowerSeen>;
-      const stored = seen.get(hardwareKey(machine))?.value as HardwareSeen | undefined;
+      const { bmc, silent, since = "", state } = powerRecord.in(seen, machine) ?? {};
+      const stored = hardwareRecord.in(seen, machine);
       const last = stored?.from === bmc?.from ? stored : undefined;
       // Parts are replaced and firmware is flashed while a machine is off, and the BMC learns of them during POST.
       const hasStarted = state === "on" && last !== undefined && since > last.at && !isWithin(since, postMs);
@@ -87,18 +72,18 @@ export function hardwareController({ machines, power, runtime }: Options): Contr
       const found = answer.value;
       if (!found) return void unable.add(machine);
       const at = new Date(clock.now()).toISOString();
-      await records.change(hardwareKey(machine), () => ({ ...found, at, fullyAt: last?.fullyAt ?? at, ...(from && { from }) }));
+      await hardwareRecord.change(store, machine, () => ({ ...found, at, fullyAt: last?.fullyAt ?? at, ...(from && { from }) }));
       failedAt.delete(machine);
     });
   };
 
   /** The time until a reading of a machine that is not due now may become due. */
   const untilDueMs = async (able: readonly string[]): Promise<number> => {
-    const seen = await picture.records("seen");
+    const seen = await bucketCopy(picture, "seen");
     let soonest = resyncMs;
     for (const machine of able) {
-      const { since = "" } = (seen.get(powerKey(machine))?.value ?? {}) as Partial<PowerSeen>;
-      const last = seen.get(hardwareKey(machine))?.value as HardwareSeen | undefined;
+      const { since = "" } = powerRecord.in(seen, machine) ?? {};
+      const last = hardwareRecord.in(seen, machine);
       if (!last || since > last.at || failedAt.has(machine)) return 0;
       soonest = Math.min(soonest, everyMs - Math.abs(clock.now() - Date.parse(last.at)));
     }
@@ -130,7 +115,7 @@ export function hardwareController({ machines, power, runtime }: Options): Contr
 
   const started = clock.mono();
   return withRest(
-    { clock, inputs: [recordChanges(picture, { seen: isPowerKey })] },
+    { clock, inputs: [recordChanges(picture, { seen: powerRecord.isKey })] },
     {
       name: "hardware",
       task: "record the hardware health of machines",

@@ -26,6 +26,8 @@ import { createPace } from "./governor.ts";
 import type { Mains } from "./mains/port.ts";
 import { createMeter } from "./meter.ts";
 import type { PowerStatus, Powers } from "./port.ts";
+import { bucketCopy } from "#events";
+import { powerRecord } from "#events";
 
 /**
  * A worker divides its machines into groups of at most this size. A round reads the power of all groups, but the identities of only one,
@@ -104,7 +106,7 @@ export function powerController(options: {
    * Stores `seen`, unless another worker has written since `revision`. Returns the new revision, or `undefined` if another worker was
    * first.
    */
-  const write = (seen: PowerSeen, revision: number) => store.kv.put("seen", powerKey(seen.machine), seen as unknown as Json, revision);
+  const write = (seen: PowerSeen, revision: number) => powerRecord.put(store, seen.machine, seen, revision);
 
   const recordState = async (
     machine: string,
@@ -225,7 +227,7 @@ export function powerController(options: {
     let failed = false;
     const began = new Date(clock.now()).toISOString();
     const worker = runtime.worker();
-    const [known, share] = await Promise.all([picture.records<PowerSeen>("seen"), shareOf(worker, store)]);
+    const [known, share] = await Promise.all([bucketCopy(picture, "seen"), shareOf(worker, store)]);
     ledger = await picture.records<LedgerEntry>("ledger");
     const mine = options.machines().filter(share.isMine);
     const groups = Math.ceil(mine.length / groupSize);
@@ -235,7 +237,7 @@ export function powerController(options: {
       if (signal.aborted) break;
       if (asking.has(machine)) continue;
       const identifies = index % groups === rounds % groups;
-      const asked = track(machine, () => poll(machine, known.get(powerKey(machine)) ?? {}, identifies, signal).then(() => true));
+      const asked = track(machine, () => poll(machine, powerRecord.entryIn(known, machine) ?? {}, identifies, signal).then(() => true));
       const finish = (isStored: boolean | undefined): void => {
         failed ||= !isStored;
         asking.delete(machine);
@@ -250,7 +252,7 @@ export function powerController(options: {
   const readNow = async (machine: string, signal: AbortSignal) => {
     // A poll that is under way may have read the state before it changed.
     await raceAbort(asking.get(machine) ?? Promise.resolve(), signal);
-    await poll(machine, (await picture.records<PowerSeen>("seen")).get(powerKey(machine)) ?? {}, false, signal);
+    await poll(machine, powerRecord.entryIn(await bucketCopy(picture, "seen"), machine) ?? {}, false, signal);
   };
   return {
     name: "power",

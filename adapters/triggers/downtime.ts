@@ -21,6 +21,8 @@ import {
 } from "#events";
 import type { Inventory } from "../inventory/port.ts";
 import type { ReadinessOf } from "./port.ts";
+import { bucketCopy } from "#events";
+import { powerRecord } from "#events";
 
 /** A machine that is still away this long after its run's last act is no longer away as planned. */
 const longestMs = 3_600_000;
@@ -74,12 +76,12 @@ export function createDowntimeFinder(
       picture.records<Incident>("incidents"),
       picture.records<Claim>("claims"),
       picture.records<RunSummary>("runs"),
-      picture.records<PowerSeen>("seen"),
+      bucketCopy(picture, "seen"),
     ]);
     const holders = await withLastActs([...claims.values()].flatMap(({ value }) => runs.get(value.run)?.value ?? []));
     const whyAway = (machine: string): string | undefined => {
       const key = encodeToken(machine);
-      const [entry, run, power] = [ledger.get(key)?.value, holders.get(machine), seen.get(powerKey(machine))?.value];
+      const [entry, run, power] = [ledger.get(key)?.value, holders.get(machine), powerRecord.in(seen, machine)];
       if (entry?.quarantine || incidents.get(key)?.value.state === "open" || run?.status === "parked") return undefined;
       if (run?.actedAt === undefined) return entry && readinessOf(machine) !== "true" ? whyOff(entry, power, clock.now()) : undefined;
       const goesWell = run.status !== "asking" && clock.now() - run.actedAt < longestMs;

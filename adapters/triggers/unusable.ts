@@ -1,9 +1,10 @@
 import { createRecords, harmless, isSameJson, lightsout, type Problem, type RuntimeContext } from "#events";
+import { singleRecord } from "#events";
 
 /** The alerts that a rule matches and that made no event. `at` is when each arrived last. */
 type Unusable = readonly { readonly id: string; readonly problem: string; readonly at: number }[];
 
-const key = "alerts.unusable";
+const unusableRecord = singleRecord<Unusable>("seen", "alerts.unusable");
 /** A wrong label can affect every alert of a hall, and a few of them show what is wrong. */
 const maxKept = 50;
 const maxShown = 3;
@@ -17,7 +18,7 @@ export async function noteUnusable(
 ): Promise<void> {
   const at = clock.now();
   const fresh = [...problems].flatMap(([id, problem]) => (problem ? [{ id, problem: harmless(problem).slice(0, 300), at }] : []));
-  await createRecords<Unusable>(store.kv, "seen").change(key, (before = []) => {
+  await unusableRecord.change(store, (before = []) => {
     const next = [...fresh, ...before.filter(({ id }) => !problems.has(id))].slice(0, maxKept);
     return isSameJson(before, next) ? undefined : next;
   });
@@ -25,7 +26,7 @@ export async function noteUnusable(
 
 /** One entry for the attention list while there are alerts that Lightsout should look into and cannot. */
 export async function findUnusable({ clock, picture }: Pick<RuntimeContext, "clock" | "picture">): Promise<Problem[]> {
-  const kept = (await picture.records<Unusable>("seen")).get(key)?.value ?? [];
+  const kept = (await unusableRecord.inPicture(picture)) ?? [];
   const problems = kept.flatMap(({ at, problem }) => (clock.now() - at < keptMs ? problem : [])).toSorted();
   if (problems.length === 0) return [];
   const count = problems.length === 1 ? "an alert" : `${problems.length}${problems.length === maxKept ? " or more" : ""} alerts`;

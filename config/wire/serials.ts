@@ -2,6 +2,7 @@ import type { Inventory } from "#adapters/inventory/port.ts";
 import type { Powers } from "#adapters/power/port.ts";
 import { type BmcIdentity, type EventStore, type PowerSeen, powerKey } from "#events";
 import { vouchedSerials } from "#functions/rules/identity.ts";
+import { powerRecord } from "#events";
 
 /** Every serial of a machine, as its own BMC reports them. Empty if they are not known. */
 export type SerialsOf = (machine: string) => Promise<readonly string[]>;
@@ -16,7 +17,7 @@ const withinMs = 8000;
 export function createSerialsOf(inventory: Inventory, powers: Powers, store?: Pick<EventStore, "kv">): SerialsOf {
   const known = new Map<string, readonly string[]>();
   const stored = async (machine: string): Promise<BmcIdentity | undefined> =>
-    ((await store?.kv.get("seen", powerKey(machine)))?.value as PowerSeen | undefined)?.bmc?.identity;
+    store && (await powerRecord.get(store, machine))?.bmc?.identity;
   return async (name) => {
     const machine = inventory.machine(name);
     if (!machine.bmc || known.has(name)) return known.get(name) ?? [];

@@ -2,6 +2,7 @@
 // a reload, a restart or a new leader continues the delay.
 import { createRecords } from "../records.ts";
 import type { RuntimeContext } from "../runtime/context.ts";
+import { singleRecord } from "../typed-records.ts";
 
 /** Something that is listed only after it has lasted for `afterMs`. */
 interface Delayed {
@@ -28,7 +29,7 @@ interface StoredDelay {
   readonly expires: number;
 }
 
-const key = "attention.delays";
+const delaysRecord = singleRecord<readonly StoredDelay[]>("seen", "attention.delays");
 /** How long the next worker may need to notice a problem again. */
 const handoverMs = 5 * 60_000;
 /** Keeps the record small. */
@@ -36,7 +37,6 @@ const maxStored = 2000;
 
 /** Creates the delays of one worker. */
 export function createDelays({ clock, picture, store }: Pick<RuntimeContext, "clock" | "picture" | "store">): Delays {
-  const records = createRecords<readonly StoredDelay[]>(store.kv, "seen");
   /** When each problem began on the monotonic clock, by source and id. */
   const began = new Map<string, ReadonlyMap<string, number>>();
   /** Changes that are not stored yet. `undefined` ends a delay. */
@@ -65,8 +65,8 @@ export function createDelays({ clock, picture, store }: Pick<RuntimeContext, "cl
       listed = ids;
       dueAt = Number.POSITIVE_INFINITY;
       for (const [id, until] of inherited) if (clock.mono() >= until) inherited.delete(id);
-      const record = (await picture.records<readonly StoredDelay[]>("seen")).get(key);
-      stored = new Map(record?.value.map((delay) => [delay.id, delay]));
+      const record = await delaysRecord.inPicture(picture);
+      stored = new Map(record?.map((delay) => [delay.id, delay]));
       if (began.size === 0) for (const id of ids) inherited.set(id, clock.mono() + handoverMs);
     },
     split(source, items, idOf) {
@@ -87,7 +87,7 @@ export function createDelays({ clock, picture, store }: Pick<RuntimeContext, "cl
     },
     async finish() {
       if (changes.size > 0) {
-        await records.change(key, (before = []) => {
+        await delaysRecord.change(store, (before = []) => {
           const kept = before.filter(({ expires, id }) => !changes.has(id) && clock.now() < expires);
           return [...kept, ...[...changes.values()].filter((delay) => delay !== undefined)].slice(0, maxStored);
         });

@@ -1,4 +1,3 @@
-import { healthKey } from "../health-key.ts";
 import type { Incident } from "../incidents.ts";
 import type { LedgerEntry } from "../ledger.ts";
 import type { Mirrored } from "../mirror.ts";
@@ -8,6 +7,9 @@ import { completeKey, type RunSummary } from "../runs.ts";
 import type { RuntimeContext } from "../runtime/context.ts";
 import { activeSettings, settingsOf } from "../settings.ts";
 import type { SiteRecords } from "./site.ts";
+import { bucketCopy } from "../typed-records.ts";
+import { powerRecord } from "../power-seen.ts";
+import { healthOutline } from "../health-outline.ts";
 
 /** A Node as the watch last reported it. */
 export type NodeSeen = PowerEvidence["node"] & { readonly machine?: string | undefined };
@@ -23,7 +25,7 @@ export async function readSite(
     picture.records<RunSummary>("runs"),
     picture.records<LedgerEntry>("ledger"),
     picture.records<Incident>("incidents"),
-    picture.records<PowerSeen>("seen"),
+    bucketCopy(picture, "seen"),
     picture.records<unknown>("settings"),
     picture.read().then(powerReadSince),
   ]);
@@ -34,11 +36,11 @@ export async function readSite(
     Map.groupBy(runs, ({ key }) => key),
     new Map(nodes.map((one) => [one.machine, one])),
   ];
-  const powerOf = (machine: string, last = seen.get(powerKey(machine))?.value) =>
+  const powerOf = (machine: string, last = powerRecord.in(seen, machine)) =>
     latestPower(last, { readAt, entry: ledger.get(machine), runs: runsOf.get(machine), node: nodeOf.get(machine) });
   const offOrSilent: PowerSeen[] = [];
-  for (const { key, value } of seen.values()) {
-    const power = isPowerKey(key) ? powerOf(value.machine, value) : undefined;
+  for (const last of powerRecord.allIn(seen)) {
+    const power = powerOf(last.machine, last);
     if (power?.state === "off" || power?.silent) offOrSilent.push(power);
   }
   return {
@@ -49,7 +51,7 @@ export async function readSite(
     power: { get: powerOf },
     isReady: (machine) => (nodeOf.has(machine) ? nodeOf.get(machine)?.ready === "true" : undefined),
     isSick: (machine) => nodeOf.get(machine)?.ready === "false",
-    isAlive: (machine) => (seen.get(healthKey(machine))?.value as { os?: { talos?: string } } | undefined)?.os?.talos === "ours",
+    isAlive: (machine) => healthOutline.in(seen, machine)?.os?.talos === "ours",
     isObserved(name) {
       const place = placeOf(name);
       return place !== undefined && (settingsOf({ name, pool: place.pool }, settings).trust ?? place.trust) === "observe";

@@ -7,8 +7,10 @@ import { nodesSeen } from "../operator/fleet-view.ts";
 import { findBaselineProblems } from "./problems.ts";
 import { type ReadStorage, readProvided } from "./read.ts";
 import { createBaselineRecords } from "./records.ts";
-import { type Baseline, baselineKey, isBaselineKey } from "./rules/baseline.ts";
+import { type Baseline } from "./rules/baseline.ts";
 import { compare } from "./rules/compare.ts";
+import { bucketCopy } from "#events";
+import { baselineRecord } from "./records.ts";
 
 /** How often every machine is compared. */
 const periodMs = 5 * 60_000;
@@ -26,12 +28,12 @@ export function baselineController(runtime: RuntimeContext, ports: Ports, cluste
   /** The machines to compare: first those whose Node has changed, then the rest of the periodic pass. */
   const changed = new Set<string>();
   const remaining = new Set<string>();
-  /** The keys of the records that may show a problem. */
+  /** The machines whose records may show a problem. */
   const suspects = new Set<string>();
   let nextPassAt: number | undefined;
 
   const check = async (machine: string, node: NodeView, signal: AbortSignal): Promise<void> => {
-    const known = (await picture.records<Baseline>("seen")).get(baselineKey(machine))?.value;
+    const known = await baselineRecord.inPicture(picture, machine);
     const reading = await readProvided(known ?? (await records.of(machine)), node, ports, signal, readStorage);
     const now = clock.now();
     const update = (baseline: Baseline): Baseline => {
@@ -44,10 +46,9 @@ export function baselineController(runtime: RuntimeContext, ports: Ports, cluste
 
   const beginPass = async ({ each }: Round, mayRemove: boolean): Promise<void> => {
     const removed: string[] = [];
-    for (const { key, value } of (await picture.records<Baseline>("seen")).values()) {
-      if (!isBaselineKey(key)) continue;
-      suspects.add(key);
-      if (mayRemove && !ports.inventory.has(value.machine)) removed.push(value.machine);
+    for (const { machine } of baselineRecord.allIn(await bucketCopy(picture, "seen"))) {
+ suspects.add(machine);
+      if (mayRemove && !ports.inventory.has(machine)) removed.push(machine);
     }
     for (const { name } of ports.inventory.machines()) if (!changed.has(name)) remaining.add(name);
     nextPassAt = clock.mono() + periodMs;
@@ -72,7 +73,7 @@ export function baselineController(runtime: RuntimeContext, ports: Ports, cluste
           wake();
         }
       });
-      const stopRecords = picture.onChange((bucket, key) => bucket === "seen" && isBaselineKey(key) && suspects.add(key));
+      const stopRecords = picture.onChange((bucket, key) => bucket === "seen" && baselineRecord.isKey(key) && suspects.add(baselineRecord.machineOf(key)));
       return async () => {
         stopRecords();
         await stopNodes();

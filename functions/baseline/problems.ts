@@ -5,6 +5,8 @@ import { type MachineFacts, shouldServe } from "../fleet/status.ts";
 import { nodesSeen } from "../operator/fleet-view.ts";
 import type { Baseline, Expected } from "./rules/baseline.ts";
 import { lossText, unreadText } from "./rules/kinds.ts";
+import { bucketCopy } from "#events";
+import { baselineRecord } from "./records.ts";
 
 const unreadAfterMs = 30 * 60_000;
 const maxDescribed = 5;
@@ -30,16 +32,16 @@ const groups = [
   },
 ] as const;
 
-/** Confirmed losses, and comparisons that keep failing. Removes the keys of records that have neither from `suspects`. */
+/** Confirmed losses, and comparisons that keep failing. Removes the machines that have neither from `suspects`. */
 export async function findBaselineProblems(suspects: Set<string>, runtime: RuntimeContext, ports: Ports): Promise<Problem[] | undefined> {
   if (!ports.cluster.seen()?.reachable) return undefined;
-  const seen = await runtime.picture.records<Baseline>("seen");
+  const seen = await bucketCopy(runtime.picture, "seen");
   const affected: string[] = [];
-  for (const key of suspects) {
-    const baseline = seen.get(key)?.value;
+  for (const machine of suspects) {
+    const baseline = baselineRecord.in(seen, machine);
     if (baseline && ports.inventory.has(baseline.machine) && (baseline.unread || baseline.items.some(isReported)))
       affected.push(baseline.machine);
-    else suspects.delete(key);
+    else suspects.delete(machine);
   }
   if (affected.length === 0) return [];
   const factsOf = await readFacts({ runtime, ports }, { nodes: nodesSeen(ports.cluster) });

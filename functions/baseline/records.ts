@@ -1,7 +1,11 @@
-import { createRecords, type EventStore, healthKey, isSameJson } from "#events";
+import { createRecords, type EventStore, isSameJson } from "#events";
 import type { HealthRecord } from "../diagnosis/rules/diagnosis-facts.ts";
-import { type Baseline, baselineKey } from "./rules/baseline.ts";
+import { type Baseline } from "./rules/baseline.ts";
 import { firstBaseline } from "./rules/gpus.ts";
+import { machineRecord } from "#events";
+import { healthRecord } from "../diagnosis/records.ts";
+
+export const baselineRecord = machineRecord<Baseline>("seen", "baseline.");
 
 interface BaselineRecords {
   of(machine: string): Promise<Baseline>;
@@ -11,19 +15,17 @@ interface BaselineRecords {
 }
 
 /** The baselines in the store. */
-export function createBaselineRecords({ kv }: Pick<EventStore, "kv">): BaselineRecords {
-  const records = createRecords<Baseline>(kv, "seen");
-  const health = createRecords<HealthRecord>(kv, "seen");
-  const first = async (machine: string): Promise<Baseline> => firstBaseline(machine, (await health.get(healthKey(machine)))?.value.gpus);
+export function createBaselineRecords(store: Pick<EventStore, "kv">): BaselineRecords {
+  const first = async (machine: string): Promise<Baseline> => firstBaseline(machine, (await healthRecord.get(store, machine))?.gpus);
   return {
-    of: async (machine) => (await records.get(baselineKey(machine)))?.value ?? (await first(machine)),
+    of: async (machine) => (await baselineRecord.get(store, machine)) ?? (await first(machine)),
     async change(machine, change): Promise<void> {
       const initial = await first(machine);
-      await records.change(baselineKey(machine), (stored) => {
+      await baselineRecord.change(store, machine, (stored) => {
         const next = change(stored ?? initial);
         return isSameJson(stored, next) ? undefined : next;
       });
     },
-    remove: (machine) => records.change(baselineKey(machine), () => null),
+    remove: (machine) => baselineRecord.change(store, machine, () => null),
   };
 }

@@ -9,7 +9,9 @@ import { nodesSeen } from "../operator/fleet-view.ts";
 import { dueAt } from "../rules/checks.ts";
 import { isWorkload, nextDue, pollCheck, startCheck, stopCheck } from "./idle.ts";
 import { checkProblems } from "./problems.ts";
-import { checksKey, isChecksKey, type MachineChecks } from "./records.ts";
+import { type MachineChecks } from "./records.ts";
+import { bucketCopy } from "#events";
+import { checksRecord } from "./records.ts";
 
 /** The shortest time between two passes over all machines. */
 const passMs = 5 * 60_000;
@@ -22,7 +24,6 @@ export function checksController(runtime: RuntimeContext, ports: Ports): Control
   const { cluster, inventory } = ports;
   const { checks: api } = cluster;
   if (!api || !inventory.machines().some(({ checks }) => checks?.length)) return undefined;
-  const records = createRecords<MachineChecks>(store.kv, "seen");
   const checksOf = (machine: string): readonly Check[] => (inventory.has(machine) && inventory.machine(machine).checks) || [];
   // Load tests on all idle machines at once could overload a circuit.
   const maxRunning = Math.max(2, Math.floor(inventory.machines().length / 20));
@@ -33,11 +34,11 @@ export function checksController(runtime: RuntimeContext, ports: Ports): Control
   let nextPassAt: number | undefined;
 
   const beginPass = async (): Promise<void> => {
-    for (const { key, value } of (await picture.records<MachineChecks>("seen")).values()) {
-      if (!isChecksKey(key)) continue;
-      suspects.add(key);
-      if (value.running) running.add(value.machine);
-      else if (!inventory.has(value.machine)) await records.change(key, () => null);
+    for (const record of checksRecord.allIn(await bucketCopy(picture, "seen"))) {
+const { machine } = record;
+ suspects.add(machine);
+      if (record.running) running.add(machine);
+      else if (!inventory.has(machine)) await checksRecord.change(store, machine, () => null);
     }
     for (const { checks, name } of inventory.machines()) if (dueAt("idle", checks).length > 0) waiting.add(name);
     nextPassAt = clock.mono() + passMs;
@@ -56,11 +57,10 @@ export function checksController(runtime: RuntimeContext, ports: Ports): Control
   };
 
   const visit = async (machine: string, bootId: string | undefined, signal: AbortSignal): Promise<void> => {
-    const key = checksKey(machine);
-    const stored = (await picture.records<MachineChecks>("seen")).get(key)?.value;
+    const stored = await checksRecord.inPicture(picture, machine);
     const record = stored ?? { machine, results: [] };
     const next = await advance(record, bootId, signal);
-    if (!isSameJson(record, next)) await records.change(key, (now) => (now === undefined || isSameJson(now, record) ? next : undefined));
+    if (!isSameJson(record, next)) await checksRecord.change(store, machine, (now) => (now === undefined || isSameJson(now, record) ? next : undefined));
     if (next.running) running.add(machine);
     else running.delete(machine);
   };
@@ -72,7 +72,7 @@ export function checksController(runtime: RuntimeContext, ports: Ports): Control
     everyMs: 30_000,
     lead() {
       nextPassAt = undefined;
-      return picture.onChange((bucket, key) => bucket === "seen" && isChecksKey(key) && suspects.add(key));
+      return picture.onChange((bucket, key) => bucket === "seen" && checksRecord.isKey(key) && suspects.add(checksRecord.machineOf(key)));
     },
     async reconcile({ each, signal }): Promise<number | undefined> {
       if (nextPassAt === undefined || clock.mono() >= nextPassAt) await beginPass();
@@ -101,15 +101,15 @@ export function checksController(runtime: RuntimeContext, ports: Ports): Control
     },
     async problems(): Promise<Problem[] | undefined> {
       if (nextPassAt === undefined) return undefined;
-      const stored = await picture.records<MachineChecks>("seen");
+      const stored = await bucketCopy(picture, "seen");
       const affected: MachineChecks[] = [];
-      for (const key of suspects) {
-        const record = stored.get(key)?.value;
+      for (const machine of suspects) {
+        const record = checksRecord.in(stored, machine);
         const results = record?.results.filter(
           ({ is, name }) => is !== "passed" && checksOf(record.machine).some((one) => one.name === name),
         );
         if (record && results?.length) affected.push({ ...record, results });
-        else suspects.delete(key);
+        else suspects.delete(machine);
       }
       return checkProblems(affected);
     },

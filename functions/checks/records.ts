@@ -1,5 +1,6 @@
 import type { CheckState, JobName } from "#adapters/checks/port.ts";
 import { createRecords, type EventStore, encodeToken } from "#events";
+import { machineRecord } from "#events";
 
 /** The checks of one machine that run while nobody watches, in the bucket `seen`. */
 export interface MachineChecks {
@@ -24,9 +25,7 @@ export interface CheckResult {
   readonly seen: string;
 }
 
-const keyPrefix = "checks.";
-export const checksKey = (machine: string): string => `${keyPrefix}${encodeToken(machine)}`;
-export const isChecksKey = (key: string): boolean => key.startsWith(keyPrefix);
+export const checksRecord = machineRecord<MachineChecks>("seen", "checks.");
 
 export function verdictOf({ is, notStarted }: CheckState): CheckResult["is"] {
   if (is === "passed") return is;
@@ -42,8 +41,8 @@ export function withResult({ results, ...record }: MachineChecks, result: CheckR
 }
 
 /** Stores the result of a check that a run has made. */
-export async function storeResult({ kv }: Pick<EventStore, "kv">, machine: string, result: CheckResult): Promise<void> {
-  await createRecords<MachineChecks>(kv, "seen").change(checksKey(machine), (record) =>
+export async function storeResult(store: Pick<EventStore, "kv">, machine: string, result: CheckResult): Promise<void> {
+  await checksRecord.change(store, machine, (record) =>
     withResult(record ?? { machine, results: [] }, result),
   );
 }

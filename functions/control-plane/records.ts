@@ -1,6 +1,7 @@
 import type { EtcdAlarm } from "#adapters/os/port.ts";
 import { createRecords, isSameJson, type RuntimeContext } from "#events";
 import type { EtcdState, MemberStatus } from "../rules/etcd.ts";
+import { singleRecord } from "#events";
 
 /** What the control planes last reported about etcd. */
 export interface EtcdReading extends EtcdState {
@@ -13,20 +14,20 @@ export interface EtcdReading extends EtcdState {
   readonly lastAlarms: readonly EtcdAlarm[];
 }
 
-const etcdKey = "control-plane.etcd";
+const etcdRecord = singleRecord<EtcdReading>("seen", "control-plane.etcd", { isHeartbeat: true });
 /** An unchanged reading is written this often, so that other instances can tell that it is current. */
 const refreshMs = 5 * 60_000;
 const staleMs = 8 * 60_000;
 
 /** The last reading of etcd, from the fleet picture; `undefined` if there is none, or it is stale. */
 export async function lastEtcdReading({ clock, picture }: Pick<RuntimeContext, "clock" | "picture">): Promise<EtcdReading | undefined> {
-  const reading = (await picture.records<EtcdReading>("seen")).get(etcdKey)?.value;
+  const reading = await etcdRecord.inPicture(picture);
   return reading && Math.abs(clock.now() - reading.at) < staleMs ? reading : undefined;
 }
 
 /** Stores a reading, unless a recent one says the same. */
 export async function storeEtcdReading({ store }: Pick<RuntimeContext, "store">, reading: Omit<EtcdReading, "lastAlarms">): Promise<void> {
-  await createRecords<EtcdReading>(store.kv, "seen").change(etcdKey, (stored) => {
+  await etcdRecord.change(store, (stored) => {
     const next = { ...reading, lastAlarms: reading.alarms ?? stored?.lastAlarms ?? [] };
     const isCurrent = stored && Math.abs(next.at - stored.at) < refreshMs && isSameJson(stored, { ...next, at: stored.at });
     return isCurrent ? undefined : next;

@@ -16,6 +16,8 @@ import type { Ports } from "../define.ts";
 import { nodeChanges } from "../fleet/node-changes.ts";
 import { readFacts } from "../fleet/read-facts.ts";
 import { shouldServe } from "../fleet/status.ts";
+import { bucketCopy } from "#events";
+import { machineRecord } from "#events";
 
 /** When Lightsout first saw someone else's cordon. Kubernetes does not record that time reliably. */
 interface CordonRecord {
@@ -23,8 +25,7 @@ interface CordonRecord {
   readonly since: number;
 }
 
-const keyPrefix = "foreign-cordon.";
-const keyOf = (machine: string): string => `${keyPrefix}${encodeToken(machine)}`;
+const cordonRecord = machineRecord<CordonRecord>("seen", "foreign-cordon.");
 
 /** Long enough for a drain and a firmware update. */
 const lastingHours = 4;
@@ -33,7 +34,6 @@ const atOnce = 16;
 /** Reports Ready Nodes that a person or another controller has left cordoned. It never removes such a cordon. */
 export function cordonsController(runtime: RuntimeContext, ports: Ports, observed: Pick<Cluster, "watch">): Controller {
   const { clock, picture, site, store } = runtime;
-  const records = createRecords<CordonRecord>(store.kv, "seen");
 
   /** By machine; `undefined` while the cluster does not answer. */
   const cordonedNodes = (): Map<string, NodeView> | undefined => {
@@ -55,21 +55,21 @@ export function cordonsController(runtime: RuntimeContext, ports: Ports, observe
       async reconcile({ each }): Promise<number> {
         const nodes = cordonedNodes();
         if (!nodes) return resyncMs;
-        const stored = await picture.records<CordonRecord>("seen");
-        const ended = [...stored.values().filter(({ key, value }) => key.startsWith(keyPrefix) && !nodes.has(value.machine))];
-        const begun = [...nodes.keys().filter((machine) => !stored.has(keyOf(machine)))];
-        await each(ended, atOnce, ({ key }) => records.change(key, () => null));
+        const stored = await bucketCopy(picture, "seen");
+        const ended = cordonRecord.allIn(stored).filter(({ machine }) => !nodes.has(machine));
+        const begun = [...nodes.keys().filter((machine) => !cordonRecord.in(stored, machine))];
+        await each(ended, atOnce, ({ machine }) => cordonRecord.change(store, machine, () => null));
         await each(begun, atOnce, (machine) =>
-          records.change(keyOf(machine), (known) => (known ? undefined : { machine, since: clock.now() })),
+          cordonRecord.change(store, machine, (known) => (known ? undefined : { machine, since: clock.now() })),
         );
         return resyncMs;
       },
       async problems(): Promise<Problem[] | undefined> {
         const nodes = cordonedNodes();
         if (!nodes) return undefined;
-        const stored = await picture.records<CordonRecord>("seen");
+        const stored = await bucketCopy(picture, "seen");
         const lasting = [...nodes].flatMap(([machine, node]) => {
-          const since = stored.get(keyOf(machine))?.value.since ?? clock.now();
+          const since = cordonRecord.in(stored, machine)?.since ?? clock.now();
           const hasLasted = node.ready === "true" && clock.now() - since >= lastingHours * 3_600_000;
           return hasLasted ? { machine, node: node.name, since: new Date(since).toISOString() } : [];
         });

@@ -1,17 +1,5 @@
 import type { Cluster, NodeView, Picture } from "#adapters/cluster/port.ts";
-import {
-  type Controller,
-  type ControllerContext,
-  createSettling,
-  type Input,
-  isHealthKey,
-  mapInSlices,
-  type Release,
-  type Round,
-  type RuntimeContext,
-  storeChanges,
-  watchAll,
-} from "#events";
+import { type Controller, type ControllerContext, createSettling, type Input, mapInSlices, type Release, type Round, type RuntimeContext, storeChanges, watchAll } from "#events";
 import type { Ports } from "../define.ts";
 import { waitsForPerson } from "../fleet/fleet.ts";
 import { nodeChanges, watchNodeChanges } from "../fleet/node-changes.ts";
@@ -22,6 +10,8 @@ import { createExaminations, type ExaminationOptions } from "./examinations.ts";
 import { createNotes, isAttended, twinFinder } from "./notes.ts";
 import { type HealthRecord, isDown } from "./rules/diagnosis-facts.ts";
 import { whileAsleep, withBoot, withoutTrouble, withService, withSilence } from "./rules/diagnosis-history.ts";
+import { bucketCopy } from "#events";
+import { healthRecord } from "./records.ts";
 
 /** How soon the fleet is looked at after a Node has changed, while a machine does not serve, and otherwise. */
 const paceMs = { changed: 5000, troubled: 15_000, quiet: 120_000 };
@@ -97,12 +87,12 @@ export function diagnosisController(
         fail(error);
       });
     });
-    const records = [...(await picture.records<HealthRecord>("seen")).values()].filter(({ key }) => isHealthKey(key));
-    for (const { value } of records) if (!ports.inventory.has(value.machine)) await notes.remove(value.machine);
+    const records = healthRecord.allIn(await bucketCopy(picture, "seen"));
+    for (const { machine } of records) if (!ports.inventory.has(machine)) await notes.remove(machine);
     // The records that were just written.
     if (nodes) await examinations?.begin((await mapInSlices(clock, machines, factsOf)).filter(shouldServe));
     // A trouble changes with time for hours.
-    if (records.some(({ value }) => value.trouble)) settling.noteChange();
+    if (records.some(({ trouble }) => trouble)) settling.noteChange();
     settling.noteResult();
     return records.some(({ value }) => value.trouble?.downSince !== undefined);
   };

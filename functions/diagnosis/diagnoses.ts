@@ -1,6 +1,6 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { causeText, type Diagnosis, nextText } from "#adapters/operator/port.ts";
-import { createPause, healthKey, isHealthKey, type RuntimeContext } from "#events";
+import { createPause, type RuntimeContext } from "#events";
 import type { Ports } from "../define.ts";
 import { readFacts } from "../fleet/read-facts.ts";
 import { type MachineFacts, statusOf, symptomsOf } from "../fleet/status.ts";
@@ -10,6 +10,8 @@ import type { Diagnoses } from "./port.ts";
 import { diagnose } from "./rules/diagnosis.ts";
 import { type HealthRecord, lackOfGpus } from "./rules/diagnosis-facts.ts";
 import { withService } from "./rules/diagnosis-history.ts";
+import { bucketCopy } from "#events";
+import { healthRecord } from "./records.ts";
 
 export interface DiagnosisSources {
   readonly runtime: Pick<RuntimeContext, "clock" | "picture" | "site" | "specs">;
@@ -25,9 +27,9 @@ export interface Diagnosed {
 /** The machines that have a diagnosis, by name, from the fleet picture. With `only`, at most that one, judged by `node` if that is given. */
 export async function readDiagnosed(sources: DiagnosisSources, only?: string, node?: NodeView): Promise<ReadonlyMap<string, Diagnosed>> {
   const { cluster, inventory } = sources.ports;
-  const seen = await sources.runtime.picture.records<HealthRecord>("seen");
-  const records = only === undefined ? [...seen.values()].filter(({ key }) => isHealthKey(key)) : [seen.get(healthKey(only))];
-  const troubled = records.flatMap((record) => (record?.value.trouble && inventory.has(record.value.machine) ? record.value.machine : []));
+  const seen = await bucketCopy(sources.runtime.picture, "seen");
+  const records = only === undefined ? healthRecord.allIn(seen) : [healthRecord.in(seen, only)];
+  const troubled = records.flatMap((record) => (record?.trouble && inventory.has(record.machine) ? record.machine : []));
   const found = new Map<string, Diagnosed>();
   if (troubled.length === 0) return found;
   const factsOf = await readFacts(sources, { nodes: node && only !== undefined ? new Map([[only, node]]) : nodesSeen(cluster) });

@@ -1,19 +1,9 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import {
-  createRecords,
-  createRuns,
-  healthKey,
-  isPlaceholderUuid,
-  isSameJson,
-  lastDisruption,
-  type RunSummary,
-  type RuntimeContext,
-  readJournal,
-  uuidByteOrders,
-} from "#events";
+import { createRecords, createRuns, isPlaceholderUuid, isSameJson, lastDisruption, type RunSummary, type RuntimeContext, readJournal, uuidByteOrders } from "#events";
 import type { MachineFacts } from "../fleet/status.ts";
 import type { HealthRecord } from "./rules/diagnosis-facts.ts";
 import { isWorthKeeping } from "./rules/diagnosis-history.ts";
+import { healthRecord } from "./records.ts";
 
 export type Change = (record: HealthRecord) => HealthRecord;
 
@@ -29,7 +19,6 @@ const explainsMs = 6 * 3_600_000;
  * machines without a record stay in memory, so that a healthy fleet costs no writes.
  */
 export function createNotes({ clock, store }: Pick<RuntimeContext, "clock" | "store">) {
-  const records = createRecords<HealthRecord>(store.kv, "seen");
   const runs = createRuns(store);
   const boots = new Map<string, HealthRecord["boots"]>();
   const blank = (machine: string): HealthRecord => {
@@ -47,13 +36,13 @@ export function createNotes({ clock, store }: Pick<RuntimeContext, "clock" | "st
     of: ({ health, machine }: MachineFacts): HealthRecord => health ?? blank(machine.name),
     /** Asks the store only if the record in the fleet picture would change. */
     async change({ health, machine: { name } }: MachineFacts, change: Change): Promise<void> {
-      if (next(name, health, change) !== undefined) await records.change(healthKey(name), (stored) => next(name, stored, change));
+      if (next(name, health, change) !== undefined) await healthRecord.change(store, name, (stored) => next(name, stored, change));
     },
     /** Applies a change to the record as it is now. */
     async changeStored(machine: string, change: Change): Promise<void> {
-      await records.change(healthKey(machine), (stored) => next(machine, stored, change));
+      await healthRecord.change(store, machine, (stored) => next(machine, stored, change));
     },
-    remove: (machine: string) => records.change(healthKey(machine), () => null),
+    remove: (machine: string) => healthRecord.change(store, machine, () => null),
     /** Whether the run has changed anything yet. Only then can it explain an outage. */
     async hasActed({ obligations, subject }: RunSummary): Promise<boolean> {
       return obligations.length > 0 || (await readJournal(store, subject)).entries.some(({ is }) => is === "intent");

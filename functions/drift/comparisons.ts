@@ -1,7 +1,10 @@
 import { createRecords, driftCheckRequested, stableId, type Worker } from "#events";
-import { isOnTrial, type Trial, trialKey } from "../fleet/trials.ts";
+import { isOnTrial, type Trial } from "../fleet/trials.ts";
 import { differs, type Survey, type Surveyed } from "./survey.ts";
 import { tokenOf, tokensIn } from "./tokens.ts";
+import { bucketCopy } from "#events";
+import { singleRecord } from "#events";
+import { trialRecord } from "../fleet/trials.ts";
 
 /** The states in which machines were last compared, and the run that did it. */
 interface Compared {
@@ -10,7 +13,7 @@ interface Compared {
   readonly at: number;
 }
 
-const key = "drift.compared";
+const comparedRecord = singleRecord<Compared>("seen", "drift.compared");
 const hourMs = 3_600_000;
 /** An event whose run has not begun after this long will get none. */
 export const beginsWithinMs = 600_000;
@@ -24,33 +27,32 @@ export async function compareChanged({ machines }: Survey, proposes: boolean, { 
   const now = clock.now();
   const watched = machines.filter((one) => proposes || differs(one, "configuration", "extensions", "boot-order"));
   if (watched.length === 0) return true;
-  const records = createRecords<Compared>(store.kv, "seen");
-  const last = await records.get(key);
-  const run = last?.value.run === undefined ? undefined : await runs.get(last.value.run, "fleet");
-  if (run ? run.status !== "finished" : last && now - last.value.at < beginsWithinMs) return false;
-  const known = new Set(tokensIn(last?.value.tokens ?? ""));
+  const last = await comparedRecord.get(store);
+  const run = last?.run === undefined ? undefined : await runs.get(last.run, "fleet");
+  if (run ? run.status !== "finished" : last && now - last.at < beginsWithinMs) return false;
+  const known = new Set(tokensIn(last?.tokens ?? ""));
   const states = watched.map((one) => ({ name: one.machine.name, token: stateOf(one, now), serves: one.seen.node?.ready === "true" }));
   const due = states.filter(({ serves, token }) => serves && !known.has(token)).map(({ name }) => name);
   if (due.length === 0) return true;
   const tokens = states.flatMap(({ serves, token }) => (serves || known.has(token) ? token : [])).join("");
   const data = due.length === machines.length ? {} : { machines: due };
-  const accepted = await requestCheck(data, stableId("compare", last?.value.run ?? "", tokens), { accept, runtime });
-  await records.change(key, () => ({ tokens, run: accepted.runs[0], at: now }));
+  const accepted = await requestCheck(data, stableId("compare", last?.run ?? "", tokens), { accept, runtime });
+  await comparedRecord.change(store, () => ({ tokens, run: accepted.runs[0], at: now }));
   return false;
 }
 
 /** Has a machine compared when the time is over for a trial that no run has seen to its end. */
 export async function compareAfterTrials({ machines }: Survey, { accept, runtime }: Worker): Promise<void> {
   const { clock, picture, store } = runtime;
-  const seen = await picture.records<Trial>("seen");
+  const seen = await bucketCopy(picture, "seen");
   for (const one of machines) {
     const machine = one.machine.name;
-    const trial = seen.get(trialKey(machine))?.value;
+    const trial = trialRecord.in(seen, machine);
     if (!trial || trial.isCompared || isOnTrial(trial, clock.now()) || one.seen.node?.ready !== "true") continue;
     await requestCheck({ machine }, stableId("trial", machine, trial.startedAt), { accept, runtime });
     const compared = (now: Trial | undefined): Trial | undefined =>
       now?.startedAt === trial.startedAt ? { ...now, isCompared: true } : undefined;
-    await createRecords<Trial>(store.kv, "seen").change(trialKey(machine), compared);
+    await trialRecord.change(store, machine, compared);
   }
 }
 

@@ -1,22 +1,4 @@
-import {
-  type Advice,
-  afterRefusal,
-  byHand,
-  type Command,
-  endingText,
-  followRefusals,
-  healthKey,
-  isAsleep,
-  type LedgerEntry,
-  lightsout,
-  listed,
-  type Problem,
-  type ProblemSource,
-  type RunOutcome,
-  type RunSummary,
-  type RuntimeContext,
-  type StoredEntry,
-} from "#events";
+import { type Advice, afterRefusal, byHand, type Command, endingText, followRefusals, isAsleep, type LedgerEntry, lightsout, listed, type Problem, type ProblemSource, type RunOutcome, type RunSummary, type RuntimeContext, type StoredEntry } from "#events";
 import type { HealthRecord } from "../diagnosis/rules/diagnosis-facts.ts";
 import { upgradeObstacle } from "../upgrade/rules/upgrade-path.ts";
 import { findFailedRollouts } from "./failed-rollouts.ts";
@@ -24,6 +6,8 @@ import type { Difference } from "./rules/differences.ts";
 import { type Proposal, readProposals, standingOf } from "./standing.ts";
 import { changing, differs, type Survey, type Surveyed, type Surveying } from "./survey.ts";
 import { type Kind, kinds, targetsOf } from "./targets.ts";
+import { bucketCopy } from "#events";
+import { healthRecord } from "../diagnosis/records.ts";
 
 /** The name under which these entries are kept. */
 export const driftSource = "drift";
@@ -59,9 +43,9 @@ export function findDrift(survey: () => Promise<Survey | undefined>, runtime: Ru
       versions.includes(of) || of === "image" ? `${of}/${declared}` : of,
     );
     const [unfit, refusals] = await Promise.all([unfitOf(found, runtime), readRefusals()]);
-    const seen = await runtime.picture.records<HealthRecord>("seen");
+    const seen = await bucketCopy(runtime.picture, "seen");
     // `config apply` also corrects a machine that does not serve, if its Talos answers.
-    const uncorrectable = new Set(unfit.values().filter((machine) => seen.get(healthKey(machine))?.value.os?.talos !== "ours"));
+    const uncorrectable = new Set(unfit.values().filter((machine) => healthRecord.in(seen, machine)?.os?.talos !== "ours"));
     const unfitFor = ([first]: readonly Case[]): ReadonlySet<string> => (first?.difference.of === "configuration" ? uncorrectable : unfit);
     const drift = [...byCause].map(([subject, cases]) =>
       afterRefusal(problemOf(subject, cases as [Case, ...Case[]], found, unfitFor(cases)), lastRefusal(cases, refusals)),

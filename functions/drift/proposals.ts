@@ -11,10 +11,11 @@ import {
   type Worker,
 } from "#events";
 import { beginsWithinMs } from "./comparisons.ts";
-import { type Proposal, proposalKey, readProposals, type Standing, standingOf } from "./standing.ts";
+import { type Proposal, readProposals, type Standing, standingOf } from "./standing.ts";
 import { isChanging, type Survey } from "./survey.ts";
 import { dataOf, eventOf, kinds, type Target, type Targets, targetsOf } from "./targets.ts";
 import { tokensIn } from "./tokens.ts";
+import { proposalRecord } from "./standing.ts";
 
 /** How many proposals are remembered whose targets are no longer declared. */
 const maxRemembered = 20;
@@ -41,7 +42,7 @@ export async function propose(survey: Survey, given: { proposes: boolean; isComp
   if (!spec) return;
   const made = { number: (last?.number ?? 0) + 1, kind: next.kind, covers: joined(next.targets), at: clock.now() };
   const proposal: Proposal = { ...made, run: runIdOf(site, spec.id, proposalSource(site), eventIdOf(made)) };
-  if ((await store.kv.put("seen", proposalKey(made.number), proposal as unknown as Json, 0)) !== undefined)
+  if ((await proposalRecord.put(store, String(made.number), proposal, 0)) !== undefined)
     await send(proposal, next.targets, survey, worker);
 }
 
@@ -57,7 +58,7 @@ async function send(proposal: Proposal, targets: readonly Target[], { machines }
 }
 
 const change = ({ runtime }: Worker, { number }: Proposal, to: (now: Proposal) => Proposal | null) =>
-  createRecords<Proposal>(runtime.store.kv, "seen").change(proposalKey(number), (now) => now && to(now));
+  proposalRecord.change(runtime.store, String(number), (now) => now && to(now));
 
 async function follow(open: Proposal, now: { survey: Survey; standing: Standing; its: readonly Target[] }, worker: Worker): Promise<void> {
   const { its, standing, survey } = now;

@@ -1,6 +1,8 @@
 import type { RunOutcome, RuntimeContext } from "#events";
 import { type Kind, kinds, type Target, type Targets } from "./targets.ts";
 import { tokensIn } from "./tokens.ts";
+import { bucketCopy } from "#events";
+import { machineRecord } from "#events";
 
 /** A rollout that Lightsout has proposed. It is stored before its event is sent. */
 export interface Proposal {
@@ -17,14 +19,12 @@ export interface Proposal {
   readonly outcome?: RunOutcome;
 }
 
-const prefix = "proposal.";
-export const proposalKey = (number: number): string => `${prefix}${number}`;
+/** A proposal's number takes the place of the machine's name. */
+export const proposalRecord = machineRecord<Proposal>("seen", "proposal.");
 
 /** The stored proposals, the oldest first. */
 export async function readProposals({ picture }: Pick<RuntimeContext, "picture">): Promise<Proposal[]> {
-  const found: Proposal[] = [];
-  for (const [key, { value }] of await picture.records<Proposal>("seen")) if (key.startsWith(prefix)) found.push(value);
-  return found.toSorted((a, b) => a.number - b.number);
+  return proposalRecord.allIn(await bucketCopy(picture, "seen")).toSorted((a, b) => a.number - b.number);
 }
 
 /** Where the declared targets stand. */

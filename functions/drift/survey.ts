@@ -6,6 +6,8 @@ import type { Ports } from "../define.ts";
 import { readVersions } from "../operator/machine-versions.ts";
 import { followReports } from "./reports.ts";
 import { type Difference, differencesOf, type LastSeen } from "./rules/differences.ts";
+import { bucketCopy } from "#events";
+import { talosRecord } from "#adapters/os/port.ts";
 
 export type Surveying = Pick<Ports, "inventory" | "cluster" | "configs" | "policy">;
 
@@ -26,9 +28,6 @@ export interface Survey {
   readonly openRuns: readonly RunSummary[];
 }
 
-/** What the watcher of Talos has last noted of a machine. */
-type Noted = { readonly boot?: { readonly schematic?: string }; readonly build?: Build; readonly configuration?: string };
-
 /** Returns a function that compares the declarations with the fleet picture. It asks no device. `undefined`: the Nodes are not known now. */
 export function createSurvey(runtime: RuntimeContext, ports: Surveying, hasCluster = true): () => Promise<Survey | undefined> {
   const { cluster, configs, inventory, policy } = ports;
@@ -41,19 +40,19 @@ export function createSurvey(runtime: RuntimeContext, ports: Surveying, hasClust
     // Runs are read first: what a run that has ended has changed is then in the other records.
     const runs = [...(await runtime.picture.records<RunSummary>("runs")).values()];
     const [noted, versionsOf, reports] = await Promise.all([
-      runtime.picture.records<Noted>("seen"),
+      bucketCopy(runtime.picture, "seen"),
       readVersions({ runtime, ports }),
       readReports(),
     ]);
     // One without a declared image may run another system, and counts once its Talos was seen.
-    const declaring = versioned.filter(({ name }) => configs.has(name) || noted.get(encodeToken(name))?.value.boot !== undefined);
+    const declaring = versioned.filter(({ name }) => configs.has(name) || talosRecord.in(noted, name)?.boot !== undefined);
     const names = declaring.map(({ name }) => name);
     const digests = await configs.digests?.(names.filter((name) => policy.upgrade.propose || reports.drift.has(name)));
     const nodeOf = new Map(nodes.map((node) => [node.machine, node]));
     const machines = await mapInSlices(runtime.clock, declaring, (machine): Surveyed => {
       const { name } = machine;
       const [declared, node] = [configs.declared(name), nodeOf.get(name)];
-      const { boot, build = boot && { schematic: boot.schematic ?? null }, configuration } = noted.get(encodeToken(name))?.value ?? {};
+      const { boot, build = boot && { schematic: boot.schematic ?? null }, configuration } = talosRecord.in(noted, name) ?? {};
       const { kubernetes, talos } = versionsOf({ machine, node }, { node: node?.ready === "true" ? "ready" : "not-ready", states: [] });
       const seen = { talos: talos.running, kubernetes: kubernetes.running, build, node, reported: reports.drift.get(name) ?? [] };
       return {

@@ -16,8 +16,11 @@ import { maintenanceMarks } from "../cordons/rules/maintenance.ts";
 import type { Ports } from "../define.ts";
 import { nodeChanges } from "../fleet/node-changes.ts";
 import { answerOrReason } from "../probes/lost.ts";
-import { createFlashes, flashesIn, isFlashKey } from "./records.ts";
+import { createFlashes } from "./records.ts";
 import { afterNode, type FlashRecord, flashOf, flashText } from "./rules/flash.ts";
+import { bucketCopy } from "#events";
+import { powerRecord } from "#events";
+import { flashRecord } from "./records.ts";
 
 const lastingMs = 60 * 60_000;
 const silentMs = 4 * 60_000;
@@ -35,11 +38,11 @@ export function firmwareController(
   const { clock, picture, site, store } = runtime;
   const { cluster, inventory, power } = ports;
   const flashes = createFlashes(store, () => clock.now());
-  const known = async (): Promise<FlashRecord[]> => flashesIn(await picture.records<FlashRecord>("seen"));
+  const known = async (): Promise<FlashRecord[]> => flashRecord.allIn(await bucketCopy(picture, "seen"));
   const hasBmc = (machine: string): boolean => inventory.has(machine) && inventory.machine(machine).bmc !== undefined;
 
   return withRest(
-    { clock, inputs: [nodeChanges(observed), recordChanges(picture, { seen: isFlashKey })] },
+    { clock, inputs: [nodeChanges(observed), recordChanges(picture, { seen: flashRecord.isKey })] },
     {
       name: "firmware",
       task: "follow firmware updates",
@@ -66,11 +69,11 @@ export function firmwareController(
         return undefined;
       },
       async problems(): Promise<Problem[]> {
-        const powers = await picture.records<PowerSeen>("seen");
+        const powers = await bucketCopy(picture, "seen");
         const lasting = (await known()).flatMap((record) => {
           const { machine } = record;
           const flash = flashOf(record);
-          const silence = powers.get(powerKey(machine))?.value.silent;
+          const silence = powerRecord.in(powers, machine)?.silent;
           // This replaces the problem of a silent BMC, which would advise cutting its power.
           const isSilent = silence !== undefined && clock.now() - Date.parse(silence.since) >= silentMs;
           if (!flash || !hasBmc(machine) || (!isSilent && clock.now() - flash.since < lastingMs)) return [];

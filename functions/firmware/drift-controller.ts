@@ -16,9 +16,12 @@ import {
   withRest,
 } from "#events";
 import type { Ports } from "../define.ts";
-import { declarationOf, driftKey, type FirmwareDrift, storeDrift } from "./drift-records.ts";
+import { declarationOf, type FirmwareDrift, storeDrift } from "./drift-records.ts";
 import { driftProblems, unmatchedProblems } from "./problems.ts";
 import { compareFirmware } from "./read.ts";
+import { bucketCopy } from "#events";
+import { powerRecord } from "#events";
+import { firmwareDriftRecord } from "./drift-records.ts";
 
 const everyMs = 60_000;
 const readEveryMs = 60 * 60_000;
@@ -31,15 +34,15 @@ export function firmwareDriftController(runtime: RuntimeContext, ports: Pick<Por
   const watched = ports.inventory
     .machines()
     .filter(({ bmc, firmware }) => bmc && firmware)
-    .map((machine) => ({ machine, key: driftKey(machine.name), token: encodeToken(machine.name), declaration: declarationOf(machine) }));
-  const keys = new Set(watched.map(({ key }) => key));
+    .map((machine) => ({ machine, token: encodeToken(machine.name), declaration: declarationOf(machine) }));
+  const keys = new Set(watched.map(({ machine }) => firmwareDriftRecord.key(machine.name)));
 
   /** The machines that are not removed, each with its comparison if that was of the present declaration. */
   const lastCompared = async (): Promise<{ machine: Machine; last: FirmwareDrift | undefined }[]> => {
-    const [seen, ledger] = await Promise.all([picture.records<FirmwareDrift>("seen"), picture.records<LedgerEntry>("ledger")]);
-    return watched.flatMap(({ declaration, key, machine, token }) => {
+    const [seen, ledger] = await Promise.all([bucketCopy(picture, "seen"), picture.records<LedgerEntry>("ledger")]);
+    return watched.flatMap(({ declaration, machine, token }) => {
       if (ledger.get(token)?.value.removed) return [];
-      const last = seen.get(key)?.value;
+      const last = firmwareDriftRecord.in(seen, machine.name);
       return { machine, last: last?.declaration === declaration ? last : undefined };
     });
   };
@@ -62,9 +65,9 @@ export function firmwareDriftController(runtime: RuntimeContext, ports: Pick<Por
           due.filter(({ name }) => isMine(name)),
           atOnce,
           async (machine) => {
-            const [powers, claims] = await Promise.all([picture.records<PowerSeen>("seen"), picture.records("claims")]);
+            const [powers, claims] = await Promise.all([bucketCopy(picture, "seen"), picture.records("claims")]);
             // The power controller reports a silent BMC.
-            if (powers.get(powerKey(machine.name))?.value.silent || claims.has(encodeToken(machine.name))) return;
+            if (powerRecord.in(powers, machine.name)?.silent || claims.has(encodeToken(machine.name))) return;
             const found = await compareFirmware(machine.name, ports, signal).catch(
               (error: unknown) => ignoreDeviceFailure(error) ?? explain(error),
             );
@@ -80,7 +83,7 @@ export function firmwareDriftController(runtime: RuntimeContext, ports: Pick<Por
         if (found.length === 0) return unmatched;
         const runs = (await picture.records<RunSummary>("runs")).values().map(({ value }) => value);
         const rolling = new Set(
-          runs.filter((run) => run.function === "firmware-rollout" && run.status !== "finished").map(({ key }) => key),
+          runs.filter((run) => run.function === "firmware-rollout" && run.status !== "finished").map(({ machine }) => firmwareDriftRecord.key(machine.name)),
         );
         const idle = rolling.has("cluster") ? [] : found.filter(({ machine }) => !rolling.has(machine.pool));
         return [...unmatched, ...driftProblems(idle)];

@@ -2,6 +2,7 @@ import type { Machine } from "#adapters/inventory/port.ts";
 import { createRecords, type EventStore, encodeToken, present } from "#events";
 import { tokenOf } from "../drift/tokens.ts";
 import type { FirmwareDifference } from "./rules/declared.ts";
+import { machineRecord } from "#events";
 
 /** The last comparison of a machine's firmware with its declaration. Kept in the bucket `seen`. */
 export interface FirmwareDrift {
@@ -17,7 +18,7 @@ export interface FirmwareDrift {
 
 export type Comparison = Pick<FirmwareDrift, "differences" | "unmatchedModel">;
 
-export const driftKey = (machine: string): string => `firmware-drift.${encodeToken(machine)}`;
+export const firmwareDriftRecord = machineRecord<FirmwareDrift>("seen", "firmware-drift.");
 
 /** It leaves out the paths of images, which may differ between instances. */
 export const declarationOf = ({ bmc, firmware }: Machine): string =>
@@ -27,9 +28,9 @@ export const declarationOf = ({ bmc, firmware }: Machine): string =>
   );
 
 /** Stores the differences of a machine, or why they could not be read. */
-export async function storeDrift({ kv }: Pick<EventStore, "kv">, machine: Machine, found: Comparison | string, at: number): Promise<void> {
+export async function storeDrift(store: Pick<EventStore, "kv">, machine: Machine, found: Comparison | string, at: number): Promise<void> {
   const declaration = declarationOf(machine);
-  await createRecords<FirmwareDrift>(kv, "seen").change(driftKey(machine.name), (last) =>
+  await firmwareDriftRecord.change(store, machine.name, (last) =>
     typeof found === "string"
       ? { at, declaration, differences: last?.declaration === declaration ? last.differences : [], failure: found }
       : { at, declaration, differences: found.differences, ...present({ unmatchedModel: found.unmatchedModel }) },

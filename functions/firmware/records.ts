@@ -1,21 +1,14 @@
 import type { Powers } from "#adapters/power/port.ts";
 import { createRecords, type EventStore, encodeToken, isSameJson } from "#events";
 import { afterReading, type FlashRecord } from "./rules/flash.ts";
+import { machineRecord } from "#events";
 
-const prefix = "flash.";
+export const flashRecord = machineRecord<FlashRecord>("seen", "flash.");
+
 /** An image that was held back at the gate may be sent much later, and its flash counts from then. */
 const sameFlashMs = 60_000;
-const keyOf = (machine: string): string => `${prefix}${encodeToken(machine)}`;
 
-export const isFlashKey = (key: string): boolean => key.startsWith(prefix);
 
-/** The flash records among the entries of the bucket `seen`. */
-export const flashesIn = (seen: ReadonlyMap<string, { readonly key: string; readonly value: FlashRecord }>): FlashRecord[] =>
-  seen
-    .values()
-    .filter(({ key }) => isFlashKey(key))
-    .map(({ value }) => value)
-    .toArray();
 
 /** The firmware flashes that Lightsout started or saw. They outlast runs, restarts and a silent BMC. */
 export interface Flashes {
@@ -30,10 +23,9 @@ export interface Flashes {
   change(machine: string, change: (record: FlashRecord) => FlashRecord): Promise<void>;
 }
 
-export function createFlashes({ kv }: Pick<EventStore, "kv">, now: () => number): Flashes {
-  const records = createRecords<FlashRecord>(kv, "seen");
+export function createFlashes(store: Pick<EventStore, "kv">, now: () => number): Flashes {
   const change: Flashes["change"] = async (machine, next) => {
-    await records.change(keyOf(machine), (known = { machine }) => {
+    await flashRecord.change(store, machine, (known = { machine }) => {
       const { boot, running, staged } = next(known);
       if (!boot && !running && !staged) return null;
       const record = { machine, ...(running && { running }), ...(staged && { staged }), ...(boot && { boot }) };
@@ -42,7 +34,7 @@ export function createFlashes({ kv }: Pick<EventStore, "kv">, now: () => number)
   };
   return {
     change,
-    of: async (machine) => (await records.get(keyOf(machine)))?.value ?? { machine },
+    of: async (machine) => (await flashRecord.get(store, machine)) ?? { machine },
     start: (machine, { name, run }) =>
       change(machine, (record) => {
         const isKnown = record.running?.run === run && record.running.name === name && now() - record.running.since < sameFlashMs;

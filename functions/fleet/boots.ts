@@ -1,15 +1,9 @@
-import {
-  createRecords,
-  createSettings,
-  type Drill,
-  type EventStore,
-  encodeToken,
-  type HardwareSeen,
-  hardwareKey,
-  type PowerSeen,
-  powerKey,
-} from "#events";
+import { createRecords, createSettings, type Drill, type EventStore, encodeToken, type HardwareSeen, type PowerSeen, powerKey } from "#events";
 import type { BootHardware } from "../recovery/rules/patience.ts";
+import { machineRecord } from "#events";
+import { type BucketCopy } from "#events";
+import { powerRecord } from "#events";
+import { hardwareRecord } from "#events";
 
 /** One start of a machine's operating system. */
 export interface Boot {
@@ -25,8 +19,7 @@ export interface Boot {
   readonly hardware?: BootHardware;
 }
 
-/** The key of a machine's boots in the bucket `seen`. */
-const bootsKey = (machine: string): string => `boots.${encodeToken(machine)}`;
+const bootsRecord = machineRecord<readonly Boot[]>("seen", "boots.");
 
 /** The newest boots are kept, and besides the newest cold ones, so that a series of restarts does not displace those. */
 const kept = { all: 10, cold: 5 };
@@ -34,29 +27,27 @@ const kept = { all: 10, cold: 5 };
 /** The cold boots that say how long the machine needs now. */
 export const recentColdBoots = (boots: readonly Boot[]): readonly Boot[] => boots.filter(({ cold }) => cold).slice(-kept.cold);
 
-/** Records of the store by key, as the fleet picture has them. */
-type Seen = Pick<ReadonlyMap<string, { readonly value: unknown } | undefined>, "get">;
-
-const read = async ({ kv }: EventStore, keys: readonly string[]): Promise<Seen> =>
-  new Map(await Promise.all(keys.map(async (key) => [key, await kv.get("seen", key)] as const)));
 
 /** A machine's recent boots, the newest last. */
-export const bootsIn = (seen: Seen, machine: string, drill: Drill | undefined): readonly Boot[] =>
-  withDrill((seen.get(bootsKey(machine))?.value ?? []) as readonly Boot[], drill);
+export const bootsIn = (seen: BucketCopy<"seen"> | undefined, machine: string, drill: Drill | undefined): readonly Boot[] =>
+  withDrill((seen && bootsRecord.in(seen, machine)) ?? [], drill);
 
 /** Like `bootsIn`, from the store or the fleet picture. */
 export const readBoots = async (store: EventStore, machine: string): Promise<readonly Boot[]> =>
-  bootsIn(await read(store, [bootsKey(machine)]), machine, await createSettings(store).drill(machine));
+  withDrill((await bootsRecord.get(store, machine)) ?? [], await createSettings(store).drill(machine));
+
+const firmwareOf = (hardware: HardwareSeen | undefined, power: PowerSeen | undefined): BootHardware => ({
+  bios: hardware?.firmware.bios,
+  bmc: power?.bmc?.identity.firmware,
+});
 
 /** The versions of a machine's firmware as they were last read. */
-export const firmwareIn = (seen: Seen, machine: string): BootHardware => ({
-  bios: (seen.get(hardwareKey(machine))?.value as HardwareSeen | undefined)?.firmware.bios,
-  bmc: (seen.get(powerKey(machine))?.value as PowerSeen | undefined)?.bmc?.identity.firmware,
-});
+export const firmwareIn = (seen: BucketCopy<"seen"> | undefined, machine: string): BootHardware =>
+  firmwareOf(seen && hardwareRecord.in(seen, machine), seen && powerRecord.in(seen, machine));
 
 /** Like `firmwareIn`, from the store. */
 export const readFirmware = async (store: EventStore, machine: string): Promise<BootHardware> =>
-  firmwareIn(await read(store, [hardwareKey(machine), powerKey(machine)]), machine);
+  firmwareOf(...(await Promise.all([hardwareRecord.get(store, machine), powerRecord.get(store, machine)])));
 
 /**
  * Adds a boot. Every worker sees it and calls this; their clocks may differ, so the longest time counts.
@@ -71,7 +62,7 @@ export async function noteBoot(
 ): Promise<void> {
   const [firmware, drill] = await Promise.all([readFirmware(store, machine), createSettings(store).drill(machine)]);
   const added: Boot = { ...boot, hardware: { ...firmware, memory: memory.now } };
-  await createRecords<readonly Boot[]>(store.kv, "seen").change(bootsKey(machine), (stored = []) => {
+  await bootsRecord.change(store, machine, (stored = []) => {
     const known = stored.find(({ bootId }) => bootId === boot.bootId);
     if (known) return isBetter(added, known) ? stored.map((one) => (one === known ? added : one)) : undefined;
     // What was not known at an earlier boot has been read since, and a change of it comes with a boot.

@@ -1,4 +1,6 @@
 import { createRecords, type EventStore, encodeToken } from "#events";
+import { machineRecord } from "#events";
+import { singleRecord } from "#events";
 
 /** What outlasts the run that has fenced a machine. */
 export interface Fences {
@@ -18,27 +20,24 @@ export interface FailedTaint {
   readonly at: number;
 }
 
-/** The key of a `FailedTaint` in the bucket `seen`. */
-export const failedTaintKey = "fence.failed-taint";
+export const failedTaintRecord = singleRecord<FailedTaint>("seen", "fence.failed-taint");
 
 /** `blockListCoolDownPeriod` of ceph-csi, which cannot be configured. */
 export const cephBlocklistMs = 5 * 60_000;
 
-const blocklistKey = (machine: string): string => `ceph-blocklist.${encodeToken(machine)}`;
+const blocklistRecord = machineRecord<{ readonly at: number }>("seen", "ceph-blocklist.");
 
 export function createFences(store: EventStore, now: () => number): Fences {
-  const blocklist = createRecords<{ readonly at: number }>(store.kv, "seen");
-  const failures = createRecords<FailedTaint>(store.kv, "seen");
   return {
     async noteBlocklisted(machine) {
-      await blocklist.change(blocklistKey(machine), () => ({ at: now() }));
+      await blocklistRecord.change(store, machine, () => ({ at: now() }));
     },
     async isBlocklisted(machine) {
-      const noted = await blocklist.get(blocklistKey(machine));
-      return noted !== undefined && Math.abs(now() - noted.value.at) < cephBlocklistMs;
+      const noted = await blocklistRecord.get(store, machine);
+      return noted !== undefined && Math.abs(now() - noted.at) < cephBlocklistMs;
     },
     async setFailedTaint(failed) {
-      await failures.change(failedTaintKey, (known) => (failed ? { ...failed, at: now() } : known && null));
+      await failedTaintRecord.change(store, (known) => (failed ? { ...failed, at: now() } : known && null));
     },
   };
 }

@@ -25,6 +25,7 @@ import { longestBoot } from "../recovery/rules/patience.ts";
 import { targetIn } from "../rules/journals.ts";
 import { readBoots, recentColdBoots } from "./boots.ts";
 import { readLastConfigChange } from "./config-changes.ts";
+import { talosRecord } from "#adapters/os/port.ts";
 
 /** What happened to machines before, as far back as events are kept. */
 export interface History {
@@ -89,19 +90,15 @@ export function createHistory(store: EventStore, now: () => number): History {
   const ledger = createLedger(store);
   const incidents = createIncidents(store);
   const runs = createRuns(store);
-  const lastSeen = async (machine: string) =>
-    (await store.kv.get("seen", encodeToken(machine)))?.value as
-      | { build?: Build; boot?: { schematic?: string; version?: string } }
-      | undefined;
   return {
     evidence: createEvidence(store),
     started: async (machine) => (await ledger.of(machine)).anew,
     async lastBuild(machine) {
-      const seen = await lastSeen(machine);
+      const seen = await talosRecord.get(store, machine);
       // Earlier versions have noted only the schematic.
       return seen?.build ?? (seen?.boot && { schematic: seen.boot.schematic ?? null });
     },
-    lastVersion: async (machine) => (await lastSeen(machine))?.boot?.version,
+    lastVersion: async (machine) => (await talosRecord.get(store, machine))?.boot?.version,
     noteFirmware: (machine, comparison) => storeDrift(store, machine, comparison, now()),
     repeatOffenders: async () => (await readPatterns(store)).offenders,
     lastConfigChange: (machine) => readLastConfigChange(store, machine),

@@ -23,9 +23,15 @@ import type { HealthRecord } from "../diagnosis/rules/diagnosis-facts.ts";
 import type { RepairRecord } from "../repair/rules/repair.ts";
 import { annotationText } from "../rules/holds.ts";
 import { waitsForPerson } from "./fleet.ts";
-import { keysOf } from "./keys.ts";
 import { readPhases } from "./read-fleet.ts";
 import { type MachineFacts, marksLeft } from "./status.ts";
+import { bucketCopy } from "#events";
+import { machineToken } from "#events";
+import { powerRecord } from "#events";
+import { gpusRecord } from "#events";
+import { healthRecord } from "../diagnosis/records.ts";
+import { repairRecord } from "../repair/records.ts";
+import { baselineRecord } from "../baseline/records.ts";
 
 /** What the caller has read already. */
 interface Known {
@@ -52,7 +58,7 @@ export async function readFacts(
     picture.records<LedgerEntry>("ledger"),
     picture.records<Incident>("incidents"),
     picture.records<Claim>("claims"),
-    picture.records<unknown>("seen"),
+    bucketCopy(picture, "seen"),
     picture.records<unknown>("settings"),
     powerReadSince(store),
     known.open ?? createRuns(store).open(),
@@ -76,11 +82,11 @@ export async function readFacts(
 
   return (machine) => {
     const { name } = machine;
-    const keys = keysOf(name);
-    const [node, runs, incident] = [nodes?.get(name), runsOf.get(name), incidents.get(keys.own)?.value];
-    const entry = ledger.get(keys.own)?.value ?? { machine: name };
-    const power = latestPower(seen.get(keys.power)?.value as PowerSeen | undefined, { readAt, entry, runs, node });
-    const health = seen.get(keys.health)?.value as HealthRecord | undefined;
+    const token = machineToken(name);
+    const [node, runs, incident] = [nodes?.get(name), runsOf.get(name), incidents.get(token)?.value];
+    const entry = ledger.get(token)?.value ?? { machine: name };
+    const power = latestPower(powerRecord.in(seen, name), { readAt, entry, runs, node });
+    const health = healthRecord.in(seen, name);
     const isAttested = attested.has(name) && (!power || power.silent || power.unproven) && node?.ready !== "true";
     return {
       now,
@@ -95,10 +101,10 @@ export async function readFacts(
       hold: holdOf(machine, node),
       run: runs?.find(waitsForPerson) ?? runs?.find((run) => acting.has(run.function)),
       phase: phaseOf(machine),
-      left: marksLeft(node, entry, claims.get(keys.own)?.value, site),
-      gpus: machine.gpus > 0 ? (seen.get(gpusKey(name))?.value as MachineGpus | undefined) : undefined,
-      baseline: seen.get(keys.baseline)?.value as Baseline | undefined,
-      repairs: seen.get(keys.repair)?.value as RepairRecord | undefined,
+      left: marksLeft(node, entry, claims.get(token)?.value, site),
+      gpus: machine.gpus > 0 ? gpusRecord.in(seen, name) : undefined,
+      baseline: baselineRecord.in(seen, name),
+      repairs: repairRecord.in(seen, name),
       hasTalos: !ports.talos.absent,
       health,
       restraint: health?.trouble && restraintOn(machine),

@@ -33,6 +33,9 @@ import { type Fleet, isSleep, type MachineState, type Member, type Pool, takesPo
 import { demandsIn, type Learned, learnedKey, openRequests, type PlannedWakes, wakesKey } from "./records.ts";
 import { leftAlone } from "./restrictions.ts";
 import { onBattery, type Supply } from "./supplies.ts";
+import { bucketCopy } from "#events";
+import { powerRecord } from "#events";
+import { gpusRecord } from "#events";
 
 /** What the fleet is read from. */
 export interface ScalingSources {
@@ -86,7 +89,7 @@ async function readSite({ runtime: { clock, picture, specs }, ports, stopFile }:
   const [records, ledger, seen, settings, open, batteryOf] = await Promise.all([
     picture.records<unknown>("capacity"),
     picture.records<LedgerEntry>("ledger"),
-    picture.records<PowerSeen>("seen"),
+    bucketCopy(picture, "seen"),
     picture.records<unknown>("settings"),
     createRuns(store).open(),
     onBattery(ports.supplies, store),
@@ -131,7 +134,7 @@ function memberOf(machine: Machine, scale: Scale | undefined, site: Site): Membe
     learned,
     drill,
     node: site.load?.nodes.get(machine.node),
-    power: site.seen.get(powerKey(name))?.value,
+    power: powerRecord.in(site.seen, name),
     watts: records.get(wattsKey(name))?.value as Watts | undefined,
     bootMs: learned.bootMs ?? drill?.bootMs ?? milliseconds(machine.bootTime),
     isOffender: site.offenders.has(name),
@@ -147,7 +150,7 @@ function memberOf(machine: Machine, scale: Scale | undefined, site: Site): Membe
 
 /** Whether a GPU of the machine is set aside, or its repair was interrupted. */
 const takesNoGpuPods = ({ left, machine }: LedgerEntry, { seen }: Site): boolean =>
-  setAside(seen.get(gpusKey(machine))?.value as MachineGpus | undefined).length > 0 ||
+  setAside(gpusRecord.in(seen, machine)).length > 0 ||
   left?.obligations.some(({ kind }) => kind === "no-gpu-pods") === true;
 
 /** What a machine offers while it takes no GPU pods, so that none wakes it. */

@@ -27,6 +27,7 @@ import { createRemovals, type Removals } from "../removal/records.ts";
 import { annotationText, holdText, isCorrectable } from "../rules/holds.ts";
 import { createFences, type Fences } from "./fences.ts";
 import { createTrials, type Trials } from "./trials.ts";
+import { powerRecord } from "#events";
 
 /** Which machines must be left alone or are meant to be off. Functions that work on many machines skip them. */
 export interface MachineRestrictions {
@@ -135,8 +136,8 @@ export function createRestrictions(options: {
       await ledger.change(machine, ({ oldEtcd: _, ...rest }) => ({ ...rest, ...(oldEtcd && { oldEtcd }) }));
     },
     async failedRevivalOf(machine) {
-      const [entry, seen] = await Promise.all([ledger.of(machine), store.kv.get("seen", powerKey(machine))]);
-      return failedRevival(entry, seen?.value as PowerSeen | undefined);
+      const [entry, seen] = await Promise.all([ledger.of(machine), powerRecord.get(store, machine)]);
+      return failedRevival(entry, seen);
     },
     async recentBmcRestart(machine) {
       const since = now() - hourMs;

@@ -1,4 +1,5 @@
 import { createRecords, type EventStore, encodeToken } from "#events";
+import { machineRecord } from "#events";
 
 /** Talos reverts a configuration on trial after this time. */
 export const trialMinutes = 5;
@@ -17,8 +18,7 @@ export interface Trial {
   readonly isCompared?: true;
 }
 
-/** The key of a machine's trial in the bucket `seen`. */
-export const trialKey = (machine: string): string => `trial.${encodeToken(machine)}`;
+export const trialRecord = machineRecord<Trial>("seen", "trial.");
 
 /** Whether a trial may be the reason why its machine does not serve now. */
 export const isOnTrial = (trial: Trial | undefined, now: number): boolean =>
@@ -33,12 +33,11 @@ export interface Trials {
   readonly previous: Map<string, string>;
 }
 
-export function createTrials({ kv }: Pick<EventStore, "kv">): Trials {
-  const records = createRecords<Trial>(kv, "seen");
+export function createTrials(store: Pick<EventStore, "kv">): Trials {
   return {
-    of: async (machine) => (await records.get(trialKey(machine)))?.value,
+    of: (machine) => trialRecord.get(store, machine),
     async set(machine, trial) {
-      await records.change(trialKey(machine), () => trial);
+      await trialRecord.change(store, machine, () => trial);
     },
     previous: new Map(),
   };

@@ -25,6 +25,9 @@ import { addStreamed, withSerials } from "./faults.ts";
 import { bootOf } from "./inspect.ts";
 import { readKernelLine, type Sighting } from "./kernel-log.ts";
 import { lacksOf } from "./offered.ts";
+import { bucketCopy } from "#events";
+import { alertsRecord } from "#events";
+import { gpusRecord } from "#events";
 
 /** How often the machines are divided among the workers, and their Nodes compared. */
 const roundMs = 20_000;
@@ -198,7 +201,7 @@ export function gpusController(
     const [share, ledger, seen] = await Promise.all([
       shareOf(runtime.worker(), store),
       picture.records<LedgerEntry>("ledger"),
-      picture.records("seen"),
+      bucketCopy(picture, "seen"),
     ]);
     signal.throwIfAborted();
     const nodes = new Map(ports.cluster.seen()?.nodes.map((node) => [node.machine, node]));
@@ -219,15 +222,15 @@ export function gpusController(
       };
       if (!watched.has(name) && !ports.talos.absent) start(follow(name, one, apartMs * Math.max(0, watched.size - before)));
       watched.set(name, one);
-      compare(one, nodes.get(name), gpus, seen.get(alertsKey(name))?.revision);
+      compare(one, nodes.get(name), gpus, alertsRecord.entryIn(seen, name)?.revision);
       // Somebody else may have opened a fault, such as the run of a hint.
-      if (openFaults(seen.get(gpusKey(name))?.value as MachineGpus | undefined).length > 0) inspectIn(one, delayMs.faulty);
+      if (openFaults(gpusRecord.in(seen, name)).length > 0) inspectIn(one, delayMs.faulty);
     }
   };
 
   const forgetRemoved = async () => {
-    for (const { key, value } of (await picture.records<MachineGpus>("seen")).values())
-      if (isGpusKey(key) && !ports.inventory.has(value.machine)) await records.forgetIfOld(value.machine, clock.now());
+    for (const { machine } of gpusRecord.allIn(await bucketCopy(picture, "seen")))
+      if (!ports.inventory.has(machine)) await records.forgetIfOld(machine, clock.now());
   };
 
   let assignAt = Number.NEGATIVE_INFINITY;

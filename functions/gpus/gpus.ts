@@ -2,6 +2,7 @@ import { type Clock, createGpuRecords, type EventStore, gpusKey, type MachineGpu
 import { changeFaults } from "./faults.ts";
 import { createInspect, type InspectPorts } from "./inspect.ts";
 import type { Gpus } from "./port.ts";
+import { gpusRecord } from "#events";
 
 /** @param options.picture the store as the fleet picture has it. Default: the store itself. */
 export function createGpus(options: {
@@ -20,8 +21,8 @@ export function createGpus(options: {
     async all() {
       const { kv } = await picture();
       const machines = ports.inventory.machines().filter(({ gpus }) => gpus > 0);
-      const found = await Promise.all(machines.map(({ name }) => kv.get("seen", gpusKey(name))));
-      return found.flatMap((entry) => (entry ? [entry.value as unknown as MachineGpus] : []));
+      const found = await Promise.all(machines.map(({ name }) => gpusRecord.get({ kv }, name)));
+      return found.filter((record) => record !== undefined);
     },
     noteRepair: (machine, faults, repair) =>
       change(machine, (record) =>

@@ -1,6 +1,7 @@
 import type { VendorReport } from "#adapters/operator/port.ts";
 import { createRecords, type EventStore, encodeToken, type GpuRepair, isGpuRepair } from "#events";
 import { startsSince } from "../repair/repairs.ts";
+import { machineRecord } from "#events";
 
 /** A label of NVSentinel that asks for a reboot, and the boot in which Lightsout first saw it. Any later boot fulfils it. */
 export interface RebootRequest {
@@ -22,21 +23,18 @@ export interface GpuRepairs {
 
 const maxReports = 3;
 
-/** The key of a machine's `RebootRequest` in the bucket `seen`. */
-export const requestKey = (machine: string): string => `reboot-request.${encodeToken(machine)}`;
-const reportsKey = (machine: string) => `gpu-reports.${encodeToken(machine)}`;
+export const rebootRequestRecord = machineRecord<RebootRequest>("seen", "reboot-request.");
+const reportsRecord = machineRecord<readonly VendorReport[]>("seen", "gpu-reports.");
 
 export function createGpuRepairs(store: EventStore): GpuRepairs {
-  const reports = createRecords<readonly VendorReport[]>(store.kv, "seen");
-  const requests = createRecords<RebootRequest>(store.kv, "seen");
   return {
-    reports: async (machine) => (await reports.get(reportsKey(machine)))?.value ?? [],
+    reports: async (machine) => (await reportsRecord.get(store, machine)) ?? [],
     async keepReport(machine, report) {
       const keep = (kept: readonly VendorReport[] = []) => [report, ...kept.filter(({ run }) => run !== report.run)].slice(0, maxReports);
-      await reports.change(reportsKey(machine), keep);
+      await reportsRecord.change(store, machine, keep);
     },
-    request: (machine, seen) => requests.change(requestKey(machine), (known) => (known ? undefined : seen)),
-    endRequest: async (machine) => void (await requests.change(requestKey(machine), () => null)),
+    request: (machine, seen) => rebootRequestRecord.change(store, machine, (known) => (known ? undefined : seen)),
+    endRequest: async (machine) => void (await rebootRequestRecord.change(store, machine, () => null)),
     async cycledSince(machine, since) {
       const starts = await startsSince(store, machine, since, isGpuRepair);
       return starts.map(({ at, run, verb }) => ({ how: verb === "mains-on" ? "mains" : "cold-cycle", run, at }));

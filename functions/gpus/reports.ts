@@ -5,6 +5,7 @@ import { pciAddress, type Sighting, signText } from "./kernel-log.ts";
 import { lacksOf, nodeWithGpus, startMs } from "./offered.ts";
 import type { GpuHint } from "./port.ts";
 import { judgeSign } from "./rules/gpu-verdict.ts";
+import { alertsRecord } from "#events";
 
 // The signs that do not come from the kernel's log.
 
@@ -89,8 +90,8 @@ export async function readBmc(
     return (await power.of(machine, "to-show").eventLog({}, within)).map((entry) => ({ ...entry, at: Date.parse(entry.at ?? "") }));
   };
   const logged = withLog ? await read().catch(() => []) : [];
-  const record = await store.kv.get("seen", alertsKey(machine)).catch(() => undefined);
-  const sent = (record?.value as { alerts: typeof logged } | undefined)?.alerts ?? [];
+  const record = await alertsRecord.get(store, machine).catch(() => undefined);
+  const sent = record?.alerts ?? [];
   // An entry of a BMC whose clock is wrong does not count.
   const isNew = (at: number) => at >= Math.max(from, now - bmcMs) && at <= now + 60_000;
   return [...logged, ...sent]

@@ -23,6 +23,7 @@ import { changesFirmware } from "../firmware/rules/journal.ts";
 import { answerOrReason } from "../probes/lost.ts";
 import { byOperator, isHardOrder, isPreflight, isShedding, preparesStop, recovers, revives, stopsOrRestarts } from "../rules/acts.ts";
 import { type Answer, allow, held, wait } from "../rules/verdict.ts";
+import { powerRecord } from "#events";
 
 /** Acts after which the firmware may apply a staged update. */
 const startsBoot: readonly ActVerb[] = ["power-on", "mains-on", "reset", "os-reboot", "os-reset", "rollback"];
@@ -63,7 +64,7 @@ export function firmwareGuard(
   const read = async (intent: ActIntent): Promise<Activity | undefined> => {
     const { machine, verb } = intent;
     if (!inventory.machine(machine).bmc) return undefined;
-    const isSilent = ((await store.kv.get("seen", powerKey(machine)))?.value as PowerSeen | undefined)?.silent;
+    const isSilent = (await powerRecord.get(store, machine))?.silent;
     // A plan judges many acts in one request, which must not wait for a silent BMC each time.
     if (isSilent && intent.planned) return undefined;
     const timeoutMs = timeoutsMs[isSilent ? "silent" : isShedding(intent) ? "battery" : "usual"];

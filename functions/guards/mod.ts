@@ -29,6 +29,7 @@ import { followLosses, repeatGuard } from "./suspect-workload.ts";
 import { trustGuard } from "./trust.ts";
 import { wattsGuard } from "./watts.ts";
 import { petGuard, selfProtectionGuard } from "./workloads.ts";
+import { powerRecord } from "#events";
 
 /** After one guard has waited for an answer in vain, the other guards do not ask for this long. */
 const silenceMs = 5000;
@@ -88,7 +89,7 @@ export function createGuards(
       node,
       undrilled: (machine) => drillLapsed(machine, settings, ports),
       lastReported: async (machine) =>
-        ((await runtime.store.kv.get("seen", powerKey(machine)))?.value as PowerSeen | undefined)?.bmc?.identity,
+        (await powerRecord.get(runtime.store, machine))?.bmc?.identity,
       attested: async (machine) => (await settings.attestation(machine, now())) !== undefined,
     }),
     ...(ports.inventory.machines().some(({ mains }) => mains) ? [mainsGuard(ports)] : []),

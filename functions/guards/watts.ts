@@ -18,6 +18,8 @@ import type { Ports } from "../define.ts";
 import { wakesFirst } from "../rules/acts.ts";
 import { type Answer, allow, wait } from "../rules/verdict.ts";
 import { createWattsBudget, peakWatts, type WattsLimits } from "../rules/watts.ts";
+import { bucketCopy } from "#events";
+import { powerRecord } from "#events";
 
 /** A machine's reserved part of the limit. A machine with a share counts as on, whatever was last seen of its power. */
 interface Share {
@@ -68,11 +70,11 @@ export function wattsGuard(
 
   /** Returns a function that says why the machine does not fit beside the shares and the machines that were not seen to be off. */
   const judgeOf = async (machine: string) => {
-    const [seen, drawn] = await Promise.all([picture.records<PowerSeen>("seen"), picture.records<Watts>("capacity")]);
+    const [seen, drawn] = await Promise.all([bucketCopy(picture, "seen"), picture.records<Watts>("capacity")]);
     return (shares: readonly Share[]) => {
       const reserved = new Set(shares.map((share) => share.machine));
       const machines = inventory.machines().map(({ name, pool, rack, watts }) => {
-        const isOn = name !== machine && (reserved.has(name) || seen.get(powerKey(name))?.value.state !== "off");
+        const isOn = name !== machine && (reserved.has(name) || powerRecord.in(seen, name)?.state !== "off");
         return { name, pool, rack, isOn, most: peakWatts(watts, drawn.get(wattsKey(name))?.value.most) };
       });
       return createWattsBudget(limits, machines)(machine);
@@ -92,9 +94,9 @@ export function wattsGuard(
   const dropNeedless = cached(
     clock,
     async () => {
-      const seen = await picture.records<PowerSeen>("seen");
+      const seen = await bucketCopy(picture, "seen");
       const found = await filterAsync(await stored(), (share) =>
-        isNeedless(share, seen.get(powerKey(share.machine))?.value).catch(() => false),
+        isNeedless(share, powerRecord.in(seen, share.machine)).catch(() => false),
       );
       const runOf = new Map(found.map(({ machine, run }) => [machine, run]));
       if (found.length > 0) await change((shares) => shares.filter(({ machine, run }) => runOf.get(machine) !== run));
@@ -104,7 +106,7 @@ export function wattsGuard(
 
   /** The steps before an act are judged without a reading, and somebody may have switched the machine on. */
   const isOn = async (machine: string): Promise<boolean> => {
-    if ((await picture.records<PowerSeen>("seen")).get(powerKey(machine))?.value.state !== "on") return false;
+    if ((await powerRecord.inPicture(picture, machine))?.state !== "on") return false;
     const status = await power
       .of(machine)
       .state(AbortSignal.timeout(askMs))

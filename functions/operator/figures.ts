@@ -20,6 +20,7 @@ import { listGpus } from "./gpus.ts";
 import { hardwareOf } from "./hardware.ts";
 import { readShownFacts } from "./shown-facts.ts";
 import type { Tally } from "./tally.ts";
+import { bucketCopy } from "#events";
 
 interface Sources extends FleetSources, Pick<OperatorApi, "configs"> {
   readonly stopFile: () => string | undefined;
@@ -58,7 +59,7 @@ async function measureFleet({ ports, runtime, stopFile }: Sources): Promise<Flee
   const { freeze, holds } = activeSettings(await picture.records("settings"), now, clock);
   const factsOf = await readShownFacts({ ports, runtime }, { nodes: nodesSeen(ports.cluster) });
   const all = [...members.values()];
-  const records = await picture.records("seen");
+  const records = await bucketCopy(picture, "seen");
   const machines = await mapInSlices(clock, all, (one) => ({
     ...figuresOf(one, factsOf(one.machine), hardwareOf(one.machine, records, now)),
     readiness: lastReadiness(runtime, one.machine.name),

@@ -14,6 +14,8 @@ import {
 import type { Ports } from "../define.ts";
 import { causeCodeOf, judgeFault, needsRepair } from "../gpus/rules/gpu-verdict.ts";
 import { xidSource } from "../gpus/rules/xids.ts";
+import { bucketCopy } from "#events";
+import { gpusRecord } from "#events";
 
 const iso = (ms: number) => new Date(ms).toISOString();
 
@@ -65,12 +67,12 @@ export async function listGpus(
   { faults = false, names, pool, rack }: GpuFilter,
 ): Promise<GpuList> {
   const among = machinesNamed(inventory, names).filter(isIn({ pool, rack }));
-  const seen = await picture.records<MachineGpus>("seen");
+  const seen = await bucketCopy(picture, "seen");
   const pause = createPause(clock);
   const gpus: GpuRow[] = [];
   for (const machine of among) {
     if (machine.gpus === 0) continue;
-    gpus.push(...gpuRows(machine, seen.get(gpusKey(machine.name))?.value).filter(({ state }) => !faults || state !== "healthy"));
+    gpus.push(...gpuRows(machine, gpusRecord.in(seen, machine.name)).filter(({ state }) => !faults || state !== "healthy"));
     await pause();
   }
   return { now: iso(clock.now()), table: xidSource, gpus };

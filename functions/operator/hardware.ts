@@ -1,23 +1,21 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { HardwareRow } from "#adapters/operator/port.ts";
 import { type HardwareSeen, type PartHealth, type PowerSeen, worstHealth } from "#events";
-import { keysOf } from "../fleet/keys.ts";
+import { type BucketCopy } from "#events";
+import { powerRecord } from "#events";
+import { hardwareRecord } from "#events";
 
 /** A reading is stale when two in a row were missed. */
 const staleMs = 3 * 3_600_000;
 
-/**
- * What is known of a machine's hardware; `undefined` until the BMC that it has now was read.
- *
- * @param seen the records of the bucket `seen`
- */
+/** What is known of a machine's hardware; `undefined` until the BMC that it has now was read. */
 export function hardwareOf(
   { bmc, name }: Pick<Machine, "bmc" | "name">,
-  seen: ReadonlyMap<string, { readonly value: unknown }>,
+  seen: BucketCopy<"seen">,
   now: number,
 ): HardwareRow | undefined {
-  const last = seen.get(keysOf(name).hardware)?.value as HardwareSeen | undefined;
-  if (!bmc || !last || last.from !== (seen.get(keysOf(name).power)?.value as PowerSeen | undefined)?.bmc?.from) return undefined;
+  const last = hardwareRecord.in(seen, name);
+  if (!bmc || !last || last.from !== powerRecord.in(seen, name)?.bmc?.from) return undefined;
   const { at, faults, firmware } = last;
   const isStale = now - Date.parse(at) > staleMs;
   // A part does not mend itself, so faults outlast the reading.

@@ -3,11 +3,10 @@ import { encodeToken, type RuntimeContext, talosVersionIn } from "#events";
 import type { Ports } from "../define.ts";
 import { type Learned, learnedKey } from "../fleet/records.ts";
 import type { MachineFacts } from "../fleet/status.ts";
+import { bucketCopy } from "#events";
+import { talosRecord } from "#adapters/os/port.ts";
 
 export type VersionsOf = (facts: Pick<MachineFacts, "machine" | "node">, status: Pick<MachineStatus, "node" | "states">) => MachineVersions;
-
-/** What the watcher of Talos has last noted of a machine. */
-type Seen = { readonly boot?: { readonly version: string } };
 
 const versionOf = (running: string | undefined, declared: string | undefined): RunningVersion =>
   running && declared ? { running, declared } : running ? { running } : declared ? { declared } : {};
@@ -22,13 +21,13 @@ export async function readVersions(sources: {
 }): Promise<VersionsOf> {
   const { picture } = sources.runtime;
   const { configs } = sources.ports;
-  const [seen, learned] = await Promise.all([picture.records<Seen>("seen"), picture.records<Learned>("capacity")]);
+  const [seen, learned] = await Promise.all([bucketCopy(picture, "seen"), picture.records<Learned>("capacity")]);
   const declaredFor = configs.versions ?? ((name: string) => (configs.has(name) ? configs.declared(name) : undefined));
   return ({ machine: { name }, node }, status) => {
     const serves = status.node === "ready";
     const sleep = serves ? undefined : learned.get(learnedKey(name))?.value.sleep;
     // A Node that does not report may have booted another system since, and then Talos knows better.
-    const booted = () => sleep?.system?.version ?? seen.get(encodeToken(name))?.value.boot?.version;
+    const booted = () => sleep?.system?.version ?? talosRecord.in(seen, name)?.boot?.version;
     const onNode = talosVersionIn(node?.osImage || sleep?.osImage);
     const declared = declaredFor(name);
     const talos = versionOf(serves ? (onNode ?? booted()) : (booted() ?? onNode), declared?.version);

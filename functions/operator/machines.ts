@@ -14,7 +14,6 @@ import {
   powerFailureText,
   UnsupportedError,
 } from "#events";
-import { keysOf } from "../fleet/keys.ts";
 import { type MachineFacts, statusOf } from "../fleet/status.ts";
 import { createPrediction } from "../readiness/predict.ts";
 import { judgeIdentity, judgeNode, witnessesThatAgree } from "../rules/identity.ts";
@@ -27,6 +26,7 @@ import { createObjections } from "./objections.ts";
 import type { Objection } from "./preflight.ts";
 import { readShownFacts } from "./shown-facts.ts";
 import type { Recall, VerdictCache } from "./verdict-cache.ts";
+import { machineToken } from "#events";
 
 /** What `listMachines` needs. */
 export interface MachineListOptions extends FleetSources {
@@ -162,7 +162,7 @@ async function rowOf(facts: MachineFacts, listing: Listing): Promise<MachineRow>
   // Assigned, because spreading this many optional fields is slow.
   const hardware = look.hardware(machine);
   const queued = queue?.get(name);
-  const holder = claims.get(keysOf(name).own)?.value;
+  const holder = claims.get(machineToken(name))?.value;
   if (machine.rack !== undefined) row.rack = machine.rack;
   if (!part.hasLight) row.noLight = true;
   if (trusted.trustWhy !== undefined) row.trustWhy = trusted.trustWhy;

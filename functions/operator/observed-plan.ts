@@ -3,6 +3,7 @@ import { type Entry, encodeToken, type LedgerEntry, listed, type PowerSeen, powe
 import type { Ports } from "../define.ts";
 import { collected, fieldsOf } from "./screen/question.ts";
 import { actsToCome, type PlanSources } from "./screen/steps-to-come.ts";
+import { powerRecord } from "#events";
 
 type Sources = PlanSources & { readonly runtime: Pick<RuntimeContext, "picture">; readonly ports: Pick<Ports, "policy"> };
 
@@ -47,7 +48,7 @@ export function createPlanActs(sources: Sources): NonNullable<RuntimeContext["pl
   return async (id, name, journal) => {
     const machine = ports.inventory.machine(name);
     const entry = (await runtime.picture.records<LedgerEntry>("ledger")).get(encodeToken(name))?.value ?? { machine: name };
-    const power = (await runtime.picture.records<PowerSeen>("seen")).get(powerKey(name))?.value;
+    const power = await powerRecord.inPicture(runtime.picture, name);
     const acts = actsToCome(id, journal, { name, machine, entry, power, scale: ports.policy.scale.get(machine.pool) }, sources);
     return acts.length === 0 ? undefined : sentenceOf(acts, machine, journal);
   };

@@ -1,14 +1,16 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import { activeSettings, decodeToken, type Guard, isSameJson } from "#events";
-import { flashesIn } from "../firmware/records.ts";
 import { type FlashRecord, flashOf } from "../firmware/rules/flash.ts";
-import { keysOf } from "../fleet/keys.ts";
 import { isSameNode } from "../fleet/node-changes.ts";
 import type { MachineFacts } from "../fleet/status.ts";
 import { cannotBeCut } from "../rules/ways.ts";
 import type { FleetView } from "./fleet-view.ts";
 import { createPreflight, type Objection, type Prospect } from "./preflight.ts";
+import { bucketCopy } from "#events";
+import { machineToken } from "#events";
+import { powerRecord } from "#events";
+import { flashRecord } from "../firmware/records.ts";
 
 /**
  * What can change a guard's verdict about a machine that `isSteady` accepts.
@@ -83,23 +85,22 @@ export function createVerdictCache<Answer extends Judged = Judged>(): VerdictCac
     const [settings, ledgers, seen, sharedOf] = await Promise.all([
       picture.records("settings"),
       picture.records("ledger"),
-      picture.records<FlashRecord>("seen"),
+      bucketCopy(picture, "seen"),
       readSharedObjections(look, guards, only),
     ]);
     const version = `${versionOf(settings)} ${look.ports.inventory.machines().length}`;
     if (version !== current.version) current = { version, entries: new Map() };
     const { entries } = current;
     const { attested } = activeSettings(settings, clock.now(), clock);
-    const flashing = new Set(flashesIn(seen).flatMap((record) => (flashOf(record) ? record.machine : [])));
+    const flashing = new Set(flashRecord.allIn(seen).flatMap((record) => (flashOf(record) ? record.machine : [])));
 
     return async (facts, judge) => {
       const { machine, node } = facts;
       const { name } = machine;
       if (!isSteady(facts) || flashing.has(name) || attested.has(name)) return judge();
       // Read before the guards run: if a record changes meanwhile, the next use judges again.
-      const keys = keysOf(name);
-      const ledger = ledgers.get(keys.own)?.revision;
-      const power = seen.get(keys.power)?.revision;
+      const ledger = ledgers.get(machineToken(name))?.revision;
+      const power = powerRecord.entryIn(seen, name)?.revision;
       const shared = await sharedOf(facts);
       const last = entries.get(name);
       const isSameMachine = last?.machine === machine && last.ledger === ledger && last.power === power;
@@ -150,7 +151,7 @@ async function readSharedObjections(
   const groupOf = ({ machine, node }: MachineFacts): string => {
     const { domains, name, pool } = machine;
     // An earlier incident or a used budget sets a machine apart.
-    if (incidents.has(keysOf(name).own) || withBudget.has(name)) return name;
+    if (incidents.has(machineToken(name)) || withBudget.has(name)) return name;
     const supplies = ports.supplies.map(({ feeds }) => feeds.has(name));
     return [pool, cannotBeCut(machine), node?.ready, ...supplies, ...domains].join(" ");
   };

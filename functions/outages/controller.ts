@@ -1,17 +1,5 @@
 import type { Cluster, NodeView } from "#adapters/cluster/port.ts";
-import {
-  type Bucket,
-  type Controller,
-  type ControllerContext,
-  decodeToken,
-  isHealthKey,
-  isPowerKey,
-  isSameJson,
-  type Round,
-  type RunSummary,
-  type RuntimeContext,
-  type Stop,
-} from "#events";
+import { type Bucket, type Controller, type ControllerContext, decodeToken, isPowerKey, isSameJson, type Round, type RunSummary, type RuntimeContext, type Stop } from "#events";
 import type { Ports } from "../define.ts";
 import { readFacts } from "../fleet/read-facts.ts";
 import { createRecorder } from "./recorder.ts";
@@ -19,6 +7,8 @@ import { coverageKey, coverageRecords, readOutageLog } from "./records.ts";
 import { withNode } from "./rules/machine-log.ts";
 import { heartbeatMs, staleMs, withWatched } from "./rules/spans.ts";
 import { createSightings, type Sighting } from "./sightings.ts";
+import { powerRecord } from "#events";
+import { healthRecord } from "../diagnosis/records.ts";
 
 const atOnce = 8;
 /** Limits the memory for a machine that flaps while the store is down. */
@@ -56,7 +46,7 @@ export function outagesController(runtime: RuntimeContext, ports: Ports, cluster
   const sightings = createSightings(runtime, (machine, sighting) => (sighting.isFirst ? wake() : enqueue(machine, sighting)));
 
   function onRecordChange(bucket: Bucket, key: string): void {
-    const isReading = bucket === "seen" && (isHealthKey(key) || isPowerKey(key));
+    const isReading = bucket === "seen" && (healthRecord.isKey(key) || powerRecord.isKey(key));
     if (!term || !(isReading || bucket === "ledger" || bucket === "claims")) return;
     const machine = decodeToken(key.slice(key.indexOf(".") + 1));
     if (isReading ? term.open.has(machine) : sightings.current(machine).state !== "up") enqueue(machine);

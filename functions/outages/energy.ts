@@ -1,6 +1,8 @@
 import { type PowerSeen, powerKey, type RuntimeContext, type Watts, wattsKey } from "#events";
 import { type Learned, learnedKey } from "../fleet/records.ts";
 import type { MachineLog } from "./rules/outage.ts";
+import { bucketCopy } from "#events";
+import { powerRecord } from "#events";
 
 /** The watt-hours that a machine's current sleep has saved by `until`; `undefined` if its idle draw is unknown. */
 export type SleepSaving = (log: MachineLog, until: number, hasBooted: boolean) => number | undefined;
@@ -8,12 +10,12 @@ export type SleepSaving = (log: MachineLog, until: number, hasBooted: boolean) =
 /** Reads the idle and standby draws from the fleet picture. */
 export async function readSleepSaving({ picture }: Pick<RuntimeContext, "picture">): Promise<SleepSaving> {
   const capacity = await picture.records<unknown>("capacity");
-  const seen = await picture.records<PowerSeen>("seen");
+  const seen = await bucketCopy(picture, "seen");
   return ({ machine, off }, until, hasBooted) => {
     const { bootMs = 0, idleWatts } = (capacity.get(learnedKey(machine))?.value ?? { machine }) as Learned;
     if (off?.kind !== "asleep" || idleWatts === undefined) return undefined;
     const standby = (capacity.get(wattsKey(machine))?.value as Watts | undefined)?.standby ?? 0;
-    const power = seen.get(powerKey(machine))?.value;
+    const power = powerRecord.in(seen, machine);
     // Someone may have powered the sleeper on.
     const onSince = power?.state === "on" ? Date.parse(power.since ?? "") : Number.NaN;
     const offUntil = Math.min(hasBooted ? until - bootMs : until, onSince > off.since ? onSince : until);

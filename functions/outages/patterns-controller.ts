@@ -9,9 +9,10 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 import { patternRow, problemsOfPatterns } from "./problems.ts";
-import { coverageKey, type PatternsRecord, patternsKey, readOutageLog } from "./records.ts";
+import { coverageKey, type PatternsRecord, readOutageLog } from "./records.ts";
 import type { OutageRecord } from "./rules/outage.ts";
 import { countedOutages, findPatterns, sharedTraits, stableWorkload } from "./rules/patterns.ts";
+import { patternsRecord } from "./records.ts";
 
 const maxStored = 100;
 const settleMs = 3 * 60_000;
@@ -22,7 +23,6 @@ export function outagePatternsController(
   { cluster, inventory }: Pick<Ports, "cluster" | "inventory">,
 ): Controller {
   const { clock, picture, store } = runtime;
-  const records = createRecords<PatternsRecord>(store.kv, "seen");
   let problems: Problem[] | undefined;
   /** Each owner is counted once, because that lists the pods of its namespace. */
   let podsByOwner = new Map<string, number>();
@@ -60,7 +60,7 @@ export function outagePatternsController(
       const patterns = findPatterns(counted, machines, await countPods(counted, signal));
       const offenders = patterns.flatMap(({ kind, subject }) => (kind === "machine" ? subject : []));
       const next = { offenders, patterns: patterns.slice(0, maxStored).map(patternRow) };
-      await records.change(patternsKey, (known = { offenders: [], patterns: [] }) => (isSameJson(known, next) ? undefined : next));
+      await patternsRecord.change(store, (known = { offenders: [], patterns: [] }) => (isSameJson(known, next) ? undefined : next));
       problems = problemsOfPatterns(patterns, clock.now());
       return counted.length < all.length ? settleMs : undefined;
     },

@@ -1,6 +1,7 @@
 import type { CrashEvidence, OutagePattern } from "#adapters/operator/port.ts";
 import { createRecords, type EventStore, encodeToken, type Records, type RuntimeContext } from "#events";
 import type { Coverage, MachineLog, OutageRecord } from "./rules/outage.ts";
+import { singleRecord } from "#events";
 
 // The log has its own bucket, because controllers scan all of `seen`.
 
@@ -85,8 +86,8 @@ export interface PatternsRecord {
   readonly patterns: readonly OutagePattern[];
 }
 
-export const patternsKey = "outages.patterns";
+export const patternsRecord = singleRecord<PatternsRecord>("seen", "outages.patterns");
 
 /** Reads the patterns from the store or the fleet picture. */
-export const readPatterns = async ({ kv }: Store): Promise<PatternsRecord> =>
-  (await createRecords<PatternsRecord>(kv, "seen").get(patternsKey))?.value ?? { offenders: [], patterns: [] };
+export const readPatterns = async (store: Store): Promise<PatternsRecord> =>
+  (await patternsRecord.get(store)) ?? { offenders: [], patterns: [] };

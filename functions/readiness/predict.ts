@@ -1,7 +1,6 @@
 import type { Readiness } from "#adapters/operator/port.ts";
 import { controllerHealth, failedRevival, isBroken, nodeLost, type PowerFailure, type ProblemKind, pausesIn, worstVerdict } from "#events";
 import { lastEtcdReading } from "../control-plane/records.ts";
-import { keysOf } from "../fleet/keys.ts";
 import { trustNow } from "../fleet/restrictions.ts";
 import { type MachineFacts, shouldServe } from "../fleet/status.ts";
 import { isOnTrial, type Trial } from "../fleet/trials.ts";
@@ -9,6 +8,9 @@ import type { FleetView } from "../operator/fleet-view.ts";
 import type { Objection } from "../operator/preflight.ts";
 import { controlPlanesOf } from "../probes/etcd-picture.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
+import { bucketCopy } from "#events";
+import { type BucketCopy } from "#events";
+import { trialRecord } from "../fleet/trials.ts";
 
 /** A guard's objection, or a dependency that has failed. */
 interface Obstacle extends Pick<Objection, "reason" | "says"> {
@@ -47,9 +49,9 @@ export function createPrediction(look: FleetView): (facts: MachineFacts, objecti
     // Without a current reading, the identity guard has judged an old one.
     const relevant = objections.filter(({ against, guard }) => against.includes("recovery") && !(ofPower && guard === "identity"));
     stored ??= readStored(look);
-    const { ofEtcd, paused, trials } = await stored;
+    const { ofEtcd, paused, seen } = await stored;
     if (paused) return paused;
-    const ofWork = occupiedBy(facts, trials.get(keysOf(machine.name).trial)?.value);
+    const ofWork = occupiedBy(facts, trialRecord.in(seen, machine.name));
     if (relevant.length === 0 && !ofPower && !ofWork && !ofEtcd) return recovers;
     const obstacles = [ofPower || undefined, ofWork];
     for (const objection of relevant) obstacles.push(await obstacleOf(machine.name, objection));
@@ -62,7 +64,7 @@ export function createPrediction(look: FleetView): (facts: MachineFacts, objecti
 interface Stored {
   readonly paused: Readiness | undefined;
   readonly ofEtcd: Obstacle | undefined;
-  readonly trials: ReadonlyMap<string, { readonly value: Trial }>;
+  readonly seen: BucketCopy<"seen">;
 }
 
 async function readStored({ runtime }: FleetView): Promise<Stored> {
@@ -71,7 +73,7 @@ async function readStored({ runtime }: FleetView): Promise<Stored> {
   return {
     ofEtcd: alarm && { says: "wait", code: "etcd-alarm", reason },
     paused: await readPaused(runtime),
-    trials: await runtime.picture.records<Trial>("seen"),
+    seen: await bucketCopy(runtime.picture, "seen"),
   };
 }
 

@@ -1,6 +1,7 @@
 import { createRecords, type EventStore, encodeToken } from "#events";
 import { readBoots, readFirmware } from "../fleet/boots.ts";
 import type { Calibration, SignalRecord, Verdict } from "./rules/evidence.ts";
+import { machineRecord } from "#events";
 
 /** What this instance has seen of a machine since its lease became late. */
 export interface Suspect {
@@ -31,20 +32,17 @@ export interface Evidence {
   calibrate(machine: string, measured: Measured, memory: number | undefined): Promise<void>;
 }
 
-/** The key of a machine's `SignalRecord` in the bucket `seen`. */
-export const signalKey = (machine: string): string => `${signalPrefix}${encodeToken(machine)}`;
-export const signalPrefix = "boot-signal.";
+export const signalRecord = machineRecord<SignalRecord>("seen", "boot-signal.");
 
 /** An earlier restart that took less than this share of the drill's reboot has skipped the firmware. */
 const kexecShare = 0.9;
 
 export function createEvidence(store: EventStore): Evidence {
-  const records = createRecords<SignalRecord>(store.kv, "seen");
-  const change: Evidence["change"] = async (machine, next) => void (await records.change(signalKey(machine), (now = {}) => next(now)));
+  const change: Evidence["change"] = async (machine, next) => void (await signalRecord.change(store, machine, (now = {}) => next(now)));
   return {
     late: new Set(),
     suspects: new Map(),
-    of: async (machine) => (await records.get(signalKey(machine)))?.value ?? {},
+    of: async (machine) => (await signalRecord.get(store, machine)) ?? {},
     change,
     disprove: (machine) => change(machine, () => ({ isDisproved: true })),
     async calibrate(machine, measured, memory) {

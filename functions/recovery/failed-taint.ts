@@ -1,7 +1,8 @@
 import { lightsout, type Problem, type RuntimeContext } from "#events";
 import { listAdmission } from "../cordons/problems.ts";
 import type { Ports } from "../define.ts";
-import { type FailedTaint, failedTaintKey } from "../fleet/fences.ts";
+import { type FailedTaint } from "../fleet/fences.ts";
+import { failedTaintRecord } from "../fleet/fences.ts";
 
 const hourMs = 3_600_000;
 
@@ -10,7 +11,7 @@ export async function findFailedTaint(
   { clock, picture }: Pick<RuntimeContext, "clock" | "picture">,
   { inventory }: Pick<Ports, "inventory">,
 ): Promise<Problem[]> {
-  const failed = (await picture.records<FailedTaint>("seen")).get(failedTaintKey)?.value;
+  const failed = await failedTaintRecord.inPicture(picture);
   if (!failed || !inventory.has(failed.machine) || clock.now() - failed.at > 24 * hourMs) return [];
   const { at, machine, run, why } = failed;
   return [

@@ -1,17 +1,18 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { encodeToken, type LedgerEntry, lightsout, type Problem, type ProblemSource, type RuntimeContext } from "#events";
-import { signalKey, signalPrefix } from "./evidence.ts";
 import type { SignalRecord } from "./rules/evidence.ts";
+import { bucketCopy } from "#events";
+import { signalRecord } from "./evidence.ts";
 
 /** Lists the machines that have outlived a proof of off, for as long as they are quarantined. */
 export function findFalseProofs({ picture }: Pick<RuntimeContext, "picture">, inventory: Inventory): ProblemSource {
   let disproved: readonly string[] | undefined;
   picture.onChange((_, key) => {
-    if (key.startsWith(signalPrefix)) disproved = undefined;
+    if (signalRecord.isKey(key)) disproved = undefined;
   });
   return async () => {
-    const [seen, ledger] = await Promise.all([picture.records<SignalRecord>("seen"), picture.records<LedgerEntry>("ledger")]);
-    disproved ??= inventory.machines().flatMap(({ name }) => (seen.get(signalKey(name))?.value.isDisproved ? name : []));
+    const [seen, ledger] = await Promise.all([bucketCopy(picture, "seen"), picture.records<LedgerEntry>("ledger")]);
+    disproved ??= inventory.machines().flatMap(({ name }) => (signalRecord.in(seen, name)?.isDisproved ? name : []));
     return disproved.filter((machine) => ledger.get(encodeToken(machine))?.value.quarantine).map(problemOf);
   };
 }

@@ -1,4 +1,5 @@
 import { createRecords, type EventStore, humanDuration } from "#events";
+import { singleRecord } from "#events";
 
 /** A kubelet renews its lease every 10 s, so a shorter silence shows nothing. */
 export const leastGraceMs = 15_000;
@@ -18,12 +19,12 @@ export interface Grace {
   readonly until: number;
 }
 
-const graceKey = "grace.now";
+const graceRecord = singleRecord<Grace>("seen", "grace.now");
 
 /** Records the newest grace period of any worker. It is only shown. */
-export async function noteGrace({ kv }: Pick<EventStore, "kv">, grace: Grace): Promise<void> {
-  await createRecords<Grace>(kv, "seen").change(graceKey, () => grace);
+export async function noteGrace(store: Pick<EventStore, "kv">, grace: Grace): Promise<void> {
+  await graceRecord.change(store, () => grace);
 }
 
-export const readGrace = async ({ kv }: Pick<EventStore, "kv">): Promise<Grace | undefined> =>
-  (await createRecords<Grace>(kv, "seen").get(graceKey))?.value;
+export const readGrace = (store: Pick<EventStore, "kv">): Promise<Grace | undefined> =>
+  graceRecord.get(store);

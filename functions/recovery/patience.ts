@@ -2,6 +2,8 @@ import type { Inventory } from "#adapters/inventory/port.ts";
 import { type Duration, milliseconds, type RuntimeContext, settingsOf } from "#events";
 import { bootsIn, firmwareIn, recentColdBoots } from "../fleet/boots.ts";
 import { learnPatience } from "./rules/patience.ts";
+import { bucketCopy } from "#events";
+import { type BucketCopy } from "#events";
 
 type Records = ReadonlyMap<string, { readonly value: unknown }>;
 
@@ -18,9 +20,9 @@ export function withLearnedPatience(
   writtenOf: (machine: string) => WrittenTimes | undefined,
 ): Inventory {
   /** `patience` cannot wait for the store, so it reads the records that the picture has. */
-  let known: readonly [seen: Records, settings: Records] | undefined;
+  let known: readonly [seen: BucketCopy<"seen">, settings: Records] | undefined;
   const load = async () => {
-    known = await Promise.all([picture.records("seen"), picture.records("settings")]);
+    known = await Promise.all([bucketCopy(picture, "seen"), picture.records("settings")]);
   };
   picture.onChange((_, key) => {
     // The next change, or the next recovery, tries again.
@@ -31,7 +33,7 @@ export function withLearnedPatience(
     ...inventory,
     patience(name) {
       if (!isLearned(name)) return inventory.patience(name);
-      const [seen = new Map(), settings = new Map()] = known ?? [];
+      const [seen, settings = new Map()] = known ?? [];
       const boots = bootsIn(seen, name, settingsOf(inventory.machine(name), settings).drill);
       const hardware = { ...firmwareIn(seen, name), memory: boots.at(-1)?.hardware?.memory };
       const { bootTime } = writtenOf(name) ?? {};

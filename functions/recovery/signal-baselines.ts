@@ -9,9 +9,11 @@ import {
   resyncMs,
 } from "#events";
 import type { ProbePorts } from "../probes/lost.ts";
-import { type Evidence, signalKey } from "./evidence.ts";
+import { type Evidence } from "./evidence.ts";
 import { findFalseProofs } from "./false-proofs.ts";
 import type { SignalRecord } from "./rules/evidence.ts";
+import { bucketCopy } from "#events";
+import { signalRecord } from "./evidence.ts";
 
 /** A stage can still advance soon after a boot. Later, only a cleared log or a restart of the BMC changes the signal. */
 const againMs = { first: 120_000, later: 3_600_000 };
@@ -62,9 +64,9 @@ export function signalBaselinesController(options: {
     watch: ({ wake }: ControllerContext) => options.cluster.watch((seen) => onPicture(seen, wake)),
     async reconcile({ each, signal }: Round): Promise<number> {
       if (due.size === 0) return resyncMs;
-      const records = await picture.records<SignalRecord>("seen");
+      const records = await bucketCopy(picture, "seen");
       await each([...due], 8, async ([machine, bootId]) => {
-        const kind = records.get(signalKey(machine))?.value.calibration?.signal;
+        const kind = signalRecord.in(records, machine)?.calibration?.signal;
         if (
           kind &&
           ports.inventory.machine(machine).bmc &&

@@ -1,6 +1,8 @@
-import { healthKey, lightsout, type Problem, type RuntimeContext, type Storm } from "#events";
+import { lightsout, type Problem, type RuntimeContext, type Storm } from "#events";
 import type { HealthRecord } from "../diagnosis/rules/diagnosis-facts.ts";
 import { fleet, inCommon, type Outage, type StormLimits } from "../rules/storms.ts";
+import { bucketCopy } from "#events";
+import { healthRecord } from "../diagnosis/records.ts";
 
 /** Describes a storm, with what its machines have in common. Machines whose Talos still answers have lost neither power nor network. */
 export async function stormProblem(
@@ -36,8 +38,8 @@ export async function stormProblem(
   }
 
   const count = `${lost.length} of ${outage.meant.filter(within).length} machines in ${group}`;
-  const seen = await picture.records<HealthRecord>("seen");
-  const talosOf = (machine: string): string | undefined => seen.get(healthKey(machine))?.value.os?.talos;
+  const seen = await bucketCopy(picture, "seen");
+  const talosOf = (machine: string): string | undefined => healthRecord.in(seen, machine)?.os?.talos;
   const examined = machines.filter((machine) => talosOf(machine) !== undefined);
   const answering = examined.filter((machine) => talosOf(machine) === "ours");
   if (2 * answering.length <= examined.length) {

@@ -19,15 +19,20 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 import { nodeChanges } from "../fleet/node-changes.ts";
-import { isOnTrial, type Trial, trialKey } from "../fleet/trials.ts";
+import { isOnTrial, type Trial } from "../fleet/trials.ts";
 import { gpuNeedOf, trackRequest } from "../gpus/repair-needs.ts";
-import { type RebootRequest, requestKey } from "../gpus/repairs.ts";
+import { type RebootRequest } from "../gpus/repairs.ts";
 import { repairsGpus } from "../gpus/rules/gpu-repair.ts";
 import { seriousFaults } from "../gpus/rules/gpu-storms.ts";
 import { isClusterOnly } from "../rules/precedence.ts";
 import { type DueRepair, publishIfDue } from "./need.ts";
-import { attemptsFor, decideRepair, type RepairRecord, repairKey, repairsSick } from "./rules/repair.ts";
+import { attemptsFor, decideRepair, type RepairRecord, repairsSick } from "./rules/repair.ts";
 import { keepSickStorms } from "./storms.ts";
+import { bucketCopy } from "#events";
+import { gpusRecord } from "#events";
+import { repairRecord } from "./records.ts";
+import { trialRecord } from "../fleet/trials.ts";
+import { rebootRequestRecord } from "../gpus/repairs.ts";
 
 type Watching = Pick<Ports, "inventory" | "cluster" | "talos" | "diagnoses" | "gpus" | "gpuRepairs" | "policy">;
 
@@ -64,7 +69,7 @@ function createRound(runtime: RuntimeContext, ports: Watching) {
     const { nodes = [], reachable } = ports.cluster.seen() ?? {};
     if (!reachable) return undefined;
     const [seen, ledger, claims, runs, diagnoses] = await Promise.all([
-      picture.records("seen"),
+      bucketCopy(picture, "seen"),
       picture.records<LedgerEntry>("ledger"),
       picture.records<Claim>("claims"),
       picture.records<RunSummary>("runs"),
@@ -77,14 +82,15 @@ function createRound(runtime: RuntimeContext, ports: Watching) {
 
     const look = async ([machine, node]: readonly [string, NodeView | undefined]) => {
       const key = encodeToken(machine);
-      const [entry, record] = [ledger.get(key)?.value, seen.get(gpusKey(machine))?.value as MachineGpus | undefined];
-      const stored = seen.get(requestKey(machine))?.value as RebootRequest | undefined;
+      const entry = ledger.get(key)?.value;
+const record = gpusRecord.in(seen, machine);
+      const stored = rebootRequestRecord.in(seen, machine);
       // The request of a lost machine is noted all the same, so that its recovery fulfils it.
       const known = { entry, record, request: node && (await trackRequest(machine, node, stored, clock.now(), ports)) };
       const diagnosis = diagnoses.get(machine);
-      const tried = diagnosis && (seen.get(repairKey(machine))?.value as RepairRecord | undefined);
+      const tried = diagnosis && repairRecord.in(seen, machine);
       const holder = claims.get(key)?.value;
-      const trial = seen.get(trialKey(machine))?.value as Trial | undefined;
+      const trial = trialRecord.in(seen, machine);
       const mayRepair = diagnosis && !isOnTrial(trial, clock.now()) && (!isBusy(holder) || yielding.includes(holder?.function ?? ""));
       const ofSickness = mayRepair ? sickNeedOf(machine, diagnosis, { tried, gpus: record }, ports) : undefined;
       const ofGpus = node && node.ready !== "unknown" && !isBusy(holder) ? gpuNeedOf(machine, node, known, ports) : undefined;

@@ -11,7 +11,8 @@ import {
   readJournal,
   switchesOff,
 } from "#events";
-import { type Attempt, attemptsFor, type RepairRecord, repairKey } from "./rules/repair.ts";
+import { type Attempt, attemptsFor, type RepairRecord } from "./rules/repair.ts";
+import { repairRecord } from "./records.ts";
 
 /** What the store keeps for the repairs of sick machines. Each change may be repeated. */
 export interface Repairs {
@@ -23,10 +24,9 @@ export interface Repairs {
 }
 
 export function createRepairs(store: EventStore): Repairs {
-  const records = createRecords<RepairRecord>(store.kv, "seen");
-  const of: Repairs["of"] = async (machine) => (await records.get(repairKey(machine)))?.value;
+  const of: Repairs["of"] = (machine) => repairRecord.get(store, machine);
   const note: Repairs["note"] = async (machine, cause, attempt) => {
-    await records.change(repairKey(machine), (record) => {
+    await repairRecord.change(store, machine, (record) => {
       const attempts = attemptsFor(record, cause);
       const isNoted = attempts.some(({ level, run }) => level === attempt.level && run === attempt.run);
       return isNoted ? undefined : { cause, attempts: [...attempts, attempt] };

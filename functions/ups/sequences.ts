@@ -15,6 +15,8 @@ import { bootTimeout } from "../probes/lost.ts";
 import { stagesOf } from "../rules/stages.ts";
 import { createOrders, endedAs, hasEnded, isFrozen, type Order, obstacle, type Stuck, stuckOf } from "./orders.ts";
 import { batteryReason, dueSince, type UpsSeen } from "./rules/battery.ts";
+import { bucketCopy } from "#events";
+import { powerRecord } from "#events";
 
 /** What is known in one round of the watcher. */
 export interface Round {
@@ -41,9 +43,9 @@ export function createShutdown(worker: Worker, { inventory }: Pick<Ports, "inven
     }
     await orders.update(causes);
     if (causes.size === 0) return [];
-    const [powers, claims] = await Promise.all([picture.records<PowerSeen>("seen"), picture.records("claims")]);
+    const [powers, claims] = await Promise.all([bucketCopy(picture, "seen"), picture.records("claims")]);
     const needsOrder = (name: string) => {
-      const [order, entry, power] = [orders.of(name), entryOf(name), powers.get(powerKey(name))?.value];
+      const [order, entry, power] = [orders.of(name), entryOf(name), powerRecord.in(powers, name)];
       // A shed machine is checked again, because it may have started with mains since its power was read.
       if (!order) return !(entry?.want === "off" && !entry.shed && power?.state === "off" && !claims.has(encodeToken(name)));
       const isOnAgain = power?.state === "on" && (power.since ?? "") > (order.summary?.updatedAt ?? "");

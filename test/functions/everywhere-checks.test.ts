@@ -2,7 +2,6 @@ import { expect, test } from "vitest";
 import { createIncidents } from "#events/incidents.ts";
 import { createLedger } from "#events/ledger.ts";
 import check from "#functions/check.ts";
-import { checksKey } from "#functions/checks/records.ts";
 import { createRestrictions } from "#functions/fleet/restrictions.ts";
 import nodeLost from "#functions/node-lost.ts";
 import { passingChecks } from "#functions/testing/checks.ts";
@@ -10,6 +9,7 @@ import { crashEverywhere, createFakeWorld } from "#functions/testing/mod.ts";
 import { load } from "./checks.ts";
 import { machine, notTheSameLookAgain } from "./everywhere.ts";
 import { guardsOf, untouched } from "./rig.ts";
+import { checksRecord } from "#functions/checks/records.ts";
 
 const job = { ...load, when: ["recovery"], within: "20s" };
 
@@ -52,7 +52,7 @@ test.for([
     expect([status, box.did.off, box.did.on], hit?.label).toEqual([expected.status, 1, 1]);
     expect([box.node.unschedulable, quarantine !== undefined], hit?.label).toEqual([expected.isOut, expected.isOut]);
     expect(jobs, hit?.label).toMatchObject([{ wasCordoned: true, isRemoved: true }]);
-    expect((await store.kv.get("seen", checksKey(machine)))?.value.results, hit?.label).toMatchObject([expected.result]);
+    expect((await store.kv.get("seen", checksRecord.key(machine)))?.value.results, hit?.label).toMatchObject([expected.result]);
   }
 });
 

@@ -1,5 +1,6 @@
-import { type EventStore, healthKey } from "#events";
+import { type EventStore } from "#events";
 import type { FakeWorld, SicknessKind, SicknessOptions } from "#functions/testing/mod.ts";
+import { healthRecord } from "#functions/diagnosis/records.ts";
 
 /** Makes a machine sick, and records it as the watcher of diagnoses would have. For tests that run no watchers. */
 export async function fallSick(
@@ -13,7 +14,7 @@ export async function fallSick(
   world.machine(machine).sickness.begin(kind, options);
   await store.kv.put(
     "seen",
-    healthKey(machine),
+    healthRecord.key(machine),
     { machine, trouble: { since, downSince: since }, os: { at: since, answering: ["talos"] } },
     0,
   );

@@ -4,6 +4,7 @@ import type { HttpBindings } from "@hono/node-server";
 import { RESPONSE_ALREADY_SENT } from "@hono/node-server/utils/response";
 import { type Clock, createRecords, encodeToken, explain, type Kv, present } from "#events";
 import { type CheckedImage, checkImage, imageName, streamImage } from "./image.ts";
+import { machineRecord } from "#events";
 
 /** Firmware images that BMCs may download. Offers are in the store, so every instance serves them, also after a restart. */
 export interface Downloads {
@@ -38,14 +39,13 @@ interface Offer extends DownloadStatus {
 const offerMs = 2 * 3_600_000;
 const route = /^\/firmware\/([\w-]{1,400})\/([0-9a-f]{32})\/[\w.-]+$/;
 
-const keyOf = (machine: string): string => `image.${encodeToken(machine)}`;
+const offerRecord = machineRecord<Offer>("seen", "image.");
 const digestOf = (secret: string): string => createHash("sha256").update(secret).digest("hex");
 const notFound = (): Response => new Response("There is nothing here\n", { status: 404 });
 
 export function createDownloads({ clock, kv, url }: { clock: Clock; kv: Kv; url: () => string }): Downloads {
-  const offers = createRecords<Offer>(kv, "seen");
   const find = async (machine: string, digest: string): Promise<Offer | undefined> => {
-    const offer = (await offers.get(keyOf(machine)))?.value;
+    const offer = await offerRecord.get({ kv }, machine);
     return offer?.digest === digest && clock.now() < offer.expires ? offer : undefined;
   };
 
@@ -56,7 +56,7 @@ export function createDownloads({ clock, kv, url }: { clock: Clock; kv: Kv; url:
     if (method === "HEAD") return new Response(null, { headers });
     // A failed write of the progress must not break the download.
     const note = async (status: Partial<DownloadStatus>): Promise<void> => {
-      await offers.change(keyOf(machine), (now) => (now?.digest === digest ? { ...now, ...status } : undefined)).catch(() => undefined);
+      await offerRecord.change({ kv }, machine, (now) => (now?.digest === digest ? { ...now, ...status } : undefined)).catch(() => undefined);
     };
     try {
       // This instance may have another file at that path, of which nothing must be sent.
@@ -74,7 +74,7 @@ export function createDownloads({ clock, kv, url }: { clock: Clock; kv: Kv; url:
     async offer(machine, image) {
       const secret = randomBytes(16).toString("hex");
       const digest = digestOf(secret);
-      await offers.change(keyOf(machine), () => ({ image, digest, expires: clock.now() + offerMs, sentBytes: 0 }));
+      await offerRecord.change({ kv }, machine, () => ({ image, digest, expires: clock.now() + offerMs, sentBytes: 0 }));
       return {
         url: [url().replace(/\/+$/, ""), "firmware", Buffer.from(machine).toString("base64url"), secret, imageName(image.file)].join("/"),
         async status() {
@@ -82,7 +82,7 @@ export function createDownloads({ clock, kv, url }: { clock: Clock; kv: Kv; url:
           return { sentBytes: offer?.sentBytes ?? 0, ...present({ failure: offer?.failure }) };
         },
         async withdraw() {
-          await offers.change(keyOf(machine), (now) => (now?.digest === digest ? null : undefined));
+          await offerRecord.change({ kv }, machine, (now) => (now?.digest === digest ? null : undefined));
         },
       };
     },

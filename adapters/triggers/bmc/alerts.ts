@@ -2,6 +2,7 @@ import { alertsKey, bmcAlerted, createRecords, harmless, type RuntimeContext, st
 import type { BmcEvent } from "../../power/port.ts";
 import { withoutTokens } from "./destinations.ts";
 import type { BmcAlert, BmcAlerts } from "./records.ts";
+import { alertsRecord } from "#events";
 
 const hourMs = 3_600_000;
 /** Per machine, severity and hour. So warnings cannot keep a critical event out. */
@@ -16,20 +17,18 @@ export function createAlertPublisher({
   site,
   store,
 }: Pick<RuntimeContext, "bus" | "clock" | "log" | "picture" | "site" | "store">) {
-  const records = createRecords<BmcAlerts>(store.kv, "seen");
   /** One machine's requests are handled in turn, so that simultaneous ones keep the limit too. */
   const turns = new Map<string, Promise<unknown>>();
 
   const publish = async (machine: string, sent: readonly BmcAlert[]) => {
-    const key = alertsKey(machine);
     // A flood ends here, without a request to the store.
-    if (newOf(sent, (await picture.records<BmcAlerts>("seen")).get(key)?.value).length === 0) return;
-    for (const alert of newOf(sent, (await records.get(key))?.value)) {
+    if (newOf(sent, await alertsRecord.inPicture(picture, machine)).length === 0) return;
+    for (const alert of newOf(sent, await alertsRecord.get(store, machine))) {
       const { at, ...data } = alert;
       // Published before it is recorded: after a crash in between, the BMC sends it again, and it gets the same id.
       const id = stableId(machine, data.severity, data.message, Math.floor(at / hourMs));
       await bus.publish(bmcAlerted, { machine, ...data }, { id, source: `lightsout/${site}/bmc` });
-      await records.change(key, (now) => ({ machine, alerts: newest([...(now?.alerts ?? []), alert]) }));
+      await alertsRecord.change(store, machine, (now) => ({ machine, alerts: newest([...(now?.alerts ?? []), alert]) }));
       log.note("warn", `the BMC of ${machine} reports (${data.severity}): ${data.message}`);
     }
   };

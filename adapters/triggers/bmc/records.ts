@@ -9,6 +9,10 @@ import {
   type ProblemSource,
   type RuntimeContext,
 } from "#events";
+import { bucketCopy } from "#events";
+import { machineRecord } from "#events";
+import { alertsRecord } from "#events";
+import { type BmcAlert } from "#events";
 
 /** A machine whose BMC may hold a subscription of ours. Written to the bucket `seen` before one is created, and deleted after it is gone. */
 export interface Subscribed {
@@ -19,28 +23,11 @@ export interface Subscribed {
   readonly trouble?: string | undefined;
 }
 
-/** The newest alerts of a machine, oldest first. Kept in the bucket `seen`. */
-export interface BmcAlerts {
-  readonly machine: string;
-  readonly alerts: readonly BmcAlert[];
-}
-
-export interface BmcAlert {
-  readonly severity: "warning" | "critical";
-  readonly message: string;
-  readonly code?: string | undefined;
-  /** When Lightsout received it, in milliseconds since the epoch. */
-  readonly at: number;
-}
-
-const prefix = "subscribed.";
-export const subscribedKey = (machine: string): string => `${prefix}${encodeToken(machine)}`;
+export const subscribedRecord = machineRecord<Subscribed>("seen", "subscribed.");
 
 /** Reads all records of subscriptions from the fleet picture. */
 export async function allSubscribed({ picture }: Pick<RuntimeContext, "picture">): Promise<Subscribed[]> {
-  const found: Subscribed[] = [];
-  for (const { key, value } of (await picture.records<Subscribed>("seen")).values()) if (key.startsWith(prefix)) found.push(value);
-  return found;
+  return subscribedRecord.allIn(await bucketCopy(picture, "seen"));
 }
 
 /** How long an alert is listed. BMCs do not say reliably when its cause is over. */
@@ -51,11 +38,11 @@ export const findInBmcEvents =
   (runtime: Pick<RuntimeContext, "clock" | "picture">, placeOf: (machine: string) => Place | undefined): ProblemSource =>
   async () => {
     const subscribed = (await allSubscribed(runtime)).filter(({ machine }) => placeOf(machine));
-    const seen = await runtime.picture.records<BmcAlerts>("seen");
+    const seen = await bucketCopy(runtime.picture, "seen");
     const ofSeverity = (severity: BmcAlert["severity"]): Problem[] => {
       const counts = (alert: BmcAlert) => alert.severity === severity && runtime.clock.now() - alert.at < listedMs;
       const found = subscribed.flatMap(({ machine }) => {
-        const alerts = seen.get(alertsKey(machine))?.value.alerts.filter(counts) ?? [];
+        const alerts = alertsRecord.in(seen, machine)?.alerts.filter(counts) ?? [];
         return alerts.length === 0 ? [] : { machine, messages: [...new Set(alerts.map(({ message }) => message).toReversed())] };
       });
       return groupByPlace(`bmc-${severity}` as const, "pdu:", found, placeOf).map(({ first, kind, subject, machines }) => ({

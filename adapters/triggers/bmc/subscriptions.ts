@@ -17,7 +17,10 @@ import { withLowPriority } from "../../power/governor.ts";
 import type { BmcEvents, Powers, Subscription } from "../../power/port.ts";
 import { raceAbort } from "../../race-abort.ts";
 import { type Destinations, withoutTokens } from "./destinations.ts";
-import { allSubscribed, type Subscribed, subscribedKey } from "./records.ts";
+import { allSubscribed, type Subscribed } from "./records.ts";
+import { bucketCopy } from "#events";
+import { powerRecord } from "#events";
+import { subscribedRecord } from "./records.ts";
 
 export interface KeeperOptions {
   readonly runtime: Pick<RuntimeContext, "clock" | "log" | "picture" | "store" | "worker">;
@@ -49,17 +52,17 @@ export function subscriptionsController(options: KeeperOptions): Controller {
   const dueAt = new Map<string, number>();
 
   const reconcile = async ({ each, signal }: Round): Promise<void> => {
-    const [seen, { isAgreed, isMine }] = await Promise.all([picture.records<PowerSeen>("seen"), shareOf(runtime.worker(), store)]);
+    const [seen, { isAgreed, isMine }] = await Promise.all([bucketCopy(picture, "seen"), shareOf(runtime.worker(), store)]);
     for (const { machine } of await allSubscribed(runtime)) {
       if (able.get(machine) || !isAgreed || !isMine(machine)) continue;
       await recordOf(machine, runtime).remove();
       log.note("warn", `${machine} or its BMC was removed from the inventory. Delete its event subscription on the BMC`);
     }
     const look = async ([machine, events]: [string, BmcEvents | undefined]) => {
-      const read = seen.get(powerKey(machine))?.value;
+      const read = powerRecord.in(seen, machine);
       if (!events || !read || read.silent || !isMine(machine)) return void dueAt.delete(machine);
       if (clock.mono() < (dueAt.get(machine) ?? 0)) return;
-      const isConcerned = seen.has(subscribedKey(machine)) || destinations.of(machine) !== undefined;
+      const isConcerned = subscribedRecord.in(seen, machine) !== undefined || destinations.of(machine) !== undefined;
       const isDone = !isConcerned || (await check(machine, events, options, signal));
       dueAt.set(machine, clock.mono() + jittered(isDone ? againMs : retryMs)(0));
     };
@@ -76,16 +79,15 @@ export function subscriptionsController(options: KeeperOptions): Controller {
 }
 
 function recordOf(machine: string, { store }: Pick<RuntimeContext, "store">) {
-  const [records, key] = [createRecords<Subscribed>(store.kv, "seen"), subscribedKey(machine)];
   return {
-    get: async () => (await records.get(key))?.value,
+    get: () => subscribedRecord.get(store, machine),
     /** Writes only if something changes. */
     set: (part: Partial<Subscribed>) =>
-      records.change(key, (now) => {
+      subscribedRecord.change(store, machine, (now) => {
         const next = { machine, ...now, ...part };
         return JSON.stringify(next) === JSON.stringify(now) ? undefined : next;
       }),
-    remove: () => records.change(key, () => null),
+    remove: () => subscribedRecord.change(store, machine, () => null),
   };
 }
 

@@ -57,9 +57,5 @@ export interface Baseline {
   readonly gpuSetup?: { readonly is: string; readonly changedAt?: number };
 }
 
-const keyPrefix = "baseline.";
-/** In the bucket `seen`. */
-export const baselineKey = (machine: string): string => `${keyPrefix}${encodeToken(machine)}`;
-export const isBaselineKey = (key: string): boolean => key.startsWith(keyPrefix);
 
 export const isIgnored = ({ ignored = [] }: Baseline, { kind, name }: Item): boolean => ignored.includes(kind) || ignored.includes(name);

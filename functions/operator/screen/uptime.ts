@@ -18,6 +18,7 @@ import { readBoots } from "../../fleet/boots.ts";
 import { noticedMs } from "../../fleet/status.ts";
 import { sawReady } from "../../rules/journals.ts";
 import { everyMs, samplesOf } from "./history.ts";
+import { powerRecord } from "#events";
 
 type Span = readonly [from: number, to: number];
 
@@ -42,7 +43,7 @@ export async function machineHistory(
     samplesOf(name, runtime),
     picture.read().then((memory) => readBoots(memory, name)),
   ]);
-  const power = (await picture.records<PowerSeen>("seen")).get(powerKey(name))?.value;
+  const power = await powerRecord.inPicture(picture, name);
   const powered = withSamples(samples?.powered, [
     ...switched.map((one) => [timeOf(one), Number(one.event.data.state === "on")] as const),
     ...journals.flatMap(switchesIn),

@@ -20,8 +20,6 @@ export interface RepairRecord {
   readonly attempts: readonly Attempt[];
 }
 
-/** The key of a machine's `RepairRecord` in the bucket `seen`. */
-export const repairKey = (machine: string): string => `repair.${encodeToken(machine)}`;
 
 export const attemptsFor = (record: RepairRecord | undefined, cause: string): readonly Attempt[] =>
   record?.cause === cause ? record.attempts : [];

@@ -1,8 +1,9 @@
 import { expect, onTestFinished, test } from "vitest";
 import { unknownHardware } from "#adapters/power/hardware.ts";
 import { hardwareController } from "#adapters/power/hardware-watcher.ts";
-import { createMemoryStore, createWorker, encodeToken, hardwareKey, LightsoutError, powerKey, runController } from "#events";
+import { createMemoryStore, createWorker, encodeToken, LightsoutError, powerKey, runController } from "#events";
 import { createFakeTime } from "#functions/testing/mod.ts";
+import { hardwareRecord } from "#events";
 
 const [minute, hour] = [60_000, 3_600_000];
 
@@ -31,7 +32,7 @@ async function watching(count = 2) {
   };
   onTestFinished(() => clock.kill());
   const of = (machine) => asked.filter((one) => one.machine === machine);
-  const stored = async (machine) => (await store.kv.get("seen", hardwareKey(machine)))?.value;
+  const stored = async (machine) => (await store.kv.get("seen", hardwareRecord.key(machine)))?.value;
   return { asked, bmcs, clock, met, notes, of, put, store, stored, watch };
 }
 

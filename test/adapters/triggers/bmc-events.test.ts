@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { powerController } from "#adapters/power/watcher.ts";
 import { createAlertPublisher } from "#adapters/triggers/bmc/alerts.ts";
-import { findInBmcEvents, subscribedKey } from "#adapters/triggers/bmc/records.ts";
+import { findInBmcEvents } from "#adapters/triggers/bmc/records.ts";
 import { createRereads } from "#adapters/triggers/bmc/rereads.ts";
 import { bmcAlerted, type Clock, createMemoryStore, createSettings, createWorker, machineFoundOff } from "#events";
 import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
@@ -9,6 +9,7 @@ import { createRig } from "#test/adapters/power/redfish/rig.ts";
 import { post } from "#test/lab/redfish-events.ts";
 import { freePort } from "#test/peers/free-port.ts";
 import { createSite, eventually } from "./site.ts";
+import { subscribedRecord } from "#adapters/triggers/bmc/records.ts";
 
 async function prepare() {
   const rig = await createRig();
@@ -94,7 +95,7 @@ function inFakeTime() {
 test("a flood of warnings makes five events an hour, hides no critical one, and leaves the list after a day", async () => {
   const runtime = inFakeTime();
   const { bus, clock, store } = runtime;
-  await store.kv.put("seen", subscribedKey("w1"), { machine: "w1" }, 0);
+  await store.kv.put("seen", subscribedRecord.key("w1"), { machine: "w1" }, 0);
   const flood = (alert = createAlertPublisher(runtime)) =>
     Promise.all(
       Array.from({ length: 1000 }, (_, at) => alert("w1", [{ severity: at === 999 ? "critical" : "warning", message: `${at}` }])),
@@ -109,7 +110,7 @@ test("a flood of warnings makes five events an hour, hides no critical one, and 
   const find = findInBmcEvents(runtime, () => ({ pool: "all", domains: [] }));
   expect(await find()).toMatchObject([{ severity: "normal" }, { severity: "news", why: "w1, newest first: 4 · 3 · 2 · 1 · 0" }]);
   await clock.sleep(24 * 3_600_000);
-  await store.kv.put("seen", subscribedKey("w2"), { machine: "w2", trouble: "no room" }, 0);
+  await store.kv.put("seen", subscribedRecord.key("w2"), { machine: "w2", trouble: "no room" }, 0);
   expect(await find()).toMatchObject([{ kind: "bmc-subscriptions", machines: ["w2"], why: "no room" }]);
 });
 

@@ -1,10 +1,10 @@
 import { expect, test, vi } from "vitest";
-import { healthKey } from "#events";
 import { createRig as createCli } from "#test/adapters/cli/rig.ts";
 import { rebuilt } from "../clusters.ts";
 import { inNoTime, operatorOf } from "../scaling/operator.ts";
 import { scaleOf } from "../scaling/site.ts";
 import { gibibyte, linkAt, loseRdma, losses, silent, startSite } from "./site.ts";
+import { healthRecord } from "#functions/diagnosis/records.ts";
 
 test.each(losses)("reports '%s', also after a restart, until it is accepted", async (why, lose) => {
   const site = await startSite();
@@ -97,7 +97,7 @@ test("a failed reading reports no loss, ends none, is not accepted, and is liste
 
 test("the GPU count of an earlier release is kept until a change is accepted", async () => {
   const stored = { machine: "a", gpus: { had: 4, setup: "2,,," } };
-  const site = await startSite([{ name: "a", gpus: 2 }], ({ runtime }) => runtime.store.kv.put("seen", healthKey("a"), stored, 0));
+  const site = await startSite([{ name: "a", gpus: 2 }], ({ runtime }) => runtime.store.kv.put("seen", healthRecord.key("a"), stored, 0));
   await site.pass(12);
   expect(await site.entries()).toMatchObject([{ id: "sick/gpus-missing", why: "its Node offers 2 of 4 GPUs" }]);
   await site.order("baseline-accepted");

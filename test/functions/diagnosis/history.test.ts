@@ -1,9 +1,10 @@
 import { expect, test, vi } from "vitest";
-import { gpuFaultsDismissed, isHealthKey, runController } from "#events";
+import { gpuFaultsDismissed, runController } from "#events";
 import { diagnosisController } from "#functions/diagnosis/controller.ts";
 import gpuDismiss from "#functions/gpu-dismiss.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import { startSite } from "./site.ts";
+import { healthRecord } from "#functions/diagnosis/records.ts";
 
 test("a Node that flaps has one cause and one entry, across restarts and with two watchers, until it is steady", async () => {
   const site = await startSite({ machines: ["w"] });
@@ -159,7 +160,7 @@ test("restarts that people order count for nothing, and leave no record", async 
     await site.pass(3);
   }
   expect(await site.entries()).toEqual([]);
-  expect((await site.runtime.store.kv.list("seen")).filter(({ key }) => isHealthKey(key))).toEqual([]);
+  expect((await site.runtime.store.kv.list("seen")).filter(({ key }) => healthRecord.isKey(key))).toEqual([]);
 });
 
 test("GPUs that nobody declared are missed after a restart, until a person dismisses that", async () => {

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { finderOf } from "#adapters/inventory/mod.ts";
 import { talosController } from "#adapters/os/watcher.ts";
-import { healthKey, keepAttention, runController } from "#events";
+import { keepAttention, runController } from "#events";
 import componentUpgrade from "#functions/component-upgrade.ts";
 import configApply from "#functions/config-apply.ts";
 import configRollout from "#functions/config-rollout.ts";
@@ -14,6 +14,7 @@ import rollout from "#functions/rollout.ts";
 import upgrade from "#functions/upgrade.ts";
 import { controlPlanes } from "../clusters.ts";
 import { startRig } from "../rig.ts";
+import { healthRecord } from "#functions/diagnosis/records.ts";
 
 const functions = [rollout, upgrade, kubernetesUpgrade, componentUpgrade, configRollout, configApply, driftCheck];
 const workers = [{ name: "w-1" }, { name: "w-2" }];
@@ -297,7 +298,7 @@ test.for([
   await site.say("drift-check-requested", {});
   await site.settle();
   await site.runtime.attention.raise({ id: "sick/w-1", severity: "normal", what: "w-1 is sick", machines: ["w-1"], commands: [] });
-  await site.runtime.store.kv.put("seen", healthKey("w-1"), { machine: "w-1", os: { talos } }, 0);
+  await site.runtime.store.kv.put("seen", healthRecord.key("w-1"), { machine: "w-1", os: { talos } }, 0);
   await site.settle();
   expect((await site.drift()).map(({ commands }) => commands[0])).toEqual([command]);
 });

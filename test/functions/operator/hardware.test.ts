@@ -1,15 +1,16 @@
 import { expect, test } from "vitest";
 import { machineTable } from "#adapters/cli/mod.ts";
-import { hardwareKey, powerKey } from "#events";
+import { powerKey } from "#events";
 import { hardwareOf } from "#functions/operator/hardware.ts";
 import { machineRow } from "#test/adapters/http/operator.ts";
+import { hardwareRecord } from "#events";
 
 const at = "2026-01-01T00:00:00.000Z";
 const healthy = { supply: "ok", fan: "ok", memory: "ok", drive: "ok" };
 
 function shown(reading, { hours = 0, from = "a", bmc = {} } = {}) {
   const seen = new Map([
-    [hardwareKey("m"), { value: { at, from: "a", firmware: {}, parts: healthy, system: "ok", faults: [], ...reading } }],
+    [hardwareRecord.key("m"), { value: { at, from: "a", firmware: {}, parts: healthy, system: "ok", faults: [], ...reading } }],
     [powerKey("m"), { value: { bmc: { from } } }],
   ]);
   return hardwareOf({ name: "m", bmc }, seen, Date.parse(at) + hours * 3_600_000);

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { createRecords, hardwareKey } from "#events";
+import { createRecords } from "#events";
 import { type FastSite, fastSite, name } from "./fast-site.ts";
+import { hardwareRecord } from "#events";
 
 describe.each([60, 300])("with %i s of POST", (post) => {
   test("a machine that is off loses its pods within 40 s, and stays off until you agree", async () => {
@@ -84,7 +85,7 @@ describe.each(Object.entries(doubts))("%s keeps the patience, also with cutResta
 test("a new BIOS voids the calibration, and why says so", async () => {
   const { box, failover, pass, rig, runDrill, untilCut } = await fastSite({ isDrilled: false });
   const flash = (bios: string) =>
-    createRecords(rig.runtime.store.kv, "seen").change(hardwareKey(name), () => ({ firmware: { bios }, faults: [] }));
+    createRecords(rig.runtime.store.kv, "seen").change(hardwareRecord.key(name), () => ({ firmware: { bios }, faults: [] }));
   await flash("1.0");
   box.volumes = [];
   await rig.ended(await runDrill());

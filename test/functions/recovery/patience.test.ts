@@ -1,11 +1,12 @@
 import { expect, test } from "vitest";
-import { createRecords, hardwareKey, milliseconds } from "#events";
+import { createRecords, milliseconds } from "#events";
 import drill from "#functions/drill.ts";
 import nodeLost from "#functions/node-lost.ts";
 import { explainMachine } from "#functions/operator/why.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import { learnPatience } from "#functions/recovery/rules/patience.ts";
 import { rack, startRig, untouched } from "../rig.ts";
+import { hardwareRecord } from "#events";
 
 const name = "gpu-02";
 const GiB = 2 ** 30;
@@ -101,7 +102,7 @@ test("the longest recent cold boot counts, and no number of kexec boots shortens
 test("other memory or firmware ends what was learned, until a cold boot is measured again", async () => {
   const { box, pass, patience, rig } = await site(20);
   const flash = async (bios: string) => {
-    await createRecords(rig.runtime.store.kv, "seen").change(hardwareKey(name), () => ({ firmware: { bios }, faults: [] }));
+    await createRecords(rig.runtime.store.kv, "seen").change(hardwareRecord.key(name), () => ({ firmware: { bios }, faults: [] }));
     await pass(1);
   };
   const restartWith = async (memory: number) => {

@@ -1,12 +1,12 @@
 import fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { planEvent } from "#events";
-import { patternsKey } from "#functions/outages/records.ts";
 import rollout from "#functions/rollout.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
 import { wavesOf } from "#functions/upgrade/rules/waves.ts";
 import upgrade from "#functions/upgrade.ts";
 import { lastOf, type Rig, startRig } from "../rig.ts";
+import { patternsRecord } from "#functions/outages/records.ts";
 
 const [from, to] = ["v1.13.9", "v1.14.0"];
 const site: readonly FakeMachineOptions[] = [
@@ -267,7 +267,7 @@ test("every machine comes exactly once, one canary of each kind before the other
 
 test("a repeat offender is upgraded last and is never a canary, even if all machines of its kind are offenders", async () => {
   const rig = await start();
-  await rig.runtime.store.kv.put("seen", patternsKey, { offenders: ["gpu-01", "ssd-01", "ssd-02"], patterns: [] }, 0);
+  await rig.runtime.store.kv.put("seen", patternsRecord.key, { offenders: ["gpu-01", "ssd-01", "ssd-02"], patterns: [] }, 0);
   const run = await begin(rig);
   const order = ["gpu-02", "cp-01", "cp-02", "cp-03", "gpu-01", "ssd-01", "ssd-02"];
   expect((await planOf(rig, run))?.plan).toMatchObject({ order: order.map((machine, index) => ({ machine, canary: index < 2 })) });
