@@ -99,7 +99,6 @@ export async function viewFleet(
   const all = await nodesOf(ports.cluster, live);
   await asking;
   const nodes = all && byMachine(all);
-  const readsPods = machines.length <= few;
   const noAnswer = (target: string, operation: string) =>
     withoutStack(() => new DeviceError("LO_CLUSTER_UNREACHABLE", { target, operation, effect: "none" }, "no answer"));
   const pods = memoize((machine) =>
@@ -111,7 +110,7 @@ export async function viewFleet(
     readAt,
     isLive: live,
     isStale,
-    readsPods,
+    readsPods: machines.length <= few,
     hardware: (machine) => hardwareOf(machine, seen, clock.now()),
     runs: createRuns(store),
     runtime: { ...runtime, ...records, ...readOnce(records, ports, clock.now()), store },
@@ -133,7 +132,7 @@ export async function viewFleet(
         },
         async pods(machine) {
           if (!all) throw noAnswer(machine, "read pods");
-          return readsPods ? pods(machine) : [];
+          return machines.length > few ? [] : pods(machine);
         },
       },
     },

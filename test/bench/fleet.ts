@@ -20,8 +20,8 @@ const options = {
   against: { type: "string" },
   rows: { type: "string", default: "bmc,talos" },
   rounds: { type: "string", default: "1" },
-  /** A simulated Talos takes two more descriptors, and its readings take much more processor time than those of a BMC. */
-  "talos-max": { type: "string", default: "1000" },
+  /** A simulated Talos takes two more descriptors, and reading 500 takes a third of a core. */
+  "talos-max": { type: "string", default: "500" },
   "quiet-seconds": { type: "string" },
 } as const;
 
