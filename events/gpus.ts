@@ -1,7 +1,6 @@
 import { gpuRepairDue, gpuRepairRequested, rebootLabelled } from "./catalogue/gpu.ts";
 import { isSameJson } from "./json.ts";
-import { createRecords } from "./records.ts";
-import { type EventStore, encodeToken } from "./store.ts";
+import type { EventStore } from "./store.ts";
 import { machineRecord } from "./typed-records.ts";
 
 /** One GPU. The store keeps its identity, because a GPU that has failed no longer reports it. */

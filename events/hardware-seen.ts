@@ -1,4 +1,3 @@
-import { encodeToken } from "./store.ts";
 import { machineRecord } from "./typed-records.ts";
 
 /** The kinds of parts whose health a BMC reports. */

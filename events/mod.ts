@@ -140,12 +140,11 @@ export {
   offSince,
   type PowerSeen,
   powerKey,
-  powerRecord,
   powerReadSince,
+  powerRecord,
   type Watts,
   wattsKey,
 } from "./power-seen.ts";
-export { type BucketCopy, bucketCopy, type MachineRecord, machineRecord, machineToken, singleRecord } from "./typed-records.ts";
 export { createRecords, followBucket, type Records } from "./records.ts";
 export { type RepairLevel, repairLevels } from "./repair-levels.ts";
 export { checksWhole, isRepair, isSickRepair } from "./repairs.ts";
@@ -210,6 +209,7 @@ export { checkFormat, checkUsable, type StoreState, storeFormat } from "./store-
 export type { Cursor, ReadableStore, StoreFiller, StoreReader } from "./store-transfer.ts";
 export { createStorms, type Storm, type Storms } from "./storms.ts";
 export { type CommandOptions, defineCommand, defineMachineEvent, defineSchedule, type ScheduleOptions } from "./triggers.ts";
+export { type BucketCopy, bucketCopy, type MachineRecord, machineRecord, machineToken, singleRecord } from "./typed-records.ts";
 export { isUnlisted, unlistedName } from "./unlisted.ts";
 export { fullVersion, isAtLeast, isOlder, minorOf, parseVersion, talosVersionIn, versionPattern } from "./versions.ts";
 export { withWriteHealth } from "./write-health.ts";

@@ -1,8 +1,6 @@
 import type { PowerFailure } from "./power-failure.ts";
-import { createRecords } from "./records.ts";
 import { type EventStore, encodeToken } from "./store.ts";
-import { machineRecord } from "./typed-records.ts";
-import { singleRecord } from "./typed-records.ts";
+import { machineRecord, singleRecord } from "./typed-records.ts";
 
 /** The identity that the BMC reports, including placeholders. The identity guard evaluates them. */
 export interface BmcIdentity {

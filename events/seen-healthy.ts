@@ -1,8 +1,6 @@
 import type { Clock } from "./clock.ts";
-import { createRecords } from "./records.ts";
-import { decodeToken, type EventStore, encodeToken } from "./store.ts";
-import { machineRecord } from "./typed-records.ts";
-import { singleRecord } from "./typed-records.ts";
+import type { EventStore } from "./store.ts";
+import { machineRecord, singleRecord } from "./typed-records.ts";
 
 /** A period in which the machines were watched, without a gap of more than 15 minutes. */
 export interface Watch {

@@ -114,7 +114,7 @@ export function machineRecord<Value, Name extends Bucket = "seen">(
     get: async (store, machine) => (await entry(store, machine))?.value,
     entry,
     list: async ({ kv }) =>
- (await kv.list(bucket)).filter((one) => isKey(one.key)).map((one) => ({ machine: machineOf(one.key), value: one.value as Value })),
+      (await kv.list(bucket)).filter((one) => isKey(one.key)).map((one) => ({ machine: machineOf(one.key), value: one.value as Value })),
     put: ({ kv }, machine, value, revision) => kv.put(bucket, key(machine), value as Json, revision),
     change: ({ kv }, machine, change) => createRecords<Value>(kv, bucket).change(key(machine), change),
   };

@@ -1,11 +1,10 @@
 import { headers } from "@nats-io/transport-node";
-import { type Controller, createRecords, type RuntimeContext } from "#events";
+import { type Controller, type RuntimeContext, singleRecord } from "#events";
 import type { EventFeed, PublicEvent } from "../operator/port.ts";
 import type { NatsAddress } from "./dial.ts";
 import { type Link, openLink } from "./link.ts";
 import { feedSubject } from "./names.ts";
 import { createReconnecting } from "./reconnecting.ts";
-import { singleRecord } from "#events";
 
 const positionRecord = singleRecord<{ readonly position: number }>("seen", "feed.position");
 const saveEveryMs = 5000;

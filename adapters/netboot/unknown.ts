@@ -1,7 +1,6 @@
-import { type Clock, createRecords, isPlaceholderSerial, isPlaceholderUuid, type Kv, normaliseUuid, present } from "#events";
+import { type Clock, isPlaceholderSerial, isPlaceholderUuid, type Kv, normaliseUuid, present, singleRecord } from "#events";
 import { createIdentifier, normaliseMac, type Seen, withOtherSerials } from "./identify.ts";
 import type { Bootable } from "./port.ts";
-import { singleRecord } from "#events";
 
 /** A client of the boot server that matches no machine of the inventory. Its identity is what it claims. */
 type Visit = {

@@ -1,16 +1,14 @@
 import {
   driftCheckRequested,
-  encodeToken,
   isSameJson,
-  type Json,
   machineBooted,
+  machineRecord,
   maintenanceEntered,
   type RuntimeContext,
   stableId,
   upgradeRolledBack,
 } from "#events";
 import type { Build } from "./build.ts";
-import { machineRecord } from "#events";
 
 /** What runs on a machine, in which boot. */
 export interface Boot {

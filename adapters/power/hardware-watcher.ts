@@ -1,9 +1,21 @@
-import { type Controller, createRecords, encodeToken, explain, type HardwareSeen, isDeviceFailure, isPowerKey, type PowerSeen, powerKey, type Round, type RuntimeContext, recordChanges, resyncMs, shareOf, withRest } from "#events";
+import {
+  bucketCopy,
+  type Controller,
+  encodeToken,
+  explain,
+  type HardwareSeen,
+  hardwareRecord,
+  isDeviceFailure,
+  powerRecord,
+  type Round,
+  type RuntimeContext,
+  recordChanges,
+  resyncMs,
+  shareOf,
+  withRest,
+} from "#events";
 import { withLowPriority } from "./governor.ts";
 import type { Powers } from "./port.ts";
-import { bucketCopy } from "#events";
-import { powerRecord } from "#events";
-import { hardwareRecord } from "#events";
 
 const everyMs = 3_600_000;
 /** Some BMCs report a healthy roll-up above a failed part, so every part is read once a day. */

@@ -1,10 +1,10 @@
 import {
+  bucketCopy,
   type Controller,
   encodeToken,
   endCut,
   explain,
   isSameJson,
-  type Json,
   type LedgerEntry,
   machineFoundOff,
   notePowerRound,
@@ -12,7 +12,7 @@ import {
   type PowerSeen,
   powerChanged,
   powerFailureOf,
-  powerKey,
+  powerRecord,
   type Round,
   type RuntimeContext,
   shareOf,
@@ -26,8 +26,6 @@ import { createPace } from "./governor.ts";
 import type { Mains } from "./mains/port.ts";
 import { createMeter } from "./meter.ts";
 import type { PowerStatus, Powers } from "./port.ts";
-import { bucketCopy } from "#events";
-import { powerRecord } from "#events";
 
 /**
  * A worker divides its machines into groups of at most this size. A round reads the power of all groups, but the identities of only one,

@@ -1,6 +1,7 @@
 import {
   batteryBackRequested,
   batteryOffRequested,
+  bucketCopy,
   builtinTypeOf,
   type Claim,
   encodeToken,
@@ -12,7 +13,7 @@ import {
   type LedgerEntry,
   lastDisruption,
   type PowerSeen,
-  powerKey,
+  powerRecord,
   type RunSummary,
   type RuntimeContext,
   readJournal,
@@ -21,8 +22,6 @@ import {
 } from "#events";
 import type { Inventory } from "../inventory/port.ts";
 import type { ReadinessOf } from "./port.ts";
-import { bucketCopy } from "#events";
-import { powerRecord } from "#events";
 
 /** A machine that is still away this long after its run's last act is no longer away as planned. */
 const longestMs = 3_600_000;

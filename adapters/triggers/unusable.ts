@@ -1,5 +1,4 @@
-import { createRecords, harmless, isSameJson, lightsout, type Problem, type RuntimeContext } from "#events";
-import { singleRecord } from "#events";
+import { harmless, isSameJson, lightsout, type Problem, type RuntimeContext, singleRecord } from "#events";
 
 /** The alerts that a rule matches and that made no event. `at` is when each arrived last. */
 type Unusable = readonly { readonly id: string; readonly problem: string; readonly at: number }[];

@@ -1,6 +1,5 @@
 // How long each problem has lasted. A worker measures that on its monotonic clock. The store keeps when each pending problem began, so that
 // a reload, a restart or a new leader continues the delay.
-import { createRecords } from "../records.ts";
 import type { RuntimeContext } from "../runtime/context.ts";
 import { singleRecord } from "../typed-records.ts";
 

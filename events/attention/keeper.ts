@@ -1,18 +1,14 @@
 import { type Controller, RecordedError, type Round, runController } from "../controller.ts";
 import { blockingControllerProblems, createControllerProblems } from "../controller-problems.ts";
 import { explain } from "../errors.ts";
-import { isGpusKey } from "../gpus.ts";
+import { gpusRecord } from "../gpus.ts";
+import { healthOutline } from "../health-outline.ts";
 import { type RecordFilter, recordChanges, watchAll } from "../inputs.ts";
-import { isPowerKey } from "../power-seen.ts";
+import { alertsRecord, powerRecord } from "../power-seen.ts";
 import type { Stop } from "../store.ts";
 import type { Problem } from "./problem.ts";
 import { createUpdateSkipper } from "./skip.ts";
-
 import { type AttentionOptions, createAttentionUpdate } from "./update.ts";
-import { powerRecord } from "../power-seen.ts";
-import { alertsRecord } from "../power-seen.ts";
-import { gpusRecord } from "../gpus.ts";
-import { healthOutline } from "../health-outline.ts";
 
 /** The list is checked at least this often, because some things need a person only after they have lasted for a while. */
 const everyMs = 120_000;

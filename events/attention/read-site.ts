@@ -1,15 +1,14 @@
+import { healthOutline } from "../health-outline.ts";
 import type { Incident } from "../incidents.ts";
 import type { LedgerEntry } from "../ledger.ts";
 import type { Mirrored } from "../mirror.ts";
 import { latestPower, type PowerEvidence } from "../power-latest.ts";
-import { isPowerKey, type PowerSeen, powerKey, powerReadSince } from "../power-seen.ts";
+import { type PowerSeen, powerReadSince, powerRecord } from "../power-seen.ts";
 import { completeKey, type RunSummary } from "../runs.ts";
 import type { RuntimeContext } from "../runtime/context.ts";
 import { activeSettings, settingsOf } from "../settings.ts";
-import type { SiteRecords } from "./site.ts";
 import { bucketCopy } from "../typed-records.ts";
-import { powerRecord } from "../power-seen.ts";
-import { healthOutline } from "../health-outline.ts";
+import type { SiteRecords } from "./site.ts";
 
 /** A Node as the watch last reported it. */
 export type NodeSeen = PowerEvidence["node"] & { readonly machine?: string | undefined };

@@ -1,16 +1,14 @@
 import type { Cluster, NodeView } from "#adapters/cluster/port.ts";
 import type { StorageDevice, StorageKind } from "#adapters/storage/port.ts";
-import { type Clock, type Controller, isSameJson, type Round, type RuntimeContext, type Stop, shareOf } from "#events";
+import { bucketCopy, type Clock, type Controller, isSameJson, type Round, type RuntimeContext, type Stop, shareOf } from "#events";
 import type { Ports } from "../define.ts";
 import { watchNodeChanges } from "../fleet/node-changes.ts";
 import { nodesSeen } from "../operator/fleet-view.ts";
 import { findBaselineProblems } from "./problems.ts";
 import { type ReadStorage, readProvided } from "./read.ts";
-import { createBaselineRecords } from "./records.ts";
-import { type Baseline } from "./rules/baseline.ts";
+import { baselineRecord, createBaselineRecords } from "./records.ts";
+import type { Baseline } from "./rules/baseline.ts";
 import { compare } from "./rules/compare.ts";
-import { bucketCopy } from "#events";
-import { baselineRecord } from "./records.ts";
 
 /** How often every machine is compared. */
 const periodMs = 5 * 60_000;
@@ -47,7 +45,7 @@ export function baselineController(runtime: RuntimeContext, ports: Ports, cluste
   const beginPass = async ({ each }: Round, mayRemove: boolean): Promise<void> => {
     const removed: string[] = [];
     for (const { machine } of baselineRecord.allIn(await bucketCopy(picture, "seen"))) {
- suspects.add(machine);
+      suspects.add(machine);
       if (mayRemove && !ports.inventory.has(machine)) removed.push(machine);
     }
     for (const { name } of ports.inventory.machines()) if (!changed.has(name)) remaining.add(name);
@@ -73,7 +71,9 @@ export function baselineController(runtime: RuntimeContext, ports: Ports, cluste
           wake();
         }
       });
-      const stopRecords = picture.onChange((bucket, key) => bucket === "seen" && baselineRecord.isKey(key) && suspects.add(baselineRecord.machineOf(key)));
+      const stopRecords = picture.onChange(
+        (bucket, key) => bucket === "seen" && baselineRecord.isKey(key) && suspects.add(baselineRecord.machineOf(key)),
+      );
       return async () => {
         stopRecords();
         await stopNodes();

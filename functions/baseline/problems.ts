@@ -1,12 +1,11 @@
-import { groupByPlace, lightsout, listed, type Problem, type RuntimeContext } from "#events";
+import { bucketCopy, groupByPlace, lightsout, listed, type Problem, type RuntimeContext } from "#events";
 import type { Ports } from "../define.ts";
 import { readFacts } from "../fleet/read-facts.ts";
 import { type MachineFacts, shouldServe } from "../fleet/status.ts";
 import { nodesSeen } from "../operator/fleet-view.ts";
-import type { Baseline, Expected } from "./rules/baseline.ts";
-import { lossText, unreadText } from "./rules/kinds.ts";
-import { bucketCopy } from "#events";
 import { baselineRecord } from "./records.ts";
+import type { Expected } from "./rules/baseline.ts";
+import { lossText, unreadText } from "./rules/kinds.ts";
 
 const unreadAfterMs = 30 * 60_000;
 const maxDescribed = 5;

@@ -1,9 +1,7 @@
-import { createRecords, type EventStore, isSameJson } from "#events";
-import type { HealthRecord } from "../diagnosis/rules/diagnosis-facts.ts";
-import { type Baseline } from "./rules/baseline.ts";
-import { firstBaseline } from "./rules/gpus.ts";
-import { machineRecord } from "#events";
+import { type EventStore, isSameJson, machineRecord } from "#events";
 import { healthRecord } from "../diagnosis/records.ts";
+import type { Baseline } from "./rules/baseline.ts";
+import { firstBaseline } from "./rules/gpus.ts";
 
 export const baselineRecord = machineRecord<Baseline>("seen", "baseline.");
 

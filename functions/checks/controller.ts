@@ -1,6 +1,6 @@
 import type { Check } from "#adapters/checks/port.ts";
 import { keepsGpuPodsOff } from "#adapters/cluster/port.ts";
-import { activeSettings, type Controller, createRecords, isSameJson, type Problem, type RuntimeContext, settingsOf } from "#events";
+import { activeSettings, bucketCopy, type Controller, isSameJson, type Problem, type RuntimeContext, settingsOf } from "#events";
 import { maintenanceMarks } from "../cordons/rules/maintenance.ts";
 import type { Ports } from "../define.ts";
 import { readFacts } from "../fleet/read-facts.ts";
@@ -9,9 +9,7 @@ import { nodesSeen } from "../operator/fleet-view.ts";
 import { dueAt } from "../rules/checks.ts";
 import { isWorkload, nextDue, pollCheck, startCheck, stopCheck } from "./idle.ts";
 import { checkProblems } from "./problems.ts";
-import { type MachineChecks } from "./records.ts";
-import { bucketCopy } from "#events";
-import { checksRecord } from "./records.ts";
+import { checksRecord, type MachineChecks } from "./records.ts";
 
 /** The shortest time between two passes over all machines. */
 const passMs = 5 * 60_000;
@@ -29,14 +27,14 @@ export function checksController(runtime: RuntimeContext, ports: Ports): Control
   const maxRunning = Math.max(2, Math.floor(inventory.machines().length / 20));
   const waiting = new Set<string>();
   const running = new Set<string>();
-  /** The keys of records that may contain a problem. */
+  /** The machines whose records may contain a problem. */
   const suspects = new Set<string>();
   let nextPassAt: number | undefined;
 
   const beginPass = async (): Promise<void> => {
     for (const record of checksRecord.allIn(await bucketCopy(picture, "seen"))) {
-const { machine } = record;
- suspects.add(machine);
+      const { machine } = record;
+      suspects.add(machine);
       if (record.running) running.add(machine);
       else if (!inventory.has(machine)) await checksRecord.change(store, machine, () => null);
     }
@@ -60,7 +58,8 @@ const { machine } = record;
     const stored = await checksRecord.inPicture(picture, machine);
     const record = stored ?? { machine, results: [] };
     const next = await advance(record, bootId, signal);
-    if (!isSameJson(record, next)) await checksRecord.change(store, machine, (now) => (now === undefined || isSameJson(now, record) ? next : undefined));
+    if (!isSameJson(record, next))
+      await checksRecord.change(store, machine, (now) => (now === undefined || isSameJson(now, record) ? next : undefined));
     if (next.running) running.add(machine);
     else running.delete(machine);
   };

@@ -1,6 +1,5 @@
 import type { CheckState, JobName } from "#adapters/checks/port.ts";
-import { createRecords, type EventStore, encodeToken } from "#events";
-import { machineRecord } from "#events";
+import { type EventStore, machineRecord } from "#events";
 
 /** The checks of one machine that run while nobody watches, in the bucket `seen`. */
 export interface MachineChecks {
@@ -42,7 +41,5 @@ export function withResult({ results, ...record }: MachineChecks, result: CheckR
 
 /** Stores the result of a check that a run has made. */
 export async function storeResult(store: Pick<EventStore, "kv">, machine: string, result: CheckResult): Promise<void> {
-  await checksRecord.change(store, machine, (record) =>
-    withResult(record ?? { machine, results: [] }, result),
-  );
+  await checksRecord.change(store, machine, (record) => withResult(record ?? { machine, results: [] }, result));
 }

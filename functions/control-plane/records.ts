@@ -1,7 +1,6 @@
 import type { EtcdAlarm } from "#adapters/os/port.ts";
-import { createRecords, isSameJson, type RuntimeContext } from "#events";
+import { isSameJson, type RuntimeContext, singleRecord } from "#events";
 import type { EtcdState, MemberStatus } from "../rules/etcd.ts";
-import { singleRecord } from "#events";
 
 /** What the control planes last reported about etcd. */
 export interface EtcdReading extends EtcdState {

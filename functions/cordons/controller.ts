@@ -1,11 +1,11 @@
 import type { Cluster } from "#adapters/cluster/port.ts";
 import { cordonedByUs, type NodeView } from "#adapters/cluster/port.ts";
 import {
+  bucketCopy,
   type Controller,
-  createRecords,
-  encodeToken,
   groupByPlace,
   lightsout,
+  machineRecord,
   type Problem,
   program,
   type RuntimeContext,
@@ -16,8 +16,6 @@ import type { Ports } from "../define.ts";
 import { nodeChanges } from "../fleet/node-changes.ts";
 import { readFacts } from "../fleet/read-facts.ts";
 import { shouldServe } from "../fleet/status.ts";
-import { bucketCopy } from "#events";
-import { machineRecord } from "#events";
 
 /** When Lightsout first saw someone else's cordon. Kubernetes does not record that time reliably. */
 interface CordonRecord {

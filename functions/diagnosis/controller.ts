@@ -1,5 +1,17 @@
 import type { Cluster, NodeView, Picture } from "#adapters/cluster/port.ts";
-import { type Controller, type ControllerContext, createSettling, type Input, mapInSlices, type Release, type Round, type RuntimeContext, storeChanges, watchAll } from "#events";
+import {
+  bucketCopy,
+  type Controller,
+  type ControllerContext,
+  createSettling,
+  type Input,
+  mapInSlices,
+  type Release,
+  type Round,
+  type RuntimeContext,
+  storeChanges,
+  watchAll,
+} from "#events";
 import type { Ports } from "../define.ts";
 import { waitsForPerson } from "../fleet/fleet.ts";
 import { nodeChanges, watchNodeChanges } from "../fleet/node-changes.ts";
@@ -8,10 +20,9 @@ import { type MachineFacts, shouldServe, symptomsOf } from "../fleet/status.ts";
 import { nodesSeen } from "../operator/fleet-view.ts";
 import { createExaminations, type ExaminationOptions } from "./examinations.ts";
 import { createNotes, isAttended, twinFinder } from "./notes.ts";
-import { type HealthRecord, isDown } from "./rules/diagnosis-facts.ts";
-import { whileAsleep, withBoot, withoutTrouble, withService, withSilence } from "./rules/diagnosis-history.ts";
-import { bucketCopy } from "#events";
 import { healthRecord } from "./records.ts";
+import { isDown } from "./rules/diagnosis-facts.ts";
+import { whileAsleep, withBoot, withoutTrouble, withService, withSilence } from "./rules/diagnosis-history.ts";
 
 /** How soon the fleet is looked at after a Node has changed, while a machine does not serve, and otherwise. */
 const paceMs = { changed: 5000, troubled: 15_000, quiet: 120_000 };
@@ -94,7 +105,7 @@ export function diagnosisController(
     // A trouble changes with time for hours.
     if (records.some(({ trouble }) => trouble)) settling.noteChange();
     settling.noteResult();
-    return records.some(({ value }) => value.trouble?.downSince !== undefined);
+    return records.some(({ trouble }) => trouble?.downSince !== undefined);
   };
 
   let count: number | undefined;

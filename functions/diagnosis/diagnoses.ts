@@ -1,17 +1,16 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { causeText, type Diagnosis, nextText } from "#adapters/operator/port.ts";
-import { createPause, type RuntimeContext } from "#events";
+import { bucketCopy, createPause, type RuntimeContext } from "#events";
 import type { Ports } from "../define.ts";
 import { readFacts } from "../fleet/read-facts.ts";
 import { type MachineFacts, statusOf, symptomsOf } from "../fleet/status.ts";
 import { nodesSeen } from "../operator/fleet-view.ts";
 import { examineOs } from "./examine.ts";
 import type { Diagnoses } from "./port.ts";
-import { diagnose } from "./rules/diagnosis.ts";
-import { type HealthRecord, lackOfGpus } from "./rules/diagnosis-facts.ts";
-import { withService } from "./rules/diagnosis-history.ts";
-import { bucketCopy } from "#events";
 import { healthRecord } from "./records.ts";
+import { diagnose } from "./rules/diagnosis.ts";
+import { lackOfGpus } from "./rules/diagnosis-facts.ts";
+import { withService } from "./rules/diagnosis-history.ts";
 
 export interface DiagnosisSources {
   readonly runtime: Pick<RuntimeContext, "clock" | "picture" | "site" | "specs">;

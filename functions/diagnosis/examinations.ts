@@ -1,4 +1,12 @@
-import { type ControllerContext, createPause, forEachConcurrently, gpuFaultsDismissed, type HardwareSeen, isSameJson, type RuntimeContext } from "#events";
+import {
+  type ControllerContext,
+  createPause,
+  forEachConcurrently,
+  gpuFaultsDismissed,
+  hardwareRecord,
+  isSameJson,
+  type RuntimeContext,
+} from "#events";
 import type { Ports } from "../define.ts";
 import { type MachineFacts, symptomsOf } from "../fleet/status.ts";
 import { readTalosHealth, runsOtherOs } from "../probes/talos-health.ts";
@@ -9,7 +17,6 @@ import { readLinkLog } from "./link-log.ts";
 import type { Notes } from "./notes.ts";
 import { lackOfGpus, type OsReading } from "./rules/diagnosis-facts.ts";
 import { isChronic, losesLink, withBoot } from "./rules/diagnosis-history.ts";
-import { hardwareRecord } from "#events";
 
 /** How long a machine must not have served before it is asked, how often it is asked then, and how many are asked at the same time. */
 const osPace = { name: "Talos", afterMs: 30_000, everyMs: 60_000, atOnce: 32, batch: 256 };

@@ -1,9 +1,18 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import { createRecords, createRuns, isPlaceholderUuid, isSameJson, lastDisruption, type RunSummary, type RuntimeContext, readJournal, uuidByteOrders } from "#events";
+import {
+  createRuns,
+  isPlaceholderUuid,
+  isSameJson,
+  lastDisruption,
+  type RunSummary,
+  type RuntimeContext,
+  readJournal,
+  uuidByteOrders,
+} from "#events";
 import type { MachineFacts } from "../fleet/status.ts";
+import { healthRecord } from "./records.ts";
 import type { HealthRecord } from "./rules/diagnosis-facts.ts";
 import { isWorthKeeping } from "./rules/diagnosis-history.ts";
-import { healthRecord } from "./records.ts";
 
 export type Change = (record: HealthRecord) => HealthRecord;
 

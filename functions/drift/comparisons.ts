@@ -1,10 +1,7 @@
-import { createRecords, driftCheckRequested, stableId, type Worker } from "#events";
-import { isOnTrial, type Trial } from "../fleet/trials.ts";
+import { bucketCopy, driftCheckRequested, singleRecord, stableId, type Worker } from "#events";
+import { isOnTrial, type Trial, trialRecord } from "../fleet/trials.ts";
 import { differs, type Survey, type Surveyed } from "./survey.ts";
 import { tokenOf, tokensIn } from "./tokens.ts";
-import { bucketCopy } from "#events";
-import { singleRecord } from "#events";
-import { trialRecord } from "../fleet/trials.ts";
 
 /** The states in which machines were last compared, and the run that did it. */
 interface Compared {

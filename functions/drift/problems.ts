@@ -1,13 +1,29 @@
-import { type Advice, afterRefusal, byHand, type Command, endingText, followRefusals, isAsleep, type LedgerEntry, lightsout, listed, type Problem, type ProblemSource, type RunOutcome, type RunSummary, type RuntimeContext, type StoredEntry } from "#events";
-import type { HealthRecord } from "../diagnosis/rules/diagnosis-facts.ts";
+import {
+  type Advice,
+  afterRefusal,
+  bucketCopy,
+  byHand,
+  type Command,
+  endingText,
+  followRefusals,
+  isAsleep,
+  type LedgerEntry,
+  lightsout,
+  listed,
+  type Problem,
+  type ProblemSource,
+  type RunOutcome,
+  type RunSummary,
+  type RuntimeContext,
+  type StoredEntry,
+} from "#events";
+import { healthRecord } from "../diagnosis/records.ts";
 import { upgradeObstacle } from "../upgrade/rules/upgrade-path.ts";
 import { findFailedRollouts } from "./failed-rollouts.ts";
 import type { Difference } from "./rules/differences.ts";
 import { type Proposal, readProposals, standingOf } from "./standing.ts";
 import { changing, differs, type Survey, type Surveyed, type Surveying } from "./survey.ts";
 import { type Kind, kinds, targetsOf } from "./targets.ts";
-import { bucketCopy } from "#events";
-import { healthRecord } from "../diagnosis/records.ts";
 
 /** The name under which these entries are kept. */
 export const driftSource = "drift";

@@ -1,21 +1,9 @@
-import {
-  approvalDecided,
-  createRecords,
-  type Json,
-  outcomeOfRun,
-  proposalSource,
-  type RunSummary,
-  readJournal,
-  runIdOf,
-  stableId,
-  type Worker,
-} from "#events";
+import { approvalDecided, outcomeOfRun, proposalSource, type RunSummary, readJournal, runIdOf, stableId, type Worker } from "#events";
 import { beginsWithinMs } from "./comparisons.ts";
-import { type Proposal, readProposals, type Standing, standingOf } from "./standing.ts";
+import { type Proposal, proposalRecord, readProposals, type Standing, standingOf } from "./standing.ts";
 import { isChanging, type Survey } from "./survey.ts";
 import { dataOf, eventOf, kinds, type Target, type Targets, targetsOf } from "./targets.ts";
 import { tokensIn } from "./tokens.ts";
-import { proposalRecord } from "./standing.ts";
 
 /** How many proposals are remembered whose targets are no longer declared. */
 const maxRemembered = 20;
@@ -42,8 +30,7 @@ export async function propose(survey: Survey, given: { proposes: boolean; isComp
   if (!spec) return;
   const made = { number: (last?.number ?? 0) + 1, kind: next.kind, covers: joined(next.targets), at: clock.now() };
   const proposal: Proposal = { ...made, run: runIdOf(site, spec.id, proposalSource(site), eventIdOf(made)) };
-  if ((await proposalRecord.put(store, String(made.number), proposal, 0)) !== undefined)
-    await send(proposal, next.targets, survey, worker);
+  if ((await proposalRecord.put(store, String(made.number), proposal, 0)) !== undefined) await send(proposal, next.targets, survey, worker);
 }
 
 const joined = (targets: readonly Target[]): string => [...new Set(targets.map(({ token }) => token))].join("");

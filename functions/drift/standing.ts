@@ -1,8 +1,7 @@
 import type { RunOutcome, RuntimeContext } from "#events";
+import { bucketCopy, machineRecord } from "#events";
 import { type Kind, kinds, type Target, type Targets } from "./targets.ts";
 import { tokensIn } from "./tokens.ts";
-import { bucketCopy } from "#events";
-import { machineRecord } from "#events";
 
 /** A rollout that Lightsout has proposed. It is stored before its event is sent. */
 export interface Proposal {

@@ -1,13 +1,11 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { Declared } from "#adapters/machineconfig/port.ts";
-import type { Build } from "#adapters/os/port.ts";
-import { completeKey, encodeToken, mapInSlices, type RunSummary, type RuntimeContext } from "#events";
+import { talosRecord } from "#adapters/os/port.ts";
+import { bucketCopy, completeKey, mapInSlices, type RunSummary, type RuntimeContext } from "#events";
 import type { Ports } from "../define.ts";
 import { readVersions } from "../operator/machine-versions.ts";
 import { followReports } from "./reports.ts";
 import { type Difference, differencesOf, type LastSeen } from "./rules/differences.ts";
-import { bucketCopy } from "#events";
-import { talosRecord } from "#adapters/os/port.ts";
 
 export type Surveying = Pick<Ports, "inventory" | "cluster" | "configs" | "policy">;
 

@@ -1,11 +1,11 @@
 import type { Cluster } from "#adapters/cluster/port.ts";
 import {
+  bucketCopy,
   type Controller,
   groupByPlace,
   lightsout,
-  type PowerSeen,
   type Problem,
-  powerKey,
+  powerRecord,
   type RuntimeContext,
   recordChanges,
   resyncMs,
@@ -16,11 +16,8 @@ import { maintenanceMarks } from "../cordons/rules/maintenance.ts";
 import type { Ports } from "../define.ts";
 import { nodeChanges } from "../fleet/node-changes.ts";
 import { answerOrReason } from "../probes/lost.ts";
-import { createFlashes } from "./records.ts";
+import { createFlashes, flashRecord } from "./records.ts";
 import { afterNode, type FlashRecord, flashOf, flashText } from "./rules/flash.ts";
-import { bucketCopy } from "#events";
-import { powerRecord } from "#events";
-import { flashRecord } from "./records.ts";
 
 const lastingMs = 60 * 60_000;
 const silentMs = 4 * 60_000;

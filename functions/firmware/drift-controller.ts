@@ -1,13 +1,13 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import {
+  bucketCopy,
   type Controller,
   encodeToken,
   explain,
   ignoreDeviceFailure,
   type LedgerEntry,
-  type PowerSeen,
   type Problem,
-  powerKey,
+  powerRecord,
   type RunSummary,
   type RuntimeContext,
   recordChanges,
@@ -16,12 +16,9 @@ import {
   withRest,
 } from "#events";
 import type { Ports } from "../define.ts";
-import { declarationOf, type FirmwareDrift, storeDrift } from "./drift-records.ts";
+import { declarationOf, type FirmwareDrift, firmwareDriftRecord, storeDrift } from "./drift-records.ts";
 import { driftProblems, unmatchedProblems } from "./problems.ts";
 import { compareFirmware } from "./read.ts";
-import { bucketCopy } from "#events";
-import { powerRecord } from "#events";
-import { firmwareDriftRecord } from "./drift-records.ts";
 
 const everyMs = 60_000;
 const readEveryMs = 60 * 60_000;
@@ -83,7 +80,7 @@ export function firmwareDriftController(runtime: RuntimeContext, ports: Pick<Por
         if (found.length === 0) return unmatched;
         const runs = (await picture.records<RunSummary>("runs")).values().map(({ value }) => value);
         const rolling = new Set(
-          runs.filter((run) => run.function === "firmware-rollout" && run.status !== "finished").map(({ machine }) => firmwareDriftRecord.key(machine.name)),
+          runs.filter((run) => run.function === "firmware-rollout" && run.status !== "finished").map(({ key }) => key),
         );
         const idle = rolling.has("cluster") ? [] : found.filter(({ machine }) => !rolling.has(machine.pool));
         return [...unmatched, ...driftProblems(idle)];

@@ -1,8 +1,7 @@
 import type { Machine } from "#adapters/inventory/port.ts";
-import { createRecords, type EventStore, encodeToken, present } from "#events";
+import { type EventStore, machineRecord, present } from "#events";
 import { tokenOf } from "../drift/tokens.ts";
 import type { FirmwareDifference } from "./rules/declared.ts";
-import { machineRecord } from "#events";
 
 /** The last comparison of a machine's firmware with its declaration. Kept in the bucket `seen`. */
 export interface FirmwareDrift {

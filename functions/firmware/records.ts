@@ -1,14 +1,11 @@
 import type { Powers } from "#adapters/power/port.ts";
-import { createRecords, type EventStore, encodeToken, isSameJson } from "#events";
+import { type EventStore, isSameJson, machineRecord } from "#events";
 import { afterReading, type FlashRecord } from "./rules/flash.ts";
-import { machineRecord } from "#events";
 
 export const flashRecord = machineRecord<FlashRecord>("seen", "flash.");
 
 /** An image that was held back at the gate may be sent much later, and its flash counts from then. */
 const sameFlashMs = 60_000;
-
-
 
 /** The firmware flashes that Lightsout started or saw. They outlast runs, restarts and a silent BMC. */
 export interface Flashes {

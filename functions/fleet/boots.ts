@@ -1,9 +1,15 @@
-import { createRecords, createSettings, type Drill, type EventStore, encodeToken, type HardwareSeen, type PowerSeen, powerKey } from "#events";
+import {
+  type BucketCopy,
+  createSettings,
+  type Drill,
+  type EventStore,
+  type HardwareSeen,
+  hardwareRecord,
+  machineRecord,
+  type PowerSeen,
+  powerRecord,
+} from "#events";
 import type { BootHardware } from "../recovery/rules/patience.ts";
-import { machineRecord } from "#events";
-import { type BucketCopy } from "#events";
-import { powerRecord } from "#events";
-import { hardwareRecord } from "#events";
 
 /** One start of a machine's operating system. */
 export interface Boot {
@@ -26,7 +32,6 @@ const kept = { all: 10, cold: 5 };
 
 /** The cold boots that say how long the machine needs now. */
 export const recentColdBoots = (boots: readonly Boot[]): readonly Boot[] => boots.filter(({ cold }) => cold).slice(-kept.cold);
-
 
 /** A machine's recent boots, the newest last. */
 export const bootsIn = (seen: BucketCopy<"seen"> | undefined, machine: string, drill: Drill | undefined): readonly Boot[] =>

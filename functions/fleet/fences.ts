@@ -1,6 +1,4 @@
-import { createRecords, type EventStore, encodeToken } from "#events";
-import { machineRecord } from "#events";
-import { singleRecord } from "#events";
+import { type EventStore, machineRecord, singleRecord } from "#events";
 
 /** What outlasts the run that has fenced a machine. */
 export interface Fences {

@@ -1,5 +1,5 @@
 import type { Machine } from "#adapters/inventory/port.ts";
-import type { Build } from "#adapters/os/port.ts";
+import { type Build, talosRecord } from "#adapters/os/port.ts";
 import {
   builtinTypeOf,
   createBus,
@@ -9,7 +9,6 @@ import {
   driftFound,
   driftGone,
   type EventStore,
-  encodeToken,
   hasActed,
   type LedgerEntry,
   readJournal,
@@ -25,7 +24,6 @@ import { longestBoot } from "../recovery/rules/patience.ts";
 import { targetIn } from "../rules/journals.ts";
 import { readBoots, recentColdBoots } from "./boots.ts";
 import { readLastConfigChange } from "./config-changes.ts";
-import { talosRecord } from "#adapters/os/port.ts";
 
 /** What happened to machines before, as far back as events are kept. */
 export interface History {

@@ -3,35 +3,29 @@ import type { Machine } from "#adapters/inventory/port.ts";
 import type { Load } from "#adapters/scheduling/port.ts";
 import {
   activeSettings,
+  bucketCopy,
   type Claim,
   covers,
   createRuns,
-  gpusKey,
+  gpusRecord,
   type Incident,
   type LedgerEntry,
   latestPower,
-  type MachineGpus,
-  type PowerSeen,
+  machineToken,
   powerReadSince,
+  powerRecord,
   type RunSummary,
   type RuntimeContext,
   settingsOf,
 } from "#events";
-import type { Baseline } from "../baseline/rules/baseline.ts";
+import { baselineRecord } from "../baseline/records.ts";
 import type { Ports } from "../define.ts";
-import type { HealthRecord } from "../diagnosis/rules/diagnosis-facts.ts";
-import type { RepairRecord } from "../repair/rules/repair.ts";
+import { healthRecord } from "../diagnosis/records.ts";
+import { repairRecord } from "../repair/records.ts";
 import { annotationText } from "../rules/holds.ts";
 import { waitsForPerson } from "./fleet.ts";
 import { readPhases } from "./read-fleet.ts";
 import { type MachineFacts, marksLeft } from "./status.ts";
-import { bucketCopy } from "#events";
-import { machineToken } from "#events";
-import { powerRecord } from "#events";
-import { gpusRecord } from "#events";
-import { healthRecord } from "../diagnosis/records.ts";
-import { repairRecord } from "../repair/records.ts";
-import { baselineRecord } from "../baseline/records.ts";
 
 /** What the caller has read already. */
 interface Known {

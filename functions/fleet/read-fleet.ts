@@ -4,20 +4,19 @@ import type { Scheduling, Template } from "#adapters/scheduling/port.ts";
 import {
   activeSettings,
   batteryBackRequested,
+  bucketCopy,
   builtinTypeOf,
   createPause,
   createRuns,
   encodeToken,
-  gpusKey,
+  gpusRecord,
   holdsCovering,
   isAsleep,
   type LedgerEntry,
   listed,
-  type MachineGpus,
   milliseconds,
-  type PowerSeen,
   personText,
-  powerKey,
+  powerRecord,
   type RunSummary,
   type RuntimeContext,
   settingsOf,
@@ -33,9 +32,6 @@ import { type Fleet, isSleep, type MachineState, type Member, type Pool, takesPo
 import { demandsIn, type Learned, learnedKey, openRequests, type PlannedWakes, wakesKey } from "./records.ts";
 import { leftAlone } from "./restrictions.ts";
 import { onBattery, type Supply } from "./supplies.ts";
-import { bucketCopy } from "#events";
-import { powerRecord } from "#events";
-import { gpusRecord } from "#events";
 
 /** What the fleet is read from. */
 export interface ScalingSources {
@@ -150,8 +146,7 @@ function memberOf(machine: Machine, scale: Scale | undefined, site: Site): Membe
 
 /** Whether a GPU of the machine is set aside, or its repair was interrupted. */
 const takesNoGpuPods = ({ left, machine }: LedgerEntry, { seen }: Site): boolean =>
-  setAside(gpusRecord.in(seen, machine)).length > 0 ||
-  left?.obligations.some(({ kind }) => kind === "no-gpu-pods") === true;
+  setAside(gpusRecord.in(seen, machine)).length > 0 || left?.obligations.some(({ kind }) => kind === "no-gpu-pods") === true;
 
 /** What a machine offers while it takes no GPU pods, so that none wakes it. */
 function withoutGpus({ labels, room, ...rest }: Template): Template {

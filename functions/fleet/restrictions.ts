@@ -14,9 +14,8 @@ import {
   lastDisruption,
   offSince,
   oldEtcdText,
-  type PowerSeen,
   personText,
-  powerKey,
+  powerRecord,
   readJournal,
   type Settings,
   switchedOffBy,
@@ -27,7 +26,6 @@ import { createRemovals, type Removals } from "../removal/records.ts";
 import { annotationText, holdText, isCorrectable } from "../rules/holds.ts";
 import { createFences, type Fences } from "./fences.ts";
 import { createTrials, type Trials } from "./trials.ts";
-import { powerRecord } from "#events";
 
 /** Which machines must be left alone or are meant to be off. Functions that work on many machines skip them. */
 export interface MachineRestrictions {

@@ -1,5 +1,4 @@
-import { createRecords, type EventStore, encodeToken } from "#events";
-import { machineRecord } from "#events";
+import { type EventStore, machineRecord } from "#events";
 
 /** Talos reverts a configuration on trial after this time. */
 export const trialMinutes = 5;

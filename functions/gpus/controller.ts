@@ -1,19 +1,18 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import {
-  alertsKey,
+  alertsRecord,
+  bucketCopy,
   type Controller,
   type ControllerContext,
   createGpuRecords,
   encodeToken,
   explain,
   type Gpu,
-  gpusKey,
+  gpusRecord,
   ignoreDeviceFailure,
   isDeviceFailure,
-  isGpusKey,
   jittered,
   type LedgerEntry,
-  type MachineGpus,
   openFaults,
   type Round,
   type RuntimeContext,
@@ -25,9 +24,6 @@ import { addStreamed, withSerials } from "./faults.ts";
 import { bootOf } from "./inspect.ts";
 import { readKernelLine, type Sighting } from "./kernel-log.ts";
 import { lacksOf } from "./offered.ts";
-import { bucketCopy } from "#events";
-import { alertsRecord } from "#events";
-import { gpusRecord } from "#events";
 
 /** How often the machines are divided among the workers, and their Nodes compared. */
 const roundMs = 20_000;

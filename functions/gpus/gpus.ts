@@ -1,8 +1,7 @@
-import { type Clock, createGpuRecords, type EventStore, gpusKey, type MachineGpus } from "#events";
+import { type Clock, createGpuRecords, type EventStore, gpusRecord, type MachineGpus } from "#events";
 import { changeFaults } from "./faults.ts";
 import { createInspect, type InspectPorts } from "./inspect.ts";
 import type { Gpus } from "./port.ts";
-import { gpusRecord } from "#events";
 
 /** @param options.picture the store as the fleet picture has it. Default: the store itself. */
 export function createGpus(options: {

@@ -1,7 +1,6 @@
 import type { VendorReport } from "#adapters/operator/port.ts";
-import { createRecords, type EventStore, encodeToken, type GpuRepair, isGpuRepair } from "#events";
+import { type EventStore, type GpuRepair, isGpuRepair, machineRecord } from "#events";
 import { startsSince } from "../repair/repairs.ts";
-import { machineRecord } from "#events";
 
 /** A label of NVSentinel that asks for a reboot, and the boot in which Lightsout first saw it. Any later boot fulfils it. */
 export interface RebootRequest {

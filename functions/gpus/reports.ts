@@ -1,11 +1,10 @@
 import type { GpuReport, NodeView } from "#adapters/cluster/port.ts";
-import { alertsKey, type EventStore, type GpuSign, type MachineGpus, stableId, withTimeout } from "#events";
+import { alertsRecord, type EventStore, type GpuSign, type MachineGpus, stableId, withTimeout } from "#events";
 import type { Ports } from "../define.ts";
 import { pciAddress, type Sighting, signText } from "./kernel-log.ts";
 import { lacksOf, nodeWithGpus, startMs } from "./offered.ts";
 import type { GpuHint } from "./port.ts";
 import { judgeSign } from "./rules/gpu-verdict.ts";
-import { alertsRecord } from "#events";
 
 // The signs that do not come from the kernel's log.
 

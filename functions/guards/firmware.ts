@@ -11,9 +11,8 @@ import {
   hasActed,
   isEventOf,
   lightsout,
-  type PowerSeen,
-  powerKey,
   powerOffRequested,
+  powerRecord,
   switchesOff,
 } from "#events";
 import type { Ports } from "../define.ts";
@@ -23,7 +22,6 @@ import { changesFirmware } from "../firmware/rules/journal.ts";
 import { answerOrReason } from "../probes/lost.ts";
 import { byOperator, isHardOrder, isPreflight, isShedding, preparesStop, recovers, revives, stopsOrRestarts } from "../rules/acts.ts";
 import { type Answer, allow, held, wait } from "../rules/verdict.ts";
-import { powerRecord } from "#events";
 
 /** Acts after which the firmware may apply a staged update. */
 const startsBoot: readonly ActVerb[] = ["power-on", "mains-on", "reset", "os-reboot", "os-reset", "rollback"];

@@ -1,4 +1,4 @@
-import { type Clock, cached, createStorms, type Guard, type GuardSources, type PowerSeen, powerKey } from "#events";
+import { type Clock, cached, createStorms, type Guard, type GuardSources, powerRecord } from "#events";
 import type { Ports } from "../define.ts";
 import { drillLapsed } from "../fleet/drills.ts";
 import { repairsGpus } from "../gpus/rules/gpu-repair.ts";
@@ -29,7 +29,6 @@ import { followLosses, repeatGuard } from "./suspect-workload.ts";
 import { trustGuard } from "./trust.ts";
 import { wattsGuard } from "./watts.ts";
 import { petGuard, selfProtectionGuard } from "./workloads.ts";
-import { powerRecord } from "#events";
 
 /** After one guard has waited for an answer in vain, the other guards do not ask for this long. */
 const silenceMs = 5000;
@@ -88,8 +87,7 @@ export function createGuards(
       power: ports.power,
       node,
       undrilled: (machine) => drillLapsed(machine, settings, ports),
-      lastReported: async (machine) =>
-        (await powerRecord.get(runtime.store, machine))?.bmc?.identity,
+      lastReported: async (machine) => (await powerRecord.get(runtime.store, machine))?.bmc?.identity,
       attested: async (machine) => (await settings.attestation(machine, now())) !== undefined,
     }),
     ...(ports.inventory.machines().some(({ mains }) => mains) ? [mainsGuard(ports)] : []),

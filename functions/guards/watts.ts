@@ -1,13 +1,14 @@
 import {
   type ActIntent,
   type ActVerb,
+  bucketCopy,
   cached,
   createRecords,
   filterAsync,
   type Guard,
   lastAct,
   type PowerSeen,
-  powerKey,
+  powerRecord,
   type RuntimeContext,
   switchesOff,
   switchesOn,
@@ -18,8 +19,6 @@ import type { Ports } from "../define.ts";
 import { wakesFirst } from "../rules/acts.ts";
 import { type Answer, allow, wait } from "../rules/verdict.ts";
 import { createWattsBudget, peakWatts, type WattsLimits } from "../rules/watts.ts";
-import { bucketCopy } from "#events";
-import { powerRecord } from "#events";
 
 /** A machine's reserved part of the limit. A machine with a share counts as on, whatever was last seen of its power. */
 interface Share {
@@ -95,9 +94,7 @@ export function wattsGuard(
     clock,
     async () => {
       const seen = await bucketCopy(picture, "seen");
-      const found = await filterAsync(await stored(), (share) =>
-        isNeedless(share, powerRecord.in(seen, share.machine)).catch(() => false),
-      );
+      const found = await filterAsync(await stored(), (share) => isNeedless(share, powerRecord.in(seen, share.machine)).catch(() => false));
       const runOf = new Map(found.map(({ machine, run }) => [machine, run]));
       if (found.length > 0) await change((shares) => shares.filter(({ machine, run }) => runOf.get(machine) !== run));
     },

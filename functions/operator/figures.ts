@@ -8,7 +8,17 @@ import {
   type Words,
   wordFor,
 } from "#adapters/operator/port.ts";
-import { activeSettings, cached, controllerHealth, createAttention, createRuns, explain, mapInSlices, powerReadSince } from "#events";
+import {
+  activeSettings,
+  bucketCopy,
+  cached,
+  controllerHealth,
+  createAttention,
+  createRuns,
+  explain,
+  mapInSlices,
+  powerReadSince,
+} from "#events";
 import type { Member } from "../fleet/fleet.ts";
 import { type MachineFacts, statusOf } from "../fleet/status.ts";
 import { durationsOf } from "../outages/durations.ts";
@@ -20,7 +30,6 @@ import { listGpus } from "./gpus.ts";
 import { hardwareOf } from "./hardware.ts";
 import { readShownFacts } from "./shown-facts.ts";
 import type { Tally } from "./tally.ts";
-import { bucketCopy } from "#events";
 
 interface Sources extends FleetSources, Pick<OperatorApi, "configs"> {
   readonly stopFile: () => string | undefined;

@@ -5,6 +5,7 @@ import type { HardwareRow } from "#adapters/operator/port.ts";
 import type { TalosMachines } from "#adapters/os/port.ts";
 import type { Capability, Power } from "#adapters/power/port.ts";
 import {
+  bucketCopy,
   type Clock,
   cached,
   createRuns,
@@ -18,12 +19,12 @@ import {
   type PowerSeen,
   powerFailureOf,
   powerReadSince,
+  powerRecord,
   type Runs,
   type RuntimeContext,
   recordsIn,
 } from "#events";
 import type { Ports } from "../define.ts";
-import { keysOf } from "../fleet/keys.ts";
 import { canAskEtcd, etcdOf } from "../probes/etcd-picture.ts";
 import { hardwareOf } from "./hardware.ts";
 
@@ -73,7 +74,7 @@ export async function viewFleet(
   const store = withJournalsOnce(await picture.read());
   const records = recordsIn(store, clock, 0);
   const silent = new Map<string, PowerFailure>();
-  const seen = await picture.records<PowerSeen>("seen");
+  const seen = await bucketCopy(picture, "seen");
   const readAt = live ? new Date(clock.now()).toISOString() : await powerReadSince(store);
   const isStale = isPowerStale(readAt, clock.now());
   const keep: typeof recent = live ? memoize : recent;
@@ -81,7 +82,7 @@ export async function viewFleet(
     const { bmc, mains } = ports.inventory.machine(machine);
     // What was read of a machine without a BMC or outlets is a person's word.
     if (live || !(bmc ?? mains)) return askedOnce(ports.power.of(machine, "to-show"), silent);
-    const last = isStale ? undefined : seen.get(keysOf(machine).power)?.value;
+    const last = isStale ? undefined : powerRecord.in(seen, machine);
     if (last?.silent) silent.set(machine, last.silent);
     // Only a silent BMC may be asked, for an attestation. The others need no reads of low priority, which take memory.
     const power = last?.silent ? ports.power.of(machine, "to-show") : ports.power.of(machine);
@@ -89,7 +90,7 @@ export async function viewFleet(
   });
   const failureOf = (machine: string): PowerFailure | undefined => {
     // `powerOf` notes that a BMC is silent, and callers may ask this before they ask for the power.
-    if (seen.get(keysOf(machine).power)?.value.silent) powerOf(machine);
+    if (powerRecord.in(seen, machine)?.silent) powerOf(machine);
     return silent.get(machine);
   };
   const asking = forEachConcurrently(live ? machines : [], liveAtOnce, async (machine) => {

@@ -2,20 +2,19 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import { isIn, type Machine, machinesNamed } from "#adapters/inventory/port.ts";
 import type { GpuFaultRow, GpuFilter, GpuList, GpuRow } from "#adapters/operator/port.ts";
 import {
+  bucketCopy,
   createGpuRecords,
   createPause,
   faultsOfGpu,
   type Gpu,
   type GpuFault,
-  gpusKey,
+  gpusRecord,
   type MachineGpus,
   type RuntimeContext,
 } from "#events";
 import type { Ports } from "../define.ts";
 import { causeCodeOf, judgeFault, needsRepair } from "../gpus/rules/gpu-verdict.ts";
 import { xidSource } from "../gpus/rules/xids.ts";
-import { bucketCopy } from "#events";
-import { gpusRecord } from "#events";
 
 const iso = (ms: number) => new Date(ms).toISOString();
 

@@ -1,19 +1,12 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { HardwareRow } from "#adapters/operator/port.ts";
-import { type HardwareSeen, type PartHealth, type PowerSeen, worstHealth } from "#events";
-import { type BucketCopy } from "#events";
-import { powerRecord } from "#events";
-import { hardwareRecord } from "#events";
+import { type BucketCopy, hardwareRecord, type PartHealth, powerRecord, worstHealth } from "#events";
 
 /** A reading is stale when two in a row were missed. */
 const staleMs = 3 * 3_600_000;
 
 /** What is known of a machine's hardware; `undefined` until the BMC that it has now was read. */
-export function hardwareOf(
-  { bmc, name }: Pick<Machine, "bmc" | "name">,
-  seen: BucketCopy<"seen">,
-  now: number,
-): HardwareRow | undefined {
+export function hardwareOf({ bmc, name }: Pick<Machine, "bmc" | "name">, seen: BucketCopy<"seen">, now: number): HardwareRow | undefined {
   const last = hardwareRecord.in(seen, name);
   if (!bmc || !last || last.from !== powerRecord.in(seen, name)?.bmc?.from) return undefined;
   const { at, faults, firmware } = last;

@@ -8,6 +8,7 @@ import {
   explain,
   type Guard,
   isPlaceholderUuid,
+  machineToken,
   mapInSlices,
   memoize,
   personText,
@@ -26,7 +27,6 @@ import { createObjections } from "./objections.ts";
 import type { Objection } from "./preflight.ts";
 import { readShownFacts } from "./shown-facts.ts";
 import type { Recall, VerdictCache } from "./verdict-cache.ts";
-import { machineToken } from "#events";
 
 /** What `listMachines` needs. */
 export interface MachineListOptions extends FleetSources {

@@ -1,9 +1,8 @@
 import type { Machine } from "#adapters/inventory/port.ts";
-import { type Entry, encodeToken, type LedgerEntry, listed, type PowerSeen, powerKey, type RuntimeContext } from "#events";
+import { type Entry, encodeToken, type LedgerEntry, listed, powerRecord, type RuntimeContext } from "#events";
 import type { Ports } from "../define.ts";
 import { collected, fieldsOf } from "./screen/question.ts";
 import { actsToCome, type PlanSources } from "./screen/steps-to-come.ts";
-import { powerRecord } from "#events";
 
 type Sources = PlanSources & { readonly runtime: Pick<RuntimeContext, "picture">; readonly ports: Pick<Ports, "policy"> };
 

@@ -1,16 +1,13 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
-import { activeSettings, decodeToken, type Guard, isSameJson } from "#events";
-import { type FlashRecord, flashOf } from "../firmware/rules/flash.ts";
+import { activeSettings, bucketCopy, decodeToken, type Guard, isSameJson, machineToken, powerRecord } from "#events";
+import { flashRecord } from "../firmware/records.ts";
+import { flashOf } from "../firmware/rules/flash.ts";
 import { isSameNode } from "../fleet/node-changes.ts";
 import type { MachineFacts } from "../fleet/status.ts";
 import { cannotBeCut } from "../rules/ways.ts";
 import type { FleetView } from "./fleet-view.ts";
 import { createPreflight, type Objection, type Prospect } from "./preflight.ts";
-import { bucketCopy } from "#events";
-import { machineToken } from "#events";
-import { powerRecord } from "#events";
-import { flashRecord } from "../firmware/records.ts";
 
 /**
  * What can change a guard's verdict about a machine that `isSteady` accepts.

@@ -1,14 +1,24 @@
 import type { Cluster, NodeView } from "#adapters/cluster/port.ts";
-import { type Bucket, type Controller, type ControllerContext, decodeToken, isPowerKey, isSameJson, type Round, type RunSummary, type RuntimeContext, type Stop } from "#events";
+import {
+  type Bucket,
+  type Controller,
+  type ControllerContext,
+  decodeToken,
+  isSameJson,
+  powerRecord,
+  type Round,
+  type RunSummary,
+  type RuntimeContext,
+  type Stop,
+} from "#events";
 import type { Ports } from "../define.ts";
+import { healthRecord } from "../diagnosis/records.ts";
 import { readFacts } from "../fleet/read-facts.ts";
 import { createRecorder } from "./recorder.ts";
 import { coverageKey, coverageRecords, readOutageLog } from "./records.ts";
 import { withNode } from "./rules/machine-log.ts";
 import { heartbeatMs, staleMs, withWatched } from "./rules/spans.ts";
 import { createSightings, type Sighting } from "./sightings.ts";
-import { powerRecord } from "#events";
-import { healthRecord } from "../diagnosis/records.ts";
 
 const atOnce = 8;
 /** Limits the memory for a machine that flaps while the store is down. */

@@ -1,18 +1,9 @@
-import {
-  type Controller,
-  type ControllerContext,
-  createRecords,
-  ignoreDeviceFailure,
-  isSameJson,
-  type Problem,
-  type RuntimeContext,
-} from "#events";
+import { type Controller, type ControllerContext, ignoreDeviceFailure, isSameJson, type Problem, type RuntimeContext } from "#events";
 import type { Ports } from "../define.ts";
 import { patternRow, problemsOfPatterns } from "./problems.ts";
-import { coverageKey, type PatternsRecord, readOutageLog } from "./records.ts";
+import { coverageKey, patternsRecord, readOutageLog } from "./records.ts";
 import type { OutageRecord } from "./rules/outage.ts";
 import { countedOutages, findPatterns, sharedTraits, stableWorkload } from "./rules/patterns.ts";
-import { patternsRecord } from "./records.ts";
 
 const maxStored = 100;
 const settleMs = 3 * 60_000;

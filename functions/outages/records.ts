@@ -1,7 +1,6 @@
 import type { CrashEvidence, OutagePattern } from "#adapters/operator/port.ts";
-import { createRecords, type EventStore, encodeToken, type Records, type RuntimeContext } from "#events";
+import { createRecords, type EventStore, encodeToken, type Records, type RuntimeContext, singleRecord } from "#events";
 import type { Coverage, MachineLog, OutageRecord } from "./rules/outage.ts";
-import { singleRecord } from "#events";
 
 // The log has its own bucket, because controllers scan all of `seen`.
 

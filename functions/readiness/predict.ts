@@ -1,16 +1,24 @@
 import type { Readiness } from "#adapters/operator/port.ts";
-import { controllerHealth, failedRevival, isBroken, nodeLost, type PowerFailure, type ProblemKind, pausesIn, worstVerdict } from "#events";
+import {
+  type BucketCopy,
+  bucketCopy,
+  controllerHealth,
+  failedRevival,
+  isBroken,
+  nodeLost,
+  type PowerFailure,
+  type ProblemKind,
+  pausesIn,
+  worstVerdict,
+} from "#events";
 import { lastEtcdReading } from "../control-plane/records.ts";
 import { trustNow } from "../fleet/restrictions.ts";
 import { type MachineFacts, shouldServe } from "../fleet/status.ts";
-import { isOnTrial, type Trial } from "../fleet/trials.ts";
+import { isOnTrial, type Trial, trialRecord } from "../fleet/trials.ts";
 import type { FleetView } from "../operator/fleet-view.ts";
 import type { Objection } from "../operator/preflight.ts";
 import { controlPlanesOf } from "../probes/etcd-picture.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
-import { bucketCopy } from "#events";
-import { type BucketCopy } from "#events";
-import { trialRecord } from "../fleet/trials.ts";
 
 /** A guard's objection, or a dependency that has failed. */
 interface Obstacle extends Pick<Objection, "reason" | "says"> {

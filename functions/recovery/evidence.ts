@@ -1,7 +1,6 @@
-import { createRecords, type EventStore, encodeToken } from "#events";
+import { type EventStore, machineRecord } from "#events";
 import { readBoots, readFirmware } from "../fleet/boots.ts";
 import type { Calibration, SignalRecord, Verdict } from "./rules/evidence.ts";
-import { machineRecord } from "#events";
 
 /** What this instance has seen of a machine since its lease became late. */
 export interface Suspect {

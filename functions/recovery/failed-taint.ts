@@ -1,7 +1,6 @@
 import { lightsout, type Problem, type RuntimeContext } from "#events";
 import { listAdmission } from "../cordons/problems.ts";
 import type { Ports } from "../define.ts";
-import { type FailedTaint } from "../fleet/fences.ts";
 import { failedTaintRecord } from "../fleet/fences.ts";
 
 const hourMs = 3_600_000;

@@ -1,7 +1,5 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
-import { encodeToken, type LedgerEntry, lightsout, type Problem, type ProblemSource, type RuntimeContext } from "#events";
-import type { SignalRecord } from "./rules/evidence.ts";
-import { bucketCopy } from "#events";
+import { bucketCopy, encodeToken, type LedgerEntry, lightsout, type Problem, type ProblemSource, type RuntimeContext } from "#events";
 import { signalRecord } from "./evidence.ts";
 
 /** Lists the machines that have outlived a proof of off, for as long as they are quarantined. */

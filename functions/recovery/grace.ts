@@ -1,5 +1,4 @@
-import { createRecords, type EventStore, humanDuration } from "#events";
-import { singleRecord } from "#events";
+import { type EventStore, humanDuration, singleRecord } from "#events";
 
 /** A kubelet renews its lease every 10 s, so a shorter silence shows nothing. */
 export const leastGraceMs = 15_000;
@@ -26,5 +25,4 @@ export async function noteGrace(store: Pick<EventStore, "kv">, grace: Grace): Pr
   await graceRecord.change(store, () => grace);
 }
 
-export const readGrace = (store: Pick<EventStore, "kv">): Promise<Grace | undefined> =>
-  graceRecord.get(store);
+export const readGrace = (store: Pick<EventStore, "kv">): Promise<Grace | undefined> => graceRecord.get(store);

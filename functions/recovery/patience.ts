@@ -1,9 +1,7 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
-import { type Duration, milliseconds, type RuntimeContext, settingsOf } from "#events";
+import { type BucketCopy, bucketCopy, type Duration, milliseconds, type RuntimeContext, settingsOf } from "#events";
 import { bootsIn, firmwareIn, recentColdBoots } from "../fleet/boots.ts";
 import { learnPatience } from "./rules/patience.ts";
-import { bucketCopy } from "#events";
-import { type BucketCopy } from "#events";
 
 type Records = ReadonlyMap<string, { readonly value: unknown }>;
 

@@ -1,5 +1,6 @@
 import type { Cluster, Picture } from "#adapters/cluster/port.ts";
 import {
+  bucketCopy,
   type Controller,
   type ControllerContext,
   ignoreDeviceFailure,
@@ -9,11 +10,8 @@ import {
   resyncMs,
 } from "#events";
 import type { ProbePorts } from "../probes/lost.ts";
-import { type Evidence } from "./evidence.ts";
+import { type Evidence, signalRecord } from "./evidence.ts";
 import { findFalseProofs } from "./false-proofs.ts";
-import type { SignalRecord } from "./rules/evidence.ts";
-import { bucketCopy } from "#events";
-import { signalRecord } from "./evidence.ts";
 
 /** A stage can still advance soon after a boot. Later, only a cleared log or a restart of the BMC changes the signal. */
 const againMs = { first: 120_000, later: 3_600_000 };

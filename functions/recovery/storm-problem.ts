@@ -1,8 +1,6 @@
-import { lightsout, type Problem, type RuntimeContext, type Storm } from "#events";
-import type { HealthRecord } from "../diagnosis/rules/diagnosis-facts.ts";
-import { fleet, inCommon, type Outage, type StormLimits } from "../rules/storms.ts";
-import { bucketCopy } from "#events";
+import { bucketCopy, lightsout, type Problem, type RuntimeContext, type Storm } from "#events";
 import { healthRecord } from "../diagnosis/records.ts";
+import { fleet, inCommon, type Outage, type StormLimits } from "../rules/storms.ts";
 
 /** Describes a storm, with what its machines have in common. Machines whose Talos still answers have lost neither power nor network. */
 export async function stormProblem(

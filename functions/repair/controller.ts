@@ -1,11 +1,12 @@
 import type { Cluster, NodeView } from "#adapters/cluster/port.ts";
 import { causeText, type Diagnosis } from "#adapters/operator/port.ts";
 import {
+  bucketCopy,
   type Claim,
   type Controller,
   type EventDefinition,
   encodeToken,
-  gpusKey,
+  gpusRecord,
   type LedgerEntry,
   type MachineGpus,
   type Round,
@@ -19,20 +20,16 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 import { nodeChanges } from "../fleet/node-changes.ts";
-import { isOnTrial, type Trial } from "../fleet/trials.ts";
+import { isOnTrial, trialRecord } from "../fleet/trials.ts";
 import { gpuNeedOf, trackRequest } from "../gpus/repair-needs.ts";
-import { type RebootRequest } from "../gpus/repairs.ts";
+import { rebootRequestRecord } from "../gpus/repairs.ts";
 import { repairsGpus } from "../gpus/rules/gpu-repair.ts";
 import { seriousFaults } from "../gpus/rules/gpu-storms.ts";
 import { isClusterOnly } from "../rules/precedence.ts";
 import { type DueRepair, publishIfDue } from "./need.ts";
+import { repairRecord } from "./records.ts";
 import { attemptsFor, decideRepair, type RepairRecord, repairsSick } from "./rules/repair.ts";
 import { keepSickStorms } from "./storms.ts";
-import { bucketCopy } from "#events";
-import { gpusRecord } from "#events";
-import { repairRecord } from "./records.ts";
-import { trialRecord } from "../fleet/trials.ts";
-import { rebootRequestRecord } from "../gpus/repairs.ts";
 
 type Watching = Pick<Ports, "inventory" | "cluster" | "talos" | "diagnoses" | "gpus" | "gpuRepairs" | "policy">;
 
@@ -83,7 +80,7 @@ function createRound(runtime: RuntimeContext, ports: Watching) {
     const look = async ([machine, node]: readonly [string, NodeView | undefined]) => {
       const key = encodeToken(machine);
       const entry = ledger.get(key)?.value;
-const record = gpusRecord.in(seen, machine);
+      const record = gpusRecord.in(seen, machine);
       const stored = rebootRequestRecord.in(seen, machine);
       // The request of a lost machine is noted all the same, so that its recovery fulfils it.
       const known = { entry, record, request: node && (await trackRequest(machine, node, stored, clock.now(), ports)) };

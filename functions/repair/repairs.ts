@@ -2,7 +2,6 @@ import type { Diagnosis } from "#adapters/operator/port.ts";
 import {
   type ActVerb,
   builtinTypeOf,
-  createRecords,
   createRuns,
   type EventStore,
   isSickRepair,
@@ -11,8 +10,8 @@ import {
   readJournal,
   switchesOff,
 } from "#events";
-import { type Attempt, attemptsFor, type RepairRecord } from "./rules/repair.ts";
 import { repairRecord } from "./records.ts";
+import { type Attempt, attemptsFor, type RepairRecord } from "./rules/repair.ts";
 
 /** What the store keeps for the repairs of sick machines. Each change may be repeated. */
 export interface Repairs {

@@ -2,12 +2,12 @@ import type { Machine } from "#adapters/inventory/port.ts";
 import {
   batteryBackRequested,
   batteryOffRequested,
+  bucketCopy,
   encodeToken,
   forEachConcurrently,
   type LedgerEntry,
   milliseconds,
-  type PowerSeen,
-  powerKey,
+  powerRecord,
   type Worker,
 } from "#events";
 import type { Ports } from "../define.ts";
@@ -15,8 +15,6 @@ import { bootTimeout } from "../probes/lost.ts";
 import { stagesOf } from "../rules/stages.ts";
 import { createOrders, endedAs, hasEnded, isFrozen, type Order, obstacle, type Stuck, stuckOf } from "./orders.ts";
 import { batteryReason, dueSince, type UpsSeen } from "./rules/battery.ts";
-import { bucketCopy } from "#events";
-import { powerRecord } from "#events";
 
 /** What is known in one round of the watcher. */
 export interface Round {

@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { createIncidents } from "#events/incidents.ts";
 import { createLedger } from "#events/ledger.ts";
 import check from "#functions/check.ts";
+import { checksRecord } from "#functions/checks/records.ts";
 import { createRestrictions } from "#functions/fleet/restrictions.ts";
 import nodeLost from "#functions/node-lost.ts";
 import { passingChecks } from "#functions/testing/checks.ts";
@@ -9,7 +10,6 @@ import { crashEverywhere, createFakeWorld } from "#functions/testing/mod.ts";
 import { load } from "./checks.ts";
 import { machine, notTheSameLookAgain } from "./everywhere.ts";
 import { guardsOf, untouched } from "./rig.ts";
-import { checksRecord } from "#functions/checks/records.ts";
 
 const job = { ...load, when: ["recovery"], within: "20s" };
 

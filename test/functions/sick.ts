@@ -1,6 +1,6 @@
-import { type EventStore } from "#events";
-import type { FakeWorld, SicknessKind, SicknessOptions } from "#functions/testing/mod.ts";
+import type { EventStore } from "#events";
 import { healthRecord } from "#functions/diagnosis/records.ts";
+import type { FakeWorld, SicknessKind, SicknessOptions } from "#functions/testing/mod.ts";
 
 /** Makes a machine sick, and records it as the watcher of diagnoses would have. For tests that run no watchers. */
 export async function fallSick(

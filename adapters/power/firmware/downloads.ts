@@ -2,9 +2,8 @@ import { createHash, randomBytes } from "node:crypto";
 import { pipeline } from "node:stream/promises";
 import type { HttpBindings } from "@hono/node-server";
 import { RESPONSE_ALREADY_SENT } from "@hono/node-server/utils/response";
-import { type Clock, createRecords, encodeToken, explain, type Kv, present } from "#events";
+import { type Clock, explain, type Kv, machineRecord, present } from "#events";
 import { type CheckedImage, checkImage, imageName, streamImage } from "./image.ts";
-import { machineRecord } from "#events";
 
 /** Firmware images that BMCs may download. Offers are in the store, so every instance serves them, also after a restart. */
 export interface Downloads {
@@ -56,7 +55,9 @@ export function createDownloads({ clock, kv, url }: { clock: Clock; kv: Kv; url:
     if (method === "HEAD") return new Response(null, { headers });
     // A failed write of the progress must not break the download.
     const note = async (status: Partial<DownloadStatus>): Promise<void> => {
-      await offerRecord.change({ kv }, machine, (now) => (now?.digest === digest ? { ...now, ...status } : undefined)).catch(() => undefined);
+      await offerRecord
+        .change({ kv }, machine, (now) => (now?.digest === digest ? { ...now, ...status } : undefined))
+        .catch(() => undefined);
     };
     try {
       // This instance may have another file at that path, of which nothing must be sent.

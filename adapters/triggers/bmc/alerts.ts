@@ -1,8 +1,6 @@
-import { alertsKey, bmcAlerted, createRecords, harmless, type RuntimeContext, stableId } from "#events";
+import { alertsRecord, type BmcAlert, type BmcAlerts, bmcAlerted, harmless, type RuntimeContext, stableId } from "#events";
 import type { BmcEvent } from "../../power/port.ts";
 import { withoutTokens } from "./destinations.ts";
-import type { BmcAlert, BmcAlerts } from "./records.ts";
-import { alertsRecord } from "#events";
 
 const hourMs = 3_600_000;
 /** Per machine, severity and hour. So warnings cannot keep a critical event out. */

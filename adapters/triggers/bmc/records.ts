@@ -1,18 +1,16 @@
 import {
-  alertsKey,
-  encodeToken,
+  alertsRecord,
+  type BmcAlert,
+  bucketCopy,
   groupByPlace,
   lightsout,
   listed,
+  machineRecord,
   type Place,
   type Problem,
   type ProblemSource,
   type RuntimeContext,
 } from "#events";
-import { bucketCopy } from "#events";
-import { machineRecord } from "#events";
-import { alertsRecord } from "#events";
-import { type BmcAlert } from "#events";
 
 /** A machine whose BMC may hold a subscription of ours. Written to the bucket `seen` before one is created, and deleted after it is gone. */
 export interface Subscribed {

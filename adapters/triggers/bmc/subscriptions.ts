@@ -1,12 +1,11 @@
 import {
+  bucketCopy,
   type Controller,
-  createRecords,
   effectOf,
   explain,
   jittered,
   LightsoutError,
-  type PowerSeen,
-  powerKey,
+  powerRecord,
   type Round,
   type RuntimeContext,
   shareOf,
@@ -17,10 +16,7 @@ import { withLowPriority } from "../../power/governor.ts";
 import type { BmcEvents, Powers, Subscription } from "../../power/port.ts";
 import { raceAbort } from "../../race-abort.ts";
 import { type Destinations, withoutTokens } from "./destinations.ts";
-import { allSubscribed, type Subscribed } from "./records.ts";
-import { bucketCopy } from "#events";
-import { powerRecord } from "#events";
-import { subscribedRecord } from "./records.ts";
+import { allSubscribed, type Subscribed, subscribedRecord } from "./records.ts";
 
 export interface KeeperOptions {
   readonly runtime: Pick<RuntimeContext, "clock" | "log" | "picture" | "store" | "worker">;

@@ -1,5 +1,4 @@
 import type { BaselineKind } from "#adapters/operator/port.ts";
-import { encodeToken } from "#events";
 
 /** Something that a machine provides. */
 export interface Item {
@@ -56,6 +55,5 @@ export interface Baseline {
   readonly acceptedAt?: number;
   readonly gpuSetup?: { readonly is: string; readonly changedAt?: number };
 }
-
 
 export const isIgnored = ({ ignored = [] }: Baseline, { kind, name }: Item): boolean => ignored.includes(kind) || ignored.includes(name);

@@ -6,9 +6,8 @@ import {
   nodeReady,
   nodeSick,
   outcomeOf,
-  type PowerSeen,
   powerChanged,
-  powerKey,
+  powerRecord,
   type RuntimeContext,
   type StoredEvent,
   switchesOff,
@@ -18,7 +17,6 @@ import { readBoots } from "../../fleet/boots.ts";
 import { noticedMs } from "../../fleet/status.ts";
 import { sawReady } from "../../rules/journals.ts";
 import { everyMs, samplesOf } from "./history.ts";
-import { powerRecord } from "#events";
 
 type Span = readonly [from: number, to: number];
 

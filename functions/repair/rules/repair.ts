@@ -1,6 +1,6 @@
 import type { Inventory, Machine } from "#adapters/inventory/port.ts";
 import type { Diagnosis } from "#adapters/operator/port.ts";
-import { type Entry, encodeToken, isObject, type RepairLevel, repairLevels } from "#events";
+import { type Entry, isObject, type RepairLevel, repairLevels } from "#events";
 import { allowedLevels, nextLevel, type RestartLevel } from "../../rules/ladder.ts";
 
 /** One level that was tried. It is noted before its request is sent. */
@@ -19,7 +19,6 @@ export interface RepairRecord {
   readonly cause: string;
   readonly attempts: readonly Attempt[];
 }
-
 
 export const attemptsFor = (record: RepairRecord | undefined, cause: string): readonly Attempt[] =>
   record?.cause === cause ? record.attempts : [];

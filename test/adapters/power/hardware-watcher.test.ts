@@ -1,9 +1,8 @@
 import { expect, onTestFinished, test } from "vitest";
 import { unknownHardware } from "#adapters/power/hardware.ts";
 import { hardwareController } from "#adapters/power/hardware-watcher.ts";
-import { createMemoryStore, createWorker, encodeToken, LightsoutError, powerKey, runController } from "#events";
+import { createMemoryStore, createWorker, encodeToken, hardwareRecord, LightsoutError, powerKey, runController } from "#events";
 import { createFakeTime } from "#functions/testing/mod.ts";
-import { hardwareRecord } from "#events";
 
 const [minute, hour] = [60_000, 3_600_000];
 

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { powerController } from "#adapters/power/watcher.ts";
 import { createAlertPublisher } from "#adapters/triggers/bmc/alerts.ts";
-import { findInBmcEvents } from "#adapters/triggers/bmc/records.ts";
+import { findInBmcEvents, subscribedRecord } from "#adapters/triggers/bmc/records.ts";
 import { createRereads } from "#adapters/triggers/bmc/rereads.ts";
 import { bmcAlerted, type Clock, createMemoryStore, createSettings, createWorker, machineFoundOff } from "#events";
 import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
@@ -9,7 +9,6 @@ import { createRig } from "#test/adapters/power/redfish/rig.ts";
 import { post } from "#test/lab/redfish-events.ts";
 import { freePort } from "#test/peers/free-port.ts";
 import { createSite, eventually } from "./site.ts";
-import { subscribedRecord } from "#adapters/triggers/bmc/records.ts";
 
 async function prepare() {
   const rig = await createRig();

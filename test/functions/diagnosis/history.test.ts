@@ -1,10 +1,10 @@
 import { expect, test, vi } from "vitest";
 import { gpuFaultsDismissed, runController } from "#events";
 import { diagnosisController } from "#functions/diagnosis/controller.ts";
+import { healthRecord } from "#functions/diagnosis/records.ts";
 import gpuDismiss from "#functions/gpu-dismiss.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import { startSite } from "./site.ts";
-import { healthRecord } from "#functions/diagnosis/records.ts";
 
 test("a Node that flaps has one cause and one entry, across restarts and with two watchers, until it is steady", async () => {
   const site = await startSite({ machines: ["w"] });

@@ -5,6 +5,7 @@ import { keepAttention, runController } from "#events";
 import componentUpgrade from "#functions/component-upgrade.ts";
 import configApply from "#functions/config-apply.ts";
 import configRollout from "#functions/config-rollout.ts";
+import { healthRecord } from "#functions/diagnosis/records.ts";
 import { driftController } from "#functions/drift/controller.ts";
 import { standingOf } from "#functions/drift/standing.ts";
 import { targetsOf } from "#functions/drift/targets.ts";
@@ -14,7 +15,6 @@ import rollout from "#functions/rollout.ts";
 import upgrade from "#functions/upgrade.ts";
 import { controlPlanes } from "../clusters.ts";
 import { startRig } from "../rig.ts";
-import { healthRecord } from "#functions/diagnosis/records.ts";
 
 const functions = [rollout, upgrade, kubernetesUpgrade, componentUpgrade, configRollout, configApply, driftCheck];
 const workers = [{ name: "w-1" }, { name: "w-2" }];

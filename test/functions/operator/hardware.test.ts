@@ -1,9 +1,8 @@
 import { expect, test } from "vitest";
 import { machineTable } from "#adapters/cli/mod.ts";
-import { powerKey } from "#events";
+import { hardwareRecord, powerKey } from "#events";
 import { hardwareOf } from "#functions/operator/hardware.ts";
 import { machineRow } from "#test/adapters/http/operator.ts";
-import { hardwareRecord } from "#events";
 
 const at = "2026-01-01T00:00:00.000Z";
 const healthy = { supply: "ok", fan: "ok", memory: "ok", drive: "ok" };

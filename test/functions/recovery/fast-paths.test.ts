@@ -1,7 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { createRecords } from "#events";
+import { createRecords, hardwareRecord } from "#events";
 import { type FastSite, fastSite, name } from "./fast-site.ts";
-import { hardwareRecord } from "#events";
 
 describe.each([60, 300])("with %i s of POST", (post) => {
   test("a machine that is off loses its pods within 40 s, and stays off until you agree", async () => {

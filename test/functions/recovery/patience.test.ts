@@ -1,12 +1,11 @@
 import { expect, test } from "vitest";
-import { createRecords, milliseconds } from "#events";
+import { createRecords, hardwareRecord, milliseconds } from "#events";
 import drill from "#functions/drill.ts";
 import nodeLost from "#functions/node-lost.ts";
 import { explainMachine } from "#functions/operator/why.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import { learnPatience } from "#functions/recovery/rules/patience.ts";
 import { rack, startRig, untouched } from "../rig.ts";
-import { hardwareRecord } from "#events";
 
 const name = "gpu-02";
 const GiB = 2 ** 30;

@@ -1,12 +1,12 @@
 import fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { planEvent } from "#events";
+import { patternsRecord } from "#functions/outages/records.ts";
 import rollout from "#functions/rollout.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
 import { wavesOf } from "#functions/upgrade/rules/waves.ts";
 import upgrade from "#functions/upgrade.ts";
 import { lastOf, type Rig, startRig } from "../rig.ts";
-import { patternsRecord } from "#functions/outages/records.ts";
 
 const [from, to] = ["v1.13.9", "v1.14.0"];
 const site: readonly FakeMachineOptions[] = [
