@@ -15,9 +15,9 @@ import {
   wattsKey,
 } from "#events";
 import type { Ports } from "../define.ts";
-import { wakesFirst } from "../rules/acts.ts";
+import { isPreflight, wakesFirst } from "../rules/acts.ts";
 import { type Answer, allow, wait } from "../rules/verdict.ts";
-import { createWattsBudget, peakWatts, type WattsLimits } from "../rules/watts.ts";
+import { createWattsTally, peakWatts, type WattsLimits } from "../rules/watts.ts";
 
 /** A machine's reserved part of the limit. A machine with a share counts as on, whatever was last seen of its power. */
 interface Share {
@@ -66,18 +66,24 @@ export function wattsGuard(
       return found && including(shares, { machine: found.machine, run: found.run });
     });
 
-  /** Returns a function that says why the machine does not fit beside the shares and the machines that were not seen to be off. */
-  const judgeOf = async (machine: string) => {
+  /** Returns a function that counts the shares and the machines that were not seen to be off, except for one machine. */
+  const readTallies = async (except?: string) => {
     const [seen, drawn] = await Promise.all([picture.records<PowerSeen>("seen"), picture.records<Watts>("capacity")]);
     return (shares: readonly Share[]) => {
       const reserved = new Set(shares.map((share) => share.machine));
       const machines = inventory.machines().map(({ name, pool, rack, watts }) => {
-        const isOn = name !== machine && (reserved.has(name) || seen.get(powerKey(name))?.value.state !== "off");
+        const isOn = name !== except && (reserved.has(name) || seen.get(powerKey(name))?.value.state !== "off");
         return { name, pool, rack, isOn, most: peakWatts(watts, drawn.get(wattsKey(name))?.value.most) };
       });
-      return createWattsBudget(limits, machines)(machine);
+      return createWattsTally(limits, machines);
     };
   };
+  const readPreview = async (except?: string) => {
+    const shares = await filterAsync(await stored(), async (share) => share.returns ?? isInUse(share));
+    return { reserved: new Set(shares.map(({ machine }) => machine)), tally: (await readTallies(except))(shares) };
+  };
+  /** A list asks about every machine, and must not count the fleet for each. */
+  const readPreviewOfList = cached(clock, readPreview, askMs);
 
   const isNeedless = async (share: Share, seen: PowerSeen | undefined): Promise<boolean> => {
     if (!inventory.has(share.machine)) return true;
@@ -113,13 +119,16 @@ export function wattsGuard(
   };
 
   const reserve = async ({ machine, observed, run }: ActIntent): Promise<string | undefined> => {
-    const judge = await judgeOf(machine);
+    const tallyOf = await readTallies(machine);
     let veto: string | undefined;
     await change((shares) => {
       const own = shares.find((share) => share.machine === machine);
       // Somebody may have switched another machine on since this run got its share. Later shares yield, or two runs wait for each other.
       const place = own?.run === run ? shares.indexOf(own) : shares.length;
-      veto = own?.returns || observed.is === "done" ? undefined : judge(shares.filter(({ returns }, at) => returns ?? at < place));
+      veto =
+        own?.returns || observed.is === "done"
+          ? undefined
+          : tallyOf(shares.filter(({ returns }, at) => returns ?? at < place)).vetoOf(machine);
       return veto === undefined && own?.run !== run ? including(shares, { ...own, machine, run }) : undefined;
     });
     return veto;
@@ -128,11 +137,12 @@ export function wattsGuard(
   return {
     name: "watts",
     reserves: true,
-    async preview({ function: spec, machine, observed, verb }) {
+    async preview(intent) {
+      const { function: spec, machine, observed, verb } = intent;
       const cycles = spec.acts.some(cuts) && !wakesFirst({ function: spec });
       if (!switchesOn(verb) || observed.is === "done" || cycles) return allow("it needs no additional power");
-      const shares = await filterAsync(await stored(), async (share) => share.returns ?? isInUse(share));
-      return answer(shares.some((share) => share.machine === machine) ? undefined : (await judgeOf(machine))(shares));
+      const { reserved, tally } = await (isPreflight(intent) ? readPreviewOfList() : readPreview(machine));
+      return answer(reserved.has(machine) ? undefined : tally.vetoOf(machine));
     },
     async check(intent) {
       const { function: spec, machine, observed, run, verb } = intent;

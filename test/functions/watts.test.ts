@@ -3,6 +3,7 @@ import { powerController } from "#adapters/power/watcher.ts";
 import { type ActIntent, createMemoryStore, type EventStore, type GuardSources, powerKey, runController, wattsKey } from "#events";
 import { wattsGuard } from "#functions/guards/watts.ts";
 import powerOn from "#functions/power-on.ts";
+import { preflightRun } from "#functions/rules/acts.ts";
 import { createWattsBudget } from "#functions/rules/watts.ts";
 import { crashEverywhere, createFakeWorld, type FakeWorld } from "#functions/testing/mod.ts";
 import { notTheSameLookAgain } from "./everywhere.ts";
@@ -43,6 +44,19 @@ test("an unknown draw counts as the largest of the pool, or as 1,000 W, and each
   );
   expect([take("a"), take("c"), take("c")]).toEqual([undefined, undefined, undefined]);
   expect(take("d")).toContain("1000 W and the machines that are on in rack r2 may draw 600 W");
+});
+
+test("a list counts the fleet once, and judges each machine beside the others", async () => {
+  const { ports, runtime } = await start(900);
+  let counts = 0;
+  const machines = () => {
+    counts += 1;
+    return ports.inventory.machines();
+  };
+  const guard = wattsGuard({ limit: 900 }, runtime, { ...ports, inventory: { ...ports.inventory, machines } });
+  const says = [];
+  for (const name of ["a", "b", "c"]) says.push((await guard.preview({ ...intentOf(name), run: preflightRun })).says);
+  expect({ says, counts }).toEqual({ says: ["allow", "wait", "wait"], counts: 1 });
 });
 
 test("stores real changes of the draw, and ignores impossible readings", async () => {
