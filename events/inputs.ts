@@ -65,7 +65,7 @@ const followEvents = shareSubscription<EventStore, unknown>(async ({ log }, noti
 );
 
 /** Every new event. That includes the end of every run, also of one that was never in the index of open runs. */
-export const newEvents =
+const newEvents =
   (store: EventStore): Input =>
   (onChange) =>
     followEvents(store, onChange);
