@@ -5,15 +5,20 @@ import { batteryBackRequested, batteryOffRequested } from "../../catalogue/power
 import { runFinished } from "../../catalogue/run.ts";
 import { type Link, linksOf } from "../../chain.ts";
 import type { Clock } from "../../clock.ts";
-import type { StoredCloudEvent } from "../../define-event.ts";
+import { type StoredCloudEvent, stableId } from "../../define-event.ts";
 import { isRecovery } from "../../incidents.ts";
 import type { Blocked } from "../../journal.ts";
 import { isBuiltinThat } from "../../shadowing.ts";
 import type { BaseContext } from "../context.ts";
 import type { FunctionSpec } from "../function.ts";
 
-const maxDepth = 32;
-/** Runs per minute of one function: in one loop, for one key, and for all keys of a small fleet. */
+/** Consecutive runs of under a minute: if an event keeps coming back, and otherwise in a small fleet. */
+const maxDepth = { repeating: 32, any: 1000 };
+/** An event that a function has received this often in one chain is more than a retry or a duplicate in a list. */
+const maxRepeats = 8;
+/** Forgetting the counted events only delays the end of a loop. */
+const maxCounted = 20_000;
+/** Runs per minute of one function: in the branches of one loop, for one key, and for all keys of a small fleet. */
 const maxRate = { loop: 100, key: 300, total: 600 };
 /** The total may be exceeded for fewer minutes than this, because a burst is no loop. */
 const sustainedMinutes = 3;
@@ -30,14 +35,29 @@ export function createLoopLimits({ clock, specs }: Pick<BaseContext, "clock" | "
   const rates = createRates(clock);
   const endHooks = new Set(specs.filter(({ on }) => on === runFinished).map(({ id }) => id));
   const maxTotal = Math.max(maxRate.total, 2 * machines);
+  const maxLength = Math.max(maxDepth.any, 4 * machines);
+  const received = new Map<string, number>();
 
+  /** Returns how often the function has received this data in the loop. */
+  const countRepeats = (loopId: string, { data }: StoredCloudEvent): number => {
+    if (received.size >= maxCounted) received.clear();
+    const key = stableId(loopId, JSON.stringify(data));
+    const count = (received.get(key) ?? 0) + 1;
+    received.set(key, count);
+    return count;
+  };
   /** @param loop the links since the function's last run */
-  const judgeRepeat = (loop: readonly Link[], depth: number): string | undefined => {
+  const judgeRepeat = (loop: readonly Link[], event: StoredCloudEvent): string | undefined => {
     if (loop.every((link) => endHooks.has(link.function)))
       return "each function triggers the next when it finishes. Make them return early for each other's runs";
-    if (depth >= maxDepth) return `${maxDepth} runs triggered each other, and each lasted under a minute`;
+    const depth = event.lsdepth ?? 0;
+    const tooLong = `${depth} runs triggered each other, and each lasted under a minute`;
+    if (depth >= maxLength) return tooLong;
     const id = loop[0]?.repeatedBy;
-    const isTooFast = id !== undefined && rates.count(`loop/${id}`, maxRate.loop, stoppedMinutes) > 0;
+    if (id === undefined) return undefined;
+    const repeats = countRepeats(id, event);
+    if (depth >= maxDepth.repeating && repeats >= maxRepeats) return `${tooLong}. The same event was repeated ${repeats} times`;
+    const isTooFast = rates.countBranch(`loop/${id}`, depth, maxRate.loop, stoppedMinutes) > 0;
     return isTooFast ? `it started more than ${maxRate.loop} runs in a minute` : undefined;
   };
   /** A loop through HTTP or NATS loses its chain, so only its rate shows. */
@@ -55,7 +75,7 @@ export function createLoopLimits({ clock, specs }: Pick<BaseContext, "clock" | "
     if (lastRun >= 0) {
       const loop = links.slice(lastRun);
       const ids = loop.map((link) => link.function);
-      const why = judgeRepeat(loop, event.lsdepth ?? 0);
+      const why = judgeRepeat(loop, event);
       return why ? { reason: `stopped the loop ${[...ids, spec.id].join(" → ")}: ${why}`, loop: ids } : undefined;
     }
     // What a run fans out to, such as the machines of a rollout, is not counted.
@@ -68,24 +88,38 @@ export function createLoopLimits({ clock, specs }: Pick<BaseContext, "clock" | "
 interface Rates {
   /** Counts one run. Returns in how many minutes `key` has exceeded `max`. That is forgotten after `keepMinutes` without an excess. */
   count(key: string, max: number, keepMinutes: number): number;
+  /** Like `count`, but a run that is deeper than all before it is free. So a chain that does not branch may be fast. */
+  countBranch(key: string, depth: number, max: number, keepMinutes: number): number;
 }
 
 function createRates(clock: Clock): Rates {
   const counts = new Map<string, number>();
   const excesses = new Map<string, { readonly minutes: number; readonly until: number }>();
+  const deepest = new Map<string, number>();
   let current = 0;
+  const advance = (): void => {
+    const minute = Math.floor(clock.mono() / 60_000);
+    if (minute === current) return;
+    current = minute;
+    counts.clear();
+    deepest.clear();
+    for (const [old, { until }] of excesses) if (until < minute) excesses.delete(old);
+  };
+  const excessOf = (key: string): number => excesses.get(key)?.minutes ?? 0;
+  const count: Rates["count"] = (key, max, keepMinutes) => {
+    advance();
+    const runs = (counts.get(key) ?? 0) + 1;
+    counts.set(key, runs);
+    if (runs === max + 1) excesses.set(key, { minutes: excessOf(key) + 1, until: current + keepMinutes });
+    return excessOf(key);
+  };
   return {
-    count(key, max, keepMinutes) {
-      const minute = Math.floor(clock.mono() / 60_000);
-      if (minute !== current) {
-        current = minute;
-        counts.clear();
-        for (const [old, { until }] of excesses) if (until < minute) excesses.delete(old);
-      }
-      const count = (counts.get(key) ?? 0) + 1;
-      counts.set(key, count);
-      if (count === max + 1) excesses.set(key, { minutes: (excesses.get(key)?.minutes ?? 0) + 1, until: minute + keepMinutes });
-      return excesses.get(key)?.minutes ?? 0;
+    count,
+    countBranch(key, depth, max, keepMinutes) {
+      advance();
+      if (depth <= (deepest.get(key) ?? 0)) return count(key, max, keepMinutes);
+      deepest.set(key, depth);
+      return excessOf(key);
     },
   };
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { batteryBackRequested, batteryOffRequested, nodeLost, recoveryRequested, runFinished } from "#functions/mod.ts";
+import { batteryBackRequested, batteryOffRequested, defineEvent, nodeLost, recoveryRequested, runFinished, z } from "#functions/mod.ts";
 import { createAdmission } from "../../../events/runtime/worker/admission.ts";
 import { createLoopLimits } from "../../../events/runtime/worker/loop-limits.ts";
 import { forward, machine, own, ping, pong, startWith } from "./site.ts";
@@ -24,6 +24,45 @@ test.each([post, () => Promise.reject(new Error("no"))])("a function is not star
 test("functions that emit each other's events are stopped, and an onlooker is not blamed", async () => {
   const functions = [forward("a", ping, pong), forward("b", pong, ping), own("onlooker", pong, post)];
   expect(await outcomeOf(functions)).toEqual({ runs: 33 + 16, open: 0, problems: ["function-loop/a+b"] });
+});
+
+/** A function that handles one item and emits the next, and the function that starts it. */
+function chain(next, key = ({ index }) => `item-${index}`) {
+  const item = defineEvent("item", { schema: z.object({ index: z.number() }), key });
+  const each = own("each", item, async ({ event, step }) => {
+    const index = next(event.data.index);
+    if (index !== undefined) await step.emit("next", item, { index });
+  });
+  return [own("first", ping, ({ step }) => step.emit("first", item, { index: 1 })), each];
+}
+
+test.each([
+  [40, "a key for each", undefined],
+  [40, "one key", () => "list"],
+  [250, "a key for each", undefined],
+])("a chain of %i items with %s runs to its end", async (length, _, key) => {
+  const functions = chain((index) => (index < length ? index + 1 : undefined), key);
+  expect(await outcomeOf(functions)).toEqual({ runs: 1 + length, open: 0, problems: [] });
+});
+
+test("a chain may repeat an item a few times", async () => {
+  let retries = 3;
+  const functions = chain((index) => (index === 35 && retries-- > 0 ? index : index < 40 ? index + 1 : undefined));
+  expect(await outcomeOf(functions)).toEqual({ runs: 1 + 43, open: 0, problems: [] });
+});
+
+test.each([
+  ["returns to its first item", (index) => (index % 3) + 1, 33],
+  ["never ends", (index) => index + 1, 1001],
+])("a chain that %s is stopped", async (_, next, runs) => {
+  expect(await outcomeOf(chain(next))).toEqual({ runs, open: 0, problems: ["function-loop/each"] });
+});
+
+test("a chain may visit every machine of a large fleet", () => {
+  const spec = { ...work, own: "added" };
+  const limits = createLoopLimits({ clock: { mono: () => 0 }, specs: [spec] }, 10_000);
+  const events = Array.from({ length: 10_000 }, (_, index) => ({ data: { index }, lschain: "work@1", lsdepth: index + 2 }));
+  expect(events.filter((event) => limits(spec, event))).toEqual([]);
 });
 
 test("a loop through the end of a run is stopped", async () => {
