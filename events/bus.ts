@@ -1,6 +1,8 @@
 import type { Provenance } from "./chain.ts";
+import { jsonText } from "./deep-json.ts";
 import { type CloudEvent, type EventDefinition, type Origin, stableId } from "./define-event.ts";
 import { LightsoutError } from "./errors.ts";
+import { parseWithinLimits, whyTooDeep } from "./event-limits.ts";
 import { isObject, type Json } from "./json.ts";
 import { nearest } from "./nearest.ts";
 import { byName, definitionOf, isEventOf, ownerOf } from "./shadowing.ts";
@@ -62,6 +64,8 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
     const { event } = found;
     const definition = definitionOf(known, event);
     if (!definition) return { unusable: `unknown event type "${event.type}"` };
+    const tooDeep = whyTooDeep(event.data);
+    if (tooDeep) return { unusable: `${event.type}: ${tooDeep}` };
     const data = upcast(definition, event);
     if ("unusable" in data) return data;
     return { position: record.seq, received: record.time, event: { ...event, ...ownerOf(known, definition), data: data.data } };
@@ -75,14 +79,13 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
       return "event" in found ? found.event : undefined;
     },
     async publish(definition, data, about) {
-      const parsed = definition.schema.safeParse(data);
-      if (!parsed.success) throw invalidEvent(definition.type, parsed.error.issues);
-      const event: CloudEvent<typeof parsed.data> = {
+      const valid = validData(definition, data);
+      const event: CloudEvent<typeof valid> = {
         specversion: "1.0",
         id: about.id,
         source: about.source,
         type: definition.type,
-        subject: definition.key(parsed.data),
+        subject: definition.key(valid),
         datacontenttype: "application/json",
         lsversion: definition.version,
         ...ownerOf(known, definition),
@@ -91,7 +94,7 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
         ...(about.ingress === undefined ? {} : { lsdoor: about.ingress }),
         ...(about.cause === undefined ? {} : { lscause: about.cause }),
         ...about.provenance,
-        data: parsed.data,
+        data: valid,
       };
       const at = subject(definition as never, event.subject);
       const written = signedEvent(signer, { subject: at, data: event as unknown as Json });
@@ -121,7 +124,7 @@ const storedId = ({ id, source, subject, type }: CloudEvent<unknown>, { intends 
   stableId(source, id, type, intends ? "" : subject);
 
 /** Includes the subject, so that the signature is not valid for a copy of the event under another subject. */
-const signedText = (subject: string, event: object): string => `${subject}\n${JSON.stringify(event)}`;
+const signedText = (subject: string, event: object): string => `${subject}\n${jsonText(event)}`;
 
 /** An event as a store with this signer keeps it. */
 export const signedEvent = (signer: Signer | undefined, { data, subject }: Pick<LogRecord, "data" | "subject">): Json =>
@@ -142,6 +145,13 @@ function describeUnsigned({ type, subject, lsactor, source }: CloudEvent<unknown
   return `${what} for ${about}, claimed to be from ${who}, has no valid signature: it was not sent by this site's API or one of its instances`;
 }
 
+/** Data as its event's schema returns it. Throws `LO_EVENT_INVALID` if it does not fit the schema or the limits of events. */
+export function validData<Data>(definition: EventDefinition<string, Data>, data: unknown): Data {
+  const parsed = parseWithinLimits(definition, data);
+  if (!parsed.success) throw invalidEvent(definition.type, parsed.error.issues);
+  return parsed.data;
+}
+
 /** The data of a stored event in the present version of its schema. */
 export function upcast(definition: EventDefinition, event: CloudEvent<unknown>): { data: unknown } | { unusable: string } {
   let data = event.data;
@@ -152,11 +162,11 @@ export function upcast(definition: EventDefinition, event: CloudEvent<unknown>):
   }
   try {
     for (let version = event.lsversion; version < definition.version; version += 1) data = definition.upcasters[version]?.(data);
+    const parsed = definition.schema.safeParse(data);
+    return parsed.success ? { data: parsed.data } : { unusable: invalidEvent(event.type, parsed.error.issues).message };
   } catch (error) {
     return { unusable: `${event.type} version ${event.lsversion} cannot be read: ${String(error)}` };
   }
-  const parsed = definition.schema.safeParse(data);
-  return parsed.success ? { data: parsed.data } : { unusable: invalidEvent(event.type, parsed.error.issues).message };
 }
 
 /** Creates the `LO_EVENT_UNKNOWN` error, which suggests the most similar of the `known` types. */

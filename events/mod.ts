@@ -26,6 +26,7 @@ export { type Controller, type ControllerContext, type Release, type Round, type
 export { allowForRealTimeouts, type ControllerHealth, controllerHealth, isBroken, registerController } from "./controller-health.ts";
 export { controllerProblem } from "./controller-problems.ts";
 export { traced } from "./debug.ts";
+export { jsonText } from "./deep-json.ts";
 export type {
   ChatCommand,
   CloudEvent,
@@ -56,6 +57,7 @@ export {
   TerminalError,
   UnsupportedError,
 } from "./errors.ts";
+export { maxEventDepth, whyTooDeep } from "./event-limits.ts";
 export { permissionEnd, startTimer, type Timed } from "./expiry.ts";
 export { saveTimers } from "./expiry-keeper.ts";
 export { type FleetPicture, recordsIn } from "./fleet-picture.ts";

@@ -1,5 +1,5 @@
 import type { DatabaseSync } from "node:sqlite";
-import { allStreams, LightsoutError, type StoreFiller } from "#events";
+import { allStreams, jsonText, LightsoutError, type StoreFiller } from "#events";
 import { stateOf } from "./schema.ts";
 import { type EmbeddedOptions, openEmbedded } from "./store.ts";
 
@@ -33,7 +33,7 @@ export async function openEmbeddedFiller(options: EmbeddedOptions): Promise<Stor
       await write(() => db.prepare("INSERT INTO sqlite_sequence (name, seq) VALUES (?, ?)").run(table, position));
       for await (const page of pages)
         await write(() => {
-          for (const { data, seq, subject, time } of page) insert.run(seq, subject, time, JSON.stringify(data));
+          for (const { data, seq, subject, time } of page) insert.run(seq, subject, time, jsonText(data));
         });
     },
     async place({ name, settled }) {

@@ -1,6 +1,6 @@
 import type { DatabaseSync } from "node:sqlite";
 import type { Bucket, Json, Kv, KvEntry } from "#events";
-import { checkName, createPause } from "#events";
+import { checkName, createPause, jsonText } from "#events";
 import type { Commits } from "./commit.ts";
 
 /** Buckets whose writes may use the disk space that is reserved for outcomes. Without them, running work could not end. */
@@ -30,7 +30,7 @@ export function createKv(db: DatabaseSync, commits: Commits, closing: AbortSigna
     async put(bucket, key, value, revision) {
       closing.throwIfAborted();
       checkName(key);
-      const text = JSON.stringify(value);
+      const text = jsonText(value);
       const written = await commits.write({ what: `${bucket} ${key}`, reserve: ON_RESERVE.has(bucket) }, () => {
         const { changes, lastInsertRowid } = revision === 0 ? add.run(bucket, key, text) : replace.run(text, bucket, key, revision);
         return changes === 0 ? undefined : Number(lastInsertRowid);

@@ -6,6 +6,7 @@ import {
   checkName,
   coalesced,
   hasWildcard,
+  jsonText,
   type Log,
   type LogRecord,
   type Stop,
@@ -73,7 +74,7 @@ export function createLog({ db, commits, clock, closing, keepEvents }: LogOption
     async append(stream, subject, data, options = {}) {
       const table = tableOf(stream);
       checkName(subject);
-      const text = JSON.stringify(data);
+      const text = jsonText(data);
       const what = `${stream} record ${subject}`;
       const answer = await commits.write({ what, reserve: stream === "journal" }, () => {
         sweep();

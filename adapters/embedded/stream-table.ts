@@ -49,6 +49,16 @@ export function prepareStatements(db: DatabaseSync, stream: Stream): StreamState
   );
   const trim = db.prepare(`DELETE FROM ${table} WHERE seq < ?`);
   const expire = db.prepare(`DELETE FROM ${table} WHERE time < ? AND seq IN (SELECT seq FROM ${table} ORDER BY seq LIMIT ?)`);
+  const recordOf = (row: Record<string, unknown>): LogRecord => ({
+    seq: Number(row.seq),
+    subject: String(row.subject),
+    time: Number(row.time),
+    data: dataOf(stream, String(row.data)),
+  });
+  const optional = (statement: StatementSync, key: number | string): LogRecord | undefined => {
+    const row = statement.get(key);
+    return row && recordOf(row);
+  };
   return {
     scan(filter, seq, limit) {
       const rows = after.all(seq, limit);
@@ -91,13 +101,14 @@ function prefixRange(filter: Subject): [string, string] {
   return [prefix, `${prefix}~`];
 }
 
-function optional(statement: StatementSync, key: number | string): LogRecord | undefined {
-  const row = statement.get(key);
-  return row && recordOf(row);
-}
-
-function recordOf(row: Record<string, unknown>): LogRecord {
-  return { seq: Number(row.seq), subject: String(row.subject), time: Number(row.time), data: JSON.parse(String(row.data)) as Json };
+/** A damaged event or dead letter is read as its text. A damaged record of a run throws, because without it an act could be repeated. */
+function dataOf(stream: Stream, text: string): Json {
+  try {
+    return JSON.parse(text) as Json;
+  } catch (error) {
+    if (stream === "events" || stream === "dead") return text;
+    throw error;
+  }
 }
 
 /** A stream of an open database: its table, and the listeners for new records. */

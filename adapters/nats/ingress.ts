@@ -1,5 +1,5 @@
 import type { Msg } from "@nats-io/transport-node";
-import { explain } from "#events";
+import { explain, jsonText } from "#events";
 import { type NatsAddress, WORKERS_INBOX } from "./dial.ts";
 import type { Envelope } from "./envelope.ts";
 import { parseEnvelope } from "./envelope.ts";
@@ -115,7 +115,7 @@ async function pass(message: Msg, token: MessageToken, { accept, site }: Ingress
   if (message.reply && !isInbox(message.reply)) return { accepted: false, why: `its reply subject ${message.reply} is not an inbox` };
   const parsed = parseEnvelope(ingressSubject(site), message);
   if ("why" in parsed) return { accepted: false, why: parsed.why };
-  const text = JSON.stringify(parsed.envelope);
+  const text = jsonText(parsed.envelope);
   if (token.hide(text) !== text) return { accepted: false, why: "the event contains a token. Send it only in the header Authorization" };
   const { type, key, body, origin } = parsed.envelope;
   return accept(type, key, body, origin, token.authorization);

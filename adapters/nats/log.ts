@@ -6,6 +6,7 @@ import {
   hasWildcard,
   type Json,
   jsonOf,
+  jsonText,
   type Log,
   type LogRecord,
   RefusedError,
@@ -54,6 +55,7 @@ export function createLog(link: Link, site: string, ackWait: number): Log {
   return {
     async append(stream, subject, data, { expect, id } = {}): Promise<Appended> {
       checkName(subject);
+      if (stream === "events") checkKeyLength(subject);
       const payload = encode(link, `${stream} record ${subject}`, data);
       const options = {
         ...(id === undefined ? {} : { msgID: id }),
@@ -143,13 +145,24 @@ export async function subjectsOf(link: Link, stream: string, filter: string): Pr
   return { subjects: Object.keys(state.subjects ?? {}).toSorted(), last: state.last_seq };
 }
 
+/** A server closes the connection if a protocol line exceeds 4,096 bytes. The rest of the line needs some of them. */
+const MAX_SUBJECT_LENGTH = 3_950;
+
+function checkKeyLength({ length }: Subject): void {
+  if (length <= MAX_SUBJECT_LENGTH) return;
+  throw new RefusedError(`the event's type and encoded key have ${length} characters, and NATS accepts at most ${MAX_SUBJECT_LENGTH}`, {
+    code: "LO_STORE_TOO_BIG",
+    hint: "This refusal is final, so do not retry. Use a shorter key",
+  });
+}
+
 /** Encodes data as JSON. Throws if it is so large that the server would close the connection. */
 export function encode(link: Link, what: string, data: Json): Uint8Array {
-  const payload = Buffer.from(JSON.stringify(data));
+  const payload = Buffer.from(jsonText(data));
   const most = link.nc.info?.max_payload ?? 1_048_576;
   if (payload.length <= most - 1_024) return payload;
   throw new RefusedError(`${link.where}: ${what} has ${payload.length} bytes, and the server accepts at most ${most}`, {
     code: "LO_STORE_TOO_BIG",
-    hint: "Raise max_payload in the server's configuration",
+    hint: "This refusal is final, so do not retry. Send less data, or raise max_payload in the server's configuration",
   });
 }

@@ -1,3 +1,4 @@
+import { maxEventDepth } from "#events";
 import { hidden, withoutArguments } from "../machineconfig/arguments.ts";
 
 /** Viewers get no values of machine configurations. The other roles get what `config diff` shows. */
@@ -32,20 +33,29 @@ export function redactedFor<Api extends object>(role: Reader, api: Api): Api {
 /** Redacts the configuration differences in every text of a value. The value is not changed, and parts without any keep their identity. */
 export const redactDifferences = <Value>(value: Value, role: Reader): Value => redactValue(value, role, false) as Value;
 
-/** @param hidesBootArguments also hides the kernel arguments of a network boot. A backup keeps them, because its runs need them */
-function redactValue(value: unknown, role: Reader, hidesBootArguments: boolean): unknown {
+/** The deepest event, within a journal or a list. Lightsout has never stored a configuration difference below this. */
+const maxDepth = maxEventDepth + 16;
+
+/**
+ * @param isShown also hides the kernel arguments of a network boot, and whatever is nested too deeply to be sent. A backup keeps both,
+ * because its runs need them
+ */
+function redactValue(value: unknown, role: Reader, isShown: boolean, depth = 0): unknown {
   if (typeof value === "string") return value.includes(" declared") ? redactText(value, role) : value;
   if (typeof value !== "object" || value === null || ArrayBuffer.isView(value)) return value;
+  if (depth > maxDepth) return isShown ? "(omitted: nested too deeply)" : value;
   if (Array.isArray(value)) {
-    const items = value.map((item) => redactValue(item, role, hidesBootArguments));
+    // A callback would double the stack that each level needs.
+    const items: unknown[] = [];
+    for (const item of value) items.push(redactValue(item, role, isShown, depth + 1));
     return items.every((item, index) => Object.is(item, value[index])) ? value : items;
   }
   const fields = value as Readonly<Record<string, unknown>>;
   let copy: Record<string, unknown> | undefined;
   for (const key in fields) {
     const item = fields[key];
-    const isBootArguments = hidesBootArguments && key === "args" && "initramfs" in fields;
-    const shown = isBootArguments ? withoutArguments(item, "extraKernelArgs") : redactValue(item, role, hidesBootArguments);
+    const isBootArguments = isShown && key === "args" && "initramfs" in fields;
+    const shown = isBootArguments ? withoutArguments(item, "extraKernelArgs") : redactValue(item, role, isShown, depth + 1);
     if (Object.is(shown, item)) continue;
     copy ??= { ...fields };
     copy[key] = shown;

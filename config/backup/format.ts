@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { z } from "zod";
-import { allBuckets, allStreams, checkFormat, isName, isObject, type Json, jsonOf, LightsoutError } from "#events";
+import { allBuckets, allStreams, checkFormat, isName, isObject, type Json, jsonOf, jsonText, LightsoutError } from "#events";
 
 // A backup is JSON Lines: a header, the items, and a last line with the SHA-256 of all bytes before it.
 
@@ -45,7 +45,7 @@ export async function* encodeBackup(items: AsyncIterable<Item>): AsyncGenerator<
   const hash = createHash("sha256");
   let text = "";
   for await (const one of items) {
-    text += `${JSON.stringify(one)}\n`;
+    text += `${jsonText(one)}\n`;
     if (text.length < chunkLength) continue;
     hash.update(text);
     yield Buffer.from(text);

@@ -158,6 +158,7 @@ const kinds = {
   kubeconfig: { explains: ["cluster"] },
   rbac: { explains: ["cluster", "static-pods-unread"] },
   talosconfig: { explains: ["etcd-unread", "static-pods-unread", "baseline-unread"] },
+  "unreadable-event": {},
   "store-space": {},
   clock: { explains: ["cluster"] },
   certificate: {},

@@ -19,8 +19,9 @@ import {
   runParked,
   type StoredCloudEvent,
 } from "#events";
+import { readableEvent } from "./readable-event.ts";
 
-type Runtime = Pick<RuntimeContext, "bus" | "clock" | "log" | "site" | "specs" | "store">;
+type Runtime = Pick<RuntimeContext, "bus" | "clock" | "localProblems" | "log" | "site" | "specs" | "store">;
 type Told = Omit<AuditEntry, "at" | "machine" | "seq">;
 
 const itself = { kind: "automatic", who: "Lightsout" } as const;
@@ -60,7 +61,7 @@ function isWanted(entry: AuditEntry, filter: AuditFilter): boolean {
 }
 
 async function entryOf(runtime: Runtime, record: LogRecord): Promise<AuditEntry | undefined> {
-  const event = runtime.bus.envelope(record);
+  const event = readableEvent(runtime, record);
   const told = event && (await toldBy(runtime, event));
   if (!told) return undefined;
   const { machine: named, nonce: _, ...data } = told.data;

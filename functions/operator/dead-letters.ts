@@ -1,5 +1,5 @@
 import type { DeadLetter, OperatorApi } from "#adapters/operator/port.ts";
-import { explain, LightsoutError, type LogRecord, type RuntimeContext, type RuntimeLog, readNewest } from "#events";
+import { explain, isObject, LightsoutError, type LogRecord, type RuntimeContext, type RuntimeLog, readNewest } from "#events";
 
 interface StoredDeadLetter {
   readonly reason: string;
@@ -11,7 +11,8 @@ interface StoredDeadLetter {
 /** Reads the dead letters: events that could not be used or whose run failed, with the reason. */
 export function createDeadLetters({ store: { log } }: Pick<RuntimeContext, "store">): Pick<OperatorApi, "dead" | "deadEvent"> {
   const shown = (record: LogRecord): DeadLetter => {
-    const { reason, function: functionId, run, event } = record.data as unknown as StoredDeadLetter;
+    const damaged: StoredDeadLetter = { reason: "this dead letter is damaged", event: {} };
+    const { reason, function: functionId, run, event } = isObject(record.data) ? (record.data as unknown as StoredDeadLetter) : damaged;
     return {
       seq: record.seq,
       at: new Date(record.time).toISOString(),

@@ -13,8 +13,9 @@ import {
   type StoredCloudEvent,
   stableId,
 } from "#events";
+import { readableEvent } from "./readable-event.ts";
 
-type Runtime = Pick<RuntimeContext, "bus" | "site" | "specs" | "store">;
+type Runtime = Pick<RuntimeContext, "bus" | "clock" | "localProblems" | "site" | "specs" | "store">;
 
 const pageSize = 250;
 const maxSearched = 5000;
@@ -46,7 +47,7 @@ function visibleData({ specs }: Runtime, event: StoredCloudEvent): unknown {
 
 /** Builds a new envelope, because the stored one names the sender. */
 function publicEventOf(runtime: Runtime, record: LogRecord): PublicEvent | undefined {
-  const event = runtime.bus.envelope(record);
+  const event = readableEvent(runtime, record);
   const data = event && visibleData(runtime, event);
   if (!event || data === undefined) return undefined;
   const { id, lsowner, lsversion, source, subject, type } = event;

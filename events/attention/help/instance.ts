@@ -45,6 +45,15 @@ export const instanceHelp = {
       "After an I/O error, Lightsout notifies you and exits with code 1. Check the disk and the kernel log.",
     ],
   },
+  "unreadable-event": {
+    meaning: "The store holds an event that cannot be read. The audit log and the feed omit its data, and backups keep it whole.",
+    causes: "An earlier release accepted data that is nested too deeply, or the record is damaged.",
+    steps: [
+      step("Fix the program that sent the event, because such events are refused"),
+      step("If the record is damaged, check the disk and the kernel log"),
+    ],
+    notes: ["The entry ends 12 hours after the event was last read. The event itself expires with the audit log."],
+  },
   "store-space": {
     meaning: "The store is running out of space. When it is full, Lightsout cannot recover machines.",
     causes: "Other files are filling the disk, or the volume or JetStream limit is too small.",

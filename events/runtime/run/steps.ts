@@ -1,3 +1,4 @@
+import { validData } from "../../bus.ts";
 import { orderedBy } from "../../chain.ts";
 import { type EventDefinition, stableId } from "../../define-event.ts";
 import { milliseconds } from "../../duration.ts";
@@ -23,6 +24,9 @@ import { bootDelay, countdown, deadline, inSlot, outage, outageMs, probeOnce, re
 
 /** How often an unreachable cluster is asked again. This can go on for hours. */
 const outageEveryMs = 10_000;
+
+/** No retry stores an event that is invalid, or too large for the store. */
+const finalForEvents = ["LO_EVENT_INVALID", "LO_STORE_TOO_BIG"];
 
 /** Creates the steps that a handler can use. */
 export function createStep(memory: StepMemory): FunctionStep {
@@ -149,6 +153,8 @@ export function createStep(memory: StepMemory): FunctionStep {
     emit: (name, event, data) =>
       memory.enter(name, async () => {
         if (memory.done(name, true)) return;
+        // An event that will be refused must not take effect.
+        validData(event, data);
         if (event.intends && context.spec.acts.length > 0 && event.key(data) === context.name.key) {
           throw new LightsoutError(
             "LO_EMIT_SELF",
@@ -162,7 +168,7 @@ export function createStep(memory: StepMemory): FunctionStep {
         const id = stableId(context.name.run, name);
         const about = { id, by: orderedBy(context.event) ?? source, emitted: true, isAuto: context.event.lsauto } as const;
         await retryStore(context, () => takeEffect(runtime, event as EventDefinition, event.key(data), data, about));
-        await retryStore(context, () => runtime.bus.publish(event, data, { id, source, ...emittedBy(context) }));
+        await retryStore(context, () => runtime.bus.publish(event, data, { id, source, ...emittedBy(context) }), finalForEvents);
         await memory.record(name, undefined);
       }),
   };

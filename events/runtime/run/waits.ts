@@ -222,14 +222,18 @@ export async function withinTime<Result>(
   }
 }
 
-/** Retries a store request until the store answers. An unreachable store delays a run but does not make it fail. */
-export async function retryStore<Result>(context: RunContext, ask: () => Promise<Result>): Promise<Result> {
+/** Retries a store request unless its error code is `final`. An unreachable store delays a run but does not make it fail. */
+export async function retryStore<Result>(
+  context: RunContext,
+  ask: () => Promise<Result>,
+  final: readonly string[] = ["LO_EVENT_INVALID"],
+): Promise<Result> {
   for (let attempt = 0; ; attempt += 1) {
     context.control.boundary();
     try {
       return await ask();
     } catch (error) {
-      if (error instanceof LightsoutError && error.code === "LO_EVENT_INVALID") throw error;
+      if (error instanceof LightsoutError && final.includes(error.code)) throw error;
       const pause = Math.min(200 * 2 ** attempt, 5000);
       context.show({
         status: "waiting",

@@ -1,4 +1,4 @@
-import { acceptedTypes, invalidEvent, unknownEvent } from "../../bus.ts";
+import { acceptedTypes, unknownEvent, validData } from "../../bus.ts";
 import { nodeLost } from "../../catalogue/node.ts";
 import { freezeReleased, functionPaused, functionResumed, holdReleased } from "../../catalogue/operator.ts";
 import { type EventDefinition, type Incoming, type StoredCloudEvent, stableId } from "../../define-event.ts";
@@ -51,14 +51,13 @@ export async function accept(
       hint: `${instead}Accepted here: ${acceptedTypes(runtime.bus, incoming.origin).join(", ")}`,
     });
   }
-  const parsed = definition.schema.safeParse(incoming.data);
-  if (!parsed.success) throw invalidEvent(incoming.type, parsed.error.issues);
-  const key = definition.key(parsed.data);
-  how.check?.(definition, parsed.data);
-  refusePast(runtime, parsed.data);
+  const valid = validData(definition, incoming.data);
+  const key = definition.key(valid);
+  how.check?.(definition, valid);
+  refusePast(runtime, valid);
   if (definition === functionPaused || definition === functionResumed) requireFunction(runtime, key);
   const outside = incoming.origin === "external";
-  if (outside) refuseReserved(incoming.type, parsed.data);
+  if (outside) refuseReserved(incoming.type, valid);
 
   const { id = how.freshId(), source, ingress, cause, time } = incoming;
   const actor = outside ? undefined : incoming.actor;
@@ -71,15 +70,15 @@ export async function accept(
   const repeated = begun.some((record) => record !== undefined) || (await isKnown(runtime, definition, key, incoming));
   if (repeated) return { id, position: 0, runs, repeated };
 
-  await refuseHalfInstalled(runtime, definition, parsed.data);
+  await refuseHalfInstalled(runtime, definition, valid);
   // A release that is sent again because nobody answered must not release what was set in the meantime.
   const release =
     incoming.id !== undefined && releases.includes(definition.type) && !shadowsBuiltin(definition) ? stableId(source, id) : undefined;
   const asOf = release && (await runtime.settings.releaseBegins(release, runtime.clock.now()));
-  const data = asOf === undefined ? parsed.data : { asOf, ...(parsed.data as object) };
+  const data = asOf === undefined ? valid : { asOf, ...(valid as object) };
   await takeEffect(runtime, definition, key, data, { id, by: actor ?? source, isAuto: incoming.isProgram });
   const stored = await runtime.bus
-    .publish(definition, parsed.data, {
+    .publish(definition, valid, {
       id,
       source,
       actor,

@@ -15,7 +15,9 @@ import {
   createSettings,
   createWorker,
   holdRequested,
+  jsonText,
   powerCycle,
+  signedEvent,
   systemClock,
 } from "#events";
 import { pressed, toyFunction } from "#test/events/runtime/toy.ts";
@@ -67,6 +69,19 @@ export function movesContract(name: string, from: NewStore, to: NewStore): void 
       expect((await store.kv.list("ledger")).map(without("revision"))).toEqual(before.ledger.map(without("revision")));
       expect(await store.log.append("dead", "s.0", {})).toMatchObject({ seq: 1201 });
       expect((await store.log.append("journal", "s.0", {})).seq).toBeGreaterThan(1200);
+    });
+
+    test("an event that is nested too deeply for JSON.stringify stays whole, also in a journal and a dead letter", async () => {
+      const data = JSON.parse(`${'{"a":['.repeat(10_000)}${"]}".repeat(10_000)}`);
+      const event = { specversion: "1.0", id: "1", source: "nats", type: "bridged", subject: "k", lsversion: 1, data };
+      const subject = "std.bridged.k";
+      const { store } = await moved(async (source) => {
+        await source.log.append("events", subject, signedEvent(source.signer, { subject, data: event }));
+        for (const stream of ["journal", "dead"]) await source.log.append(stream, "s.0", { event });
+      });
+      const kept = createBus(store, builtinEvents).envelope(await store.log.last("events", subject));
+      expect(jsonText(kept)).toBe(jsonText(event));
+      for (const stream of ["journal", "dead"]) expect(jsonText((await store.log.last(stream, "s.0")).data)).toBe(jsonText({ event }));
     });
 
     test("positions go on although every event has expired", async () => {
