@@ -37,7 +37,9 @@ export async function readJson(request: Request, limit: number): Promise<unknown
   const text = await readText(request, limit);
   if (text === "") return undefined;
   const media = (request.headers.get("content-type") ?? "").split(";")[0]?.trim().toLowerCase() ?? "";
-  if (media !== "application/json" && media !== "application/cloudevents+json") {
+  // A binary CloudEvent has no content-type unless its sender has set the optional `datacontenttype`.
+  const isUntypedEvent = media === "" && request.headers.has("ce-specversion");
+  if (!isUntypedEvent && media !== "application/json" && media !== "application/cloudevents+json") {
     throw new ProblemError(415, "LO_HTTP_MEDIA_TYPE", `The body's type "${media}" is not supported`, {
       hint: "Send content-type: application/json or application/cloudevents+json",
     });

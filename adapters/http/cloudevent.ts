@@ -1,6 +1,7 @@
 import { z } from "zod";
 import type { EventDefinition } from "#events";
 import { parseBody } from "./body.ts";
+import { structuredData } from "./cloudevent-data.ts";
 import { ProblemError } from "./problem.ts";
 
 /** An event as its sender describes it. */
@@ -37,12 +38,12 @@ const attributes = {
   type,
   time: z.iso.datetime({ offset: true }).optional(),
 };
-const envelope = z.looseObject({ ...attributes, data: z.unknown().optional(), data_base64: z.never().optional() });
+const envelope = z.looseObject({ ...attributes, time: attributes.time.nullable(), data: z.unknown().optional() });
 const binary = z.object(attributes);
 
 /**
  * The schemas of a request body that sends one of these events, by media type. They accept exactly what `readMessage` and the event's own
- * schema accept.
+ * schema accept, except for `data_base64`.
  */
 export function eventBodies(events: readonly EventDefinition[]): Readonly<Record<string, z.ZodType>> {
   const open = events.filter(({ origin }) => origin !== "internal");
@@ -81,10 +82,11 @@ export function readMessage(headers: Headers, body: unknown): Message {
     const { type, data = {}, id } = parseBody(plain, body);
     return { type, data, id };
   }
-  if (typeof body === "object" && body !== null && "data_base64" in body) {
-    throw new ProblemError(422, "LO_HTTP_INVALID", "data_base64 is not supported", { hint: "Send the event's data as JSON in data" });
-  }
-  return produced(parseBody(envelope, body));
+  const event = parseBody(envelope, body);
+  const isAmbiguous = [event.data, event.data_base64].every((part) => part !== undefined && part !== null);
+  const found = isAmbiguous ? { why: "the CloudEvent has both data and data_base64" } : structuredData(event);
+  if ("why" in found) throw new ProblemError(422, "LO_HTTP_INVALID", found.why, { hint: "Send the event's data as JSON in data" });
+  return produced({ ...event, time: event.time ?? undefined, data: found.data });
 }
 
 const produced = (event: z.output<typeof binary> & { data?: unknown }): Message => ({

@@ -1,4 +1,14 @@
-import { type Accepted, explain, type Incoming, isObject, type Json, LightsoutError, systemClock, type Worker } from "#events";
+import {
+  type Accepted,
+  type EventDefinition,
+  explain,
+  type Incoming,
+  isObject,
+  type Json,
+  LightsoutError,
+  systemClock,
+  type Worker,
+} from "#events";
 import { createAuthenticator, requireRole, type Token } from "../http/auth.ts";
 import { statusOf } from "../http/problem.ts";
 import type { OperatorApi } from "../operator/port.ts";
@@ -24,6 +34,16 @@ const createOne = "Create one with `lightsout token --program`, and add it to ht
 export function createAccept({ ingress, machines, onUse, operator, tokens, worker }: AcceptOptions): IngressOptions["accept"] {
   const noteRefusal = (by: string, detail: string): void => operator.note({ by, ingress, what: "refused", detail });
   const authenticate = createAuthenticator(tokens ?? [], systemClock.now, (name) => noteRefusal(name, "the token has expired"));
+  const definitionOf = (type: string): EventDefinition | undefined => operator.events.find((event) => event.type === type);
+
+  function requireSameMachine(key: string, { data, type }: Pick<Incoming, "data" | "type">): void {
+    const named = isObject(data) && "machine" in data ? data.machine : key;
+    const about = aboutOf(definitionOf(type), data) ?? key;
+    if (named === key && (about === key || !machines.has(about))) return;
+    throw new LightsoutError("LO_EVENT_INVALID", `The subject names ${key}, but the data names another machine`, {
+      hint: "Specify only one machine",
+    });
+  }
 
   async function withToken(event: Omit<Incoming, "origin">, key: string, authorization: string): Promise<Accepted> {
     if (!tokens?.length) throw forbidden("No tokens are configured", createOne);
@@ -33,7 +53,7 @@ export function createAccept({ ingress, machines, onUse, operator, tokens, worke
       throw forbidden("Only a program's token is accepted over NATS", createOne);
     }
     onUse(who.name, "nats");
-    if (key !== "") requireSameMachine(key, event.data);
+    if (key !== "") requireSameMachine(key, event);
     const request = { ...event, origin: "operator", actor: who.name, isProgram: true } as const;
     return submitEvent(operator, request, (role, what) => requireRole(who, role, what), true);
   }
@@ -45,14 +65,14 @@ export function createAccept({ ingress, machines, onUse, operator, tokens, worke
       throw forbidden(`only an operator may send ${event.type}`, hint);
     }
     // Other keys are allowed: the subject of a CloudEvent may be an alert or a job.
-    if (machines.has(key)) requireSameMachine(key, event.data);
+    if (machines.has(key)) requireSameMachine(key, event);
     return worker.accept({ ...event, origin: "external" });
   }
 
   return async (type, key, body, origin, authorization) => {
     // The prefix separates a sender's source from Lightsout's own sources, so senders can only repeat their own ids.
     const about = origin === undefined ? { source: "nats" } : { source: `nats/${origin.source}`, id: origin.id };
-    const event = { type, data: withMachine(key, body), ingress, ...about };
+    const event = { type, data: withMachine(definitionOf(type), key, body), ingress, ...about };
     try {
       const { runs, waits } = await (tokens && authorization !== undefined
         ? withToken(event, key, authorization)
@@ -65,13 +85,20 @@ export function createAccept({ ingress, machines, onUse, operator, tokens, worke
   };
 }
 
-function requireSameMachine(key: string, data: unknown): void {
-  if (!isObject(data) || data.machine === key) return;
-  throw new LightsoutError("LO_EVENT_INVALID", `The subject names ${key}, but the data names another machine`, {
-    hint: "Specify only one machine",
-  });
+/** The machine of an event, or else its key: a site's event may have its machine in another field. `undefined` if the data is invalid. */
+function aboutOf(definition: EventDefinition | undefined, data: unknown): string | undefined {
+  try {
+    const valid = definition?.schema.parse(data);
+    return isObject(valid) && typeof valid.machine === "string" ? valid.machine : definition?.key(valid);
+  } catch {
+    return undefined;
+  }
 }
 
 /** Adds the machine from the subject if the body names none, as in `…in.node-lost.gpu-02` with an empty body. */
-const withMachine = (key: string, body: Json): Json =>
-  isObject(body) && key !== "" && !("machine" in body) ? { machine: key, ...body } : body;
+function withMachine(definition: EventDefinition | undefined, key: string, body: Json): Json {
+  if (!isObject(body) || key === "" || "machine" in body) return body;
+  const filled = { machine: key, ...body };
+  const hasOtherField = aboutOf(definition, filled) === undefined && aboutOf(definition, body) === key;
+  return hasOtherField ? body : filled;
+}

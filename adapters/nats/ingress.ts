@@ -1,7 +1,7 @@
 import type { Msg } from "@nats-io/transport-node";
 import { explain, jsonText } from "#events";
 import { type NatsAddress, WORKERS_INBOX } from "./dial.ts";
-import type { Envelope } from "./envelope.ts";
+import type { Envelope, SiteNames } from "./envelope.ts";
 import { parseEnvelope } from "./envelope.ts";
 import { type Link, openLink, withLink } from "./link.ts";
 import { checkSite, ingressSubject } from "./names.ts";
@@ -16,6 +16,8 @@ export type IngressAnswer =
 
 export interface IngressOptions extends NatsAddress {
   readonly site: string;
+  /** Default: the built-in event types, and every key is a machine. */
+  readonly names?: SiteNames;
   /** Checks an event and stores it durably before it resolves. If it rejects, the sender may send the event again. */
   accept(type: string, key: string, body: Envelope["body"], origin?: Envelope["origin"], authorization?: string): Promise<IngressAnswer>;
   /** Called for each refused event, for the dead letters: its subject, the reason, and at most 1 KiB of its text, all without tokens. */
@@ -30,6 +32,8 @@ export interface Ingress {
   close(): Promise<void>;
 }
 
+/** A token within base64 would not be recognised. */
+const encodedData = /("data_base64"\s*:\s*")[^"]*/g;
 const MAX_REFUSED_BYTES = 1024;
 /** A reason can quote the message, and the answer must not exceed the server's limit. */
 const MAX_REASON_LENGTH = 2048;
@@ -103,7 +107,8 @@ async function answer(message: Msg, options: IngressOptions): Promise<IngressAns
     if (result.accepted) return result;
     const why = reasonOf(result.why);
     // Hide first: a cut could leave most of a token.
-    const body = Buffer.from(token.hide(message.string())).toString("utf8", 0, MAX_REFUSED_BYTES);
+    const text = token.hide(message.string()).replace(encodedData, "$1(hidden)");
+    const body = Buffer.from(text).toString("utf8", 0, MAX_REFUSED_BYTES);
     options.reject(token.hide(message.subject), why, body);
     return { accepted: false, why };
   } catch (error) {
@@ -111,9 +116,9 @@ async function answer(message: Msg, options: IngressOptions): Promise<IngressAns
   }
 }
 
-async function pass(message: Msg, token: MessageToken, { accept, site }: IngressOptions): Promise<IngressAnswer> {
+async function pass(message: Msg, token: MessageToken, { accept, names, site }: IngressOptions): Promise<IngressAnswer> {
   if (message.reply && !isInbox(message.reply)) return { accepted: false, why: `its reply subject ${message.reply} is not an inbox` };
-  const parsed = parseEnvelope(ingressSubject(site), message);
+  const parsed = parseEnvelope(ingressSubject(site), message, names);
   if ("why" in parsed) return { accepted: false, why: parsed.why };
   const text = jsonText(parsed.envelope);
   if (token.hide(text) !== text) return { accepted: false, why: "the event contains a token. Send it only in the header Authorization" };

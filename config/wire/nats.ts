@@ -28,6 +28,7 @@ export async function natsControllers(
   const triggers = triggersController({
     ...address,
     site: config.site,
+    names: { isEventType: (name) => runtime.bus.known.has(name), isMachine: (name) => machines.has(name) },
     carriesTokens: tokens !== undefined,
     accept: createAccept({ worker, operator, machines, tokens, ingress: ingressName("nats"), onUse: tokenUses.note }),
     reject: keepRefused(runtime, runtime.log),

@@ -119,7 +119,9 @@ describe.skipIf(!program)("the ingress", () => {
     const { ask, taken } = await openTwo();
     expect(await ask("in.node-lost.n1", `{"reason":"stuck"}`)).toEqual({ accepted: true, runs: ["run-1"] });
     const event = { specversion: "1.0", type: "node-lost", subject: "n2", source: "shell", id: "1", data: { reason: "hot" } };
-    expect(await ask("in.node-lost.n1", JSON.stringify(event))).toMatchObject({ accepted: true });
+    expect(await ask("in.node-lost.n2", JSON.stringify(event))).toMatchObject({ accepted: true });
+    expect(await ask("in.node-lost.n1", JSON.stringify(event))).toMatchObject({ accepted: false });
+    expect(taken[1]).toEqual({ type: "node-lost", key: "n2", body: { reason: "hot" }, origin: { source: "shell", id: "1" } });
     expect(taken[0]).toEqual({ type: "node-lost", key: "n1", body: { reason: "stuck" }, origin: undefined });
   });
 

@@ -85,7 +85,13 @@ describe.skipIf(!program).for(["embedded", "nats"])("programs on NATS, with the 
 
   test("malformed, oversized and unauthorised messages are refused, change nothing and leak no token", async () => {
     const { token } = secrets.ci;
+    const bare = { specversion: "1.0", id: "1", source: "monitor", type: "node-lost" };
     const refusals = [
+      ["gpu-fault.w4", bare, undefined, "names the event type gpu-fault"],
+      ["node-lost.w4", { ...bare, type: "power-cycle" }, "ci", "names the event type node-lost"],
+      ["node-lost.w4", { ...bare, subject: "w3" }, undefined, "names another machine"],
+      ["node-lost.w4", { ...bare, data: { machine: "w3" } }, undefined, "names another machine"],
+      ["node-lost.w4", { ...bare, data_base64: btoa(JSON.stringify({ reason: token })) }, undefined, "contains a token"],
       ["power-cycle.w4", "{oops", "ci", "not JSON"],
       ["power-cycle.w4", "[]", "ci", "expected object"],
       ["power-cycle.w4", { hard: "yes" }, "ci", "hard: "],
@@ -112,6 +118,7 @@ describe.skipIf(!program).for(["embedded", "nats"])("programs on NATS, with the 
       expect(await site.send(subject, body, holder)).toEqual({ accepted: false, why: expect.stringContaining(why) });
 
     await vi.waitFor(async () => expect((await site.get("/v1/dead")).dead).toHaveLength(refusals.length), 60_000);
+    expect(JSON.stringify(await site.get("/v1/dead"))).not.toContain(btoa(JSON.stringify({ reason: token })));
     const { entries } = await site.get("/v1/audit?door=nats");
     expect(entries.map(({ kind, who }) => `${kind} ${who}`).sort()).toEqual(
       ["ana", "ci", "ci", "ci", "old", "widget"].map((who) => `refusal ${who}`),
@@ -145,6 +152,18 @@ describe.skipIf(!program).for(["embedded", "nats"])("programs on NATS, with the 
     expect((await site.get("/v1/events/recent?limit=1000")).events).toEqual(expect.arrayContaining(overNats));
     expect(JSON.stringify(site.feed)).not.toMatch(/audit-noted|lsactor|lsdoor/);
     await expectNoToken();
+  });
+
+  test("a CloudEvent without headers starts one run for the machine in its subject", async () => {
+    const event = { specversion: "1.0", id: "2", source: "monitor", type: "drift-check-requested", subject: null, data_base64: "e30=" };
+    const answer = await site.send("drift-check-requested.w4", event);
+    expect(answer).toEqual({ accepted: true, runs: [expect.any(String)] });
+    await site.resultOf(answer);
+    expect((await site.get(`/v1/runs/${answer.runs[0]}`)).journal[0].event).toMatchObject({
+      source: "nats/monitor",
+      data: { machine: "w4" },
+    });
+    expect(await site.send("drift-check-requested.w4", event)).toEqual(answer);
   });
 
   test("a program's next power request waits for the budget", async () => {

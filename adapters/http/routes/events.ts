@@ -14,7 +14,8 @@ export const eventRoutes: readonly Route[] = [
     summary: "sends an event",
     notes:
       "As `{type, data, id?}`, or as a CloudEvent: structured (`application/cloudevents+json`), or binary, with `ce-specversion`, " +
-      "`ce-id`, `ce-source`, `ce-type` and `ce-time` as headers and only the data as the body.",
+      "`ce-id`, `ce-source`, `ce-type` and `ce-time` as headers and only the data as the body. " +
+      "A structured event may have its JSON data in `data_base64`.",
     ...plannable(z.unknown()),
     bodies: eventBodies,
     handle: async (request) => submitOrPlan(request, { ...readMessage(request.headers, request.body), isByName: true }),

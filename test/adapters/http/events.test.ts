@@ -30,6 +30,21 @@ describe("POST /v1/events", () => {
     expect(operator.accepted).toEqual([{ ...lost, id: "a 1", source: "lightsout/http/monitor", origin: "operator", actor: "local" }]);
   });
 
+  it.each([
+    ["null attributes", { time: null, subject: null, datacontenttype: null, data_base64: null }],
+    ["JSON in data_base64", { data: undefined, data_base64: btoa(JSON.stringify(lost.data)) }],
+  ])("reads a CloudEvent with %s", async (_, change) => {
+    const { send, operator } = createRig();
+    expect((await send("POST", "/v1/events", { ...structured, ...change }, asCloudEvent)).status).toBe(202);
+    expect(operator.accepted).toEqual([{ ...lost, id: "a-1", source: "lightsout/http/monitor", origin: "operator", actor: "local" }]);
+  });
+
+  it("reads a binary CloudEvent without a content type, but no other body", async () => {
+    const { raw } = createRig();
+    const post = (body, headers) => raw("POST", "/v1/events", { headers, body: Buffer.from(JSON.stringify(body)) });
+    expect([(await post(lost.data, binary)).status, (await post(lost, {})).status]).toEqual([202, 415]);
+  });
+
   it("takes the event's id from Idempotency-Key", async () => {
     const { send, operator } = createRig();
     await send("POST", "/v1/freeze", { reason: "x" }, { "idempotency-key": "once" });
@@ -75,7 +90,8 @@ describe("POST /v1/events", () => {
     ["an endless id", { ...lost, id: "x".repeat(257) }, {}, 422, "LO_HTTP_INVALID"],
     ["an older CloudEvent", { ...structured, specversion: "0.3" }, asCloudEvent, 422, "LO_HTTP_INVALID"],
     ["a CloudEvent without an id", { ...structured, id: "" }, asCloudEvent, 422, "LO_HTTP_INVALID"],
-    ["bytes for data", { ...structured, data_base64: "e30=" }, asCloudEvent, 422, "LO_HTTP_INVALID"],
+    ["both bytes and data", { ...structured, data_base64: "e30=" }, asCloudEvent, 422, "LO_HTTP_INVALID"],
+    ["bytes that are not JSON", { ...structured, data: undefined, data_base64: "/w==" }, asCloudEvent, 422, "LO_HTTP_INVALID"],
     ["a binary CloudEvent without a type", lost.data, { ...binary, "ce-type": "" }, 422, "LO_HTTP_INVALID"],
     ["a binary id with a line break", lost.data, { ...binary, "ce-id": "a%0ab" }, 422, "LO_HTTP_INVALID"],
     ["an unknown type", { type: "reboot-everything" }, {}, 404, "LO_EVENT_UNKNOWN"],

@@ -54,6 +54,43 @@ describe("CloudEvents", () => {
   });
 });
 
+describe("CloudEvents as SDKs send them", () => {
+  const event = { specversion: "1.0", id: "1", source: "monitor", type: "node-lost" };
+  const data = { reason: "überhitzt" };
+  const envelope = { type: "node-lost", key: "n1", body: data, origin: { source: "monitor", id: "1" } };
+  const binary = { "ce-specversion": "1.0", "ce-id": "1", "ce-source": "monitor", "ce-type": "node-lost" };
+  const names = { isEventType: (name) => ["node-lost", "bridged"].includes(name), isMachine: (name) => ["n1", "n2"].includes(name) };
+  const atSite = (suffix: string, value: object) => parseEnvelope(prefix, { subject: prefix + suffix, data: bytes(value) }, names);
+
+  test.each([
+    ["no headers", { ...event, datacontenttype: "application/json", time: "2026-01-01T00:00:00.123456789Z", data }, {}],
+    ["a content type", { ...event, data }, { "Content-Type": "application/cloudevents+json" }],
+    ["ce- headers", data, binary],
+    ["bytes", { ...event, data_base64: Buffer.from(JSON.stringify(data)).toString("base64") }, {}],
+    ["null attributes", { ...event, subject: null, time: null, data_base64: null, data }, {}],
+  ])("with %s, the subject gives the machine and limits the type", (_, body, head) => {
+    expect(parse(`${prefix}.node-lost.n1`, body, head)).toEqual({ envelope });
+    expect(parse(`${prefix}.gpu-fault.n1`, body, head)).toEqual({ why: expect.stringContaining("names the event type gpu-fault") });
+  });
+  test.each(["/w==", "e30=!", "b29wcw==", 7])("data_base64 %j is refused", (encoded) => {
+    expect(parse(prefix, { ...event, data_base64: encoded })).toEqual({ why: expect.stringContaining("not base64-encoded JSON") });
+  });
+  test.each([
+    ["", "n1"],
+    [".events.batch-7", "n1"],
+    [".node-lost.n1", "alert-17"],
+  ])("the NATS subject %j agrees with the event's subject %j", (suffix, subject) => {
+    expect(atSite(suffix, { ...event, subject, data })).toEqual({ envelope });
+  });
+  test.each([".node-lost.n1", ".events.n1"])("%s refuses another machine", (suffix) => {
+    expect(atSite(suffix, { ...event, subject: "n2" })).toEqual({ why: expect.stringContaining("names another machine") });
+  });
+  test("another system's CloudEvent can be the data of a site's event", () => {
+    const foreign = { ...event, type: "com.example.built", data };
+    expect(atSite(".bridged", foreign)).toEqual({ envelope: { type: "bridged", key: "", body: foreign } });
+  });
+});
+
 test("any bytes with any headers are accepted or refused with a reason", () => {
   const name = fc.constantFrom("content-type", "ce-specversion", "ce-type", "ce-subject", "ce-id", "ce-source");
   const value = fc.oneof(
