@@ -15,6 +15,8 @@ interface Sources {
 interface Read {
   last: number;
   plan?: RolloutPlan;
+  /** A question about the plan has been answered. */
+  isDecided?: boolean;
   /** What the steps of the plan's machines mean, by their names. */
   steps: Map<string, readonly [machine: string, is: keyof typeof rolloutSteps | "child"]>;
   readonly turns: Map<string, Turn>;
@@ -32,12 +34,14 @@ const ended = ({ reason, run, status }: Ended): Turn =>
     : { state: status === "parked" ? "asking" : status === "cancelled" ? status : "failed", run, note: reason };
 
 function take(read: Read, entry: Entry, subject: Subject): void {
+  if (entry.is === "decided") read.isDecided = true;
   if (entry.is !== "done") return;
   const { at, result, step, timedOut } = entry;
   const { turns } = read;
   const change = (machine: string, turn: Turn) => turns.set(machine, { ...turns.get(machine), ...turn });
   if (step === subject.planStep && isPlan(result)) {
     read.plan = result;
+    read.isDecided = false;
     const names = Object.entries({ ...rolloutSteps, child: subject.childStep });
     read.steps = new Map(
       result.order.flatMap(({ machine }) => names.map(([is, name]) => [name(machine), [machine, is as "child"]] as const)),
@@ -107,7 +111,10 @@ export function createRollouts({ ports, runs, runtime }: Sources): Required<Pick
       const turn = last && turns.get(last.machine);
       if (last && (turn?.state === "soaking" || (turn?.state === "done" && last.soaks && !turn.hasSoaked)))
         turns.set(last.machine, { ...turn, state: isOver ? "done" : "soaking" });
-      return table({ subject, plan: read.plan, turns, rest: isOver ? "not-started" : summary.status === "asking" ? "planned" : "queued" });
+      // The question follows the plan after a moment, in which no machine is queued yet.
+      const isBeforeQuestion = summary.status === "running" && !read.isDecided && turns.size === 0;
+      const unstarted = summary.status === "asking" || isBeforeQuestion ? "planned" : "queued";
+      return table({ subject, plan: read.plan, turns, rest: isOver ? "not-started" : unstarted });
     },
     async queued() {
       const summaries = [...(await picture.records<RunSummary>("runs")).values()].map(({ value }) => value);
