@@ -10,6 +10,9 @@ async function rebooted(rig: Rig, mode: "default" | "power-cycle" = "default"): 
   return actor ?? "";
 }
 
+/** A sequence takes its lock only after its acknowledgement, so a second one could overtake it. */
+const untilBegun = (rig: Rig) => until(() => expect(rig.os.sequence).toBeDefined());
+
 async function lockedOut({ machine }: Rig): Promise<TalosEvent | undefined> {
   for await (const event of machine.events({ from: "all" }))
     if (event.fact.kind === "sequence" && event.fact.error?.code === "locked") return event;
@@ -33,7 +36,7 @@ describe("an acknowledged sequence", () => {
     const { actor: hanging = "" } = await rig.machine.shutdown(rig.permit("os-shutdown"));
     const stop = new AbortController();
     const following = rig.machine.follow(hanging, stop.signal);
-    await rig.clock.sleep(200);
+    await untilBegun(rig);
     await rebooted(rig);
     expect(await lockedOut(rig)).toBeDefined();
     stop.abort(new Error("long enough"));
@@ -45,6 +48,7 @@ describe("an acknowledged sequence", () => {
     const rig = await createRig();
     rig.os.faults.drainHangs = true;
     const first = await rebooted(rig);
+    await untilBegun(rig);
     await rebooted(rig);
     expect((await rig.machine.follow(first)).end).toBe("canceled");
   });
