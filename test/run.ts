@@ -42,7 +42,8 @@ const partsByFile = new Map(everything.map(({ file, parts }) => [file, parts]));
 const exists = (file: string, part: Part): boolean => partsByFile.get(file)?.includes(part) ?? false;
 const candidates = select(everything, selection, readTimes());
 for (const name of names) {
-  if (!candidates.some(({ file }) => file.includes(name))) command.error(`error: no test file of --${selection} has "${name}" in its path`);
+  if (!candidates.some(({ file }) => file.includes(name)))
+    command.error(`error: no test file${selection === "all" ? "" : ` of --${selection}`} has "${name}" in its path`);
 }
 const selected = candidates.filter(({ file }) => names.length === 0 || names.some((name) => file.includes(name)));
 // Without files, Vitest would run all of them.
