@@ -154,7 +154,11 @@ export function recoveryController(options: {
       one.healthyAt = clock.now();
       one.settled = false;
       one.checkAt = 0;
-      if (one.loss?.returned === false) one.loss = { ...one.loss, returned: true };
+      if (one.loss?.returned === false) {
+        one.loss = { ...one.loss, returned: true };
+        // This is a return even if the Node was never seen other than Ready, as when it was deleted and created again.
+        one.ready = "missing";
+      }
       lastHealthy.saw(machine);
     }
     one.node = node;
