@@ -6,7 +6,7 @@ import { createS3Snapshots } from "#adapters/snapshots/s3.ts";
 import { systemClock } from "#events";
 
 /** These tests need servers that fail, which a real server cannot be made to do. The contract runs on a third-party server. */
-async function against(answer: RequestListener, idleMs = 200) {
+async function against(answer: RequestListener, idleMs = 60_000) {
   const server = createServer(answer).listen(0, "127.0.0.1");
   await once(server, "listening");
   onTestFinished(() => {
@@ -25,10 +25,13 @@ async function against(answer: RequestListener, idleMs = 200) {
   });
 }
 
+/** Only for tests that expect the timeout, because a busy host can take longer for any answer. */
+const shortMs = 200;
+
 const failure = (message: RegExp) => ({ code: "LO_SNAPSHOT", effect: "none", message: expect.stringMatching(message) });
 
 test("does not wait for a silent server", async () => {
-  const snapshots = await against(() => undefined);
+  const snapshots = await against(() => undefined, shortMs);
   await expect(snapshots.list()).rejects.toMatchObject(failure(/cannot list at http/));
 });
 
@@ -36,7 +39,7 @@ test("does not wait for a server that falls silent in the middle of a snapshot",
   const snapshots = await against((request, response) => {
     if (request.url?.includes(".sha256")) response.end(`${"0".repeat(64)}  lab-1.db\n`);
     else response.writeHead(200, { "content-length": "100000" }).write(Buffer.alloc(1000));
-  });
+  }, shortMs);
   const read = async () => {
     for await (const chunk of snapshots.read("lab-1.db")) expect(chunk.length).toBeGreaterThan(0);
   };
@@ -81,7 +84,7 @@ test("a server that sends one byte at a time is dropped at the deadline", async 
   const snapshots = await against((_, response) => {
     const drip = setInterval(() => response.write(" "), 20);
     response.on("close", () => clearInterval(drip));
-  });
+  }, shortMs);
   await expect(snapshots.list()).rejects.toMatchObject(failure(/cannot list/));
 });
 
@@ -91,9 +94,6 @@ test.each([
   [`<Message>${"x".repeat(400)}</Message>`, /: x{300}$/],
   ["", /AccessDenied \(HTTP 403\)$/],
 ])("an error quotes the server's message (%#)", async (message, expected) => {
-  const snapshots = await against(
-    (_, response) => response.writeHead(403).end(`<Error><Code>AccessDenied</Code>${message}</Error>`),
-    30_000,
-  );
+  const snapshots = await against((_, response) => response.writeHead(403).end(`<Error><Code>AccessDenied</Code>${message}</Error>`));
   await expect(snapshots.list()).rejects.toMatchObject(failure(expected));
 });
