@@ -1,6 +1,14 @@
 import type { Provenance } from "./chain.ts";
 import { jsonText } from "./deep-json.ts";
-import { type CloudEvent, type EventDefinition, type Origin, stableId } from "./define-event.ts";
+import {
+  type CloudEvent,
+  type DataIssue,
+  type EventDefinition,
+  type Origin,
+  type ParsedEvent,
+  type RemoteEvent,
+  stableId,
+} from "./define-event.ts";
 import { LightsoutError } from "./errors.ts";
 import { parseWithinLimits, whyTooDeep } from "./event-limits.ts";
 import { isObject, type Json } from "./json.ts";
@@ -44,6 +52,8 @@ export interface EventAbout {
   readonly cause?: string | undefined;
   readonly time?: string | undefined;
   readonly provenance?: Provenance | undefined;
+  /** The key from `validEvent`. With it, the data is not validated again. */
+  readonly key?: string;
 }
 
 /** Creates the bus of a store for the given event types. Two definitions of one type are an error, unless one is built in. */
@@ -66,7 +76,8 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
     if (!definition) return { unusable: `unknown event type "${event.type}"` };
     const tooDeep = whyTooDeep(event.data);
     if (tooDeep) return { unusable: `${event.type}: ${tooDeep}` };
-    const data = upcast(definition, event);
+    // The other process converts the data when a run gets it, so no reader of the store waits for site code.
+    const data = definition.remote ? { data: event.data } : upcast(definition, event);
     if ("unusable" in data) return data;
     return { position: record.seq, received: record.time, event: { ...event, ...ownerOf(known, definition), data: data.data } };
   };
@@ -79,13 +90,13 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
       return "event" in found ? found.event : undefined;
     },
     async publish(definition, data, about) {
-      const valid = validData(definition, data);
+      const { data: valid, key } = about.key === undefined ? await validEvent(definition, data) : { data, key: about.key };
       const event: CloudEvent<typeof valid> = {
         specversion: "1.0",
         id: about.id,
         source: about.source,
         type: definition.type,
-        subject: definition.key(valid),
+        subject: key,
         datacontenttype: "application/json",
         lsversion: definition.version,
         ...ownerOf(known, definition),
@@ -104,7 +115,8 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
     },
     async since<Data>(definition: EventDefinition<string, Data>, key: string, after: number) {
       const records = await log.read("events", subject(definition as never, key), { after });
-      return records.map(read).filter((item): item is StoredEvent<Data> => !("unusable" in item) && isEventOf(definition, item.event));
+      const items = records.map(read).filter((item): item is StoredEvent => !("unusable" in item) && isEventOf(definition, item.event));
+      return (definition.remote ? await upcastRemotely(definition.remote, items) : items) as StoredEvent<Data>[];
     },
     follow: (after, onEvent) =>
       log.follow("events", ">", after, (record) => {
@@ -145,11 +157,27 @@ function describeUnsigned({ type, subject, lsactor, source }: CloudEvent<unknown
   return `${what} for ${about}, claimed to be from ${who}, has no valid signature: it was not sent by this site's API or one of its instances`;
 }
 
-/** Data as its event's schema returns it. Throws `LO_EVENT_INVALID` if it does not fit the schema or the limits of events. */
-export function validData<Data>(definition: EventDefinition<string, Data>, data: unknown): Data {
+/** Checks data against its event's schema. Throws `LO_EVENT_INVALID` if it exceeds the limits of events. */
+export async function parseEvent<Data>(definition: EventDefinition<string, Data>, data: unknown): Promise<ParsedEvent<Data>> {
+  if (definition.remote) return (await definition.remote.parse(data)) as ParsedEvent<Data>;
   const parsed = parseWithinLimits(definition, data);
-  if (!parsed.success) throw invalidEvent(definition.type, parsed.error.issues);
-  return parsed.data;
+  return parsed.success ? { data: parsed.data, key: definition.key(parsed.data) } : { issues: parsed.error.issues };
+}
+
+/** Data as its event's schema returns it, and its key. Throws `LO_EVENT_INVALID` if it does not fit the schema or the limits of events. */
+export async function validEvent<Data>(definition: EventDefinition<string, Data>, data: unknown): Promise<{ data: Data; key: string }> {
+  const parsed = await parseEvent(definition, data);
+  if ("issues" in parsed) throw invalidEvent(definition.type, parsed.issues);
+  return parsed;
+}
+
+async function upcastRemotely(remote: RemoteEvent, items: readonly StoredEvent[]): Promise<StoredEvent[]> {
+  const usable: StoredEvent[] = [];
+  for (const item of items) {
+    const present = await remote.upcast(item.event);
+    if ("data" in present) usable.push({ ...item, event: { ...item.event, ...present } });
+  }
+  return usable;
 }
 
 /** The data of a stored event in the present version of its schema. */
@@ -181,21 +209,14 @@ export function unknownEvent(type: string, known: Iterable<string>): LightsoutEr
 export const acceptedTypes = ({ known }: Pick<Bus, "known">, origin: Origin): string[] =>
   [...known.values()].filter((item) => item.origin === "external" || item.origin === origin).map((item) => item.type);
 
-interface Issue {
-  readonly code?: string | undefined;
-  readonly path: readonly PropertyKey[];
-  readonly message: string;
-  readonly keys?: readonly string[];
-}
-
 /** Creates the `LO_EVENT_INVALID` error for an event's data. The message names every invalid field and what is wrong with it. */
-export function invalidEvent(type: string, issues: readonly Issue[]): LightsoutError {
+export function invalidEvent(type: string, issues: readonly DataIssue[]): LightsoutError {
   return new LightsoutError("LO_EVENT_INVALID", `${type}: ${issues.map(problemOf).join("; ")}`, {
     hint: "Correct these fields and send it again",
   });
 }
 
-function problemOf({ code, path, message, keys }: Issue): string {
+function problemOf({ code, path, message, keys }: DataIssue): string {
   const field = path.join(".") || "data";
   if (code === "unrecognized_keys") return `unknown field ${(keys ?? []).join(", ")}`;
   if (/received undefined$/.test(message)) return `${field} is missing`;

@@ -1,4 +1,5 @@
 import { hash } from "node:crypto";
+import { type Channel, channel } from "node:diagnostics_channel";
 import type { z } from "zod";
 import type { Json } from "./json.ts";
 
@@ -28,7 +29,30 @@ export interface EventDefinition<Type extends string = string, Data = unknown> {
   readonly schedule?: { readonly cron: string; readonly timezone: string | undefined; readonly catchUpMs: number };
   /** Set by `defineCommand`. */
   readonly command?: ChatCommand;
+  /** Set if the schema, key and upcasters are site code in another process. `schema` then only describes the data. */
+  readonly remote?: RemoteEvent;
 }
+
+/** What is wrong with one field of an event's data. */
+export interface DataIssue {
+  readonly code?: string | undefined;
+  readonly path: readonly PropertyKey[];
+  readonly message: string;
+  readonly keys?: readonly string[];
+}
+
+/** Valid data as its schema returns it, with its key, or what is wrong with the data. */
+export type ParsedEvent<Data = unknown> = { readonly data: Data; readonly key: string } | { readonly issues: readonly DataIssue[] };
+
+/** The code of an event definition in another process. Both methods throw `LO_FUNCTION_UNAVAILABLE` if that process cannot answer. */
+export interface RemoteEvent {
+  parse(data: unknown): Promise<ParsedEvent>;
+  /** The data of a stored event in the present version of its schema. */
+  upcast(event: StoredCloudEvent): Promise<{ readonly data: unknown } | { readonly unusable: string }>;
+}
+
+/** Publishes every definition that `defineEvent` creates, so that a site's events are known before a run waits for them. */
+export const definedEvents: Channel = channel("lightsout:event-defined");
 
 /** A chat command that a site's function offers. */
 export interface ChatCommand {
@@ -73,7 +97,9 @@ export function defineEvent<const Type extends string, Schema extends z.ZodType>
     if (!upcasters[old]) throw new TypeError(`event ${type} is at version ${version} but has no upcaster from ${old}`);
   }
   const lane = details.lane ?? (origin === "operator" ? "op" : "std");
-  return { type, version, origin, lane, schema: schema as z.ZodType<z.output<Schema>>, key, upcasters, intends };
+  const definition = { type, version, origin, lane, schema: schema as z.ZodType<z.output<Schema>>, key, upcasters, intends };
+  definedEvents.publish(definition);
+  return definition;
 }
 
 /** A CloudEvents 1.0 envelope as Lightsout stores it. `lsversion` is the schema version of `data` (an extension attribute). */

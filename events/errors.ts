@@ -121,6 +121,9 @@ export class GateClosedError extends DeviceError {
   }
 }
 
+/** The gate allowed an act's first request, but its answer reached the function's process too late to send the request. */
+export class GateMissedError extends GateClosedError {}
+
 /** The effect of any thrown value: a `DeviceError` has its own, a refusal has none, and that of any other error is unknown. */
 export function effectOf(error: unknown): Effect {
   if (error instanceof DeviceError) return error.effect;

@@ -237,8 +237,8 @@ export type Entry = Fact & { readonly v: number; readonly id: string; readonly b
 /** Another worker owns the run now: stop, touch nothing, acknowledge nothing. */
 export class RunLostError extends LightsoutError {
   override readonly name = "RunLostError";
-  constructor(run: string) {
-    super("LO_RUN_LOST", `run ${run} was taken over by another instance`);
+  constructor(run: string, message = `run ${run} was taken over by another instance`) {
+    super("LO_RUN_LOST", message);
   }
 }
 

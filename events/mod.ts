@@ -15,7 +15,7 @@ export { byPlace, type Found, groupByPlace, type Place, patienceMs } from "./att
 export type { AmendEntries, Source } from "./attention/update.ts";
 export { orderInstead } from "./attention/waits.ts";
 export type { Bus, StoredEvent } from "./bus.ts";
-export { acceptedTypes, createBus, invalidEvent, signedEvent, unknownEvent, unsignedEvent } from "./bus.ts";
+export { acceptedTypes, createBus, invalidEvent, parseEvent, signedEvent, unknownEvent, unsignedEvent, validEvent } from "./bus.ts";
 export { limitBytes, readAll, TooLongError } from "./byte-limit.ts";
 export * from "./catalogue/mod.ts";
 export { functionsIn, orderedBy } from "./chain.ts";
@@ -30,11 +30,14 @@ export { jsonText } from "./deep-json.ts";
 export type {
   ChatCommand,
   CloudEvent,
+  DataIssue,
   EventDefinition,
   Incoming,
   Intent,
   Lane,
   Origin,
+  ParsedEvent,
+  RemoteEvent,
   StoredCloudEvent,
 } from "./define-event.ts";
 export { defineEvent, stableId } from "./define-event.ts";
@@ -96,7 +99,7 @@ export {
 export type { PastAct } from "./interruptions.ts";
 export { interruptionOf, isCommitted, pastActs, revisionOf, whyNotReplayed, withValidApprovals } from "./interruptions.ts";
 export type { Entry, Fact, Obligation, OutcomeCode, ResumeDecision, RunFault, RunStatus, Verdict } from "./journal.ts";
-export { isFinished, journalSubject, proposalSource, readJournal, runIdOf, runOfSource, sourceOfRun } from "./journal.ts";
+export { isFinished, journalSubject, proposalSource, RunLostError, readJournal, runIdOf, runOfSource, sourceOfRun } from "./journal.ts";
 export { hasActed, hasCut, lastAct, lastDisruption, lastStart, openObligations, outcomeOf, waitsFor } from "./journal-queries.ts";
 export type { Json, StepResult } from "./json.ts";
 export { canonical, isObject, isSameJson, jsonOf, present } from "./json.ts";
@@ -124,7 +127,7 @@ export { createMemoryStore } from "./memory-store.ts";
 export { edits, nearest } from "./nearest.ts";
 export { whyNotAt } from "./ordered-time.ts";
 export { codeOfAct, endingText, isEndedByPerson, outcomeOfEnd, outcomeOfRun, outcomeText, type RunOutcome } from "./outcome.ts";
-export { type PauseSetting, pausesIn } from "./pauses.ts";
+export { type PauseSetting, pausesIn, readPause, setPause } from "./pauses.ts";
 export { personText } from "./person-text.ts";
 export { bmcFailureText, type PowerFailure, powerFailureOf, powerFailureText } from "./power-failure.ts";
 export { latestPower, type Switched } from "./power-latest.ts";

@@ -9,6 +9,8 @@ export interface PauseSetting {
   /** ISO 8601. */
   readonly since: string;
   readonly reason?: string;
+  /** Set if Lightsout has disabled a site's function: the digest of its code. Other code ends the pause. */
+  readonly disabledCode?: string;
 }
 
 const keyOf = (id: string): string => `function.${encodeToken(id)}`;

@@ -4,13 +4,25 @@ import { machine, reason } from "./catalogue/fields.ts";
 import { type ChatCommand, defineEvent, type EventDefinition } from "./define-event.ts";
 import { type Duration, isDuration, milliseconds } from "./duration.ts";
 
+const machineData = z.strictObject({ machine, reason });
+const machineKey = (data: { machine: string }): string => data.machine;
+const tickData = z.strictObject({ at: z.iso.datetime().optional() });
+const tickKeys = new WeakSet<object>();
+
+/** Which trigger has made an event's schema and key, if they are not site code. */
+export function standardTriggerOf({ key, schema, version }: EventDefinition): "machine" | "schedule" | undefined {
+  if (version !== 1) return undefined;
+  if (schema === machineData && key === machineKey) return "machine";
+  return schema === tickData && tickKeys.has(key) ? "schedule" : undefined;
+}
+
 /**
  * Declares an event about one machine, which alerts, webhooks, HTTP and NATS may send. Its data is `{ machine, reason? }`.
  * @example
  * const nicStuck = defineMachineEvent("nic-stuck");
  */
 export function defineMachineEvent(type: string): EventDefinition<string, { machine: string; reason?: string | undefined }> {
-  return defineEvent(type, { origin: "external", schema: z.strictObject({ machine, reason }), key: (data) => data.machine });
+  return defineEvent(type, { origin: "external", schema: machineData, key: machineKey });
 }
 
 /** The options of `defineSchedule`. */
@@ -35,8 +47,8 @@ export function defineSchedule(
   const catchUpMs = isDuration(catchUp) ? milliseconds(catchUp) : 0;
   if (catchUpMs < milliseconds("1m") || catchUpMs > milliseconds("1d"))
     throw new TypeError(`catchUp of the schedule ${type} is ${JSON.stringify(catchUp)}, not a duration from 1m to 1d`);
-  const schema = z.strictObject({ at: z.iso.datetime().optional() });
-  const event = defineEvent(type, { origin: "operator", lane: "std", schema, key: ({ at }) => at ?? type });
+  const event = defineEvent(type, { origin: "operator", lane: "std", schema: tickData, key: ({ at }) => at ?? type });
+  tickKeys.add(event.key);
   return { ...event, schedule: { cron, timezone, catchUpMs } };
 }
 

@@ -23,6 +23,7 @@ import type {
   Json,
   Obligation,
   Rate,
+  StepTitles,
 } from "#events";
 import { LightsoutError } from "#events";
 import type { Baselines } from "./baseline/port.ts";
@@ -167,6 +168,20 @@ export interface FunctionOptions<Data, Use extends keyof GivenPorts> {
   };
 }
 
+type TitleTable = Readonly<Record<string, string>>;
+
+const titleTables = new WeakMap<StepTitles, TitleTable>();
+
+export function titlesFrom(table: TitleTable): StepTitles {
+  const titles = new Map(Object.entries(table).map(([step, title]) => [step, { title: String(title) }]));
+  const lookup: StepTitles = (step) => titles.get(step);
+  titleTables.set(lookup, table);
+  return lookup;
+}
+
+/** The inverse of `titlesFrom`. */
+export const titleTableOf = (titles: StepTitles): TitleTable | undefined => titleTables.get(titles);
+
 /**
  * Declares a function: a handler that reads like the runbook an operator would write. If the handler returns a string, that is shown as the
  * result of a successful run.
@@ -194,10 +209,9 @@ export function defineFunction<Data, const Use extends keyof GivenPorts = never>
       hint: "Set apiVersion: 2, or upgrade Lightsout if the function needs a newer API",
     });
   }
-  const titles = new Map(Object.entries(options.titles ?? {}).map(([step, title]) => [step, { title: String(title) }]));
   return {
     id: options.id,
-    ...(titles.size > 0 && { titles: (step: string) => titles.get(step) }),
+    ...(options.titles && { titles: titlesFrom(options.titles) }),
     ...(apiVersion && { apiVersion }),
     revision,
     ifInterrupted: options.ifInterrupted,

@@ -7,6 +7,7 @@ import {
   type Json,
   LightsoutError,
   systemClock,
+  validEvent,
   type Worker,
 } from "#events";
 import { createAuthenticator, requireRole, type Token } from "../http/auth.ts";
@@ -36,9 +37,9 @@ export function createAccept({ ingress, machines, onUse, operator, tokens, worke
   const authenticate = createAuthenticator(tokens ?? [], systemClock.now, (name) => noteRefusal(name, "the token has expired"));
   const definitionOf = (type: string): EventDefinition | undefined => operator.events.find((event) => event.type === type);
 
-  function requireSameMachine(key: string, { data, type }: Pick<Incoming, "data" | "type">): void {
+  async function requireSameMachine(key: string, { data, type }: Pick<Incoming, "data" | "type">): Promise<void> {
     const named = isObject(data) && "machine" in data ? data.machine : key;
-    const about = aboutOf(definitionOf(type), data) ?? key;
+    const about = (await aboutOf(definitionOf(type), data)) ?? key;
     if (named === key && (about === key || !machines.has(about))) return;
     throw new LightsoutError("LO_EVENT_INVALID", `The subject names ${key}, but the data names another machine`, {
       hint: "Specify only one machine",
@@ -53,26 +54,26 @@ export function createAccept({ ingress, machines, onUse, operator, tokens, worke
       throw forbidden("Only a program's token is accepted over NATS", createOne);
     }
     onUse(who.name, "nats");
-    if (key !== "") requireSameMachine(key, event);
+    if (key !== "") await requireSameMachine(key, event);
     const request = { ...event, origin: "operator", actor: who.name, isProgram: true } as const;
     return submitEvent(operator, request, (role, what) => requireRole(who, role, what), true);
   }
 
-  function anonymously(event: Omit<Incoming, "origin">, key: string): Promise<Accepted> {
+  async function anonymously(event: Omit<Incoming, "origin">, key: string): Promise<Accepted> {
     if (operator.events.some(({ origin, type }) => type === event.type && origin === "operator")) {
       const where = tokens ? "here" : "set nats.operatorEvents in lightsout.yaml and send it here";
       const hint = `Send it as an operator: with a token over HTTP, or ${where} with a program's token in the header Authorization: Bearer <token>`;
       throw forbidden(`only an operator may send ${event.type}`, hint);
     }
     // Other keys are allowed: the subject of a CloudEvent may be an alert or a job.
-    if (machines.has(key)) requireSameMachine(key, event);
+    if (machines.has(key)) await requireSameMachine(key, event);
     return worker.accept({ ...event, origin: "external" });
   }
 
   return async (type, key, body, origin, authorization) => {
     // The prefix separates a sender's source from Lightsout's own sources, so senders can only repeat their own ids.
     const about = origin === undefined ? { source: "nats" } : { source: `nats/${origin.source}`, id: origin.id };
-    const event = { type, data: withMachine(definitionOf(type), key, body), ingress, ...about };
+    const event = { type, data: await withMachine(definitionOf(type), key, body), ingress, ...about };
     try {
       const { runs, waits } = await (tokens && authorization !== undefined
         ? withToken(event, key, authorization)
@@ -86,19 +87,20 @@ export function createAccept({ ingress, machines, onUse, operator, tokens, worke
 }
 
 /** The machine of an event, or else its key: a site's event may have its machine in another field. `undefined` if the data is invalid. */
-function aboutOf(definition: EventDefinition | undefined, data: unknown): string | undefined {
+async function aboutOf(definition: EventDefinition | undefined, data: unknown): Promise<string | undefined> {
   try {
-    const valid = definition?.schema.parse(data);
-    return isObject(valid) && typeof valid.machine === "string" ? valid.machine : definition?.key(valid);
-  } catch {
+    const valid = definition && (await validEvent(definition, data));
+    return isObject(valid?.data) && typeof valid.data.machine === "string" ? valid.data.machine : valid?.key;
+  } catch (error) {
+    if (statusOf(error) === 503) throw error;
     return undefined;
   }
 }
 
 /** Adds the machine from the subject if the body names none, as in `…in.node-lost.gpu-02` with an empty body. */
-function withMachine(definition: EventDefinition | undefined, key: string, body: Json): Json {
+async function withMachine(definition: EventDefinition | undefined, key: string, body: Json): Promise<Json> {
   if (!isObject(body) || key === "" || "machine" in body) return body;
   const filled = { machine: key, ...body };
-  const hasOtherField = aboutOf(definition, filled) === undefined && aboutOf(definition, body) === key;
+  const hasOtherField = (await aboutOf(definition, filled)) === undefined && (await aboutOf(definition, body)) === key;
   return hasOtherField ? body : filled;
 }

@@ -1,4 +1,4 @@
-import { type ChatCommand, type EventDefinition, invalidEvent, outcomeOfEnd, outcomeText } from "#events";
+import { type ChatCommand, type EventDefinition, invalidEvent, outcomeOfEnd, outcomeText, parseEvent, withinOr } from "#events";
 import type { Caller, NotifierContext, Send } from "./context.ts";
 import { newNotice } from "./notices.ts";
 import { createMatters } from "./notification.ts";
@@ -9,6 +9,8 @@ export type CommandEvent = EventDefinition & { readonly command: ChatCommand };
 /** How long a command waits for its result. Some services pass on one command at a time, and the next may be `freeze`. */
 const replyWithinMs = 2000;
 const pollMs = 100;
+/** The schema of the arguments is site code, whose process may be restarting. */
+const parseWithinMs = 10_000;
 
 /** The commands of the site's functions. */
 export const commandEvents = ({ operator }: NotifierContext): CommandEvent[] =>
@@ -29,8 +31,9 @@ export async function runFunctionCommand(
   if (args.length === 0 && words.length > 0) return undefined;
   const valueAt = (index: number): string | undefined => (index === args.length - 1 ? words.slice(index).join(" ") : words[index]);
   const data = Object.fromEntries(args.slice(0, words.length).map((arg, index) => [arg, valueAt(index)]));
-  const { error } = event.schema.safeParse(data);
-  if (error) return [invalidEvent(name, error.issues).message, `Nothing was done. Usage: ${usageOf(event.command)}`];
+  const parsed = await withinOr(clock, parseWithinMs, parseEvent(event, data), undefined);
+  if (!parsed) return [`${name} was not started, because the site's functions are busy. Try again in a minute.`];
+  if ("issues" in parsed) return [invalidEvent(name, parsed.issues).message, `Nothing was done. Usage: ${usageOf(event.command)}`];
 
   const [run = ""] = (await send(event, data)).runs;
   for (const end = clock.mono() + replyWithinMs; clock.mono() < end; ) {

@@ -46,7 +46,7 @@ export function createAlertReceiver(
     if (!isMatch(config.match, labels)) return ignored("it does not match alertmanager.match");
     const rule = rules.find(({ match }) => isMatch(match, labels));
     if (!rule) return ignored("no rule matches it");
-    const data = rule.dataOf(labels);
+    const data = await rule.dataOf(labels);
     if (builtinTypeOf(rule.event) === nodeLost.type) {
       if (lost.has(data.machine)) return ignored("another alert in the group reports the same failure");
       lost.add(data.machine);

@@ -6,7 +6,7 @@ import { type LoadedConfig, loadConfig } from "../load.ts";
 import { ConfigError, placed } from "../schema/problem.ts";
 import type { Config } from "../schema/schema.ts";
 import type { Environment } from "../schema/secret.ts";
-import { isBuiltin, loadFunctions, shadowedBy } from "../wire/functions.ts";
+import { isBuiltin, shadowedBy } from "../wire/functions.ts";
 import { stopFile } from "../wire/policy.ts";
 import { checkApiVersion } from "./api-versions.ts";
 import { type Finding, findings, ok, warning } from "./check.ts";
@@ -57,10 +57,11 @@ export async function checkConfig(loaded: LoadedConfig, withinMs: number): Promi
   ];
 }
 
-/** Loads the site's own functions as `serve` does, which does not start if one of them cannot be loaded. */
-async function checkFunctions({ functions: folder }: Config): Promise<Finding[]> {
+/** Loads the site's own functions as `serve` does. */
+async function checkFunctions(config: Config): Promise<Finding[]> {
+  const { functions: folder } = config;
   if (folder === undefined) return [];
-  const functions = await loadFunctions(folder);
+  const functions = await withSiteFunctions(config, (loaded) => loaded);
   const own = functions.flatMap((spec) => (isBuiltin(spec) ? [] : spec.id));
   const shadowed = shadowedBy(functions);
   const instead = shadowed.length === 0 ? "" : `; overriding built-in functions: ${listed(shadowed)}`;

@@ -9,8 +9,8 @@ import {
   type StoreReader,
 } from "#events";
 import { type Outlook, outlookOf } from "#functions/fragments/make-safe.ts";
+import { withSiteFunctions } from "../isolation/loader.ts";
 import type { Config } from "../schema/schema.ts";
-import { loadFunctions } from "../wire/functions.ts";
 import { openReader } from "../wire/stores.ts";
 import { type Finding, ok, warning } from "./check.ts";
 import { type Running, readJson, servesSite } from "./server.ts";
@@ -39,7 +39,7 @@ export async function checkOpenRuns(config: Config, running: Running | undefined
   const runs = await openRuns(config, running, token);
   if (runs.length === 0) return [];
   // The check of the configuration reports functions that cannot be loaded.
-  const functions = await loadFunctions(config.functions).catch(() => undefined);
+  const functions = await withSiteFunctions(config, (loaded) => loaded).catch(() => undefined);
   return functions ? judgeOpenRuns(runs, functions) : [];
 }
 

@@ -1,14 +1,18 @@
 import { builtinEvents, byName, listed } from "#events";
+import { withSiteFunctions } from "../isolation/loader.ts";
 import type { Config } from "../schema/schema.ts";
-import { loadFunctions } from "../wire/functions.ts";
+import { remoteEventProblems } from "../schema/triggers.ts";
 import { openSilences, triggerProblems } from "../wire/triggers.ts";
 import { broken, type Finding, failure, ok, warning } from "./check.ts";
 
 /** Checks the rules for alerts and the senders of webhooks, and that Alertmanager lists its silences. It creates none. */
 export async function checkTriggers(config: Config, signal: AbortSignal): Promise<readonly Finding[]> {
   if (!config.alertmanager && !config.webhooks) return [];
-  const events = [...byName([...builtinEvents, ...(await loadFunctions(config.functions)).map(({ on }) => on)]).values()];
-  const problems = triggerProblems(config, events).map(({ fix, message, path }) => failure(path.join("."), message, fix));
+  const found = await withSiteFunctions(config, async (functions) => {
+    const events = [...byName([...builtinEvents, ...functions.map(({ on }) => on)]).values()];
+    return [...triggerProblems(config, events), ...(await remoteEventProblems(config, events))];
+  });
+  const problems = found.map(({ fix, message, path }) => failure(path.join("."), message, fix));
   return [
     ...(problems.length > 0 ? problems : judgeReceivers(config)),
     ...judgeAddresses(config),

@@ -4,7 +4,7 @@ import { join, resolve } from "node:path";
 import type { NewFunction } from "#adapters/cli/shell.ts";
 import { builtinEvents, explain, LightsoutError } from "#events";
 import { packageFolder } from "../package-folder.ts";
-import { loadFunctions } from "../wire/functions.ts";
+import { builtinFunctions } from "../wire/functions.ts";
 
 /** The recipe that a new function starts from. */
 const template = "nic-stuck";
@@ -37,7 +37,7 @@ async function checkName(name: string): Promise<void> {
       hint: "Use up to 60 lowercase letters, digits and hyphens, such as link-down",
     });
   }
-  const builtin = await loadFunctions(undefined);
+  const builtin = builtinFunctions;
   if (builtin.some(({ id }) => id === name) || builtinEvents.some(({ type }) => type === name))
     throw new LightsoutError("LO_FUNCTION", `${name} is the name of a built-in function or event`, { hint: "Choose another name" });
 }

@@ -8,6 +8,7 @@ import { type AutoscalerConfig, autoscaler, scalerProblem } from "./autoscaler.t
 import { type BmcEventsConfig, bmcEvents } from "./bmc-events.ts";
 import { type ColumnNames, columns } from "./csv-columns.ts";
 import { findings } from "./findings.ts";
+import { functionLimits } from "./function-limits.ts";
 import { nvsentinel } from "./gpu-faults.ts";
 import { guards } from "./guards.ts";
 import { http } from "./http.ts";
@@ -103,6 +104,7 @@ export const writtenConfig = section({
     .describe("The machines: a map by name, a list, or the path to a CSV file whose columns are machine keys."),
   columns: columns.optional().describe("For a CSV file: maps each column name to a machine key, or to ignore."),
   functions: path.optional().describe("Folder with your custom functions."),
+  functionLimits: functionLimits.optional().describe("Limits of the process in which your functions run."),
   stopFile: path.prefault("./STOP").describe("While this file exists, Lightsout takes no action on any machine."),
 });
 
@@ -144,6 +146,7 @@ export interface Config extends Policies, TriggersConfig {
   readonly timezone: string;
   /** The folder with the user's own functions. */
   readonly functions?: string;
+  readonly functionLimits?: z.output<typeof functionLimits> | undefined;
   /** While this file exists no act is performed. */
   readonly stopFile: string;
   /** A second STOP file next to the configuration, which people may create too. Only set if `stopFile` is in another folder. */

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { nearest } from "#adapters/inventory/mod.ts";
 import { pin } from "#adapters/power/tls.ts";
-import { dataProblems } from "#adapters/triggers/rules.ts";
+import { dataProblems, remoteDataProblems } from "#adapters/triggers/rules.ts";
 import { anyWord, baseUrl, like, named, path, Refused, secret, section, shown, text, user, value } from "#adapters/values.ts";
 import type { EventDefinition } from "#events";
 import type { Finding } from "./problem.ts";
@@ -92,15 +92,27 @@ export function eventProblems(config: TriggersConfig, events: readonly EventDefi
   const ofRules = Object.entries(config.alertmanager?.alerts ?? {}).flatMap(([name, rule]) => {
     const [path, known] = [["alertmanager", "alerts", name], hints.get(rule.event)];
     if (!known) return [noHint(path, rule.event)];
-    const fix = "Set the event's fields in data; see docs/reference/events.md";
-    return dataProblems(rule, known).map((problem) => ({
-      path,
-      message: `This rule does not produce a valid ${rule.event}: ${problem}`,
-      fix,
-    }));
+    return dataProblems(rule, known).map((problem) => invalidRule(name, rule.event, problem));
   });
   const ofSenders = Object.entries(config.webhooks ?? {}).flatMap(([name, sender]) =>
     sender.events.flatMap((type, index) => (hints.has(type) ? [] : noHint(["webhooks", name, "events", index], type))),
   );
   return [...ofRules, ...ofSenders];
+}
+
+const invalidRule = (name: string, event: string, problem: string): Finding => ({
+  path: ["alertmanager", "alerts", name],
+  message: `This rule does not produce a valid ${event}: ${problem}`,
+  fix: "Set the event's fields in data; see docs/reference/events.md",
+});
+
+/** Finds rules whose data does not fit a schema in another process. A function that is unavailable is reported by itself. */
+export async function remoteEventProblems(config: TriggersConfig, events: readonly EventDefinition[]): Promise<Finding[]> {
+  const found: Finding[] = [];
+  for (const [name, rule] of Object.entries(config.alertmanager?.alerts ?? {})) {
+    const event = events.find(({ remote, type }) => remote && type === rule.event);
+    const problems = event ? await remoteDataProblems(rule, event).catch(() => []) : [];
+    found.push(...problems.map((problem) => invalidRule(name, rule.event, problem)));
+  }
+  return found;
 }

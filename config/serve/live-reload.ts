@@ -13,6 +13,7 @@ import {
 } from "#events";
 import { createTally } from "#functions/operator/tally.ts";
 import type { InventoryFile } from "../inventory-file.ts";
+import { createSiteCodeLoader } from "../isolation/loader.ts";
 import type { Config } from "../schema/schema.ts";
 import type { RefusedConfig } from "../wire/attention.ts";
 import { type ComposeOptions, compose, type Lightsout, type SharedResources } from "../wire/compose.ts";
@@ -71,7 +72,13 @@ export async function startServing(
     );
   }
   let refused: RefusedConfig | undefined;
-  const shared: SharedResources = { store, listeners: createListeners(), tally: createTally(), refused: () => refused };
+  const shared: SharedResources = {
+    store,
+    listeners: createListeners(),
+    tally: createTally(),
+    loadSiteCode: createSiteCodeLoader(),
+    refused: () => refused,
+  };
   const open = (config: Config) => compose(config, { ...options, shared });
   const keep = (inventory: InventoryFile) =>
     keepInventory(store, inventory).catch((error) =>

@@ -23,6 +23,7 @@ import type { Ports } from "#functions/define.ts";
 import { createOperatorApi, guardsForViews } from "#functions/operator/operator.ts";
 import { createTally, type Tally } from "#functions/operator/tally.ts";
 import { dumpStore } from "../backup/dump.ts";
+import { createSiteCodeLoader, type SiteCodeLoader } from "../isolation/loader.ts";
 import type { Listen } from "../schema/address.ts";
 import { writableByOthers } from "../schema/file-access.ts";
 import type { Config } from "../schema/schema.ts";
@@ -33,7 +34,7 @@ import { startBmcEvents } from "./bmc-events.ts";
 import { openCluster } from "./cluster.ts";
 import { openDashboard } from "./dashboard.ts";
 import { createDeclared } from "./declared.ts";
-import { loadFunctions, withBudgets } from "./functions.ts";
+import { withBudgets } from "./functions.ts";
 import { isFromHost } from "./host-proof.ts";
 import { ingressName } from "./ingress.ts";
 import { declarationsOf, machinesOf, patienceOf } from "./machines.ts";
@@ -52,7 +53,7 @@ import { openStorage } from "./storage.ts";
 import { openStore } from "./stores.ts";
 import { createTokenUses, tokenRows } from "./token-uses.ts";
 import { tracePort } from "./trace.ts";
-import { openTriggers, watchAlerts } from "./triggers.ts";
+import { openTriggers, requireOwnEvents, watchAlerts } from "./triggers.ts";
 import { startWatchers } from "./watchers.ts";
 
 const { version } = createRequire(import.meta.url)("../../package.json") as { version: string };
@@ -80,6 +81,8 @@ export interface SharedResources {
   readonly listeners: Listeners;
   /** Default: the counters begin at zero. */
   readonly tally?: Tally;
+  /** Default: the site's functions get new processes. */
+  readonly loadSiteCode?: SiteCodeLoader;
   /** Why the newest configuration cannot be used. `undefined` if it is in use. */
   refused(): RefusedConfig | undefined;
 }
@@ -132,13 +135,15 @@ async function openParts(config: Config, options: ComposeOptions, { opened }: St
   const { clock = systemClock, drills = false, log, shared } = options;
   const { site } = config;
   const inventory = createInventory({ site, machines: machinesOf(config), patience: patienceOf(config) });
-  const functions = withBudgets(await loadFunctions(config.functions), config);
   const configs = createMachineConfigs(declarationsOf(config), { writers: writableByOthers });
 
   const store = shared?.store ?? opened(await openSiteStore(config, options));
   const listeners = shared?.listeners ?? createListeners();
   const tally = shared?.tally ?? createTally();
   const refused = shared?.refused ?? (() => undefined);
+  const loadSiteCode = shared?.loadSiteCode ?? createSiteCodeLoader();
+  const siteCode = opened(await loadSiteCode(config, { store, clock, log, machineCount: () => config.machines.length }));
+  const functions = withBudgets(siteCode.functions, config);
 
   const cluster = opened(openCluster(config, { clock, inventory, log, text: options.kubeconfigText }));
   const addressOf = options.osAddress ?? addressesOf(inventory, cluster.addressOf);
@@ -171,7 +176,7 @@ async function openParts(config: Config, options: ComposeOptions, { opened }: St
     },
   });
   if (clock !== systemClock) allowForRealTimeouts(siteWorker.worker.runtime);
-  return { ...siteWorker, clock, log, drills, inventory, store, listeners, tally, refused, cluster, powers, netboot };
+  return { ...siteWorker, clock, log, drills, inventory, store, listeners, tally, refused, cluster, powers, netboot, siteCode };
 }
 
 /** Creates the interfaces for people and programs: the operator API, and the chats and the HTTP app that use it. Nothing listens yet. */
@@ -179,6 +184,7 @@ async function openInterfaces(config: Config, parts: Parts, { opened, started }:
   const { clock, cluster, drills, guardsOver, inventory, log, ports, refused, store, tally, worker } = parts;
   const { arms, unknown } = parts.netboot;
   const { signOn, tokens, url } = config.http;
+  await requireOwnEvents(config, worker.runtime, parts.siteCode.failures);
   const triggers = openTriggers(config, { worker, inventory, readinessOf: cluster.readinessOf });
   const tokenUses = opened(createTokenUses(store, systemClock, log));
   const chats = await openChats(config);
@@ -232,6 +238,7 @@ async function startWork(config: Config, parts: Parts & Interfaces, { started }:
   // A stopping worker may wait minutes for its runs, and still leads meanwhile. So the work of the leader must stop after it.
   const { started: stopAfterWorker, stopAll: stopLeading } = createStops(log);
   started(stopLeading);
+  await parts.siteCode.save();
   await worker.start();
   started(() => worker.stop());
 

@@ -1,9 +1,13 @@
-// How Node loads a site's functions. It caches modules by URL, so each state of the folder gets URLs of its own.
-import { globSync, realpathSync, statSync } from "node:fs";
+// How Node loads a site's functions. It caches modules and their errors by URL, so each try gets URLs of its own.
+import { globSync, readdirSync, realpathSync, statSync } from "node:fs";
 import { type ResolveHookSync, registerHooks } from "node:module";
 import { basename, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { crc32 } from "node:zlib";
+import { type FunctionSpec, LightsoutError, leavesGateUnawaited } from "#events";
+import { withImpliedPorts } from "#functions/compat/deprecated.ts";
+import { mistakeIn, notLoaded } from "./function-mistakes.ts";
+import { digestOf, readSources } from "./function-sources.ts";
 
 const publicModules: Readonly<Record<string, string>> = {
   lightsout: import.meta.resolve("#functions/mod.ts"),
@@ -13,7 +17,7 @@ const publicModules: Readonly<Record<string, string>> = {
 /** The URLs of the folders that were loaded. */
 const folders = new Set<string>();
 
-/** Lets functions import `lightsout`, and passes a file's version on to the files that it imports from its folder. */
+/** Lets functions import `lightsout`, and passes a file's try on to the files that it imports from its folder. */
 const resolve: ResolveHookSync = (specifier, context, next) => {
   const resolved = next(publicModules[specifier] ?? specifier, context);
   const [version] = /\?at=\d+$/.exec(context.parentURL ?? "") ?? [];
@@ -28,12 +32,34 @@ export function folderVersion(folder: string): number {
   return crc32(states.join());
 }
 
-/** Returns a function that imports files of the folder as they are now. */
-export function createImporter(folder: string): (path: string) => Promise<unknown> {
+/** The files whose default exports are functions: every `.ts`, `.js` or `.mjs` file of the folder except tests. */
+export const functionFiles = (folder: string): string[] =>
+  readdirSync(folder)
+    .filter((name) => /\.(ts|js|mjs)$/.test(name) && !/\.(test|d)\.\w+$/.test(name))
+    .sort()
+    .map((name) => join(folder, name));
+
+/** Returns a function that imports a file of the folder, and checks it against those before it. That function throws `LO_FUNCTION`. */
+export function createFunctionLoader(folder: string): (path: string) => Promise<FunctionSpec> {
   const url = `${pathToFileURL(realpathSync(folder)).href}/`;
-  // Hooks are never removed, and the functions are loaded again at every reload.
+  // Hooks are never removed.
   if (folders.size === 0) registerHooks({ resolve });
   folders.add(url);
-  const version = folderVersion(folder);
-  return (path) => import(`${pathToFileURL(path).href}?at=${version}`);
+  const tries = new Map<string, number>();
+  const loaded: FunctionSpec[] = [];
+  return async (path) => {
+    const earlier = tries.get(path) ?? 0;
+    tries.set(path, earlier + 1);
+    const exports = await import(`${pathToFileURL(path).href}?at=${earlier}`).catch((error: unknown) => {
+      throw notLoaded(path, error);
+    });
+    const given = (exports as { default?: Partial<FunctionSpec> }).default;
+    // A later try has its own copy of the shared files, and so of their events.
+    const [why, hint = ""] = mistakeIn(given, earlier > 0 ? [] : loaded) ?? [];
+    if (why) throw new LightsoutError("LO_FUNCTION", `${path}: ${why}`, { hint });
+    const gatesEarly = !given?.apiVersion && readSources(path).some(leavesGateUnawaited);
+    const spec = { ...withImpliedPorts(given as FunctionSpec), file: path, digest: digestOf(path), ...(gatesEarly && { gatesEarly }) };
+    loaded.push(spec);
+    return spec;
+  };
 }

@@ -1,6 +1,7 @@
 import { statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { readBytesSync } from "#adapters/files/read.ts";
+import { stableId } from "#events";
 
 const relativeImport = /\b(?:from|import)\s*\(?["'](\.{1,2}\/[^"']+)["']/g;
 
@@ -16,3 +17,5 @@ export function readSources(path: string): string[] {
   }
   return sources;
 }
+
+export const digestOf = (path: string): string => stableId(...readSources(path));

@@ -1,20 +1,14 @@
-import { readdirSync } from "node:fs";
-import { join } from "node:path";
-import { pathToFileURL } from "node:url";
-import { nearest } from "#adapters/inventory/mod.ts";
-import { builtinEvents, type EventDefinition, type FunctionSpec, LightsoutError, leavesGateUnawaited, shadowsBuiltin } from "#events";
+import { type EventDefinition, type FunctionSpec, LightsoutError, shadowsBuiltin } from "#events";
 import baselineAccept from "#functions/baseline-accept.ts";
 import batteryBack from "#functions/battery-back.ts";
 import batteryOff from "#functions/battery-off.ts";
 import bootstrap from "#functions/bootstrap.ts";
 import check from "#functions/check.ts";
 import coldStart from "#functions/cold-start.ts";
-import { oldPortNames, withImpliedPorts } from "#functions/compat/deprecated.ts";
 import componentUpgrade from "#functions/component-upgrade.ts";
 import configApply from "#functions/config-apply.ts";
 import configRollout from "#functions/config-rollout.ts";
 import csrApprover from "#functions/csr-approver.ts";
-import { portNames } from "#functions/define.ts";
 import driftCheck from "#functions/drift-check.ts";
 import driftRepair from "#functions/drift-repair.ts";
 import drill from "#functions/drill.ts";
@@ -54,11 +48,9 @@ import { builtinTitles } from "#functions/titles/mod.ts";
 import upgrade from "#functions/upgrade.ts";
 import wake from "#functions/wake.ts";
 import type { Config } from "../schema/schema.ts";
-import { createImporter } from "./function-files.ts";
-import { readSources } from "./function-sources.ts";
-import { triggerMistake } from "./function-triggers.ts";
+import { createFunctionLoader, functionFiles } from "./function-files.ts";
 
-const builtinFunctions: readonly FunctionSpec[] = [
+export const builtinFunctions: readonly FunctionSpec[] = [
   nodeLost,
   lateReturn,
   recover,
@@ -110,75 +102,19 @@ const builtinFunctions: readonly FunctionSpec[] = [
 /** Whether a function is built in. Compares handlers, because a site's own function may have the same id. */
 export const isBuiltin = ({ handler }: FunctionSpec): boolean => builtinFunctions.some((builtin) => builtin.handler === handler);
 
-/**
- * Loads the built-in functions and those in the user's folder: the default export of every `.ts`, `.js` or `.mjs` file except tests. A
- * user's function replaces the built-in function with the same id. Throws `LO_FUNCTION` with the name of the file.
- */
-export async function loadFunctions(folder: string | undefined): Promise<readonly FunctionSpec[]> {
-  if (folder === undefined) return builtinFunctions;
-  const importFile = createImporter(folder);
-  const own: FunctionSpec[] = [];
-  for (const file of readdirSync(folder)
-    .filter((name) => /\.(ts|js|mjs)$/.test(name) && !/\.(test|d)\.\w+$/.test(name))
-    .sort()) {
-    const path = join(folder, file);
-    const sources = readSources(path);
-    const loaded = await importFile(path).catch((error: unknown) => {
-      throw notLoaded(path, error);
-    });
-    const spec = (loaded as { default?: Partial<FunctionSpec> }).default;
-    const [why, hint = ""] = mistakeIn(spec, own) ?? [];
-    if (why) throw new LightsoutError("LO_FUNCTION", `${path}: ${why}`, { hint });
-    const gatesEarly = !spec?.apiVersion && sources.some(leavesGateUnawaited);
-    own.push({ ...withImpliedPorts(spec as FunctionSpec), file: path, ...(gatesEarly && { gatesEarly }) });
-  }
-  return [...builtinFunctions.filter((builtin) => !own.some((spec) => spec.id === builtin.id)), ...own];
-}
-
-/** Why a file's default export cannot run beside the site's functions that were loaded before it. */
-function mistakeIn(
-  spec: Partial<FunctionSpec> | undefined,
-  before: readonly FunctionSpec[],
-): readonly [why: string, hint: string] | undefined {
-  const { acts, handler, id, on, uses } = spec ?? {};
-  if (typeof id !== "string" || typeof handler !== "function" || !on || !Array.isArray(acts))
-    return ["its default export is not a Lightsout function", "Write export default defineFunction(…), or move shared code to a subfolder"];
-  if (before.some((other) => other.id === id)) return [`the id "${id}" is used twice in this folder`, "Give it another id"];
-  if (!Array.isArray(uses))
-    return [`uses is ${JSON.stringify(uses)}, not a list of ports`, 'Write it like uses: ["inventory"], or uses: []'];
-  const ofTrigger = triggerMistake({ acts, on }, before);
-  if (ofTrigger) return ofTrigger;
-  const isOwn = (event: EventDefinition): boolean => !builtinEvents.includes(event);
-  const twin = isOwn(on) && before.find((other) => other.on.type === on.type && other.on !== on && isOwn(other.on));
-  if (twin)
-    return [`the event ${on.type} is defined twice, also for the function ${twin.id}`, "Define it once, in a subfolder, and import it"];
-  const at = uses.findIndex((name) => !portNames.includes(name) && !oldPortNames.includes(name));
-  if (at < 0) return undefined;
-  const [similar] = nearest(String(uses[at]), portNames);
-  return [
-    `uses lists ${JSON.stringify(uses[at])}, which is not a port`,
-    similar ? `Did you mean ${similar}?` : `Ports: ${portNames.join(", ")}`,
-  ];
-}
-
-/** What to do about the errors that Node reports for code that a compiler accepts. */
-const loadHints: readonly (readonly [RegExp, string])[] = [
-  [/outside a module/, 'Set "type": "module" in the nearest package.json'],
-  [/does not provide an export/, "Check the name. If it is a type, import it with `import type`"],
-  [/ERR_UNSUPPORTED_TYPESCRIPT_SYNTAX/, "Node.js only strips types: do not use enums, namespaces or parameter properties"],
-  [
-    /ERR_MODULE_NOT_FOUND/,
-    "Include the file extension in local imports (./shared/link.ts), and install other packages in the parent folder",
-  ],
+/** The built-in functions and the site's. A site's function replaces the built-in function with the same id. */
+export const withOwnFunctions = (own: readonly FunctionSpec[]): readonly FunctionSpec[] => [
+  ...builtinFunctions.filter((builtin) => !own.some((spec) => spec.id === builtin.id)),
+  ...own,
 ];
 
-/** Names the line of the file, which Node puts only into the error's stack. */
-function notLoaded(path: string, cause: unknown): LightsoutError {
-  const stack = (cause instanceof Error && cause.stack) || "";
-  const after = stack.split(pathToFileURL(path).href)[1] ?? stack.split(path)[1] ?? "";
-  const line = /^(?:\?at=[\d.]+)?(:\d+)/.exec(after)?.[1] ?? "";
-  const hint = loadHints.find(([pattern]) => pattern.test(String(cause)))?.[1] ?? "Correct the file, or move it out of the folder";
-  return new LightsoutError("LO_FUNCTION", `${path}${line}: cannot be loaded: ${String(cause)}`, { hint, cause });
+/** Loads the functions of a folder into this process, which a server must not do. Throws `LO_FUNCTION` with the name of the file. */
+export async function loadFunctions(folder: string | undefined): Promise<readonly FunctionSpec[]> {
+  if (folder === undefined) return builtinFunctions;
+  const loadFile = createFunctionLoader(folder);
+  const own: FunctionSpec[] = [];
+  for (const file of functionFiles(folder)) own.push(await loadFile(file));
+  return withOwnFunctions(own);
 }
 
 /**

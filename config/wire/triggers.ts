@@ -22,7 +22,7 @@ import {
   type Worker,
 } from "#events";
 import type { Finding } from "../schema/problem.ts";
-import { eventProblems, type TriggersConfig } from "../schema/triggers.ts";
+import { eventProblems, remoteEventProblems, type TriggersConfig } from "../schema/triggers.ts";
 import { ingressName } from "./ingress.ts";
 
 interface Site {
@@ -46,12 +46,28 @@ export function triggerProblems(config: TriggersConfig, events: readonly EventDe
   return [...eventProblems(config, events), ...ofSecrets];
 }
 
+const refusal = ({ fix, message, path }: Finding): LightsoutError =>
+  new LightsoutError("LO_CONFIG", `${path.join(".")}: ${message}`, { hint: fix });
+
+/** Checks the rules against the schemas of the site's own events. If an event is unknown while a file cannot be loaded, throws that file's error. */
+export async function requireOwnEvents(
+  config: TriggersConfig,
+  { bus }: Worker["runtime"],
+  failures: ReadonlyMap<string, Error>,
+): Promise<void> {
+  const events = [...bus.known.values()];
+  const [failure] = failures.values();
+  if (failure && eventProblems(config, events).length > 0) throw failure;
+  const [problem] = await remoteEventProblems(config, events);
+  if (problem) throw refusal(problem);
+}
+
 /** Creates the receivers that are configured. Throws `LO_CONFIG` for the first of `triggerProblems`. */
 export function openTriggers(config: TriggersConfig, site: Site): Triggers {
   const { alertmanager, webhooks } = config;
   const { runtime } = site.worker;
   const [problem] = triggerProblems(config, [...runtime.bus.known.values()]);
-  if (problem) throw new LightsoutError("LO_CONFIG", `${problem.path.join(".")}: ${problem.message}`, { hint: problem.fix });
+  if (problem) throw refusal(problem);
   const send = createHintSender({ ...site, ingress: ingressName("http") });
   const signed = webhooks && { webhook: createWebhookReceiver(webhooks, { clock: systemClock, send }) };
   if (!alertmanager || Object.keys(alertmanager.alerts).length === 0) return { ...signed };

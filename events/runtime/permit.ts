@@ -62,14 +62,20 @@ export interface Permit {
   showProgress?(text: string): void;
 }
 
-const minted = new WeakSet<Permit>();
+const minted = new WeakMap<Permit, (() => void) | undefined>();
 const admitted = new WeakSet<Permit>();
 
-/** Creates a permit that `admit` accepts once. Only the runtime may call this. */
-export function mintPermit(permit: Permit): Permit {
-  minted.add(permit);
+/**
+ * Creates a permit that `admit` accepts once. Only the runtime may call this.
+ *
+ * @param admitOriginal for the copy of a permit in another process. Throws if the original cannot be admitted
+ */
+export function mintPermit(permit: Permit, admitOriginal?: () => void): Permit {
+  minted.set(permit, admitOriginal);
   return permit;
 }
+
+export const isPermit = (value: object): value is Permit => minted.has(value as Permit);
 
 /** Whether an actuating port has accepted the permit. If so, the port sends nothing before the gate allows it. */
 export const isAdmitted = (permit: Permit): boolean => admitted.has(permit);
@@ -89,5 +95,6 @@ export function admit(permit: Permit, machine: string, ...verbs: ActVerb[]): voi
   if (!verbs.includes(permit.verb)) refuse(`the permit is for ${permit.verb}`);
   if (admitted.has(permit)) refuse("the permit was already used");
   admitted.add(permit);
+  minted.get(permit)?.();
   if (permit.signal.aborted) throw new GateClosedError(machine, permit.verb, "the action's deadline passed before it started");
 }

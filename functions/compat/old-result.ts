@@ -38,6 +38,9 @@ const guessed = new WeakMap<FunctionSpec["handler"], string>();
 /** The source text of a handler that gets the old result by a guess. */
 export const guessedOldResult = ({ handler }: FunctionSpec): string | undefined => guessed.get(handler);
 
+/** Notes that a handler gets the old result by a guess from this source text. */
+export const noteGuess = (handler: FunctionSpec["handler"], source: string): void => void guessed.set(handler, source);
+
 const oldSteps = new WeakSet<Step>();
 
 /** Whether these are the steps of a handler that expects the old result. */
@@ -50,6 +53,6 @@ export function withOldResult(handler: FunctionSpec["handler"], apiVersion: Func
     oldSteps.add(context.step);
     return handler(context);
   };
-  if (!apiVersion) guessed.set(wrapped, String(handler));
+  if (!apiVersion) noteGuess(wrapped, String(handler));
   return wrapped;
 }

@@ -12,7 +12,6 @@ import {
   type FunctionSpec,
   finishedRunNames,
   type Guard,
-  invalidEvent,
   LightsoutError,
   machineIdentified,
   planEvent,
@@ -23,6 +22,7 @@ import {
   summaryFromJournal,
   type Titled,
   unknownEvent,
+  validEvent,
   type Worker,
   waitsFor,
   withTitle,
@@ -185,10 +185,8 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
   async function planned(incoming: Parameters<OperatorApi["plan"]>[0]): Promise<PlannedRun[]> {
     const definition = definitionOf(runtime.bus.known, incoming);
     if (!definition) throw unknownEvent(incoming.type, acceptedTypes(runtime.bus, "operator"));
-    const parsed = definition.schema.safeParse(incoming.data);
-    if (!parsed.success) throw invalidEvent(incoming.type, parsed.error.issues);
-    worker.check?.(definition, parsed.data);
-    const key = definition.key(parsed.data);
+    const { data, key } = await validEvent(definition, incoming.data);
+    worker.check?.(definition, data);
     const withDetails = async (plan: PlannedRun): Promise<PlannedRun> => {
       const rollout = rollouts.planned(plan);
       if (rollout) return { ...plan, rollout };

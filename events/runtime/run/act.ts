@@ -41,7 +41,7 @@ export async function actStep(context: RunContext, step: string, act: Act, attem
     if ((act.within !== undefined || act.mayFail) && (last?.result === "cannot-tell" || tried >= attempts))
       return skipAct(context, step, act);
     if (last?.result === "cannot-tell") return park(context, step, `it is unknown whether ${act.verb} happened (${last.seen})`, [act.undo]);
-    if (tried >= attempts && last && act.refusal) throw act.refusal(last.seen);
+    if (tried >= attempts && last && act.refusal) throw await act.refusal(last.seen);
     if (tried >= attempts)
       return park(context, step, `${act.verb} had no effect after ${tried} attempts (last seen: ${last?.seen ?? "nothing"})`, [act.undo]);
     if (lateMs(context, step) > lateForMs) {
@@ -195,7 +195,7 @@ async function conclude(context: RunContext, step: string, act: Act, times: Time
   const { leaves } = act;
   if (effect === "unknown") {
     await outcome(context, { step, attempt }, await settle(context, act, times, since ?? context.runtime.clock.mono(), sent));
-    if (leaves && act.leftNothing?.(seen)) await context.journal.append({ is: "cleared", kind: leaves.kind });
+    if (leaves && (await act.leftNothing?.(seen))) await context.journal.append({ is: "cleared", kind: leaves.kind });
     return;
   }
   // If the act was held back before its intent was written, there is no outcome to record. The guards say why it waits.

@@ -125,7 +125,7 @@ export async function judge(
     // An approval of the cordon covers the acts after it, so the question says what the whole run does.
     const hasBegun =
       switchesOn(act.verb) || sinceBeginning(journal.entries).some((entry) => entry.is === "intent" && entry.verb !== "cordon");
-    const ask = `${(!hasBegun && spec.question?.(act.machine)) || `${spec.id} needs approval for ${act.verb} on ${act.machine}.`} ${held.reason}`;
+    const ask = `${(!hasBegun && (await spec.question?.(act.machine))) || `${spec.id} needs approval for ${act.verb} on ${act.machine}.`} ${held.reason}`;
     const wipes = spec.acts.some((verb) => verb === "os-reset" || verb === "configure");
     const asker = runtime.guards.find(({ name, withdrawsQuestions }) => withdrawsQuestions && name === held.guard);
     const needless = asker && (async () => (await asker.check(intent)).says === "allow");

@@ -30,8 +30,8 @@ export function conductOf(
 export function withLocation(end: End, error: unknown, spec: FunctionSpec): End {
   const isBug = error instanceof TypeError || error instanceof ReferenceError || error instanceof RangeError;
   if (end.kind !== "finish" || end.status !== "failed" || !(spec.own || isBug)) return end;
-  const frames = framesOf(error);
-  const location = spec.own ? ownFrame(frames, spec.file) : frames[0];
+  // A thrown string has no stack, so then only the file is known.
+  const location = spec.own ? (siteLocationOf(error, spec.file) ?? spec.file) : framesOf(error)[0];
   // The journal truncates long reasons at their end.
   return { ...end, ...(isBug && { isBug }), ...(location && { reason: `${cut(end.reason, 1500)} (at ${location})` }) };
 }
@@ -40,11 +40,17 @@ const product = ["adapters", "config", "events", "functions"].map((folder) =>
   fileURLToPath(new URL(`../../../${folder}/`, import.meta.url)),
 );
 
-/** The innermost frame in the site's code. A thrown string has no stack, so then only the file is known. */
-function ownFrame(frames: readonly string[], file: string | undefined): string | undefined {
+/** The innermost frame of an error's stack that is in the site's code, as `path:line`. */
+export function siteLocationOf(error: unknown, file: string | undefined): string | undefined {
   const isProduct = (frame: string): boolean => product.some((folder) => frame.startsWith(folder));
   const isBeside = (frame: string): boolean => file !== undefined && frame.startsWith(dirname(file) + sep);
-  return frames.find((frame) => !frame.includes(`${sep}node_modules${sep}`) && (isBeside(frame) || !isProduct(frame))) ?? file;
+  return framesOf(error).find((frame) => !frame.includes(`${sep}node_modules${sep}`) && (isBeside(frame) || !isProduct(frame)));
+}
+
+/** Adds a `path:line` to an error's stack, for a location that was found in another process. */
+export function withFrame<Thrown>(error: Thrown, location: string | undefined): Thrown {
+  if (error instanceof Error && location !== undefined) error.stack = `${error.stack}\n    at ${location}:1`;
+  return error;
 }
 
 /** The frames of an error's stack as `path:line`, the innermost first. */

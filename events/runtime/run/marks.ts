@@ -73,12 +73,13 @@ export async function forgetMarks(
 export async function refuseHalfInstalled(
   runtime: Pick<RuntimeContext, "claims" | "store">,
   definition: EventDefinition,
+  key: string,
   data: unknown,
 ): Promise<void> {
   const { confirm, run, word } = data as { readonly confirm?: string; readonly run?: string; readonly word?: string };
   const cancels = run !== undefined && (definition.type === runCancelRequested.type || word === "abandon");
   if (!cancels && definition.intends !== "off" && definition.type !== powerCycle.type) return;
-  const holder = cancels ? await createRuns(runtime.store).get(run) : await runtime.claims.holder(definition.key(data));
+  const holder = cancels ? await createRuns(runtime.store).get(run) : await runtime.claims.holder(key);
   const { entries } = holder ? await readJournal(runtime.store, holder.subject) : { entries: [] };
   const half = openObligations(entries).find(({ kind, run: before }) => kind === "half-installed" && before === undefined);
   if (!holder || !half || isFinished(entries) || confirm === half.machine) return;

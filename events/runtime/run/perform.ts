@@ -1,4 +1,4 @@
-import { BusyError, type Effect, effectOf, explain, GateClosedError, LightsoutError, RefusedError } from "../../errors.ts";
+import { BusyError, type Effect, effectOf, explain, GateClosedError, GateMissedError, LightsoutError, RefusedError } from "../../errors.ts";
 import { type Fact, RunLostError } from "../../journal.ts";
 import type { RunContext } from "../context.ts";
 import type { Act, Observation } from "../function.ts";
@@ -71,7 +71,7 @@ export async function perform(
 
 function failed(error: unknown, gate: Gate, admitted: boolean): Omit<Performed, "since"> {
   const seen = explain(error);
-  if (error instanceof BusyError) return { effect: "none", seen, unsent: "late" };
+  if (error instanceof BusyError || error instanceof GateMissedError) return { effect: "none", seen, unsent: "late" };
   // An act that did not wait for the gate has sent its request, whatever the gate said afterwards.
   const isUnstopped = gate.unawaited && !(error instanceof GateClosedError);
   if (gate.passed || isUnstopped || !(gate.asked || admitted)) return { effect: effectOf(error), seen, ...refusal(error) };
@@ -94,7 +94,7 @@ const refusal = (error: unknown) => (error instanceof RefusedError ? { refused: 
 /** How long after the start of its intent a request may still be sent, on both clocks. */
 export const gateDeadlineMs = 5000;
 /** When a request is sent, the freeze, holds, desired power and ownership must have been read at most this long ago. */
-const freshMs = 1000;
+export const gateFreshMs = 1000;
 
 /** A point in time on the monotonic clock and on the wall clock. */
 interface Moment {
@@ -189,7 +189,7 @@ function createGate(context: RunContext, intent: Extract<Fact, { is: "intent" }>
       }
       const late = tooLate(since);
       if (late !== undefined) throw close("late", late);
-      if (age(reading) > freshMs) continue;
+      if (age(reading) > gateFreshMs) continue;
       closed = undefined;
       passed = true;
       return;

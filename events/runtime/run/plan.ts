@@ -1,3 +1,4 @@
+import { validEvent } from "../../bus.ts";
 import type { Incoming } from "../../define-event.ts";
 import { humanDuration, milliseconds } from "../../duration.ts";
 import { explain, RefusedError } from "../../errors.ts";
@@ -47,13 +48,13 @@ export async function planEvent(runtime: RuntimeContext, incoming: Incoming): Pr
 }
 
 async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incoming: Incoming): Promise<Plan> {
-  const data = spec.on.schema.parse(incoming.data);
+  const { data, key } = await validEvent(spec.on, incoming.data);
   const event = eventFor(spec, {
     specversion: "1.0",
     id: "plan",
     source: incoming.source,
     type: spec.on.type,
-    subject: spec.on.key(data),
+    subject: key,
     datacontenttype: "application/json",
     lsversion: spec.on.version,
     ...ownerOf(runtime.bus.known, spec.on),
@@ -122,7 +123,7 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
       if (result === undefined) add({ step: name, what: "checked" });
       else
         add(
-          { step: name, what: `reads ${JSON.stringify(found)}`, found, ...(says && { says: says(result) }) },
+          { step: name, what: `reads ${JSON.stringify(found)}`, found, ...(says && { says: await says(result) }) },
           { matters: says !== undefined },
         );
       return result;

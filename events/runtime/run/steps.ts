@@ -1,4 +1,4 @@
-import { validData } from "../../bus.ts";
+import { type StoredEvent, validEvent } from "../../bus.ts";
 import { orderedBy } from "../../chain.ts";
 import { type EventDefinition, stableId } from "../../define-event.ts";
 import { milliseconds } from "../../duration.ts";
@@ -20,6 +20,7 @@ import { notifyStep } from "./notify.ts";
 import { gateDeadlineMs } from "./perform.ts";
 import { parseRestart, restartStep } from "./restart.ts";
 import type { StepMemory } from "./step-memory.ts";
+import { supervise } from "./supervised.ts";
 import { bootDelay, countdown, deadline, inSlot, outage, outageMs, probeOnce, retryStore, showWait, unlessEnded } from "./waits.ts";
 
 /** How often an unreachable cluster is asked again. This can go on for hours. */
@@ -67,7 +68,7 @@ export function createStep(memory: StepMemory): FunctionStep {
         const tryIt = (halt?: AbortSignal) =>
           withAttempts(context, name, work, { attempts, timeoutMs: milliseconds(timeout), marks, halt });
         const result = await (guarded ? underGuard(context, name, tryIt) : tryIt());
-        if (leaves && leftNothing?.(result)) await journal.append({ is: "cleared", kind: leaves.kind });
+        if (leaves && (await leftNothing?.(result))) await journal.append({ is: "cleared", kind: leaves.kind });
         if (clears) await journal.append({ is: "cleared", kind: clears });
         await memory.record(name, result as Json | undefined);
         return result;
@@ -134,7 +135,7 @@ export function createStep(memory: StepMemory): FunctionStep {
         const left = await deadline(context, name, milliseconds(within));
         for (;;) {
           const news = await retryStore(context, () => runtime.bus.since(event, context.name.key, from));
-          const match = news.find((item) => where?.(item.event.data) ?? true);
+          const match = await findMatch(news, where);
           if (match || left() <= 0) {
             await memory.record(name, match?.event.data as Json | undefined, match && { position: match.position });
             return match?.event.data;
@@ -154,8 +155,8 @@ export function createStep(memory: StepMemory): FunctionStep {
       memory.enter(name, async () => {
         if (memory.done(name, true)) return;
         // An event that will be refused must not take effect.
-        validData(event, data);
-        if (event.intends && context.spec.acts.length > 0 && event.key(data) === context.name.key) {
+        const { key } = await validEvent(event, data);
+        if (event.intends && context.spec.acts.length > 0 && key === context.name.key) {
           throw new LightsoutError(
             "LO_EMIT_SELF",
             `step "${name}" emits ${event.type} for ${context.name.key}, the machine that this run has claimed`,
@@ -167,12 +168,22 @@ export function createStep(memory: StepMemory): FunctionStep {
         const source = sourceOfRun(runtime.site, context.name.run);
         const id = stableId(context.name.run, name);
         const about = { id, by: orderedBy(context.event) ?? source, emitted: true, isAuto: context.event.lsauto } as const;
-        await retryStore(context, () => takeEffect(runtime, event as EventDefinition, event.key(data), data, about));
+        await retryStore(context, () => takeEffect(runtime, event as EventDefinition, key, data, about));
         await retryStore(context, () => runtime.bus.publish(event, data, { id, source, ...emittedBy(context) }), finalForEvents);
         await memory.record(name, undefined);
       }),
   };
+  if (context.spec.own) supervise(step, memory);
   return step;
+}
+
+/** `where` is awaited, like every callback of site code, because that code may be in another process. */
+async function findMatch<Data>(
+  events: readonly StoredEvent<Data>[],
+  where: ((data: Data) => boolean) | undefined,
+): Promise<StoredEvent<Data> | undefined> {
+  for (const item of events) if ((await where?.(item.event.data)) ?? true) return item;
+  return undefined;
 }
 
 /** Records a mark before it is set. The guards are asked first, because a machine with trust `observe` must not even be cordoned. */

@@ -1,4 +1,4 @@
-import { acceptedTypes, unknownEvent, validData } from "../../bus.ts";
+import { acceptedTypes, unknownEvent, validEvent } from "../../bus.ts";
 import { nodeLost } from "../../catalogue/node.ts";
 import { freezeReleased, functionPaused, functionResumed, holdReleased } from "../../catalogue/operator.ts";
 import { type EventDefinition, type Incoming, type StoredCloudEvent, stableId } from "../../define-event.ts";
@@ -51,8 +51,7 @@ export async function accept(
       hint: `${instead}Accepted here: ${acceptedTypes(runtime.bus, incoming.origin).join(", ")}`,
     });
   }
-  const valid = validData(definition, incoming.data);
-  const key = definition.key(valid);
+  const { data: valid, key } = await validEvent(definition, incoming.data);
   how.check?.(definition, valid);
   refusePast(runtime, valid);
   if (definition === functionPaused || definition === functionResumed) requireFunction(runtime, key);
@@ -70,7 +69,7 @@ export async function accept(
   const repeated = begun.some((record) => record !== undefined) || (await isKnown(runtime, definition, key, incoming));
   if (repeated) return { id, position: 0, runs, repeated };
 
-  await refuseHalfInstalled(runtime, definition, valid);
+  await refuseHalfInstalled(runtime, definition, key, valid);
   // A release that is sent again because nobody answered must not release what was set in the meantime.
   const release =
     incoming.id !== undefined && releases.includes(definition.type) && !shadowsBuiltin(definition) ? stableId(source, id) : undefined;
@@ -85,6 +84,7 @@ export async function accept(
       ingress,
       cause,
       time,
+      key,
       ...(incoming.isProgram && { provenance: { lsauto: true } }),
     })
     .catch(async (error: unknown) => {

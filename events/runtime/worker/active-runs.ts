@@ -190,7 +190,8 @@ function activeRunOf(
     },
   };
   // Another revision may have recorded the event in an older form.
-  const present = (started.revision ?? 0) === (spec.revision ?? 0) ? undefined : upcast(spec.on, started.event);
+  const isOlder = (started.revision ?? 0) !== (spec.revision ?? 0) && !spec.on.remote;
+  const present = isOlder ? upcast(spec.on, started.event) : undefined;
   const event = { ...started.event, ...(present && "data" in present && present) } as StoredCloudEvent;
   const base = { runtime, spec, name, event, position: started.position, journal: watched, control };
   const { show, flushed, listed } = createIndexWriter(runs, base, revision);

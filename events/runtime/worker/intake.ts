@@ -71,7 +71,7 @@ async function begin(parts: WorkerParts, spec: FunctionSpec, item: StoredEvent):
   const worker = runtime.worker();
   const event = eventFor(spec, item.event);
   const blocked = await parts.admission(spec, event);
-  const key = spec.on.key(item.event.data);
+  const key = spec.on.remote ? event.subject : spec.on.key(event.data);
   const run = runIdOf(runtime.site, spec.id, item.event.source, item.event.id);
   const subject = journalSubject(spec.id, run);
   const list = () => {

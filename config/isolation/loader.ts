@@ -1,0 +1,73 @@
+// When the site's functions are loaded anew, and what a file that cannot be loaded means for a start, a reload and a check.
+import { createMemoryStore, type FunctionSpec, systemClock } from "#events";
+import { folderVersion } from "../wire/function-files.ts";
+import { openSiteCode, type SiteCode, type SiteCodeConfig, type SiteCodeSurroundings } from "./site-code.ts";
+
+/** Loads the functions of one configuration. Each result must be closed. */
+export type SiteCodeLoader = (config: SiteCodeConfig, surroundings: SiteCodeSurroundings) => Promise<SiteCode>;
+
+interface Opened {
+  readonly code: SiteCode;
+  /** Changes with the code and its limits. */
+  readonly version: string;
+  /** Those of the newest configuration that uses the code. */
+  readonly latest: { surroundings: SiteCodeSurroundings };
+  users: number;
+}
+
+/**
+ * At a start, a file that cannot be loaded is reported and everything else runs, because recovery must not depend on it. A reload with
+ * such a file is refused instead, unless the file was broken before. Unchanged code keeps its processes, and so its state.
+ */
+export function createSiteCodeLoader(): SiteCodeLoader {
+  let inUse: Opened | undefined;
+
+  async function open(config: SiteCodeConfig, surroundings: SiteCodeSurroundings, version: string): Promise<Opened> {
+    const latest = { surroundings };
+    const code = await openSiteCode(config, {
+      ...surroundings,
+      log: { note: (...args) => latest.surroundings.log.note(...args) },
+      machineCount: () => latest.surroundings.machineCount(),
+    });
+    const before = inUse?.code.failures;
+    const [, failure] = code.failures.entries().find(([file]) => before && !before.has(file) && !code.wasDisabled(file)) ?? [];
+    if (!failure) return { code, version, latest, users: 0 };
+    await code.close();
+    throw failure;
+  }
+
+  return async (config, surroundings) => {
+    const { functionLimits, functions } = config;
+    const version = JSON.stringify([functions, functions && folderVersion(functions), functionLimits]);
+    const opened = inUse?.version === version && inUse.code.failures.size === 0 ? inUse : await open(config, surroundings, version);
+    opened.users += 1;
+    return {
+      ...opened.code,
+      save() {
+        inUse = opened;
+        opened.latest.surroundings = surroundings;
+        return opened.code.save();
+      },
+      async close() {
+        opened.users -= 1;
+        if (opened.users === 0) await opened.code.close();
+      },
+    };
+  };
+}
+
+/** For commands that only look at the functions. Throws `LO_FUNCTION` for the first file that cannot be loaded. */
+export async function withSiteFunctions<Result>(
+  config: SiteCodeConfig,
+  use: (functions: readonly FunctionSpec[]) => Result | Promise<Result>,
+): Promise<Result> {
+  const store = createMemoryStore({ clock: systemClock });
+  const code = await openSiteCode(config, { store, clock: systemClock, log: { note: () => undefined }, machineCount: () => 0 });
+  try {
+    const [failure] = code.failures.values();
+    if (failure) throw failure;
+    return await use(code.functions);
+  } finally {
+    await code.close();
+  }
+}

@@ -1,0 +1,49 @@
+// What the supervisor of a site's code may do to a run. That code is in another process, which may hang or end at any time.
+import { explain } from "../../errors.ts";
+import { hasActed, openObligations, unresolvedIntent } from "../../journal-queries.ts";
+import { RunEnd } from "../control.ts";
+import type { Step } from "../function.ts";
+import { park } from "./act-journal.ts";
+import { settleIntents } from "./interrupt.ts";
+import type { StepMemory } from "./step-memory.ts";
+
+export interface SupervisedRun {
+  /** Whether the run has acted on its machine or marked it, so that it should go on to its end. */
+  hasChanged(): boolean;
+  /** Calls `listener` if the run was ended and its code does not return, although no step is open. Returns a function that stops this. */
+  onOverdue(listener: (end: RunEnd) => void): () => void;
+  /** Gives the run up as a dead worker would. It writes and sends nothing more, and is then taken over and replayed. */
+  drop(): void;
+  /** Ends the run without its code. Its open acts are observed first, and the run parks if an outcome stays unknown. */
+  fail(error: Error): Promise<never>;
+}
+
+/** By `step.self`, which the copies of a `Step` share. */
+const memories = new WeakMap<Step["self"], StepMemory>();
+
+export const supervise = (step: Step, memory: StepMemory): void => void memories.set(step.self, memory);
+
+/** The run of a site's function that has these steps. A plan has none. */
+export function supervisedRunOf(step: Step): SupervisedRun | undefined {
+  const memory = memories.get(step.self);
+  if (!memory) return undefined;
+  const { context } = memory;
+  const { control, journal, runtime } = context;
+  return {
+    hasChanged: () => hasActed(journal.entries) || openObligations(journal.entries).length > 0,
+    onOverdue: (listener) =>
+      runtime.workTimer.join(() => {
+        if (control.ended && !memory.open) listener(new RunEnd(control.ended));
+      }),
+    drop() {
+      control.abort.abort();
+      control.end({ kind: "stopped" });
+    },
+    async fail(error) {
+      await settleIntents(context);
+      const unknown = unresolvedIntent(journal.entries);
+      if (!unknown) throw error;
+      return park(context, unknown.step, `${explain(error)}, and it is unknown whether ${unknown.verb} happened`);
+    },
+  };
+}
