@@ -2,6 +2,7 @@ import { accessSync } from "node:fs";
 import type { Check } from "#adapters/cli/mod.ts";
 import { shown } from "#adapters/values.ts";
 import { listed } from "#events";
+import { withSiteFunctions } from "../isolation/loader.ts";
 import { type LoadedConfig, loadConfig } from "../load.ts";
 import { ConfigError, placed } from "../schema/problem.ts";
 import type { Config } from "../schema/schema.ts";

@@ -38,7 +38,6 @@ export interface ChildListeners {
 }
 
 export interface Child {
-  readonly pid: number | undefined;
   /** Like every call, rejects with `RunLostError` if the child ends. */
   readonly api: Promise<ChildApi>;
   close(): Promise<void>;
@@ -153,7 +152,6 @@ export function startChild(options: ChildOptions, listeners: ChildListeners): Ch
     });
 
   return {
-    pid: child.pid,
     api: bridge.offered as Promise<ChildApi>,
     async close() {
       isClosed = true;

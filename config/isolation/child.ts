@@ -2,6 +2,8 @@
 import { readSync, writeSync } from "node:fs";
 import { Socket } from "node:net";
 import { jsonText } from "#events";
+// Loaded now, so that its time does not count against the first file that imports `lightsout`.
+import "#functions/mod.ts";
 import { limitHeap } from "../serve/heap.ts";
 import { createBridge, type Message, type Result } from "./bridge.ts";
 import { createChildApi } from "./child/api.ts";

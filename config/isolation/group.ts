@@ -27,7 +27,6 @@ export interface Group {
   open(file: string): Promise<LoadedFile>;
   /** The error with which a run must fail because it has ended a child. It is returned once. */
   takeBlame(run: string): Error | undefined;
-  pid(): number | undefined;
   close(): Promise<void>;
 }
 
@@ -150,7 +149,6 @@ export function createGroup(options: ChildOptions, { checkLoaded, eventOf, fault
       blamed.delete(run);
       return error;
     },
-    pid: () => life?.child.pid,
     async close() {
       closing.abort();
       await life?.child.close();

@@ -40,8 +40,6 @@ export interface SiteCode {
   wasDisabled(file: string): boolean;
   /** Stores the functions and their faults. Call it when they are in use. */
   save(): Promise<void>;
-  /** The ids of the processes that run now. */
-  pids(): number[];
   close(): Promise<void>;
 }
 
@@ -150,7 +148,6 @@ export async function openSiteCode(config: SiteCodeConfig, surroundings: SiteCod
         .catch((error) => log.note("warn", `the site's functions could not be saved for the next start: ${explain(error)}`));
       await faults.save();
     },
-    pids: () => Object.values(groups).flatMap((group) => group.pid() ?? []),
     close: async () => void (await Promise.all(Object.values(groups).map((group) => group.close()))),
   };
 }

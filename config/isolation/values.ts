@@ -1,5 +1,5 @@
 // How values cross the bridge. Data is copied. Everything else becomes a stand-in, which is the original again when it is sent back.
-import { isPlain } from "#events";
+import { isPlain } from "#events/json.ts";
 import { classOf, createError } from "./error-classes.ts";
 
 /** JSON in which an object with the key `$` stands for something that JSON lacks. */
@@ -84,7 +84,7 @@ export function createCodec(handles: Handles, specials: SpecialValues, isServer:
       for (const item of value) items.push(encode(item));
       return items;
     }
-    if (!isData(value)) return encodeOther(value);
+    if (handles.idOf(value) !== undefined || !isData(value)) return encodeOther(value);
     // Without a prototype, `__proto__` is an ordinary key.
     const fields: Record<string, Wire> = Object.create(null);
     for (const key in value) fields[key] = encode(value[key]);
