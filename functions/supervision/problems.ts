@@ -11,31 +11,29 @@ import {
   personText,
   type RunSummary,
 } from "#events";
+import { type OpenFailure, openFailure } from "./failures.ts";
 import { followResults } from "./results.ts";
 
-const minFailures = 3;
-/** How long a failure counts: long enough for a weekly function to fail three times. */
-const failureMs = 21 * 86_400_000;
 /** How long a stopped loop or a refused restart stays listed. */
 const refusalMs = 12 * 3_600_000;
 
-/** Finds paused built-in functions, functions that keep failing, stopped loops, and restarts that a budget refused. */
+/** Finds paused built-in functions, failing functions, stopped loops, and restarts that a budget refused. */
 export function functionProblems({ clock, picture, specs, store }: BaseContext): ProblemSource {
   const readResults = followResults(store);
   const byId = new Map(specs.map((spec) => [spec.id, spec]));
   return async () => {
-    const [{ recent, refused }, pauseOf] = await Promise.all([readResults(), pausesIn(picture)]);
+    const [results, pauseOf] = await Promise.all([readResults(), pausesIn(picture)]);
     // Whoever pauses, resumes or removes a function has dealt with its faults.
     const isOpen = ({ outcome, updatedAt }: RunSummary, withinMs: number): boolean =>
       clock.now() - Date.parse(updatedAt) < withinMs &&
       (outcome?.fault?.functions ?? []).every((id) => byId.has(id) && !pauseOf(id)?.isPaused && (pauseOf(id)?.since ?? "") <= updatedAt);
     const refusals = Map.groupBy(
-      refused.filter((run) => isOpen(run, refusalMs)),
+      results.refused.filter((run) => isOpen(run, refusalMs)),
       (run) => `${run.outcome?.fault?.kind}/${culpritsOf(run)}`,
     );
     return [
       ...specs.flatMap((spec) => ofPause(spec, pauseOf(spec.id))),
-      ...specs.flatMap(({ id }) => ofFailures(id, recent.get(id)?.filter((run) => isOpen(run, failureMs)) ?? [])),
+      ...specs.flatMap((spec) => ofFailure(spec.id, openFailure(spec, results, pauseOf(spec.id), clock.now()))),
       ...[...refusals.values()].flatMap((runs) => ofRefusals(runs, byId)),
     ];
   };
@@ -57,22 +55,16 @@ function ofPause({ id, on, own }: FunctionSpec, pause: PauseSetting | undefined)
   ];
 }
 
-const hasFailed = (run: RunSummary | undefined): boolean => run?.outcome?.fault?.kind === "error";
-
-/** A function keeps failing if its last runs all failed, or if it fails again and again between successes. */
-function ofFailures(id: string, newestFirst: readonly RunSummary[]): Problem[] {
-  const failed = newestFirst.filter(hasFailed);
-  const inRow = newestFirst.slice(0, minFailures).filter(hasFailed);
-  const relapses = newestFirst.filter((run, index) => hasFailed(run) && !hasFailed(newestFirst[index + 1]));
-  const [last] = failed;
-  if (!last || Math.max(inRow.length, relapses.length) < minFailures) return [];
+function ofFailure(id: string, failure: OpenFailure | undefined): Problem[] {
+  if (!failure) return [];
+  const { isRepeated, last } = failure;
   return [
     {
       kind: "function-error",
       subject: id,
       severity: "normal",
       machines: [],
-      what: `The function ${id} keeps failing`,
+      what: `The function ${id} ${isRepeated ? "keeps failing" : "failed"}`,
       why: detailOf(last),
       commands: [lightsout("show", last.run), lightsout("functions pause", id)],
     },

@@ -4,8 +4,15 @@ import { type EventStore, outcomeOfRun, type RunSummary, shareReadings } from "#
 export interface Results {
   /** The latest runs by function, the newest first. Runs in which the function did nothing are left out. */
   readonly recent: ReadonlyMap<string, readonly RunSummary[]>;
+  /** The latest failed run by function, however many runs have followed it. */
+  readonly failures: ReadonlyMap<string, LastFailure>;
   /** The latest run that a loop limit or a budget refused, for each cause. For a budget, also for each machine. */
   readonly refused: readonly RunSummary[];
+}
+
+interface LastFailure {
+  readonly run: RunSummary;
+  readonly hasSucceededSince: boolean;
 }
 
 const perFunction = 10;
@@ -17,10 +24,14 @@ const pageSize = 500;
 export function followResults({ log }: EventStore): () => Promise<Results> {
   const recent = new Map<string, RunSummary[]>();
   const refused = new Map<string, RunSummary>();
+  const failures = new Map<string, LastFailure>();
   let after = 0;
   const add = (run: RunSummary): void => {
-    const { fault, idle } = outcomeOfRun(run) ?? {};
+    const { fault, idle, status } = outcomeOfRun(run) ?? {};
     if (!idle) recent.set(run.function, [run, ...(recent.get(run.function) ?? [])].slice(0, perFunction));
+    const failure = failures.get(run.function);
+    if (!idle && status === "failed") failures.set(run.function, { run, hasSucceededSince: false });
+    if (!idle && status === "ok" && failure) failures.set(run.function, { ...failure, hasSucceededSince: true });
     if (fault && fault.kind !== "error") refused.set(JSON.stringify([fault, fault.kind === "budget" && run.key]), run);
   };
   return shareReadings(async () => {
@@ -29,6 +40,7 @@ export function followResults({ log }: EventStore): () => Promise<Results> {
     if (end < after) {
       after = 0;
       recent.clear();
+      failures.clear();
     }
     after = Math.max(after, end - maxRead);
     while (after < end) {
@@ -36,6 +48,6 @@ export function followResults({ log }: EventStore): () => Promise<Results> {
       for (const { data } of records) add(data as unknown as RunSummary);
       after = records.at(-1)?.seq ?? end;
     }
-    return { recent, refused: [...refused.values()] };
+    return { recent, failures, refused: [...refused.values()] };
   });
 }

@@ -8,7 +8,8 @@ export const instanceHelp = {
     steps: [step("Ask whoever paused it, then resume it", "lightsout functions resume <function>")],
   },
   "function-error": {
-    meaning: "A function failed three times in a row, or keeps failing between successes.",
+    meaning:
+      "A run of your function failed, or a built-in function keeps failing. The next success ends this, unless failures keep recurring.",
     causes: "A bug in the function, or an outage of a service that it calls.",
     steps: [
       step("Read the last error", "lightsout show <run>"),

@@ -46,8 +46,9 @@ function intercept(target, methods: readonly string[], before: (method: string) 
 }
 
 /** A whole Lightsout with drilled machines and a chat service, in fake time. Each key of `faults` breaks a dependency. */
-export async function startSite({ names = defaultNames, worker = {}, pace = defaultPace, own = [] } = {}) {
-  const config = configOf(names, worker);
+export async function startSite({ names = defaultNames, worker = {}, pace = defaultPace, own = [], notifies = [] } = {}) {
+  const plain = configOf(names, worker);
+  const config = notifies.length > 0 ? { ...plain, notify: { ...plain.notify, normal: notifies } } : plain;
   const time = createFakeTime({ turns: 0 });
   const clock = time.clock();
   const world = createFakeWorld(clock, { machines: machinesOf(config), site: "test", etcd: names.includes("cp-1") });

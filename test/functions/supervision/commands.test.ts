@@ -5,21 +5,29 @@ import { machine, own, ping, startWith } from "./site.ts";
 const names = ["w-1", "w-2", "w-3"];
 const entries = async (site) => (await site.status()).problems.map(({ id }) => id);
 
-test("a function that keeps throwing is listed with its file and line, until it works", async () => {
+test("a function that throws is one message with its file and line, from its first failure until it works", async () => {
   let target: { name: string } | undefined;
-  const site = await startSite({ names, own: [own("buggy", ping, ({ step }) => step.run("read", () => target.name))] });
+  const site = await startSite({ names, notifies: ["kim"], own: [own("buggy", ping, ({ step }) => step.run("read", () => target.name))] });
   const send = async () => {
     await site.running.worker.accept({ type: "ping", data: { machine: "w-1" }, source: "test", origin: "external" });
     await site.pass(2);
     return entries(site);
   };
-  expect([await send(), await send(), await send()]).toEqual([[], [], ["function-error/buggy"]]);
+  expect(await send()).toEqual(["function-error/buggy"]);
+  expect((await site.cli("status")).out).toMatch(/The function buggy failed[\s\S]*commands\.test\.ts:10\)/);
+  expect(JSON.stringify(site.phones.of("kim"))).toMatch(/The function buggy failed.*commands\.test\.ts:10\)/);
+  for (let more = 0; more < 12; more++) expect(await send()).toEqual(["function-error/buggy"]);
+  expect(site.phones.of("kim")).toMatchObject([{ text: expect.stringContaining("buggy keeps failing") }]);
+  expect((await site.cli("functions")).out).toMatch(/buggy failed at .*: Cannot read/);
   const [{ commands }] = (await site.status()).problems;
   expect((await site.running.type(commands[0])).out).toMatch(/commands\.test\.ts:10\)/);
   target = { name: "found" };
   expect(await send()).toEqual([]);
   const { out } = await site.cli("functions");
-  expect(out).toMatch(/buggy +own +ping +active +\w+ +1 ok, 3 failed/);
+  expect(out).toMatch(/buggy +own +ping +active +\w+ +1 ok, 9 failed/);
+  for (let more = 0; more < 10; more++) await send();
+  const [view] = (await site.json("functions")).functions;
+  expect([view.failing, view.lastError.detail]).toEqual([undefined, expect.stringMatching(/commands\.test\.ts:10\)$/)]);
   expect(out).toMatch(/node-lost +built-in +node-lost +active/);
 });
 
@@ -30,6 +38,19 @@ test("a function that fails for every other event is listed, and resume clears t
   expect(await site.problems()).toMatchObject([{ kind: "function-error", why: "no" }]);
   await site.say("function-resumed", { function: "flaky" });
   expect(await site.problems()).toEqual([]);
+});
+
+test("a run that neither fails nor succeeds does not end a function's problem", async () => {
+  let calls = 0;
+  const site = await startWith([own("once", ping, ({ step }) => (++calls === 1 ? Promise.reject("no") : step.sleep("wait", "30m")))]);
+  await site.repeat(1);
+  await site.repeat(11, async () => {
+    const run = await site.alert();
+    await site.pass(1);
+    await site.say("run-cancel-requested", { run });
+    expect(await site.ended(run)).toBe("cancelled");
+  });
+  expect(await site.problems()).toMatchObject([{ kind: "function-error", what: "The function once failed", why: "no" }]);
 });
 
 test("a pause stops only new runs, and a refused request leaves nothing behind", async () => {
